@@ -187,10 +187,12 @@ fn metadata_is_found_and_exported_and_stays_text() -> Result<()> {
         ctl.run_with(&[&words("transaction - --id mixed")[..], &meta].concat(), mixed.to_string().as_bytes())?;
     ensure!(output.status.success(), "{output:?}");
 
+    // The refund in `mixed` inherits the pair from the payment that it refunds.
     let found = ctl.json(&words("find --meta order=17"))?;
+    assert_eq!(found["payments"][2]["id"], "mixed");
     assert_eq!(
         (found["payments"].as_array().map(Vec::len), &found["other_requests"][0]["id"]),
-        (Some(2), &json!("order"))
+        (Some(3), &json!("order"))
     );
     let found = ctl.json(&["find", "--meta", odd])?;
     assert_eq!(

@@ -9,7 +9,7 @@ use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::When;
-use raftbank_client::ledger::{Asset, Day, Outcome, Pending, RequestId};
+use raftbank_client::ledger::{Asset, Day, LineKind, Outcome, Pending, RequestId};
 use raftbank_client::{AccountSummary, ApiError, Posting, Span, StatementHeader, account as name, when};
 use serde::Deserialize;
 
@@ -226,13 +226,9 @@ fn marks(posting: &Posting, hold: Option<&Pending>) -> Markup {
         let tone = if state.tone == "open" { "open" } else { "plain" };
         return badge(tone, &format!("Hold, {}", state.name.to_lowercase()));
     }
-    let kind = match (posting.verb, &posting.pending) {
-        _ if posting.reverses.is_some() => "Refund",
-        ("pending", _) => "Hold",
-        ("transaction", Some(_)) if posting.outcome != Outcome::Committed => "Hold",
-        ("void", _) => "Void",
-        ("transaction", Some(_)) if posting.change == 0 => "Void",
-        (_, Some(_)) => "Capture",
+    let kind = match (posting.verb, posting.kind) {
+        (_, Some(LineKind::Transfer | LineKind::Deposit | LineKind::Withdrawal)) => "",
+        (_, Some(kind)) => kind.label(),
         ("open", _) => "Account opened",
         ("close", _) => "Account closed",
         ("overdraft", _) => "Overdraft changed",

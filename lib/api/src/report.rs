@@ -256,8 +256,8 @@ pub struct PostingRow {
     pub counterpart: Option<String>,
     /// The requested amount in minor units. A refused request may name another asset than the account's.
     pub amount: Option<(u64, AssetRow)>,
-    /// Whether the amount was reserved.
-    pub is_reserved: bool,
+    /// The number of its kind of step; `None` for a request that manages the account.
+    pub kind: Option<u8>,
     /// The hold that it captures or voids, or that a step of a transaction places.
     pub hold: Option<String>,
     /// The payment that it refunds.

@@ -754,7 +754,7 @@ fn report_replies() {
         leg: Some(7),
         counterpart: some("b"),
         amount: Some((8, asset())),
-        is_reserved: true,
+        kind: Some(3),
         hold: some("h"),
         refunds: some("p"),
         refunded: Some(("1".into(), "q".into())),
@@ -764,7 +764,8 @@ fn report_replies() {
         balance: 9,
     };
     let golden = first_row(1).long(5).byte(6).byte(1).short(7).byte(1).text("b").byte(1).long(8).text("EUR").byte(2);
-    let golden = golden.byte(1).byte(1).text("h").byte(1).text("p").byte(1).text("1").text("q").text("m").long(0);
+    let golden =
+        golden.byte(1).byte(3).byte(1).text("h").byte(1).text("p").byte(1).text("1").text("q").text("m").long(0);
     check(reply(ReportRows::Postings { rows: vec![posting], balance: 10 }), golden.huge(-8).huge(9).huge(10).byte(0));
 
     let legs = vec![LegRow { from: "a".into(), to: "b".into(), amount: (8, asset()), memo: "m".into() }];

@@ -24,6 +24,8 @@ pub struct Posting {
     pub by: String,
     /// The request's verb.
     pub verb: &'static str,
+    /// The kind of step; `None` for a request that opens, closes, freezes or otherwise manages the account.
+    pub kind: Option<LineKind>,
     /// The request's outcome.
     pub outcome: Outcome,
     /// The hold that it captures or voids, or that a step of a transaction places.
@@ -123,6 +125,7 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         id: request.id.clone(),
         by: moved.author(),
         verb: request.verb(),
+        kind: None,
         outcome: entry.outcome,
         pending: None,
         amount: None,
@@ -152,6 +155,7 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
                 .hold
                 .filter(|hold| line.refunds.is_none() && (line.kind != LineKind::Hold || **hold != request.id))
                 .cloned(),
+            kind: Some(line.kind),
             amount: Some(line.amount),
             holds: is_reserved.then_some(line.amount),
             reverses: line.refunds.cloned(),

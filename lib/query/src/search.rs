@@ -26,7 +26,7 @@ const TEXT_BYTES_MAX: usize = 1_024;
 /// Pairs of metadata with more index rows than this count as equally common.
 const PROBE_ROWS_MAX: u64 = 2_000;
 
-struct Search<'a, S, K> {
+struct Searcher<'a, S, K> {
     source: &'a S,
     sink: &'a K,
     query: &'a SearchQuery,
@@ -65,7 +65,7 @@ pub fn search(
     check_size(query)?;
     let account = query.account.as_deref().map(Account::parse).transpose()?;
     let bounds = Span { from: query.from, to: query.to }.bounds(source, source.head())?;
-    let mut search = Search {
+    let mut search = Searcher {
         source,
         sink,
         query,
@@ -118,7 +118,7 @@ fn rarest_pair<'a>(
     Ok(rarest)
 }
 
-impl<S: Source, K: Sink> Search<'_, S, K> {
+impl<S: Source, K: Sink> Searcher<'_, S, K> {
     /// The part of the chain that can hold a match. Payments may be dated into a span from outside its blocks.
     fn positions(&self) -> Result<Option<RangeInclusive<Position>>, Error> {
         let Bounds { start, end, .. } = self.bounds;

@@ -1,7 +1,7 @@
 //! Converts the rows of reports to and from their wire form. The node and the client both use this module.
 
 use raftbank_api::{AssetRow, LegRow, MovementRow, PaymentRow, PostingRow, RequestColumns};
-use raftbank_ledger::{Account, Amount, Asset, Day, DecodeError, Metadata, Money, Outcome, RequestId, Verb};
+use raftbank_ledger::{Account, Amount, Asset, Day, DecodeError, LineKind, Metadata, Money, Outcome, RequestId, Verb};
 
 use crate::{Moved, Part, Payment, Posting};
 
@@ -53,6 +53,10 @@ fn verb_byte(name: &str) -> u8 {
     Verb::named(name).expect("the name of a verb").byte()
 }
 
+fn kind(number: u8) -> Result<LineKind, DecodeError> {
+    LineKind::ALL.get(usize::from(number)).copied().ok_or_else(|| DecodeError::Newer(format!("kind of step {number}")))
+}
+
 fn verb(byte: u8) -> Result<&'static str, DecodeError> {
     Verb::from_byte(byte).map(Verb::name).ok_or_else(|| DecodeError::Newer(format!("verb {byte}")))
 }
@@ -71,7 +75,7 @@ impl From<Posting> for PostingRow {
             leg: posting.leg.map(|leg| u32::try_from(leg).expect("steps are bounded")),
             counterpart: posting.counterpart.map(String::from),
             amount: posting.amount.map(money_row),
-            is_reserved: posting.holds.is_some(),
+            kind: posting.kind.map(|kind| kind as u8),
             hold: posting.pending.map(String::from),
             refunds: posting.reverses.map(String::from),
             refunded: posting.returned,
@@ -88,6 +92,7 @@ impl TryFrom<PostingRow> for Posting {
 
     fn try_from(row: PostingRow) -> Result<Self, DecodeError> {
         let (request, amount) = (row.request, row.amount.as_ref().map(money).transpose()?);
+        let (kind, outcome) = (row.kind.map(kind).transpose()?, Outcome::from_byte(row.outcome)?);
         Ok(Self {
             height: request.height,
             index: request.index,
@@ -97,10 +102,11 @@ impl TryFrom<PostingRow> for Posting {
             id: id(&request.id)?,
             by: request.by,
             verb: verb(request.verb)?,
-            outcome: Outcome::from_byte(row.outcome)?,
+            kind,
+            outcome,
             pending: row.hold.as_deref().map(id).transpose()?,
             amount,
-            holds: amount.filter(|_| row.is_reserved),
+            holds: amount.filter(|_| kind == Some(LineKind::Hold) && outcome == Outcome::Committed),
             reverses: row.refunds.as_deref().map(id).transpose()?,
             returned: row.refunded,
             counterpart: row.counterpart.as_deref().map(account).transpose()?,

@@ -62,7 +62,7 @@ fn row(number: u64) -> PostingRow {
         leg: None,
         counterpart: None,
         amount: None,
-        is_reserved: false,
+        kind: None,
         hold: None,
         refunds: None,
         refunded: None,

@@ -4,7 +4,7 @@ use raftbank_api::{AccountQuery, NodeReply, When};
 use raftbank_ledger::{Account, AccountState, Asset, Day, Operation, State};
 use raftbank_query::listing::{self, NameOrder};
 
-use super::chain::{Chain, Taker, genesis};
+use super::chain::{IndexedChain, TestSink, genesis};
 use super::{NOON, account, credit, id, money, open, request};
 use crate::Limits;
 
@@ -36,7 +36,7 @@ fn assert_pages(state: &State, order: &NameOrder) {
 
 #[test]
 fn pages_equal_a_scan_however_many_accounts_are_sorted() {
-    let (mut chain, order) = (Chain::with(&genesis(), Limits::default()), NameOrder::default());
+    let (mut chain, order) = (IndexedChain::with(&genesis(), Limits::default()), NameOrder::default());
     let mut numbers = (0_u64..).map(|number| number * 7_919 % 100_003);
     // Below the threshold for sorting, above it, and with unsorted accounts behind the sorted ones.
     for count in [9_000, 9_000, 300] {
@@ -52,14 +52,15 @@ fn pages_equal_a_scan_however_many_accounts_are_sorted() {
 
 #[test]
 fn world_first_used_by_a_capture_after_the_snapshot_is_listed() {
-    let mut chain = Chain::with(&raftbank_ledger::Genesis { accounts: Vec::new(), ..genesis() }, Limits::default());
+    let mut chain =
+        IndexedChain::with(&raftbank_ledger::Genesis { accounts: Vec::new(), ..genesis() }, Limits::default());
     let (from, to, memo) = (account("world"), account("bob"), String::new());
     let hold = Operation::Pending { from, to, amount: money(5), timeout_ms: 9, memo, four_eyes: false };
     chain.push(NOON, vec![request("bob", open("bob")), request("hold", hold)]);
     let known = chain.state().account_snapshot();
     chain.push(NOON, vec![request("post", Operation::Post { pending: id("hold"), amount: None, memo: String::new() })]);
     let at = When::Day(Day::of(NOON).number());
-    let reply = raftbank_query::accounts_at(&chain.view(), &known, at, false, &Taker::new(usize::MAX)).unwrap();
+    let reply = raftbank_query::accounts_at(&chain.view(), &known, at, false, &TestSink::new(usize::MAX)).unwrap();
     let NodeReply::Accounts(reply) = reply else { panic!("{reply:?}") };
     let balances =
         reply.accounts.iter().map(|(name, state)| (name.as_str(), AccountState::decode(state).unwrap().balance));

@@ -2,7 +2,7 @@
 
 use raftbank_ledger::{BACKFILL_PER_BLOCK, Operation, Original, PendingStatus, Request};
 
-use super::chain::{Chain, genesis};
+use super::chain::{IndexedChain, genesis};
 use super::{account, credit, id, money, request};
 use crate::{Error, Limits, keys};
 
@@ -23,8 +23,8 @@ fn refund(name: &str, number: usize) -> Request {
 }
 
 /// Open holds, finished holds and refunds from before level 3, enough for a backfill of several blocks.
-fn finalized() -> Chain {
-    let mut chain = Chain::with(&genesis(), Limits { flush_requests: 1 << 20, merge_segments: 2 });
+fn finalized() -> IndexedChain {
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 1 << 20, merge_segments: 2 });
     let count = BACKFILL_PER_BLOCK;
     chain.push(2, (0..count + 20).map(|number| request(&format!("hold{number}"), hold())).collect());
     chain.push(2, (0..count).map(post).chain((0..count).map(|number| refund("first", number))).collect());

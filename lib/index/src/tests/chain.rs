@@ -19,18 +19,18 @@ pub const OWNER: u64 = 7;
 pub const SMALL: Limits = Limits { flush_requests: 16, merge_segments: 2 };
 
 /// A client that disconnects after a number of replies.
-pub struct Taker {
-    pub got: RefCell<Vec<NodeReply>>,
+pub struct TestSink {
+    pub replies: RefCell<Vec<NodeReply>>,
     replies_max: usize,
 }
 
-impl Taker {
+impl TestSink {
     pub fn new(replies_max: usize) -> Self {
-        Self { got: RefCell::default(), replies_max }
+        Self { replies: RefCell::default(), replies_max }
     }
 }
 
-impl Sink for Taker {
+impl Sink for TestSink {
     fn send(&self, reply: &NodeReply) {
         self.send_blocking(reply);
     }
@@ -38,13 +38,13 @@ impl Sink for Taker {
     fn send_blocking(&self, reply: &NodeReply) -> bool {
         let is_open = !self.is_closed();
         if is_open {
-            self.got.borrow_mut().push(reply.clone());
+            self.replies.borrow_mut().push(reply.clone());
         }
         is_open
     }
 
     fn is_closed(&self) -> bool {
-        self.got.borrow().len() >= self.replies_max
+        self.replies.borrow().len() >= self.replies_max
     }
 }
 
@@ -111,7 +111,7 @@ pub fn genesis() -> Genesis {
 pub const SECRET: raftbank_ledger::Seed = raftbank_ledger::Seed([1; 16]);
 
 /// The blocks, the state after each, which never evicts, and their index.
-pub struct Chain {
+pub struct IndexedChain {
     pub blocks: Vec<Block>,
     pub states: Vec<State>,
     pub limits: Limits,
@@ -119,7 +119,7 @@ pub struct Chain {
     pub dir: TempDir,
 }
 
-impl Chain {
+impl IndexedChain {
     pub fn begun() -> Self {
         Self::with(&genesis(), SMALL)
     }
@@ -168,26 +168,26 @@ impl Chain {
     }
 
     /// Routes a request as a node does.
-    pub fn serve(&self, view: &View, request: &NodeRequest, taker: &Taker) -> Result<NodeReply, QueryError> {
+    pub fn serve(&self, view: &View, request: &NodeRequest, sink: &TestSink) -> Result<NodeReply, QueryError> {
         match Routed::from(request.clone()).route {
             Route::Listing(Listing::Past { at, is_stream }) => {
                 // The node's list of names may be older than the view.
                 let known = self.states[view.height() as usize / 2].account_snapshot();
-                raftbank_query::accounts_at(view, &known, at, is_stream, taker)
+                raftbank_query::accounts_at(view, &known, at, is_stream, sink)
             }
-            Route::Index(query) => raftbank_query::answer(&query, view, taker),
+            Route::Index(query) => raftbank_query::answer(&query, view, sink),
             other => panic!("not served from the index: {other:?}"),
         }
     }
 
     /// The streamed replies, and the last one.
     pub fn ask(&self, request: &NodeRequest) -> (Vec<NodeReply>, NodeReply) {
-        let taker = Taker::new(usize::MAX);
-        let last = match self.serve(&self.view(), request, &taker) {
+        let sink = TestSink::new(usize::MAX);
+        let last = match self.serve(&self.view(), request, &sink) {
             Err(QueryError::Rejected(error)) => NodeReply::Failed(error),
             other => other.unwrap(),
         };
-        (taker.got.into_inner(), last)
+        (sink.replies.into_inner(), last)
     }
 
     pub fn last(&self, request: &NodeRequest) -> NodeReply {

@@ -8,7 +8,7 @@ use raftbank_api::{HistoryWindow, NodeReply};
 use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
 use raftbank_query::{Error, Mentions, Position, Source};
 
-use super::chain::{Chain, OWNER, Taker, directory, files, genesis};
+use super::chain::{IndexedChain, OWNER, TestSink, directory, files, genesis};
 use super::{credit, request};
 use crate::snapshot::Snapshot;
 use crate::{Indexer, Limits, View};
@@ -165,7 +165,7 @@ impl Source for Counting {
     }
 }
 
-fn grow(chain: &mut Chain, blocks: u64, requests: u64) {
+fn grow(chain: &mut IndexedChain, blocks: u64, requests: u64) {
     for _ in 0..blocks {
         let height = chain.head();
         chain.push(2, (0..requests).map(|index| request(&format!("{height}-{index}"), credit("alice", 1))).collect());
@@ -175,12 +175,12 @@ fn grow(chain: &mut Chain, blocks: u64, requests: u64) {
 #[test]
 fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
     // A flush holds several rows of the account's postings.
-    let mut chain = Chain::with(&genesis(), Limits { flush_requests: 1_500, merge_segments: 2 });
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 1_500, merge_segments: 2 });
     let reads = [1, 15].map(|blocks| {
         grow(&mut chain, blocks, 350);
         let (source, window) = (Counting(chain.view(), Cell::new(0)), HistoryWindow::Newest { lines: 20 });
         let request = IndexQuery::History { account: "alice".to_owned(), from: None, to: None, window };
-        let reply = raftbank_query::answer(&request, &source, &Taker::new(usize::MAX)).unwrap();
+        let reply = raftbank_query::answer(&request, &source, &TestSink::new(usize::MAX)).unwrap();
         let NodeReply::History(reply) = reply else { panic!("{reply:?}") };
         let credits = 350 * chain.head() - 20;
         assert_eq!((reply.left_out, reply.moved.before), (credits + 1, credits.into()), "one line opened the account");
@@ -191,7 +191,7 @@ fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
 
 #[test]
 fn start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
-    let mut chain = Chain::begun();
+    let mut chain = IndexedChain::begun();
     grow(&mut chain, 41, 2);
     let (dir, archived) = (directory(&files(chain.dir.path())), chain.view().archived().unwrap());
     let replayed = || {
@@ -215,7 +215,7 @@ fn start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
 
 #[test]
 fn old_snapshots_are_thinned_to_an_even_spacing() {
-    let mut chain = Chain::begun();
+    let mut chain = IndexedChain::begun();
     grow(&mut chain, 100, 7);
     let works: Vec<u64> = Snapshot::list(chain.dir.path()).unwrap().iter().map(|snapshot| snapshot.work).collect();
     let (spacing, flush) = (chain.limits.snapshot_spacing(), 2 * 11);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use raftbank_query::Error as QueryError;
 
 use super::cases;
-use super::chain::{Chain, catch_up, directory, files, open_index, scratch};
+use super::chain::{IndexedChain, catch_up, directory, files, open_index, scratch};
 use super::random::Random;
 use super::replayed::{Comparison, assert_same};
 use crate::snapshot::Snapshot;
@@ -18,7 +18,7 @@ pub type Files = BTreeMap<PathBuf, Vec<u8>>;
 pub const LIMITS: Limits = Limits { flush_requests: 32, merge_segments: 2 };
 
 /// Starts like a node, and compares the responses. Wrong ones panic.
-pub fn serve(dir: &Path, chain: &Chain, random: &mut Random) -> Result<Indexer, QueryError> {
+pub fn serve(dir: &Path, chain: &IndexedChain, random: &mut Random) -> Result<Indexer, QueryError> {
     let mut indexer = open_index(dir, chain.limits)?;
     catch_up(&mut indexer, &chain.blocks)?;
     assert_same(&indexer.state()?, chain.state());
@@ -32,7 +32,7 @@ pub fn serve(dir: &Path, chain: &Chain, random: &mut Random) -> Result<Indexer, 
 }
 
 /// Returns whether the corruption was found only after the segment was opened.
-fn survive(files: &Files, chain: &Chain, random: &mut Random) -> bool {
+fn survive(files: &Files, chain: &IndexedChain, random: &mut Random) -> bool {
     let dir = directory(files);
     let Err(error) = serve(dir.path(), chain, random) else { return false };
     let QueryError::Storage(error) = error else { panic!("{error:?}") };

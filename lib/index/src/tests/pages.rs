@@ -14,7 +14,7 @@ use raftbank_query::{
     related_holds,
 };
 
-use super::chain::{Chain, SMALL, Taker, code, genesis};
+use super::chain::{IndexedChain, SMALL, TestSink, code, genesis};
 use super::counts::Counting;
 use super::model::{Model, Span};
 use super::random::Random;
@@ -34,7 +34,7 @@ impl<S: Source> Reader<'_, S> {
     }
 
     fn page(&self, part: ReportPart) -> ReportReply {
-        match raftbank_query::answer(&self.request(part), self.source, &Taker::new(usize::MAX)) {
+        match raftbank_query::answer(&self.request(part), self.source, &TestSink::new(usize::MAX)) {
             Ok(NodeReply::Report(page)) => *page,
             other => panic!("{other:?}"),
         }
@@ -155,8 +155,9 @@ fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut 
     assert_eq!(rows, expected, "{context}");
     assert_eq!(figures.chart.iter().map(|point| point.movements).sum::<u64>(), turnover.movements);
     assert_eq!(figures.chart.last().map_or(opening, |point| point.balance), figures.closing);
-    for row in rows {
-        assert_eq!(PostingRow::from(Posting::try_from(row.clone()).unwrap()), row);
+    let selected = postings.iter().filter(|posting| filter == PostingFilter::All || posting.change != 0);
+    for (row, posting) in rows.into_iter().zip(selected) {
+        assert_eq!(format!("{:?}", Posting::try_from(row).unwrap()), format!("{posting:?}"), "changed on the wire");
     }
 
     let (rows, until) = (random.below(8), random.below(count + 3));
@@ -277,8 +278,8 @@ fn days(first_ms: u64, last_ms: u64) -> Span {
 }
 
 /// 18,000 credits of 1 to alice in six blocks of one day. Every other one of the last block is backdated.
-fn busy_chain() -> Chain {
-    let mut chain = Chain::with(&genesis(), Limits { flush_requests: 5_000, merge_segments: 2 });
+fn busy_chain() -> IndexedChain {
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 5_000, merge_segments: 2 });
     for block in 0..6 {
         let time_of = |index: u64| if block == 5 && index.is_multiple_of(2) { NOON - DAY } else { NOON };
         let credits = (0..3_000).map(|index| dated(&format!("{block}-{index}"), credit("alice", 1), time_of(index)));
@@ -321,13 +322,13 @@ fn page_of_a_busy_account_reads_only_its_own_chunks() {
     assert!(matches!(page.rows, ReportRows::Payments { rows, .. } if rows.len() == PAGE_ROWS_MAX as usize));
     let request = reader(&view, (None, None)).request(ReportPart::Payments(unlimited));
     let view = chain.view();
-    assert!(matches!(raftbank_query::answer(&request, &view, &Taker::new(0)), Err(Error::Disconnected)));
+    assert!(matches!(raftbank_query::answer(&request, &view, &TestSink::new(0)), Err(Error::Disconnected)));
     assert!(view.chunks.loads() <= 3, "a page stops when its client has left");
 }
 
 #[test]
 fn digests_give_the_figures_of_single_requests() {
-    let mut chain = Chain::with(&genesis(), Limits { flush_requests: 6_000, merge_segments: 2 });
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 6_000, merge_segments: 2 });
     let mut random = Random::new(0);
     // Two days of blocks. Some are dated to the second day in advance, and some back to it or to the first.
     for (block, (booked, value_date)) in [(0, 0), (0, 1), (1, 1), (2, 1), (2, 0), (2, 2)].into_iter().enumerate() {
@@ -385,7 +386,8 @@ fn digests_give_the_figures_of_single_requests() {
 
 #[test]
 fn captures_find_their_holds_without_a_lookup_each() {
-    let mut chain = Chain::with(&Genesis { level: 2, ..genesis() }, Limits { flush_requests: 600, merge_segments: 2 });
+    let mut chain =
+        IndexedChain::with(&Genesis { level: 2, ..genesis() }, Limits { flush_requests: 600, merge_segments: 2 });
     chain.push(NOON, vec![request("open", open("bob")), request("in", credit("alice", 640))]);
     let hold = |number| {
         let (from, to, memo) = (account("alice"), account("bob"), format!("night {number}"));
@@ -413,11 +415,11 @@ fn captures_find_their_holds_without_a_lookup_each() {
 
 #[test]
 fn closed_period_keeps_its_statement() {
-    let mut chain = Chain::with(&Genesis { level: 2, ..genesis() }, SMALL);
+    let mut chain = IndexedChain::with(&Genesis { level: 2, ..genesis() }, SMALL);
     let payment = request("in", credit("alice", 9));
     chain.push(NOON, vec![payment.clone()]);
     chain.push(NOON + 2 * DAY, vec![request("close", Operation::ClosePeriod { through: Day::of(NOON) })]);
-    let statement = |chain: &Chain| {
+    let statement = |chain: &IndexedChain| {
         let (figures, rows) = reader(&chain.view(), days(NOON, NOON)).statement("alice", PostingFilter::All, FIRST, 9);
         (figures.turnover.lines, Vec::from_iter(rows.into_iter().map(|row| (row.request.id, row.refunded))))
     };
@@ -445,7 +447,7 @@ fn names_are_paged_across_segments() {
 
 #[test]
 fn page_beyond_the_head_is_refused() {
-    let (chain, part) = (Chain::begun(), ReportPart::Accounts { after: None });
+    let (chain, part) = (IndexedChain::begun(), ReportPart::Accounts { after: None });
     for height in [1, u64::MAX] {
         let request = NodeRequest::Report(Box::new(ReportQuery {
             from: None,

@@ -4,17 +4,17 @@ use raftbank_api::{BalanceAtReply, FailKind, NodeReply, NodeRequest, When};
 use raftbank_ledger::{AccountState, Block, Books, Hash, Operation, PlaceInTree, StateProof, account_key, merkle};
 use raftbank_query::Error;
 
-use super::chain::{Chain, SMALL, Taker, code, genesis};
+use super::chain::{IndexedChain, SMALL, TestSink, code, genesis};
 use super::{account, credit, open, request};
 use crate::Limits;
 
-fn credits(blocks: u64) -> Chain {
+fn credits(blocks: u64) -> IndexedChain {
     credits_with(blocks, SMALL)
 }
 
 /// A block opens `bob` at height 3; each other credits `alice`, and each tenth puts a value.
-fn credits_with(blocks: u64, limits: Limits) -> Chain {
-    let mut chain = Chain::with(&genesis(), limits);
+fn credits_with(blocks: u64, limits: Limits) -> IndexedChain {
+    let mut chain = IndexedChain::with(&genesis(), limits);
     for number in 1..=blocks {
         let operation = match number {
             3 => open("bob"),
@@ -26,11 +26,11 @@ fn credits_with(blocks: u64, limits: Limits) -> Chain {
     chain
 }
 
-fn leaf(chain: &Chain, height: u64) -> Hash {
+fn leaf(chain: &IndexedChain, height: u64) -> Hash {
     merkle::leaf_hash(&chain.blocks[height as usize].hash().0)
 }
 
-fn log_root(chain: &Chain, size: u64) -> Hash {
+fn log_root(chain: &IndexedChain, size: u64) -> Hash {
     chain.states[size as usize - 1].log().root()
 }
 
@@ -122,9 +122,9 @@ fn work_stops_when_the_client_disconnects() {
     assert_eq!(progress, [done(0), done(256), done(512)]);
     for (request, replies_max) in [(at("alice", 599), 1), (NodeRequest::Blocks { from: When::Height(0), to: None }, 7)]
     {
-        let taker = Taker::new(replies_max);
-        assert!(matches!(chain.serve(&chain.view(), &request, &taker), Err(Error::Disconnected)), "{request:?}");
-        assert_eq!(taker.got.borrow().len(), replies_max);
+        let sink = TestSink::new(replies_max);
+        assert!(matches!(chain.serve(&chain.view(), &request, &sink), Err(Error::Disconnected)), "{request:?}");
+        assert_eq!(sink.replies.borrow().len(), replies_max);
     }
 }
 

@@ -7,7 +7,7 @@ use raftbank_ledger::{
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::chain::{Chain, genesis, node};
+use super::chain::{IndexedChain, genesis, node};
 use super::{DAY, NOON, account, id};
 use crate::Limits;
 
@@ -39,9 +39,9 @@ impl Random {
         }
     }
 
-    pub fn chain(seed: u64, blocks: u64, limits: Limits) -> (Chain, Self) {
+    pub fn chain(seed: u64, blocks: u64, limits: Limits) -> (IndexedChain, Self) {
         let mut random = Self::new(seed);
-        let mut chain = Chain::with(&random.genesis(), limits);
+        let mut chain = IndexedChain::with(&random.genesis(), limits);
         for _ in 0..blocks {
             let batch = random.batch();
             chain.push(random.time_ms, batch);

@@ -6,7 +6,7 @@ use raftbank_api::{NodeReply, RefundQuery};
 use raftbank_ledger::{Decision, Outcome, Refusal, Request};
 use raftbank_query::{Error, explain, resolve_refund};
 
-use super::chain::{SMALL, Taker};
+use super::chain::{SMALL, TestSink};
 use super::random::Random;
 use super::{cases, id};
 
@@ -19,7 +19,7 @@ fn old_refusals_have_the_cause_that_execution_found() {
             let executed = before.execute(block.entries.iter().map(|entry| &entry.request), block.header.time_ms);
             let blames = BTreeMap::from_iter(executed.blames);
             let positions = Vec::from_iter((0..block.entries.len() as u32).map(|index| (block.header.height, index)));
-            let causes = explain(&chain.view(), &positions, || Some(()), &Taker::new(usize::MAX)).unwrap();
+            let causes = explain(&chain.view(), &positions, || Some(()), &TestSink::new(usize::MAX)).unwrap();
             for ((index, entry), cause) in (0..).zip(&block.entries).zip(causes) {
                 let expected = match entry.request.transaction() {
                     Some(transaction) => (None, transaction.failure.clone().and_then(|failure| failure.account)),
@@ -44,7 +44,7 @@ fn resolved_refund_leaves_nothing_and_its_retry_is_a_duplicate() {
         let entries = chain.blocks[1..].iter().flat_map(|block| &block.entries);
         let payments = Vec::from_iter(entries.flat_map(|entry| entry.ids()).map(ToString::to_string));
         for payment in payments.into_iter().take(60) {
-            let resolve = |chain: &super::chain::Chain, name: &str| {
+            let resolve = |chain: &super::chain::IndexedChain, name: &str| {
                 let query = RefundQuery { payment: payment.clone(), step: None, as_step: false, id: Some(name.into()) };
                 match resolve_refund(&chain.view(), &query) {
                     Ok(NodeReply::Refund(reply)) => {

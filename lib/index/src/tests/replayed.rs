@@ -8,7 +8,7 @@ use raftbank_api::{
 use raftbank_ledger::{Block, Day, Decision, Fetched, Operation, Outcome, Pending, RequestId, State, merkle};
 use raftbank_query::{Error as QueryError, Position, Source};
 
-use super::chain::{Chain, Taker};
+use super::chain::{IndexedChain, TestSink};
 use super::model::{Model, Span};
 use super::random::Random;
 use super::{DAY, NOON, account, cases, credit, id, money, request};
@@ -16,21 +16,21 @@ use crate::{Limits, View};
 
 /// Compares a view with the model. A wrong answer panics; an error of the index is returned.
 pub struct Comparison<'a> {
-    chain: &'a Chain,
+    chain: &'a IndexedChain,
     view: &'a View,
     model: Model<'a>,
 }
 
 impl<'a> Comparison<'a> {
-    pub fn new(chain: &'a Chain, view: &'a View) -> Self {
+    pub fn new(chain: &'a IndexedChain, view: &'a View) -> Self {
         let end = view.blocks as usize;
         Self { chain, view, model: Model::new(&chain.blocks[..end], &chain.states[..end]) }
     }
 
     fn ask(&self, request: &NodeRequest) -> Result<(Vec<MovementRow>, NodeReply), QueryError> {
-        let taker = Taker::new(usize::MAX);
-        let last = self.chain.serve(self.view, request, &taker)?;
-        let rows = taker.got.into_inner().into_iter().flat_map(|reply| match reply {
+        let sink = TestSink::new(usize::MAX);
+        let last = self.chain.serve(self.view, request, &sink)?;
+        let rows = sink.replies.into_inner().into_iter().flat_map(|reply| match reply {
             NodeReply::Movements { rows } => rows,
             _ => Vec::new(),
         });
@@ -165,7 +165,7 @@ fn expired(state: &State, (after_ms, after_id): &(u64, String), until_ms: u64) -
     HeldReply { height, time_ms, rows, next: None }
 }
 
-fn compare_expired(chain: &Chain, evicting: &State, random: &mut Random) {
+fn compare_expired(chain: &IndexedChain, evicting: &State, random: &mut Random) {
     let mut places = vec![(0, String::new())];
     for HeldRow { id, pending } in expired(chain.state(), &places[0], u64::MAX).rows {
         let expires_ms = Pending::decode(&pending).unwrap().expires_ms;
@@ -185,7 +185,7 @@ pub fn assert_same(restored: &State, expected: &State) {
 }
 
 /// Executes the next batch on both states, and records the outcomes of the requests that needed the archive.
-fn step(chain: &mut Chain, evicting: &mut State, random: &mut Random, seen: &mut BTreeSet<String>) {
+fn step(chain: &mut IndexedChain, evicting: &mut State, random: &mut Random, seen: &mut BTreeSet<String>) {
     let batch = random.batch();
     evicting.set_secret(super::chain::SECRET);
     let fetch = |as_of| chain.view().fetch(evicting.lookup(batch.iter()), as_of).unwrap();
@@ -216,7 +216,7 @@ fn every_response_equals_a_replay_of_the_chain() {
         println!("seed {seed}");
         let mut random = Random::new(seed);
         let limits = Limits { flush_requests: random.pick(&[12, 24, 48]), merge_segments: random.pick(&[2, 3]) };
-        let mut chain = Chain::with(&random.genesis(), limits);
+        let mut chain = IndexedChain::with(&random.genesis(), limits);
         let mut evicting = chain.state().clone();
         for round in 0..3 {
             let mut older = chain.view();
@@ -268,7 +268,7 @@ fn lookup_beyond_the_segments_is_refused() {
 
 #[test]
 fn pages_of_expired_holds_continue_from_the_archive_into_memory() {
-    let mut chain = Chain::begun();
+    let mut chain = IndexedChain::begun();
     chain.push(2, vec![request("in", credit("alice", 9_000))]);
     for (time_ms, count) in [(10, 1_300), (20, 900)] {
         let hold = |number: u64| {
@@ -294,7 +294,7 @@ fn pages_of_expired_holds_continue_from_the_archive_into_memory() {
 
 #[test]
 fn audit_finds_an_id_that_was_paid_again_after_its_eviction() {
-    let (mut chain, batch) = (Chain::begun(), [request("twice", credit("alice", 1))]);
+    let (mut chain, batch) = (IndexedChain::begun(), [request("twice", credit("alice", 1))]);
     chain.push(2, batch.to_vec());
     chain.indexer().flush().unwrap();
     let state = chain.indexer().state().unwrap();

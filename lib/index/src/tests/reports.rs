@@ -8,7 +8,7 @@ use raftbank_ledger::{
 
 use raftbank_query::Error;
 
-use super::chain::{Chain, Taker, code};
+use super::chain::{IndexedChain, TestSink, code};
 use super::{DAY, NOON, account, cases, credit, money, open, request};
 
 /// Times of the blocks: noon of 28 and 30 November, twice on 2 December, and on 4 December.
@@ -32,7 +32,7 @@ fn dated(id: &str, operation: Operation, day: u32) -> Request {
     request(id, operation).dated(Day::of_number(day)).expect("it moves money")
 }
 
-fn sample_chain() -> Chain {
+fn sample_chain() -> IndexedChain {
     let leg =
         |from, to, amount| Leg { from: account(from), to: account(to), amount: money(amount), memo: String::new() };
     let rent = request("rent", transfer("alice", "bob", 10));
@@ -69,7 +69,7 @@ fn sample_chain() -> Chain {
             request("back", back),
         ],
     ];
-    let mut chain = Chain::begun();
+    let mut chain = IndexedChain::begun();
     for (time_ms, requests) in TIMES.into_iter().zip(blocks) {
         chain.push(time_ms, requests);
     }
@@ -80,7 +80,7 @@ fn query(account: Option<&str>, from: Option<When>, to: Option<When>, after: Opt
     NodeRequest::Movements { account: account.map(str::to_owned), from, to, after }
 }
 
-fn ask(chain: &Chain, query: &NodeRequest) -> (Vec<MovementRow>, MovedReply) {
+fn ask(chain: &IndexedChain, query: &NodeRequest) -> (Vec<MovementRow>, MovedReply) {
     let (replies, answer) = chain.ask(query);
     let NodeReply::Moved(moved) = answer else { panic!("{query:?}: {answer:?}") };
     let rows = replies.into_iter().flat_map(|reply| match reply {
@@ -114,14 +114,14 @@ fn sum(rows: &[MovementRow], name: &Account) -> Balance {
     sum
 }
 
-fn accounts_at(chain: &Chain, account: Option<&str>, at: When) -> Vec<(String, AccountState)> {
+fn accounts_at(chain: &IndexedChain, account: Option<&str>, at: When) -> Vec<(String, AccountState)> {
     let reply = chain.last(&NodeRequest::AccountsAt { account: account.map(str::to_owned), at });
     let NodeReply::Accounts(AccountsReply { accounts, .. }) = reply else { panic!("{reply:?}") };
     let row = |(name, state): (String, Vec<u8>)| (name, AccountState::decode(&state).expect("canonical"));
     accounts.into_iter().map(row).collect()
 }
 
-fn balance_at(chain: &Chain, account: &str, at: When) -> Balance {
+fn balance_at(chain: &IndexedChain, account: &str, at: When) -> Balance {
     accounts_at(chain, Some(account), at).first().map_or(0, |(_, state)| state.balance)
 }
 
@@ -345,17 +345,17 @@ fn past_accounts_match_their_states() {
 #[test]
 fn stream_stops_when_the_client_disconnects() {
     let chain = sample_chain();
-    let taker = Taker::new(0);
-    let answer = chain.serve(&chain.view(), &query(Some("alice"), None, None, None), &taker);
+    let sink = TestSink::new(0);
+    let answer = chain.serve(&chain.view(), &query(Some("alice"), None, None, None), &sink);
     assert!(matches!(answer, Err(Error::Disconnected)), "{answer:?}");
-    assert_eq!(taker.got.borrow().len(), 0);
+    assert_eq!(sink.replies.borrow().len(), 0);
 }
 
 /// Each row carries its hold, so the rows are larger than the block.
 #[test]
 fn block_full_of_captures_is_split_into_several_replies() {
     let (alice, bob, memo) = ("a".repeat(64), "b".repeat(64), "m".repeat(256));
-    let mut chain = Chain::begun();
+    let mut chain = IndexedChain::begun();
     chain.push(2, vec![request("a", open(&alice)), request("b", open(&bob)), request("c", credit(&alice, 1 << 20))]);
     let id = |kind, number| format!("{kind}{number:0>50}");
     let holds = |number| {
@@ -369,9 +369,9 @@ fn block_full_of_captures_is_split_into_several_replies() {
     let query = query(Some(&alice), Some(When::Height(6)), None, None);
     let (replies, _) = chain.ask(&query);
     let longest = replies.iter().map(|reply| raftbank_codec::encode(reply).len()).max();
-    let taker = Taker::new(3);
-    assert!(matches!(chain.serve(&chain.view(), &query, &taker), Err(Error::Disconnected)));
-    assert_eq!(taker.got.borrow().len(), 3, "a client that disconnects midway is sent no more");
+    let sink = TestSink::new(3);
+    assert!(matches!(chain.serve(&chain.view(), &query, &sink), Err(Error::Disconnected)));
+    assert_eq!(sink.replies.borrow().len(), 3, "a client that disconnects midway is sent no more");
     assert!(longest.is_some_and(|longest| longest < REPLY_BYTES_MAX as usize - 64), "{longest:?}");
     let (rows, moved) = ask(&chain, &query);
     assert_eq!(

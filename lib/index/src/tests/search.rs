@@ -5,19 +5,19 @@ mod inherited;
 use raftbank_api::{ACCOUNT_METADATA_KEY, NodeReply, NodeRequest, SearchEnd, SearchQuery};
 use raftbank_ledger::{Entry, Genesis, Metadata, Operation, Request};
 
-use super::chain::{Chain, genesis};
+use super::chain::{IndexedChain, genesis};
 use super::{account, credit, id, money, open, request};
 use crate::Limits;
 
-fn chain(flush_requests: u64) -> Chain {
-    Chain::with(&Genesis { level: 2, ..genesis() }, Limits { flush_requests, merge_segments: 2 })
+fn chain(flush_requests: u64) -> IndexedChain {
+    IndexedChain::with(&Genesis { level: 2, ..genesis() }, Limits { flush_requests, merge_segments: 2 })
 }
 
 fn tagged(name: &str, operation: Operation, pairs: &[(&str, &str)]) -> Request {
     request(name, operation).with_metadata(Metadata::new(pairs.iter().copied()).unwrap()).unwrap()
 }
 
-fn page(chain: &Chain, query: SearchQuery) -> (Vec<String>, SearchEnd) {
+fn page(chain: &IndexedChain, query: SearchQuery) -> (Vec<String>, SearchEnd) {
     let (replies, NodeReply::Searched(end)) = chain.ask(&NodeRequest::Search(Box::new(query))) else { panic!() };
     let rows =
         replies.into_iter().flat_map(|reply| if let NodeReply::Movements { rows } = reply { rows } else { Vec::new() });
@@ -56,7 +56,7 @@ fn text_matches_ids_accounts_memos_metadata_and_amounts_in_any_case() {
 }
 
 #[test]
-fn a_scan_is_bounded_and_goes_on_while_metadata_takes_one_read() {
+fn scan_is_bounded_and_resumes_while_metadata_takes_one_read() {
     let mut chain = chain(1 << 16);
     chain.push(2, vec![tagged("needle", open("needle"), &[("order", "17")])]);
     for block in 0..14 {

@@ -4,7 +4,8 @@ use crate::holds::PendingStatus;
 use crate::names::{Account, RequestId};
 use crate::request::{Operation, Step};
 
-/// What a step does, whether it is a single verb or part of a transaction.
+/// What a step does, whether it is a single verb or part of a transaction. Reports send its number, so a new kind
+/// goes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LineKind {
     /// Moves money between two accounts.
@@ -24,6 +25,10 @@ pub enum LineKind {
 }
 
 impl LineKind {
+    /// Every kind, in the order of their numbers.
+    pub const ALL: [Self; 7] =
+        [Self::Transfer, Self::Deposit, Self::Withdrawal, Self::Hold, Self::Capture, Self::Void, Self::Refund];
+
     /// Its name for people, capitalized.
     pub fn label(self) -> &'static str {
         match self {

@@ -4,7 +4,7 @@ use raftbank_api::{NodeReply, NodeRequest, SearchQuery};
 use raftbank_ledger::{Entry, Genesis, Metadata, Operation, Original, RelatedHold, Request};
 use raftbank_query::{Matcher, Position, related_holds};
 
-use crate::tests::chain::{Chain, SMALL, genesis};
+use crate::tests::chain::{IndexedChain, SMALL, genesis};
 use crate::tests::random::Random;
 use crate::tests::{account, cases, credit, id, money, request};
 
@@ -12,7 +12,7 @@ fn by_pair(key: &str, value: &str) -> SearchQuery {
     SearchQuery { metadata: vec![(key.to_owned(), value.to_owned())], limit: 1_000, ..SearchQuery::default() }
 }
 
-fn found(chain: &Chain, request: &NodeRequest) -> Vec<String> {
+fn found(chain: &IndexedChain, request: &NodeRequest) -> Vec<String> {
     let (replies, NodeReply::Searched(end)) = chain.ask(request) else { panic!() };
     assert_eq!(end.next, None);
     let rows =
@@ -38,7 +38,7 @@ fn refund_of_a_hold_is_found_by_the_metadata_of_hold_and_capture() {
         request("refund", refund),
     ];
     for (per_block, flushes) in [(requests.len(), false), (1, false), (1, true)] {
-        let mut chain = Chain::with(&Genesis { level: 2, ..genesis() }, crate::Limits::default());
+        let mut chain = IndexedChain::with(&Genesis { level: 2, ..genesis() }, crate::Limits::default());
         for batch in requests.chunks(per_block) {
             chain.push(2, batch.to_vec());
             if flushes {
