@@ -95,7 +95,7 @@ impl Caller {
         place.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
     }
 
-    /// Counts a whole statement or an export against the token's limit, while the result is kept.
+    /// Acquires one of the token's permits for whole statements and exports.
     ///
     /// # Errors
     /// The limit is reached.
@@ -104,7 +104,7 @@ impl Caller {
         place.ok_or_else(|| too_many("this token has too many statements and exports in flight; wait for one"))
     }
 
-    /// Counts a streamed download against the gateway's limit, while the result is kept.
+    /// Acquires one of the gateway's permits for streamed downloads.
     ///
     /// # Errors
     /// The limit is reached.

@@ -80,12 +80,12 @@ impl Limits {
         self.reports.take(token.clone())
     }
 
-    /// A download of this token, while the place is kept.
+    /// Acquires a permit for a download of this token.
     pub fn download(&self, token: &Author) -> Option<Place<Author>> {
         self.downloads.take(token.clone())
     }
 
-    /// A streamed download, while the place is kept.
+    /// Acquires a permit for a streamed download.
     pub fn long_download(&self) -> Option<Place<()>> {
         self.long_downloads.take(())
     }

@@ -34,7 +34,7 @@ const HEAD_BYTES_MAX: usize = 32 << 10;
 /// How long a client may accept nothing, in milliseconds. Slow readers take data in bursts: `curl --limit-rate 10k`
 /// reads a megabyte and then pauses for 100 s.
 const UNREAD_MS_MAX: u32 = 120_000;
-/// After a connection that could not be taken.
+/// The delay after a failed `accept`.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// The TLS configuration of new connections, which a reload can change. `None` without TLS.

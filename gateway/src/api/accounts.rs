@@ -1,4 +1,4 @@
-//! Accounts: opened, looked at, and proven.
+//! Opening and listing accounts, and reading their balances and histories.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,11 +29,11 @@ use crate::position::Position;
 use crate::problem::Problem;
 use crate::rights::Rights;
 
-/// Accounts, or postings, of a page: if nobody says so, and at most.
+/// The default and the maximum number of accounts or postings in a page.
 const ROWS: usize = 100;
 const ROWS_MAX: usize = 1_000;
 
-/// All of this file.
+/// The routes of accounts.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new().routes(routes!(open, list)).routes(routes!(balance)).routes(routes!(history))
 }
@@ -64,7 +64,7 @@ pub struct AccountsPage {
     pub next: Option<String>,
 }
 
-/// Which accounts.
+/// The parameters of a page of accounts.
 #[derive(Clone, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -91,7 +91,7 @@ pub struct HistoryPage {
     pub next: Option<String>,
 }
 
-/// Which postings.
+/// The parameters of a page of history.
 #[derive(Clone, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -209,7 +209,7 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
     let (bank, lookup) = (caller.bank(), |error| Problem::from(error).of_lookup());
     let Some(at) = moment(at.as_deref())? else {
         let mut body = BalanceBody::from(&bank.account_details(&account, false).await.map_err(lookup)?);
-        // It is that of the request that opened the account.
+        // An account's metadata is that of the request that opened it.
         body.metadata.take_if(|_| caller.token.rights.is_confined());
         return Ok(json(&body, None));
     };

@@ -24,9 +24,9 @@ use crate::assets::AssetsOf;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
-/// Most transfers of a batch.
+/// The most transfers in a batch.
 const BATCH_MAX: usize = 8_192;
-/// Longest body of a batch, in bytes.
+/// The maximum size of a batch's body, in bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
 /// The route of batches.
@@ -101,7 +101,7 @@ async fn batch(
     mode: Mode,
     mut body: extract::Request,
 ) -> Result<Response, Problem> {
-    // The place first, then the memory.
+    // Acquire the permit before buffering the body.
     let place = caller.large()?;
     body.extensions_mut().insert(BodyLimit(BATCH_BYTES_MAX));
     let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
@@ -119,13 +119,13 @@ async fn batch(
     let mut parts = vec![Many::default()];
     for request in requests.iter().flatten().map(Request::encode) {
         if !parts.last_mut().is_some_and(|part| part.push(&request)) {
-            // A node takes fewer bytes at a time than we do.
+            // A node's limit on a request is lower than the gateway's.
             let mut part = Many::default();
             part.push(&request);
             parts.push(part);
         }
     }
-    // One answer for each that was sent.
+    // One result for each request that was sent.
     let sent = send(&caller, parts).await?;
     let mut refused = Vec::new();
     for (request, result) in requests.iter().flatten().zip(&sent) {
@@ -149,10 +149,10 @@ async fn batch(
     Ok(json(&Results { results }, Some(place)))
 }
 
-/// Sends the parts of a batch, one after the other. Behind one that fails no other is sent.
+/// Sends the parts of a batch in sequence, and stops at the first that fails.
 ///
 /// # Errors
-/// The first one fails: nothing else was sent.
+/// The first part fails, so nothing else was sent.
 async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, ApiError> {
     let (mut results, mut failed) = (Vec::new(), false);
     for part in parts.into_iter().filter(|part| !part.is_empty()) {
@@ -177,7 +177,7 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
     Ok(results)
 }
 
-/// What each transfer would do after those before it.
+/// Returns the outcome that each transfer would have after those before it.
 ///
 /// A node dry-runs one request at a time. So each transfer is tried alone for everything but the balances. The rest are
 /// then tried as the steps of a transaction, leaving out the refused step until none is refused.
@@ -244,7 +244,7 @@ impl RowResult {
     }
 }
 
-/// The node has answered for fewer than it was asked.
+/// The error for a transfer that the node's response omits.
 fn missing() -> ApiError {
     ApiError::new(FailKind::Unknown, "outcome_unknown", "the node returned no result for this transfer")
 }

@@ -19,7 +19,7 @@ use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
-/// All of this file.
+/// The routes of payments.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new()
         .routes(routes!(transfer))
@@ -138,7 +138,7 @@ pub struct Reversal {
     pub metadata: NewMetadata,
 }
 
-/// Reads an amount that goes from one account to the other.
+/// Parses the accounts and the amount of a payment.
 ///
 /// # Errors
 /// A name or the amount is malformed, the payer is foreign, or there is no such account.

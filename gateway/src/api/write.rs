@@ -1,5 +1,5 @@
-//! The one path of a write to the ledger: authorized by what it does, sent or dry-run under its id, and answered with its
-//! outcome.
+//! The path of every write: it is authorized by its effect, sent or dry-run under its id, and its outcome becomes the
+//! response.
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -30,7 +30,7 @@ pub struct Write<'a> {
     caller: &'a Caller,
     /// The request.
     pub request: Request,
-    /// It is a refund for which the caller gave no amount.
+    /// Whether it is a refund without an amount.
     is_remainder: bool,
     /// The caller did not write it as a transaction, so a step number would only confuse.
     hides_step: bool,
@@ -199,7 +199,7 @@ fn is_by_id(step: &Step) -> bool {
 /// [`Write::new`] and [`Write::send`] in one.
 ///
 /// # Errors
-/// As those.
+/// As [`Write::new`] and [`Write::send`].
 pub async fn send(
     caller: &Caller,
     id: RequestId,
@@ -213,7 +213,7 @@ pub async fn send(
 /// Checks the asset that the caller has stated, if any.
 ///
 /// # Errors
-/// `wrong_asset`. A caller that may not make the write hears that instead, and not what a foreign account holds.
+/// `wrong_asset`. A caller that may not make the write is denied first, and does not learn a foreign account's asset.
 pub fn check_asset(
     caller: &Caller,
     id: &RequestId,

@@ -111,28 +111,3 @@ fn row(visitor: &Visitor, moved: &Moved) -> Markup {
         td.name.wide { @if let Some(by) = &request.by { (by) } }
     } }
 }
-
-/// An owned line, for the amounts of declined postings.
-pub struct Flow {
-    pub step: usize,
-    pub from: Account,
-    pub to: Account,
-    pub amount: raftbank_client::ledger::Money,
-}
-
-pub fn flows(moved: &Moved) -> Vec<Flow> {
-    let owned = |EntryLine { step, from, to, amount, .. }: EntryLine<'_>| Flow {
-        step,
-        from: from.into_owned(),
-        to: to.into_owned(),
-        amount,
-    };
-    moved.lines().into_iter().map(owned).collect()
-}
-
-pub async fn with_hold(
-    client: &raftbank_client::NodeClient,
-    found: &raftbank_client::Found,
-) -> Result<Moved, raftbank_client::ApiError> {
-    client.resolved(found).await
-}

@@ -103,14 +103,14 @@ mod tests {
     }
 
     #[test]
-    fn a_merged_point_is_as_wide_as_its_movements_and_shows_its_extremes() {
+    fn merged_point_is_as_wide_as_its_movements_and_shows_its_extremes() {
         let point = |movements, low, high, balance| ChartPoint { date: Day::of(0), movements, low, high, balance };
         let path = super::line(0, &[point(9, 10, 90, 50), point(1, 25, 25, 25)], ordinal(Day::of(0)), 1, (0, 100));
         assert_eq!(path, "M0 100.0H450V90.0V10.0V50.0H950V75.0H1000");
     }
 
     #[test]
-    fn the_axis_has_round_values_around_the_balances_and_zero() {
+    fn axis_has_round_values_around_the_balances_and_zero() {
         assert_eq!(ticks(120, 1_572), [0, 500, 1_000, 1_500, 2_000]);
         assert_eq!(ticks(-30, 45), [-40, -20, 0, 20, 40, 60]);
         assert_eq!((ticks(0, 0), ticks(-1, -1)), (vec![0, 1], vec![-1, 0]));
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_posting_is_drawn_on_its_value_date() {
+    fn posting_is_drawn_on_its_value_date() {
         assert_eq!(line(0, &[(3, 100), (9, 50), (9, 25)], 10, (0, 100)), "M0 100.0H350V0.0H925V50.0H975V75.0H1000");
     }
 

@@ -15,23 +15,23 @@ pub struct Month {
 }
 
 impl Month {
-    /// Reads one such as `2026-11`.
+    /// Parses a month such as `2026-11`.
     pub fn parse(text: &str) -> Option<Self> {
         Day::parse(&format!("{text}-01")).map(Self::of)
     }
 
-    /// The one that has this day.
+    /// The month of a day.
     pub fn of(day: Day) -> Self {
         let (year, month, _) = day.parts();
         Self { year, month }
     }
 
-    /// The present one, in UTC.
+    /// The current month, in UTC.
     pub fn now() -> Self {
         Self::of(when::today())
     }
 
-    /// The one before.
+    /// The previous month.
     pub fn before(self) -> Option<Self> {
         match self {
             Self { year: 1970, month: 1 } => None,
@@ -40,7 +40,7 @@ impl Month {
         }
     }
 
-    /// The one behind.
+    /// The next month.
     pub fn next(self) -> Self {
         match self {
             Self { year, month: 12 } => Self { year: year + 1, month: 1 },
@@ -48,7 +48,7 @@ impl Month {
         }
     }
 
-    /// Its first day and its last one.
+    /// Its first and last day.
     pub fn days(self) -> (Day, Day) {
         let day = |day| Day::new(self.year, self.month, day);
         // Only the month after December 9999 has no days.
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_month_ends_where_the_next_one_begins() {
+    fn month_ends_where_the_next_one_begins() {
         let month = |text| Month::parse(text).unwrap();
         assert_eq!((month("2026-12").next(), month("2026-01").before()), (month("2027-01"), Some(month("2025-12"))));
         assert_eq!(month("1970-01").before(), None);

@@ -28,7 +28,7 @@ use crate::caller::Caller;
 use crate::problem::Problem;
 use crate::streaming::{Download, Spool};
 
-/// Accounts of a page.
+/// The page size.
 const ROWS_MAX: usize = 200;
 
 #[derive(Default, Deserialize)]

@@ -87,7 +87,7 @@ async fn payment(
         @if !lines.is_empty() || own.transaction().is_some() {
             section.card {
                 h2 { "Movements" }
-                @if !lines.is_empty() { (movements(&visitor, &moved, &lines, &parts, &holds)) }
+                @if !lines.is_empty() { (lines_table(&visitor, &moved, &lines, &parts, &holds)) }
                 @if !is_committed { (steps_without_movements(&visitor, &moved)) }
                 @if hidden_lines > 0 && !is_step && !rights.is_confined() {
                     p.faint { "Not shown: " (count(hidden_lines as u64, "movement")) " between other accounts." }
@@ -163,7 +163,7 @@ fn inherited_metadata(visitor: &Visitor, lines: &[EntryLine<'_>]) -> Markup {
     } }
 }
 
-fn movements(
+fn lines_table(
     visitor: &Visitor,
     moved: &Moved,
     lines: &[EntryLine<'_>],

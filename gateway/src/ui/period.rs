@@ -22,7 +22,7 @@ use crate::problem::Problem;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Change {
+struct PeriodForm {
     id: String,
     /// `close` or `reopen`.
     how: String,
@@ -63,7 +63,7 @@ pub async fn section(visitor: &Visitor, day: Day) -> Result<Markup, ApiError> {
     } })
 }
 
-impl Change {
+impl PeriodForm {
     fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
         let day = date_field(&self.day)?.ok_or_else(|| Problem::usage("bad_date", "choose a day"))?;
         let operation = match self.how.as_str() {
@@ -75,10 +75,10 @@ impl Change {
     }
 }
 
-async fn review(visitor: Visitor, Query(change): Query<Change>) -> Result<Markup, ErrorPage> {
-    let change = Change { id: fresh_id(&visitor), ..change };
+async fn review(visitor: Visitor, Query(change): Query<PeriodForm>) -> Result<Markup, ErrorPage> {
+    let change = PeriodForm { id: fresh_id(&visitor), ..change };
     let tried = change.write(&visitor)?.dry_run().await?;
-    let Change { id, how, day } = &change;
+    let PeriodForm { id, how, day } = &change;
     let (title, effect) = match how.as_str() {
         "close" => (
             "Close the period",
@@ -107,7 +107,7 @@ async fn review(visitor: Visitor, Query(change): Query<Change>) -> Result<Markup
     Ok(page(&visitor, "/month-end", title, &body))
 }
 
-async fn change(Sent(visitor, change): Sent<Change>) -> Result<Redirect, ErrorPage> {
+async fn change(Sent(visitor, change): Sent<PeriodForm>) -> Result<Redirect, ErrorPage> {
     change.write(&visitor)?.send().await?;
     Ok(Redirect::to("/month-end"))
 }

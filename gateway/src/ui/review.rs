@@ -1,4 +1,4 @@
-//! The review step before money moves: what a dry run says that the request would do.
+//! The review step before money moves, which shows the result of a dry run.
 
 use maud::{Markup, html};
 use raftbank_client::api::UNSUPPORTED;
@@ -89,7 +89,7 @@ fn balances_after(visitor: &Visitor, balances: &[AccountAfter]) -> Markup {
     } } }
 }
 
-/// What a form says instead of a review once its key has been used. `again` leads to a new form.
+/// The notice that replaces a review once the form's key has been used. `again` leads to a new form.
 pub fn already_submitted(id: &str, again: &str, label: &str) -> Markup {
     html! { p.says role="status" {
         "This form has already been submitted as " (request(id)) ". It cannot move money twice. "

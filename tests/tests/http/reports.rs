@@ -1,5 +1,7 @@
 //! Search, past balances, lists and exports, for unrestricted and restricted tokens.
 
+mod lines;
+
 use raftbank_client::Span;
 use raftbank_client::api::When;
 use raftbank_client::journal::JournalFormat;
