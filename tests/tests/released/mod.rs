@@ -4,6 +4,7 @@
 
 mod cluster;
 mod compare;
+mod corrections;
 mod data;
 mod fixtures;
 mod format_3;

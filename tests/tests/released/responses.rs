@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::cluster::Restored;
 use super::compare::{Match, compatible};
+use super::corrections::correct;
 use super::fixtures::{each_release, json_lines, list, parse_lines, text};
 
 #[test]
@@ -41,6 +42,7 @@ fn replay(fixture: &Path) -> Result<()> {
             Some(arguments) => (arguments, run_bankctl(&cluster, arguments, &mut released)?),
             None => (&case["http"], call_gateway(&cluster, &case)?),
         };
+        correct(fixture, request, &mut released);
         let context = || format!("{request} answers {today}");
         for outcome in ["exit", "status", "content_type"] {
             compatible(&released[outcome], &today[outcome], Match::Values).context(outcome).with_context(context)?;
