@@ -17,7 +17,7 @@ pub struct Failure {
     pub next: Vec<String>,
     /// The id of the write.
     pub id: Option<String>,
-    /// Where the refusal was recorded: height, index, duplicate.
+    /// The recorded refusal's height and index, and whether it was a duplicate.
     pub recorded: Option<(u64, u32, bool)>,
     /// The leg or step and the account that a refusal is about.
     pub culprit: Culprit,

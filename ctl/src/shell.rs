@@ -107,7 +107,7 @@ impl Effect {
             Verb::Transfer(args) => args.parties().map(|(from, to)| payment(from, to)),
             Verb::Credit(args) => Some(payment("world", &args.account)),
             Verb::Debit(args) => Some(payment(&args.account, "world")),
-            Verb::Balance(args) => args.is_of_now().then_some(Self::Query),
+            Verb::Balance(args) => args.is_current().then_some(Self::Query),
             Verb::Accounts(_) | Verb::Get(_) => Some(Self::Query),
             _ => None,
         }

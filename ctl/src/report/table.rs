@@ -63,7 +63,7 @@ mod tests {
     const HEADER: [&str; 3] = ["NAME", ">N", "NOTE"];
 
     #[test]
-    fn a_short_table_is_aligned_as_a_whole() {
+    fn short_table_is_aligned_as_a_whole() {
         let rows = [["é", "1", ""], ["longer", "1000", "x"], ["", "", ""]].map(|row| row.map(str::to_owned));
         let (mut streamed, mut out) = (Table::new(HEADER), String::new());
         rows.iter().for_each(|row| streamed.row(&mut out, row.clone()));
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_table_holds_back_a_bounded_number_of_rows() {
+    fn long_table_buffers_a_bounded_number_of_rows() {
         let (mut table, mut out, count) = (Table::new(HEADER), String::new(), SAMPLE_BYTES / 1_000 + 10);
         (0..count).for_each(|_| table.row(&mut out, ["a".to_owned(), "1".to_owned(), "x".repeat(1_000)]));
         table.row(&mut out, ["wider than all", "2", "y"].map(str::to_owned));

@@ -1,4 +1,4 @@
-//! `balance`: of now, after a block, or with a proof that anyone can check.
+//! `balance`: shows a current or past balance, or prints a proof of it.
 
 use std::path::{Path, PathBuf};
 
@@ -44,8 +44,8 @@ pub struct BalanceArgs {
 }
 
 impl BalanceArgs {
-    /// It asks for what the account has now.
-    pub fn is_of_now(&self) -> bool {
+    /// Whether the command reads the current balance, without a proof.
+    pub fn is_current(&self) -> bool {
         self.at.is_none() && !self.proof
     }
 }

@@ -1,4 +1,4 @@
-//! `reverse`: money goes back along a payment.
+//! `reverse` (alias `refund`): refunds a payment.
 
 use clap::Args;
 use raftbank_client::{PreparedRefund, request_id};

@@ -13,15 +13,15 @@ use crate::describe;
 use crate::failure::Failure;
 use crate::output::{self, lines, note, shown};
 
-/// Most accounts of a write whose balances a person is told.
+/// The maximum number of balances that are printed after a write.
 const BALANCES_SHOWN: usize = 10;
 
-/// Sends a write and prints what became of it.
+/// Sends a write and prints its outcome.
 pub async fn send(context: &mut Context, write: WriteArgs, date: DateArg, operation: Operation) -> Result<(), Failure> {
     submit(context, write, date, operation, false).await
 }
 
-/// The request that these flags make of an operation.
+/// Builds the request from an operation and the write flags.
 pub fn build(write: &WriteArgs, date: DateArg, operation: Operation) -> Result<Request, Failure> {
     let id = write.id.id.as_deref().map(request_id).transpose()?.unwrap_or_else(random_id);
     Ok(with_metadata(request(id, date.date, operation)?, NewMetadata(write.meta.meta.clone()))?)
@@ -99,7 +99,7 @@ async fn refused(context: &Context, operation: &Operation, report: WriteReport, 
     Failure { message, culprit, is_dry_run, ..failure }
 }
 
-/// What the accounts have now, a line each. `world` is nobody's account.
+/// Formats the balances after a write, one per line, without `world`.
 fn balances_text(mut balances: Vec<AccountAfter>) -> Vec<String> {
     balances.retain(|after| !after.name.is_world());
     let more = balances.len() - shown(balances.len(), BALANCES_SHOWN);
@@ -127,13 +127,13 @@ fn balances_text(mut balances: Vec<AccountAfter>) -> Vec<String> {
     lines
 }
 
-/// An id that nobody else makes: 128 random bits.
+/// Generates a request id of 128 random bits.
 pub fn random_id() -> RequestId {
     let id = format!("{:032x}", rand::random::<u128>());
     RequestId::parse(&id).expect("hexadecimal digits are allowed in an id")
 }
 
-/// A write without an outcome.
+/// Returns the failure for a write whose outcome was not received.
 pub fn failed(id: &str, error: ApiError) -> Failure {
     let mut failure = Failure { id: Some(id.to_owned()), ..error.into() };
     if failure.kind == FailKind::Unknown {
@@ -142,7 +142,7 @@ pub fn failed(id: &str, error: ApiError) -> Failure {
     failure
 }
 
-/// The answer to a write, as JSON and as text; a refusal is a failure.
+/// Renders a write's outcome as JSON and as text. A refusal becomes a failure.
 pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<(WrittenBody, String), Failure> {
     let body = WrittenBody::new(id, &written, balances);
     let Written { outcome, height, index, duplicate } = written;
@@ -172,7 +172,7 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         _ => None,
     };
     let failure = Failure::new(FailKind::Refused, &code, message);
-    // The answer to this id never changes.
+    // The outcome of an id is final.
     let again =
         if duplicate { "this id was already refused; use a new id to try again" } else { "use a new id to try again" };
     let next = hint.into_iter().chain([again]).map(str::to_owned).collect();
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn balances_stand_in_columns_without_the_world() {
+    fn balances_are_aligned_and_omit_world() {
         let text = balances_text(vec![after("alice", 1_060, 30), after("bob", 40, 0), after("world", -1_100, 0)]);
         assert_eq!(text, ["alice  1060    held 30, available 1030", "bob      40"]);
         assert!(balances_text(Vec::new()).is_empty());

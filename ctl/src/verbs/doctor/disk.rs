@@ -20,7 +20,7 @@ const FREE_BYTES_PROBLEM: u64 = 64 << 20;
 const FREE_BYTES_WARNING: u64 = 1 << 30;
 /// The same threshold as a share of the file system.
 const FREE_PERCENT_WARNING: u64 = 10;
-/// What a start needs beyond the copy of the active log range.
+/// The space that a start needs beyond the copy of the active log range.
 const START_SPARE_BYTES: u64 = 32 << 20;
 /// The files and directories that a start creates, at most.
 const START_INODES: u64 = 32;
