@@ -30,7 +30,7 @@ pub enum ProofError {
     Newer(String),
     /// An export of format 3 was read as a current one. Nothing was verified.
     #[error(
-        "written by release 9810521 (format 3), which has to be migrated: run `raftbankd --migrate EXPORT --config \
+        "written in format 3, which has to be migrated: run `raftbankd --migrate EXPORT --config \
          FILE` (migration.md)"
     )]
     Format3,

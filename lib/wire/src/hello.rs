@@ -81,7 +81,7 @@ pub enum HelloError {
     Foreign,
     /// The checksum does not match.
     #[error(
-        "the handshake was corrupted in transit, or the peer runs release 9810521 and needs that release's programs"
+        "the handshake was corrupted in transit, or the peer runs a format 3 release and needs that release's programs"
     )]
     Damaged,
     /// The peer uses another protocol version.
