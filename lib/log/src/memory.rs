@@ -156,7 +156,7 @@ impl MemoryDisk {
 
     /// Replaces only the incarnation table with that of an older image, as a corrupt page would, and invalidates the
     /// open store.
-    pub fn roll_back_members(&self, image: &MemoryImage) {
+    pub fn roll_back_incarnations(&self, image: &MemoryImage) {
         let mut inner = self.lock();
         inner.unsynced.retain(|step| !matches!(step, Step::Incarnations(_)));
         inner.synced.incarnations = image.incarnations.clone();
@@ -165,25 +165,25 @@ impl MemoryDisk {
 
     /// Returns true if the synced watermark covers a newer incarnation table than the image has.
     #[must_use]
-    pub fn knows_members_better_than(&self, image: &MemoryImage) -> bool {
+    pub fn has_newer_incarnations_than(&self, image: &MemoryImage) -> bool {
         image.incarnations.version < self.lock().synced_watermark.incarnations
     }
 
     /// Returns the synced term, vote and last log index.
     #[must_use]
-    pub fn synced_promises(&self) -> (HardState, Index) {
-        self.lock().synced.promises()
+    pub fn synced_state(&self) -> (HardState, Index) {
+        self.lock().synced.raft_state()
     }
 
     /// Returns the term, vote and last log index in the synced watermark.
     #[must_use]
-    pub fn marked_promises(&self) -> (HardState, Index) {
+    pub fn watermark_state(&self) -> (HardState, Index) {
         let inner = self.lock();
         (inner.synced_watermark.hard, inner.synced_watermark.last_index)
     }
 
     /// Cancels [`fail_next_sync`](Self::fail_next_sync).
-    pub fn mend(&self) {
+    pub fn cancel_sync_failure(&self) {
         self.lock().fail_next_sync = false;
     }
 
@@ -223,7 +223,7 @@ impl MemoryDisk {
 impl MemoryImage {
     /// Returns the term, vote and last log index.
     #[must_use]
-    pub fn promises(&self) -> (HardState, Index) {
+    pub fn raft_state(&self) -> (HardState, Index) {
         (self.hard, self.records.len() as Index - 1)
     }
 
@@ -242,7 +242,7 @@ impl Inner {
         for step in std::mem::take(&mut self.unsynced) {
             self.synced.apply(&step);
         }
-        let (hard, last_index) = self.synced.promises();
+        let (hard, last_index) = self.synced.raft_state();
         let incarnations = self.synced.incarnations.version;
         self.watermark = Watermark { hard, incarnations, last_index, committed: self.summary.applied };
         // The watermark is synced at once for a term, vote or incarnation, and by [`Store::sync_mark`] for records.
@@ -300,7 +300,7 @@ impl Inner {
     }
 
     fn check_watermark(&self) -> Result<(), StoreError> {
-        let ((hard, last_index), watermark) = (self.current.promises(), self.watermark);
+        let ((hard, last_index), watermark) = (self.current.raft_state(), self.watermark);
         if last_index < watermark.committed
             || rules::hard_state_lost(hard, watermark.hard)
             || rules::incarnations_lost(self.current.incarnations.version, watermark.incarnations)

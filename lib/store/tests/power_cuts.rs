@@ -132,8 +132,8 @@ fn stale_incarnation_table_is_detected() {
             store.sync().unwrap();
         }
         disk.crash(|_| 0);
-        assert_eq!(disk.knows_members_better_than(&older), known);
-        disk.roll_back_members(&older);
+        assert_eq!(disk.has_newer_incarnations_than(&older), known);
+        disk.roll_back_incarnations(&older);
         match disk.open(&common::expected()) {
             Err(error) => assert!(known && error.exit_code() == 6, "{error}"),
             Ok(_) => assert!(!known),

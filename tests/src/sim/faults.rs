@@ -149,7 +149,7 @@ impl World {
             if right {
                 machine.set_clock(now_us, 0);
             }
-            machine.disk.mend();
+            machine.disk.cancel_sync_failure();
             if machine.process.as_ref().is_some_and(|process| process.flipped) {
                 // An even split over the state would wait for an operator. Its disk is intact, so restart it.
                 self.power_cut(node);
@@ -325,10 +325,10 @@ impl World {
         }
         let machine = self.machine_mut(node);
         let Some(image) = machine.backup.take() else { return };
-        let knew_less = machine.disk.knows_members_better_than(&image);
+        let knew_less = machine.disk.has_newer_incarnations_than(&image);
         let is_older = {
-            let (hard, last_index) = machine.disk.marked_promises();
-            let (old_hard, old_last_index) = image.promises();
+            let (hard, last_index) = machine.disk.watermark_state();
+            let (old_hard, old_last_index) = image.raft_state();
             old_hard.term < hard.term || old_last_index < last_index
         };
         if is_older || knew_less {
@@ -337,7 +337,7 @@ impl World {
             let machine = self.machine_mut(node);
             if knew_less {
                 // Only the page with the peers' incarnations.
-                machine.disk.roll_back_members(&image);
+                machine.disk.roll_back_incarnations(&image);
             } else {
                 machine.disk.roll_back(image);
             }

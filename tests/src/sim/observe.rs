@@ -163,7 +163,7 @@ impl Observer {
 
     /// Remembers the durable records of a disk that is about to be lost or rolled back.
     pub fn loses(&mut self, machine: &Machine) {
-        let (_, last_index) = machine.disk.synced_promises();
+        let (_, last_index) = machine.disk.synced_state();
         for index in self.last_applied() + 1..=last_index {
             self.gone.extend(machine.disk.synced_term(index).map(|term| (index, term, machine.id)));
         }
@@ -193,7 +193,7 @@ impl Observer {
             }
             _ => return Ok(()),
         };
-        let (hard, last_index) = machine.disk.synced_promises();
+        let (hard, last_index) = machine.disk.synced_state();
         self.promises.check_message(machine.id, to, &message, hard, last_index)
     }
 
