@@ -185,7 +185,7 @@ fn member(change: &MemberChange) -> String {
         MemberChange::Remove { name } => format!("remove {name}"),
         MemberChange::Rekey { name, .. } => format!("a new key for {name}"),
         MemberChange::Signed { .. } => "the last change is signed".to_owned(),
-        MemberChange::Refound { number, .. } => format!("the bank is founded anew with number {number} alone"),
+        MemberChange::Refound { number, .. } => format!("force a new cluster with only member number {number}"),
     }
 }
 

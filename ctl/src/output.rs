@@ -48,7 +48,7 @@ pub async fn capture(work: impl Future<Output = ()>) -> Vec<Printed> {
 }
 
 /// Whether this task's output is being collected by [`capture`].
-pub fn is_held() -> bool {
+pub fn is_captured() -> bool {
     CAPTURED.try_with(|_| ()).is_ok()
 }
 
@@ -313,7 +313,7 @@ pub fn waiting() -> ProgressBar {
 
 /// Returns a progress bar that is shown only on a terminal and cleared on drop.
 pub fn progress_bar(unit: &str) -> ProgressBar {
-    if !io::stderr().is_terminal() || is_held() {
+    if !io::stderr().is_terminal() || is_captured() {
         return ProgressBar::hidden();
     }
     let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {unit}  {{eta}} left"))

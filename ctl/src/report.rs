@@ -116,7 +116,7 @@ impl ReportOutput {
         }
         let text = std::mem::take(&mut self.text);
         (self.has_printed, self.is_mid_line) = (true, !text.ends_with('\n'));
-        if output::is_held() {
+        if output::is_captured() {
             output::bytes(text.as_bytes());
         } else {
             let shares_terminal = io::stdout().is_terminal();

@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::output::{Out, export_line, line};
 use crate::report::{INCOMPLETE, ReportOutput};
 
-/// What is printed.
+/// The export formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ExportFormat {
     /// The chain, one JSON object per block. Can be verified offline.
