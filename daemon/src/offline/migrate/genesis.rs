@@ -5,34 +5,13 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{
-    Block, Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisTransfer, Hash, LEVEL_MIN, MemberKey, NodeName,
-    Operation, Outcome,
+    Engine, Genesis, GenesisAccount, GenesisTransfer, Hash, LEVEL_MIN, MemberKey, NodeName, Operation, Outcome,
 };
 use raftbank_service::Failure;
 
 use super::names::Renames;
 use super::survey::Survey;
 use crate::config::genesis::GenesisBlock;
-
-/// The value of `raftbank/genesis` in the old block 0.
-pub struct Parameters {
-    pub bytes: Vec<u8>,
-    pub name: String,
-    pub members: Vec<String>,
-    salt: String,
-}
-
-impl Parameters {
-    /// Name ‖ salt ‖ number of members ‖ members ‖ difficulty ‖ time. Each text follows its one-byte length.
-    pub fn of(genesis: &Block) -> Option<Self> {
-        let Operation::Put { key, value } = &genesis.entries.first()?.request.operation else { return None };
-        let mut rest = &value[..];
-        let (name, salt) = (text(&mut rest)?, text(&mut rest)?);
-        let members = (0..*rest.split_off_first()?).map(|_| text(&mut rest)).collect::<Option<_>>()?;
-        let header = [&[genesis.header.difficulty][..], &genesis.header.time_ms.to_be_bytes()].concat();
-        (key == GENESIS_KEY && rest == header).then(|| Self { bytes: value.clone(), name, members, salt })
-    }
-}
 
 /// A ledger with the old accounts and transfers, whose only member is this node.
 ///
@@ -83,9 +62,4 @@ fn salt(old: &Survey) -> String {
     let secret = Hash::of(&[b"raftbank/migration/1\n", old.parameters.salt.as_bytes()]);
     let parts = [&old.genesis.hash().0[..], &old.log_root.0, &secret.0[..18]].map(|part| STANDARD.encode(part));
     format!("format3:{}", parts.join(":"))
-}
-
-fn text(bytes: &mut &[u8]) -> Option<String> {
-    let length = usize::from(*bytes.split_off_first()?);
-    String::from_utf8(bytes.split_off(..length)?.to_vec()).ok()
 }

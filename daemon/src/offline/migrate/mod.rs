@@ -7,6 +7,7 @@
 mod directory;
 mod genesis;
 mod names;
+mod parameters;
 mod peers;
 mod replay;
 mod report;

@@ -7,8 +7,8 @@ use raftbank_proofs::{Head, format3};
 use raftbank_service::Failure;
 
 use super::directory::{LogEnd, OldMeta};
-use super::genesis::Parameters;
 use super::names::Names;
+use super::parameters::Parameters;
 use super::source::Source;
 use crate::offline::progress::Progress;
 
