@@ -227,8 +227,10 @@ impl fmt::Display for Body {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CallId {
     /// A random number, drawn when the forwarding process started.
+    #[serde(rename = "life")]
     pub process: u64,
     /// The request's number within that process.
+    #[serde(rename = "number")]
     pub ticket: u64,
 }
 
