@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use raftbank_api::NodeRequest;
-use raftbank_node::driver::{Driver, Ended};
-use raftbank_node::pace::Pace;
+use raftbank_node::driver::{Driver, NodeExit};
+use raftbank_node::ticker::Ticker;
 use raftbank_node::{Event, LinkChange};
 use raftbank_service::Failure;
 use raftbank_store::StoreError;
@@ -34,10 +34,10 @@ fn with_remedy(problem: &str) -> String {
 }
 
 /// Runs until the node stops or the disk fails. Returns the store thread, for the caller to close.
-pub async fn run(runtime: Runtime, driver: Driver) -> (Result<Ended, Failure>, Disk) {
-    let pace = Pace::new(Duration::from_millis(runtime.tick_ms), runtime.started.elapsed());
+pub async fn run(runtime: Runtime, driver: Driver) -> (Result<NodeExit, Failure>, Disk) {
+    let ticker = Ticker::new(Duration::from_millis(runtime.tick_ms), runtime.started.elapsed());
     let members_version = runtime.node.members_version();
-    let mut event_loop = EventLoop { runtime, driver, pace, members_version, paused_since: None };
+    let mut event_loop = EventLoop { runtime, driver, ticker, members_version, paused_since: None };
     let result = event_loop.run().await;
     event_loop.log_notices().await;
     event_loop.runtime.notices.log_summary(true);
@@ -48,7 +48,7 @@ pub async fn run(runtime: Runtime, driver: Driver) -> (Result<Ended, Failure>, D
 struct EventLoop {
     runtime: Runtime,
     driver: Driver,
-    pace: Pace,
+    ticker: Ticker,
     /// The version of the roster that the relays have.
     members_version: u64,
     /// Since when the node has waited for a lookup.
@@ -65,7 +65,7 @@ enum Wakeup {
 }
 
 impl EventLoop {
-    async fn run(&mut self) -> Result<Ended, Failure> {
+    async fn run(&mut self) -> Result<NodeExit, Failure> {
         // A relay that is never reached causes no event, but must still be listed.
         self.driver.link(LinkChange::Relays(self.runtime.paths.relays()), now(self.runtime.started));
         let (mut swept, mut lag_log) = (Instant::now(), LagLog::default());
@@ -88,7 +88,7 @@ impl EventLoop {
                 }
             }
             let started = self.runtime.started;
-            self.runtime.node.tell_details(notices::logs_details());
+            self.runtime.node.set_verbose(notices::logs_details());
             self.driver.step(&mut self.runtime.node, || now(started));
             if self.members_version != self.runtime.node.members_version() {
                 self.members_version = self.runtime.node.members_version();
@@ -111,10 +111,10 @@ impl EventLoop {
 
     /// Waits for the next event. Syncs take priority, then timers, then peers, then clients.
     async fn wait(&mut self) -> Wakeup {
-        let tick = self.runtime.started + self.pace.rest(self.driver.quiet_ticks(&self.runtime.node));
+        let tick = self.runtime.started + self.ticker.rest(self.driver.quiet_ticks(&self.runtime.node));
         let open = self.accepts_input();
-        let Runtime { disk, reports, link_events, incoming, watchdog, gather_deadline, paths, .. } = &mut self.runtime;
-        let wake = [watchdog.due(), paths.copies_due(), gather_deadline.map(|(_, at)| at)]
+        let Runtime { disk, reports, link_events, incoming, watchdog, window_deadline, paths, .. } = &mut self.runtime;
+        let wake = [watchdog.due(), paths.copies_due(), window_deadline.map(|(_, at)| at)]
             .into_iter()
             .flatten()
             .fold(tick, Instant::min);
@@ -136,7 +136,7 @@ impl EventLoop {
     /// Collects all other ready events, so that they are processed as one batch.
     fn drain(&mut self, wakeup: Wakeup) -> Result<(), Failure> {
         self.poll_disk()?;
-        for _ in 0..self.pace.pass(self.runtime.started.elapsed()) {
+        for _ in 0..self.ticker.pass(self.runtime.started.elapsed()) {
             self.driver.tick(now(self.runtime.started));
         }
         // Update the count before any status request reads it.
@@ -170,11 +170,11 @@ impl EventLoop {
     /// Ends a group commit window that is due, after taking in all requests that have arrived.
     async fn end_group_commit(&mut self) -> Result<(), Failure> {
         let now = Instant::now();
-        if let Some((turn, _)) = self.runtime.gather_deadline.take_if(|(_, at)| *at <= now) {
+        if let Some((window, _)) = self.runtime.window_deadline.take_if(|(_, at)| *at <= now) {
             // Let the socket tasks read first.
             tokio::task::yield_now().await;
             self.drain(Wakeup::Due)?;
-            self.driver.push(Event::Gathered { turn });
+            self.driver.push(Event::WindowExpired { window });
         }
         Ok(())
     }

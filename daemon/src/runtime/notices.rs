@@ -81,14 +81,14 @@ fn log(notice: &Notice, node: &Node) {
                 "role changed"
             );
         }
-        Notice::Answered { what, forwarded_to, waited_ms } => {
+        Notice::Responded { what, forwarded_to, waited_ms } => {
             let forwarded_to = forwarded_to.map(|leader| node.name(leader));
             tracing::debug!(what, forwarded_to, waited_ms, "response sent");
         }
         Notice::PossibleDuplicate { .. } => {
             tracing::debug!("reporting a duplicate that may be this node's own earlier attempt");
         }
-        Notice::HandingOver { to } => tracing::info!(to = node.name(*to), "transferring leadership"),
+        Notice::TransferringLeadership { to } => tracing::info!(to = node.name(*to), "transferring leadership"),
         Notice::Committed { height, hash, requests, balances } => {
             tracing::debug!(height, %hash, requests, "block committed");
             for (account, before, after) in balances {

@@ -7,7 +7,7 @@ use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
 use raftbank_node::driver::{Load, Ports};
-use raftbank_node::{Event, GATHER_WINDOW, Lookup, Node, Notice};
+use raftbank_node::{Event, GROUP_COMMIT_WINDOW, Lookup, Node, Notice};
 use raftbank_service::watchdog::Watchdog;
 use raftbank_store::{Batch, SledReader};
 use raftbank_wire::link::LinkEvent;
@@ -45,8 +45,8 @@ pub struct Runtime {
     pub lookups: Lookups,
     /// Proof of work.
     pub miner: Miner,
-    /// The open group commit window: its turn and its deadline.
-    pub gather_deadline: Option<(u64, Instant)>,
+    /// The open group commit window: its number and its deadline.
+    pub window_deadline: Option<(u64, Instant)>,
     /// The links to the relays.
     pub paths: Paths,
     /// Events from those links, with the relay's number.
@@ -80,7 +80,7 @@ impl Ports for Runtime {
         self.paths.send_again(to.0, payload);
     }
 
-    fn says(&mut self, to: NodeId, content: &[u8], sealed: Option<&[u8]>) {
+    fn trace(&mut self, to: NodeId, content: &[u8], sealed: Option<&[u8]>) {
         if let Some(sealed) = sealed.filter(|_| tracing::enabled!(tracing::Level::TRACE)) {
             let end = sealed.len().saturating_sub(FRAME_ID_BYTES);
             tracing::trace!(
@@ -152,8 +152,8 @@ impl Ports for Runtime {
         self.miner.cancel(job);
     }
 
-    fn gather(&mut self, turn: u64) {
-        self.gather_deadline = Some((turn, Instant::now() + GATHER_WINDOW));
+    fn open_window(&mut self, window: u64) {
+        self.window_deadline = Some((window, Instant::now() + GROUP_COMMIT_WINDOW));
     }
 
     fn notice(&mut self, notice: Notice) {

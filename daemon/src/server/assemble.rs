@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, LEVEL_MAX, Members, Seed};
-use raftbank_node::driver::{Driver, Ended};
-use raftbank_node::{AHEAD_REQUESTS_MIN, GATHER_CALLS_MIN, NONCES_INLINE, Node, NodeConfig};
+use raftbank_node::driver::{Driver, NodeExit};
+use raftbank_node::{GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, Node, NodeConfig, SPECULATION_REQUESTS_MIN};
 use raftbank_proofs::SignerKey;
 use raftbank_service::Failure;
 use raftbank_service::watchdog::Watchdog;
@@ -65,7 +65,7 @@ pub async fn run_node(
     parts: NodeParts,
     reporter: mpsc::Sender<Report>,
     reports: mpsc::Receiver<Report>,
-) -> Result<Ended, Failure> {
+) -> Result<NodeExit, Failure> {
     let bound = socket::bind(&config.node.socket).await.map_err(|error| match error {
         BindError::Io { path, source } => Failure::of_setting("node.socket", &path, source),
         error => Failure::Usage(format!("node.socket: {error}")),
@@ -111,7 +111,7 @@ pub async fn run_node(
         disk,
         loads: Arc::new(Semaphore::new(LOADS_MAX)),
         miner: Miner::default(),
-        gather_deadline: None,
+        window_deadline: None,
         paths,
         link_events,
         incoming,
@@ -130,7 +130,7 @@ pub async fn run_node(
     server.shutdown(SHUTDOWN_GRACE).await;
     match &result {
         // Everything acknowledged is already durable. This writes the rest, to shorten the next start.
-        Ok(Ended { exit_code: 0, .. }) => disk.close().map_err(of_store)?,
+        Ok(NodeExit { exit_code: 0, .. }) => disk.close().map_err(of_store)?,
         // After corruption or a disk failure, write nothing more.
         _ => std::mem::forget(disk),
     }
@@ -155,8 +155,8 @@ fn node_config(
         batch_bytes_max: config.batch.bytes_max,
         incarnation: meta.incarnation,
         nonces_inline: NONCES_INLINE,
-        ahead_requests_min: AHEAD_REQUESTS_MIN,
-        gather_calls_min: GATHER_CALLS_MIN,
+        speculation_requests_min: SPECULATION_REQUESTS_MIN,
+        group_commit_requests_min: GROUP_COMMIT_REQUESTS_MIN,
         signers,
         checkpoint_ms: config.checkpoints.interval_ms,
         software: SOFTWARE.to_owned(),

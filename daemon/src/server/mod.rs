@@ -9,7 +9,7 @@ mod loading;
 use std::time::Instant;
 
 use raftbank_ledger::Block;
-use raftbank_node::driver::Ended;
+use raftbank_node::driver::NodeExit;
 use raftbank_proofs::{Join, SignerKey};
 use raftbank_service::config::Settings;
 use raftbank_service::log::{self, Logging};
@@ -40,7 +40,7 @@ pub fn serve(args: &Args, config: &Config, start: Start) -> Result<u8, Failure> 
     let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir)?;
     let data_dir = &config.node.data_dir;
     let (exit_code, reason, is_corrupt) = match open_and_run(args, config, start, &logging) {
-        Ok(Ended { exit_code, reason }) => (exit_code, reason, exit_code == EXIT_CORRUPT),
+        Ok(NodeExit { exit_code, reason }) => (exit_code, reason, exit_code == EXIT_CORRUPT),
         Err(failure) => {
             let failure = failure.at("node.data_dir", data_dir);
             (failure.exit_code(), failure.to_string(), matches!(failure, Failure::Corrupt(_)))
@@ -54,7 +54,7 @@ pub fn serve(args: &Args, config: &Config, start: Start) -> Result<u8, Failure> 
 }
 
 /// Opens the data directory and runs the node on it.
-fn open_and_run(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result<Ended, Failure> {
+fn open_and_run(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result<NodeExit, Failure> {
     let started = Instant::now();
     let (relays, secret) = relays::resolve(config, start.join.as_ref())?;
     let dir = &config.node.data_dir;

@@ -24,11 +24,12 @@ pub enum Action {
         /// The writes.
         batch: Batch,
     },
-    /// Report `Event::Gathered` after [`GATHER_WINDOW`](crate::GATHER_WINDOW). The timer may be dropped once another
-    /// window opens, or [`Node::gathering`](crate::Node::gathering) returns `None`.
-    Gather {
+    /// Report `Event::WindowExpired` after [`GROUP_COMMIT_WINDOW`](crate::GROUP_COMMIT_WINDOW). The timer may be
+    /// dropped once another window opens, or [`Node::group_commit_window`](crate::Node::group_commit_window) returns
+    /// `None`.
+    OpenWindow {
         /// The window's number.
-        turn: u64,
+        window: u64,
     },
     /// Read records from the store and report `Event::Loaded`.
     Load {
@@ -98,13 +99,13 @@ pub enum Notice {
         term: Term,
     },
     /// This leader has told a member to take over, on shutdown or at a client's request.
-    HandingOver {
+    TransferringLeadership {
         /// The successor.
         to: NodeId,
     },
-    /// A client has received its response. Emitted only with [`Node::tell_details`](crate::Node::tell_details), and
+    /// A client has received its response. Emitted only with [`Node::set_verbose`](crate::Node::set_verbose), and
     /// only after the response, so that a blocked log cannot delay an accepted request.
-    Answered {
+    Responded {
         /// The verb, and the request's id or subject.
         what: String,
         /// The leader to which it was forwarded.
@@ -112,7 +113,8 @@ pub enum Notice {
         /// How long the client waited.
         waited_ms: u64,
     },
-    /// A client is about to be told `duplicate`, although an earlier attempt by this node may have recorded its request.
+    /// A client is about to be told `duplicate`, although an earlier attempt by this node may have recorded its
+    /// request.
     PossibleDuplicate {
         /// Identifies the client's request.
         token: u64,
@@ -126,7 +128,7 @@ pub enum Notice {
         /// The number of requests in it.
         requests: usize,
         /// The accounts it changed, sorted by name, with the previous balance (`None` if just opened) and the new
-        /// state. Empty unless [`Node::tell_details`](crate::Node::tell_details) or a watcher asks for them.
+        /// state. Empty unless [`Node::set_verbose`](crate::Node::set_verbose) or a watcher asks for them.
         balances: Vec<(Account, Option<Balance>, AccountState)>,
     },
     /// A warning for the operator.

@@ -7,12 +7,12 @@ use raftbank_proofs::SignerKey;
 /// The default for [`NodeConfig::nonces_inline`]: enough for difficulties up to about 10 bits.
 pub const NONCES_INLINE: u64 = 4_096;
 
-/// The default for [`NodeConfig::ahead_requests_min`]: a few milliseconds of execution. Single requests from many
+/// The default for [`NodeConfig::speculation_requests_min`]: a few milliseconds of execution. Single requests from many
 /// clients stay far below it, and so share one fsync.
-pub const AHEAD_REQUESTS_MIN: usize = 1_024;
+pub const SPECULATION_REQUESTS_MIN: usize = 1_024;
 
-/// The default for [`NodeConfig::gather_calls_min`]: a lone client has nothing to share a block with.
-pub const GATHER_CALLS_MIN: usize = 2;
+/// The default for [`NodeConfig::group_commit_requests_min`]: a lone client has nothing to share a block with.
+pub const GROUP_COMMIT_REQUESTS_MIN: usize = 2;
 
 /// The settings of a [`Node`](crate::Node).
 #[derive(Clone, Debug)]
@@ -41,16 +41,16 @@ pub struct NodeConfig {
     pub nonces_inline: u64,
     /// With at least this many requests queued, the leader executes the next block while the previous one replicates.
     /// With fewer, waiting for more is better.
-    pub ahead_requests_min: usize,
+    pub speculation_requests_min: usize,
     /// A group commit window opens only if the clients just served and the queued requests add up to at least this.
-    pub gather_calls_min: usize,
+    pub group_commit_requests_min: usize,
     /// This node's signing keys: the one in the member list and, during a rotation, earlier or later ones.
     pub signers: Vec<SignerKey>,
     /// The interval between checkpoints; 0 disables them.
     pub checkpoint_ms: u64,
     /// The program's name and version, for `status`.
     pub software: String,
-    /// The highest feature level that this node supports: [`raftbank_ledger::LEVEL_MAX`], except where a simulation plays
-    /// an older binary.
+    /// The highest feature level that this node supports: [`raftbank_ledger::LEVEL_MAX`], except where a simulation
+    /// plays an older binary.
     pub level_max: u32,
 }

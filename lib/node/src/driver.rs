@@ -30,7 +30,7 @@ const SHARED_BYTES_MAX: usize = 440;
 
 /// A node's own decision to exit.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Ended {
+pub struct NodeExit {
     /// The exit code.
     pub exit_code: u8,
     /// The reason, for the log.
@@ -46,7 +46,7 @@ pub trait Ports {
         self.send(to, payload);
     }
     /// Observes an outgoing message and its encrypted frame, which is `None` without a session.
-    fn says(&mut self, _to: NodeId, _content: &[u8], _sealed: Option<&[u8]>) {}
+    fn trace(&mut self, _to: NodeId, _content: &[u8], _sealed: Option<&[u8]>) {}
     /// Queues a write. Once it is durable, call [`Driver::synced`] with its group or a later one.
     fn persist(&mut self, group: Option<u64>, batch: Batch);
     /// Queues a read that ends in [`Event::Loaded`]. Returns false if it cannot be queued now.
@@ -59,8 +59,9 @@ pub trait Ports {
     fn mine(&mut self, job: u64, header: Header) -> Option<Event>;
     /// Abandons a search for a nonce.
     fn cancel_mine(&mut self, job: u64);
-    /// Starts the timer of a group commit window, which ends in [`Event::Gathered`] unless the window closes first.
-    fn gather(&mut self, turn: u64);
+    /// Starts the timer of a group commit window, which ends in [`Event::WindowExpired`] unless the window closes
+    /// first.
+    fn open_window(&mut self, window: u64);
     /// Logs a notice.
     fn notice(&mut self, notice: Notice);
 }
@@ -187,7 +188,7 @@ impl Driver {
     }
 
     /// Performs all actions in order. Returns `Some` if the node has stopped, in which case later actions are dropped.
-    pub fn perform(&mut self, ports: &mut impl Ports) -> Option<Ended> {
+    pub fn perform(&mut self, ports: &mut impl Ports) -> Option<NodeExit> {
         for (to, handshake) in self.handshakes.drain(..) {
             ports.send(to, handshake);
         }
@@ -216,16 +217,16 @@ impl Driver {
                 }
                 Action::Reply { token, reply, last } => {
                     if !ports.reply(token, reply, last) && !last {
-                        self.events.push_back(Event::ApiGone { token });
+                        self.events.push_back(Event::ClientGone { token });
                     }
                 }
                 Action::Lookup(lookup) => self.events.extend(ports.lookup(lookup)),
                 Action::Mine { job, header } => self.events.extend(ports.mine(job, header)),
                 Action::CancelMine { job } => ports.cancel_mine(job),
-                Action::Gather { turn } => ports.gather(turn),
+                Action::OpenWindow { window } => ports.open_window(window),
                 Action::Notice(notice) => ports.notice(notice),
                 Action::Stop { exit_code, reason } => {
-                    ended = Some(Ended { exit_code, reason });
+                    ended = Some(NodeExit { exit_code, reason });
                     break;
                 }
             }
@@ -241,7 +242,7 @@ impl Driver {
         }
         let packed = pack(messages);
         let sealed = self.channels.seal(to.0, &packed);
-        parts(&packed).into_iter().flatten().for_each(|message| ports.says(to, message, sealed.as_deref()));
+        parts(&packed).into_iter().flatten().for_each(|message| ports.trace(to, message, sealed.as_deref()));
         match sealed {
             Some(sealed) if again => ports.send_again(to, sealed),
             Some(sealed) => ports.send(to, sealed),

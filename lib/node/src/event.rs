@@ -53,7 +53,7 @@ pub enum Event {
         request: Routed,
     },
     /// A client has disconnected.
-    ApiGone {
+    ClientGone {
         /// The token of its request.
         token: u64,
     },
@@ -92,10 +92,10 @@ pub enum Event {
         /// The nonce; `None` if the search ended without one.
         nonce: Option<u64>,
     },
-    /// The window opened by `Action::Gather` has expired.
-    Gathered {
+    /// The window opened by `Action::OpenWindow` has expired.
+    WindowExpired {
         /// The window's number.
-        turn: u64,
+        window: u64,
     },
     /// Shut down gracefully: finish the block in flight, transfer leadership and respond to this node's clients.
     /// `Action::Stop` with exit code 0 follows within two seconds.

@@ -9,7 +9,7 @@
 //! 1. `requests/routing.rs` parses and tracks the request. A follower forwards it to the leader, which queues it.
 //! 2. `blocks/propose.rs` executes everything that is queued and proposes it to consensus as one block.
 //! 3. On every node, `step.rs` takes the new log record from consensus, `blocks/chain.rs` validates it, and
-//! `blocks/log_writer.rs` requests the fsync that must precede its acknowledgement.
+//!    `blocks/log_writer.rs` requests the fsync that must precede its acknowledgement.
 //! 4. Once a quorum has synced it, `blocks/commit.rs` applies the block and responds to its requests.
 //!
 //! # Modules
@@ -27,7 +27,7 @@
 //! | `checkpoints` | signing and distributing checkpoints |
 //! | `health` | findings, `status`, `doctor` and `watch` |
 //! | `rules` | the safety rules that mutation testing covers |
-//! | [`driver`], [`pace`] | the event loop's order of work, shared by the daemon and the simulator |
+//! | [`driver`], [`ticker`] | the event loop's order of work, shared by the daemon and the simulator |
 //!
 //! A component, such as `Batcher` or `Peers`, changes only its own state and does not know the [`Node`]. It emits
 //! actions through the `Context` and returns whatever other components must react to. Files with an `impl Node` connect
@@ -49,7 +49,6 @@ mod leadership;
 mod membership;
 pub mod message;
 mod node;
-pub mod pace;
 mod peers;
 mod reads;
 mod requests;
@@ -60,10 +59,11 @@ mod step;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+pub mod ticker;
 
 pub use self::action::{Action, Lookup, Notice};
-pub use self::blocks::group_commit::GATHER_WINDOW;
-pub use self::config::{AHEAD_REQUESTS_MIN, GATHER_CALLS_MIN, NONCES_INLINE, NodeConfig};
+pub use self::blocks::group_commit::GROUP_COMMIT_WINDOW;
+pub use self::config::{GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, NodeConfig, SPECULATION_REQUESTS_MIN};
 pub use self::event::{Event, LinkChange, Now};
 pub use self::membership::roster::roster;
 pub use self::node::{Node, protocol};

@@ -121,8 +121,8 @@ impl Node {
         (node, actions)
     }
 
-    /// Enables [`Notice::Answered`] for each client request, and the balances in [`Notice::Committed`].
-    pub fn tell_details(&mut self, verbose: bool) {
+    /// Enables [`Notice::Responded`] for each client request, and the balances in [`Notice::Committed`].
+    pub fn set_verbose(&mut self, verbose: bool) {
         self.cx.set_verbose(verbose);
     }
 
@@ -190,12 +190,12 @@ impl Node {
     }
 
     /// Returns the latest checkpoint of this node's chain.
-    pub fn head(&self) -> Option<&Checkpoint> {
+    pub fn checkpoint(&self) -> Option<&Checkpoint> {
         self.checkpoints.latest()
     }
 
-    /// Returns the open group commit window, which still needs its [`Event::Gathered`].
-    pub fn gathering(&self) -> Option<u64> {
+    /// Returns the open group commit window, which still needs its [`Event::WindowExpired`].
+    pub fn group_commit_window(&self) -> Option<u64> {
         self.batcher.open_window_id()
     }
 

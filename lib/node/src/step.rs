@@ -43,7 +43,7 @@ impl Node {
             Event::Damaged { from } => self.peers.record_drop(from, DropReason::Damaged, &self.cx),
             Event::Link(change) => self.link_changed(change),
             Event::Api { token, request } => self.client_request(token, request),
-            Event::ApiGone { token } => {
+            Event::ClientGone { token } => {
                 self.watchers.forget(token, &mut self.cx);
                 self.checkpoints.forget_client(token);
                 self.tracker.forget_client(token);
@@ -54,7 +54,7 @@ impl Node {
             Event::Fetched { job, fetched } => self.fetched(job, fetched),
             Event::Archived { height } => self.archived(height),
             Event::Mined { job, nonce } => self.mined(job, nonce),
-            Event::Gathered { turn } => self.batcher.window_expired(turn),
+            Event::WindowExpired { window } => self.batcher.window_expired(window),
             Event::Shutdown => self.leadership.begin_shutdown(self.cx.now_ms()),
         }
         self.run_consensus();
@@ -201,7 +201,7 @@ impl Node {
             ),
             consensus::Event::HandingOver(to) => {
                 self.transfer_sent();
-                self.cx.notice(Notice::HandingOver { to });
+                self.cx.notice(Notice::TransferringLeadership { to });
             }
             consensus::Event::TransferFailed => match self.transfer.take() {
                 Some(transfer) => self.transfer_timed_out(transfer),

@@ -9,7 +9,7 @@ use raftbank_consensus::{NodeId, Role};
 use raftbank_ledger::{Genesis, Seed};
 use raftbank_node::driver::Load;
 use raftbank_node::testing::{Effect, Host};
-use raftbank_node::{AHEAD_REQUESTS_MIN, Event as NodeEvent, LinkChange, NONCES_INLINE, NodeConfig, Notice, Now};
+use raftbank_node::{Event as NodeEvent, LinkChange, NONCES_INLINE, NodeConfig, Notice, Now, SPECULATION_REQUESTS_MIN};
 use raftbank_store::{Expected, Meta, SledReader, SledStore, Store};
 
 use super::tally::{Meter, Part, Tally};
@@ -62,9 +62,9 @@ impl World {
             genesis: genesis.block()?,
             batch_requests_max: 8_192,
             nonces_inline: NONCES_INLINE,
-            ahead_requests_min: AHEAD_REQUESTS_MIN,
+            speculation_requests_min: SPECULATION_REQUESTS_MIN,
             // The workload determines the size of a block.
-            gather_calls_min: usize::MAX,
+            group_commit_requests_min: usize::MAX,
             checkpoint_ms: 100,
         };
         let mut kernel = Kernel::new(Rng::new(1), genesis.members.len(), false);

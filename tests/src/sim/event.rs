@@ -74,10 +74,10 @@ pub enum Event {
         nonce: Option<u64>,
     },
     /// A node's group-commit window closes.
-    Gathered {
+    WindowExpired {
         node: NodeId,
         epoch: u64,
-        turn: u64,
+        window: u64,
     },
     Link {
         node: NodeId,

@@ -29,9 +29,9 @@ pub struct ClusterSpec {
     /// As in [`NodeConfig`].
     pub nonces_inline: u64,
     /// As in [`NodeConfig`].
-    pub ahead_requests_min: usize,
+    pub speculation_requests_min: usize,
     /// As in [`NodeConfig`].
-    pub gather_calls_min: usize,
+    pub group_commit_requests_min: usize,
     /// As in [`NodeConfig`].
     pub checkpoint_ms: u64,
 }
@@ -56,8 +56,8 @@ impl ClusterSpec {
             batch_bytes_max: 1 << 20,
             incarnation,
             nonces_inline: self.nonces_inline,
-            ahead_requests_min: self.ahead_requests_min,
-            gather_calls_min: self.gather_calls_min,
+            speculation_requests_min: self.speculation_requests_min,
+            group_commit_requests_min: self.group_commit_requests_min,
             signers: vec![signer(id.0.into())],
             checkpoint_ms: self.checkpoint_ms,
             software: "sim/0.2.0".to_owned(),

@@ -75,8 +75,8 @@ impl World {
             level: genesis.level,
             batch_requests_max: rng.pick(&[1, 2, 100]),
             nonces_inline: rng.pick(&[0, 1, 4_096, 4_096]),
-            ahead_requests_min: rng.pick(&[1, 3, usize::MAX]),
-            gather_calls_min: rng.pick(&[1, 2, usize::MAX]),
+            speculation_requests_min: rng.pick(&[1, 3, usize::MAX]),
+            group_commit_requests_min: rng.pick(&[1, 2, usize::MAX]),
             checkpoint_ms: rng.pick(&[0, 50, 100, 100, 1_000]),
         };
         let sync_us = rng.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
@@ -142,7 +142,7 @@ impl World {
     /// Whether every node has a checkpoint of at least `size` blocks, or checkpoints are disabled.
     pub fn all_have_checkpoint(&self, size: u64) -> bool {
         let has = |machine: &Machine| {
-            let head = machine.process.as_ref().and_then(|process| process.node.head());
+            let head = machine.process.as_ref().and_then(|process| process.node.checkpoint());
             head.is_some_and(|head| head.head.size >= size)
         };
         self.spec.checkpoint_ms == 0 || self.member_machines().all(has)
@@ -169,7 +169,7 @@ impl World {
             | Event::LookupFailed { node, epoch }
             | Event::Query { node, epoch, .. }
             | Event::Mined { node, epoch, .. }
-            | Event::Gathered { node, epoch, .. }
+            | Event::WindowExpired { node, epoch, .. }
             | Event::Link { node, epoch, .. }
             | Event::Connect { node, epoch, .. }
             | Event::Api { node, epoch, .. }
@@ -312,7 +312,7 @@ impl World {
                 process.mining = process.mining.filter(|mining| *mining != job);
                 process.driver.push(node::Event::Mined { job, nonce });
             }
-            Event::Gathered { turn, .. } => process.driver.push(node::Event::Gathered { turn }),
+            Event::WindowExpired { window, .. } => process.driver.push(node::Event::WindowExpired { window }),
             Event::Link { change, .. } => process.driver.link(change, now),
             Event::Connect { relay, .. } => {
                 if !self.relays[relay] {
@@ -336,7 +336,7 @@ impl World {
                 }
                 process.driver.push(node::Event::Api { token, request: request.into() });
             }
-            Event::ApiGone { token, .. } => process.driver.push(node::Event::ApiGone { token }),
+            Event::ApiGone { token, .. } => process.driver.push(node::Event::ClientGone { token }),
             Event::Terminate { .. } => {
                 process.stopping = true;
                 process.driver.push(node::Event::Shutdown);
@@ -430,9 +430,9 @@ impl World {
                         process.mining = process.mining.filter(|mining| *mining != job);
                     }
                 }
-                Effect::OpenWindow(turn) => {
+                Effect::OpenWindow(window) => {
                     let delay_us = self.kernel.rng.pick(&[100, 700, 5_000]);
-                    self.later(delay_us, Event::Gathered { node, epoch, turn });
+                    self.later(delay_us, Event::WindowExpired { node, epoch, window });
                 }
                 Effect::Notice(notice) => self.noticed(node, &notice)?,
             }
@@ -443,7 +443,7 @@ impl World {
     /// Checks the node's newest checkpoint.
     fn head(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(process) = self.machines[node.place()].process.as_mut() else { return Ok(()) };
-        let head = process.host.node.head();
+        let head = process.host.node.checkpoint();
         if head == process.head.as_ref() {
             return Ok(());
         }
@@ -475,7 +475,7 @@ impl World {
             let is_asking = |client: &&mut Client| client.token.is_some_and(|(.., open)| open == *token);
             self.clients.iter_mut().filter(is_asking).for_each(|client| client.is_in_doubt = true);
         }
-        if let Notice::HandingOver { to } = notice
+        if let Notice::TransferringLeadership { to } = notice
             && let Some(process) = &self.machine(node).process
         {
             let (_, _, term) = process.node.role();

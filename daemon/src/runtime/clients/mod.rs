@@ -71,7 +71,7 @@ impl Clients {
         }
         match request.route {
             Route::Local(LocalRequest::ExpiredHolds { after, until_ms }) if state.archived().is_some() => {
-                workers.expired_holds(node.expired(after.clone(), until_ms), after, until_ms, responder);
+                workers.expired_holds(node.expired_holds(after.clone(), until_ms), after, until_ms, responder);
             }
             Route::Leader(_) | Route::Local(_) => {
                 let token = self.next_token;
@@ -121,7 +121,7 @@ impl Clients {
         for token in &gone {
             self.waiting.remove(token);
         }
-        gone.into_iter().map(|token| Event::ApiGone { token }).collect()
+        gone.into_iter().map(|token| Event::ClientGone { token }).collect()
     }
 
     /// The connected clients of a lower feature level, if they have changed since the last call.

@@ -147,7 +147,7 @@ impl Batcher {
     /// Returns whether enough is queued to execute the next block speculatively. True at most once per block.
     pub fn begin_speculation(&mut self, tracker: &RequestTracker, cx: &Context) -> bool {
         let begins = self.speculation == Speculation::Allowed
-            && self.waiting_requests(tracker, cx) >= cx.config().ahead_requests_min;
+            && self.waiting_requests(tracker, cx) >= cx.config().speculation_requests_min;
         if begins {
             self.speculation = Speculation::Attempted;
         }
@@ -162,7 +162,7 @@ impl Batcher {
         let mut waiting = 0;
         for ticket in &self.queue {
             waiting += tracker.get(*ticket).map_or(0, |tracked| tracked.kind.count());
-            if waiting >= cx.config().ahead_requests_min.max(MANY_REQUESTS_MAX) {
+            if waiting >= cx.config().speculation_requests_min.max(MANY_REQUESTS_MAX) {
                 break;
             }
         }
@@ -174,7 +174,7 @@ impl Batcher {
     fn fills_block(&self, tracker: &RequestTracker, cx: &Context) -> bool {
         let config = cx.config();
         tracker.bytes() >= config.batch_bytes_max
-            || self.waiting_requests(tracker, cx) >= config.ahead_requests_min.min(config.batch_requests_max)
+            || self.waiting_requests(tracker, cx) >= config.speculation_requests_min.min(config.batch_requests_max)
     }
 
     /// Dequeues what fits into one block. A client batch is never split. One that exceeds the configured block size
@@ -297,14 +297,14 @@ impl Batcher {
     /// Opens a group commit window after a commit, if the clients just served are likely to send more.
     pub fn open_window(&mut self, responded: usize, tracker: &RequestTracker, cx: &mut Context) {
         let waiting = self.queue.len();
-        if responded + waiting < cx.config().gather_calls_min
+        if responded + waiting < cx.config().group_commit_requests_min
             || self.speculative.is_some()
             || self.fills_block(tracker, cx)
         {
             return;
         }
         if let Some(window) = self.group_commit.open(responded, waiting, cx.config().batch_requests_max) {
-            cx.act(Action::Gather { turn: window });
+            cx.act(Action::OpenWindow { window });
         }
     }
 

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 /// The length of a window. The runtime's timer rounds it up to a whole millisecond.
-pub const GATHER_WINDOW: Duration = Duration::from_micros(500);
+pub const GROUP_COMMIT_WINDOW: Duration = Duration::from_micros(500);
 
 /// The most blocks between two windows.
 const BACKOFF_MAX: u32 = 63;

@@ -75,12 +75,12 @@ impl Machine {
             batch_requests_max: 5,
             batch_bytes_max: 70_000,
             nonces_inline: self.nonces_inline,
-            ahead_requests_min: 2,
+            speculation_requests_min: 2,
             checkpoint_ms: 50,
             ..config(self.id, &self.cluster, self.incarnation)
         };
         let mut host = Host::start(config, opened, [self.id; 32], now);
-        host.node.tell_details(true);
+        host.node.set_verbose(true);
         (self.height, self.archive) = (host.node.state().tip().height, None);
         self.host = Some(host);
         // Messages sent at startup are dropped. The first tick repeats them.
@@ -173,7 +173,7 @@ impl Machine {
                     self.outstanding.remove(token);
                 }
             }
-            Effect::Notice(Notice::Warning(text) | Notice::Info(text) | Notice::Answered { what: text, .. }) => {
+            Effect::Notice(Notice::Warning(text) | Notice::Info(text) | Notice::Responded { what: text, .. }) => {
                 assert!(!text.chars().any(char::is_control), "a control character in the log: {text:?}");
                 if text.starts_with("impossible: ") {
                     observed.impossible = Some(text.clone());

@@ -142,7 +142,7 @@ impl World {
             assert!(self.is_tampered || known == hash, "n{} has another block {height}", id + 1);
         }
         let host = self.machines[usize::from(id)].host();
-        if let Some(Head { size, root, .. }) = host.and_then(|host| host.node.head()).map(|head| &head.head) {
+        if let Some(Head { size, root, .. }) = host.and_then(|host| host.node.checkpoint()).map(|head| &head.head) {
             let known = *self.checkpoints.entry(*size).or_insert(*root);
             assert!(self.is_tampered || known == *root, "n{} has another checkpoint of {size} blocks", id + 1);
         }
@@ -218,7 +218,7 @@ impl World {
             16 => {
                 let token = program.byte().into();
                 self.machines[at].outstanding.remove(&token);
-                self.event(id, Event::ApiGone { token });
+                self.event(id, Event::ClientGone { token });
             }
             17 => {
                 self.machines[at].slow_disk ^= true;

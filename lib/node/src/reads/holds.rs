@@ -39,7 +39,7 @@ impl Node {
 
     /// Lists the holds that expired after `after` and up to `until_ms`. Omits those that are evicted: the caller adds
     /// them from the archive.
-    pub fn expired(&self, (after_ms, id): (u64, String), until_ms: u64) -> NodeReply {
+    pub fn expired_holds(&self, (after_ms, id): (u64, String), until_ms: u64) -> NodeReply {
         let id = match Some(id).filter(|id| !id.is_empty()).map(|id| RequestId::parse(&id)).transpose() {
             Ok(id) => id,
             Err(error) => return failed(FailKind::Usage, "bad_id", &error.to_string()),

@@ -57,8 +57,8 @@ impl RequestTracker {
         self.inclusions.commit(index, term, height);
     }
 
-    /// Clears `duplicate` on the entries that this very request has put into the chain. Returns whether the flag remains
-    /// on one for which that cannot be ruled out.
+    /// Clears `duplicate` on the entries that this very request has put into the chain. Returns whether the flag
+    /// remains on one for which that cannot be ruled out.
     pub(super) fn clear_own_copies(&self, ticket: Ticket, reply: &mut NodeReply, cx: &Context) -> bool {
         match reply {
             NodeReply::Written(written) if written.duplicate => self.clear_each(ticket, [written], cx),

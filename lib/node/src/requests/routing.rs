@@ -55,7 +55,7 @@ impl Node {
             LocalRequest::Assets(accounts) => self.assets(&accounts),
             LocalRequest::OpenHolds { account, after } => self.list_holds(account.as_deref(), after),
             LocalRequest::HoldsById(ids) => return self.query_ids(token, IdQuery::Holds, &ids),
-            LocalRequest::ExpiredHolds { after, until_ms } => self.expired(after, until_ms),
+            LocalRequest::ExpiredHolds { after, until_ms } => self.expired_holds(after, until_ms),
             LocalRequest::Refunded(ids) => return self.query_ids(token, IdQuery::Refunds, &ids),
             LocalRequest::RefundTotals(ids) => return self.query_ids(token, IdQuery::RefundTotals, &ids),
             LocalRequest::DryRun { write, is_explained } => return self.begin_dry_run(token, write, is_explained),

@@ -139,7 +139,7 @@ impl TrackedRequest {
         if cx.is_verbose() && self.origin.is_client() {
             let forwarded_to = if let Stage::Forwarded { to, .. } = self.stage { Some(to) } else { None };
             let (what, waited_ms) = (self.kind.to_string(), cx.since_ms(self.received_ms));
-            cx.notice(Notice::Answered { what, forwarded_to, waited_ms });
+            cx.notice(Notice::Responded { what, forwarded_to, waited_ms });
         }
     }
 }

@@ -8,7 +8,7 @@ use raftbank_ledger::{Block, Engine, Genesis, Hash, MemberKey, NodeName};
 use raftbank_log::{MemoryDisk, Meta};
 use raftbank_proofs::{KeyKind, SignerKey, node_key_name};
 
-use crate::config::{AHEAD_REQUESTS_MIN, GATHER_CALLS_MIN, NONCES_INLINE, NodeConfig};
+use crate::config::{GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, NodeConfig, SPECULATION_REQUESTS_MIN};
 use crate::event::LinkChange;
 
 /// The length of a tick.
@@ -52,8 +52,8 @@ pub fn config(id: u8, cluster: &Hash, incarnation: u64) -> NodeConfig {
         batch_bytes_max: 1 << 20,
         incarnation,
         nonces_inline: NONCES_INLINE,
-        ahead_requests_min: AHEAD_REQUESTS_MIN,
-        gather_calls_min: GATHER_CALLS_MIN,
+        speculation_requests_min: SPECULATION_REQUESTS_MIN,
+        group_commit_requests_min: GROUP_COMMIT_REQUESTS_MIN,
         signers: vec![signer(id, cluster)],
         checkpoint_ms: 100,
         software: "test/0.2.0".into(),

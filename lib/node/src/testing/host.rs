@@ -6,7 +6,7 @@ use raftbank_log::{Batch, MemoryReader, MemoryStore, Opened, Reader, Store, Stor
 use super::archive::Archive;
 use super::outbox::{Effect, Outbox};
 use crate::config::NodeConfig;
-use crate::driver::{Driver, Ended, Load};
+use crate::driver::{Driver, Load, NodeExit};
 use crate::event::{Event, Now};
 use crate::node::Node;
 
@@ -43,7 +43,7 @@ impl<S: Store, R: Reader> Host<S, R> {
     }
 
     /// Handles all queued events and records the results in the outbox. Returns `Some` if the node has exited.
-    pub fn turn(&mut self, now: Now) -> Option<Ended> {
+    pub fn turn(&mut self, now: Now) -> Option<NodeExit> {
         self.driver.step(&mut self.node, || now);
         self.driver.perform(&mut self.outbox)
     }
@@ -126,7 +126,7 @@ impl<S: Store, R: Reader> Host<S, R> {
             Effect::Mine(job, header) => {
                 self.driver.push(Event::Mined { job, nonce: pow::mine(&header, header.nonce, 1 << 24) });
             }
-            Effect::OpenWindow(turn) => self.driver.push(Event::Gathered { turn }),
+            Effect::OpenWindow(window) => self.driver.push(Event::WindowExpired { window }),
             Effect::Frame(..)
             | Effect::Message(..)
             | Effect::Reply { .. }

@@ -68,7 +68,7 @@ impl Ports for Outbox {
         self.effects.push(Effect::Frame(to, payload));
     }
 
-    fn says(&mut self, to: NodeId, content: &[u8], _: Option<&[u8]>) {
+    fn trace(&mut self, to: NodeId, content: &[u8], _: Option<&[u8]>) {
         if self.records_plaintext {
             self.effects.push(Effect::Message(to, content.to_vec()));
         }
@@ -106,8 +106,8 @@ impl Ports for Outbox {
         self.effects.push(Effect::CancelMine(job));
     }
 
-    fn gather(&mut self, turn: u64) {
-        self.effects.push(Effect::OpenWindow(turn));
+    fn open_window(&mut self, window: u64) {
+        self.effects.push(Effect::OpenWindow(window));
     }
 
     fn notice(&mut self, notice: Notice) {

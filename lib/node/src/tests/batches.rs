@@ -7,7 +7,7 @@ use raftbank_consensus::Role;
 use raftbank_ledger::{Hash, MemberChange, Operation};
 
 use super::cluster::{Cluster, account, balance, balance_of, credit, money, open, request, transfer};
-use crate::AHEAD_REQUESTS_MIN;
+use crate::SPECULATION_REQUESTS_MIN;
 
 pub(super) fn pack(requests: &[(&str, Operation)]) -> NodeRequest {
     pack_within(3_000, requests)
@@ -199,7 +199,7 @@ fn long_queue_is_executed_speculatively() {
     let (mut cluster, leader) = Cluster::with_leader(3);
     cluster.stall_syncs(0..3);
     let first = cluster.write(leader, "first", credit("alice", 7));
-    let ids: Vec<String> = (0..AHEAD_REQUESTS_MIN).map(|number| format!("r{number}")).collect();
+    let ids: Vec<String> = (0..SPECULATION_REQUESTS_MIN).map(|number| format!("r{number}")).collect();
     let mut requests: Vec<(&str, Operation)> = ids.iter().map(|id| (id.as_str(), credit("alice", 1))).collect();
     // A duplicate of the request in flight, and a debit that depends on it.
     requests.push(("first", credit("alice", 7)));
@@ -213,7 +213,7 @@ fn long_queue_is_executed_speculatively() {
     let Some(NodeReply::WrittenMany { results }) = cluster.replies[leader].get(&second) else { panic!() };
     let [.., duplicate, spend] = &results[..] else { panic!("{results:?}") };
     assert_eq!(duplicate, &at(WriteOutcome::Committed, 2, 0, true));
-    assert_eq!(spend, &at(WriteOutcome::Committed, 3, AHEAD_REQUESTS_MIN as u32, false));
+    assert_eq!(spend, &at(WriteOutcome::Committed, 3, SPECULATION_REQUESTS_MIN as u32, false));
     assert!(matches!(&cluster.replies[leader][&third], NodeReply::Written(Written { height: 4, .. })));
     // The followers learn of the last commit at the next tick.
     cluster.resume_syncs(0..3);
@@ -227,7 +227,7 @@ fn speculative_block_on_a_lost_parent_goes_to_the_next_leader() {
     let (mut cluster, leader) = Cluster::with_leader(3);
     cluster.isolate(leader);
     let first = cluster.send(leader, pack_within(30_000, &[("first", credit("alice", 7))]));
-    let ids: Vec<String> = (0..AHEAD_REQUESTS_MIN).map(|number| format!("r{number}")).collect();
+    let ids: Vec<String> = (0..SPECULATION_REQUESTS_MIN).map(|number| format!("r{number}")).collect();
     let requests: Vec<(&str, Operation)> = ids.iter().map(|id| (id.as_str(), credit("alice", 1))).collect();
     let second = cluster.send(leader, pack_within(30_000, &requests));
     assert!(cluster.node(leader).batcher.unproposed().next().is_some(), "executed on top of a block that will be lost");
@@ -243,6 +243,6 @@ fn speculative_block_on_a_lost_parent_goes_to_the_next_leader() {
         assert!(results.iter().all(|result| code(result) == "committed"));
     }
     cluster.assert_same_tips();
-    let sum = 107 + AHEAD_REQUESTS_MIN as i128;
+    let sum = 107 + SPECULATION_REQUESTS_MIN as i128;
     assert_eq!(cluster.balance_at(leader, "alice"), Some(sum));
 }

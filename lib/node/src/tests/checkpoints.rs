@@ -16,7 +16,7 @@ fn keys(members: usize) -> Keys {
 }
 
 fn size(cluster: &Cluster, at: usize) -> u64 {
-    cluster.node(at).head().map_or(0, |head| head.head.size)
+    cluster.node(at).checkpoint().map_or(0, |head| head.head.size)
 }
 
 /// Takes the messages from one node to another off the wire.
@@ -70,14 +70,14 @@ fn every_node_has_a_checkpoint_that_an_auditor_accepts() {
     for members in 1..=5 {
         let (mut cluster, leader) = setup(members);
         for at in 0..members {
-            let head = cluster.node(at).head().expect("a checkpoint");
+            let head = cluster.node(at).checkpoint().expect("a checkpoint");
             assert_eq!(head.head.size, 2, "{members} members");
             assert_eq!(head.head.root, cluster.node(at).state().log().root());
             let signers = head.check(&keys(members)).expect("valid signatures").len();
             assert_eq!(signers, members / 2 + 1, "exactly a quorum");
             let token = cluster.send(at, checkpoint(2, 0));
             let NodeReply::Checkpoint { note } = &cluster.replies[at][&token] else { panic!("no checkpoint") };
-            assert_eq!(*note, cluster.node(at).head().unwrap().to_string());
+            assert_eq!(*note, cluster.node(at).checkpoint().unwrap().to_string());
         }
         // Without a new block, no signatures are requested.
         cluster.wire.clear();
@@ -114,7 +114,7 @@ fn isolated_node_keeps_its_checkpoint_and_times_out_on_a_newer_one() {
     cluster.blocked.clear();
     cluster.run_ms(3_000);
     assert!(matches!(cluster.replies[lost][&token], NodeReply::Checkpoint { .. }));
-    assert_eq!(cluster.node(lost).head().unwrap().head, cluster.node(leader).head().unwrap().head);
+    assert_eq!(cluster.node(lost).checkpoint().unwrap().head, cluster.node(leader).checkpoint().unwrap().head);
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn checkpoint_without_a_valid_quorum_is_not_adopted() {
         cluster.mono_ms += 200; // outlast the penalty for an invalid checkpoint
         cluster.event(victim, Event::Tick);
         cluster.inject(liar, victim, Body::Head { note: checkpoint.to_string() });
-        cluster.node(victim).head().unwrap().head.size
+        cluster.node(victim).checkpoint().unwrap().head.size
     };
     let keys_of = |ids: &[usize]| -> Vec<SignerKey> { ids.iter().map(|id| signer(*id, &genesis)).collect() };
     let (cluster_id, root) = (genesis.hash(), Hash([9; 32]));
@@ -208,7 +208,7 @@ fn checkpoint_without_a_valid_quorum_is_not_adopted() {
     assert!(is_committed(&cluster.execute(leader, "more", credit("alice", 5))));
     cluster.run_ms(2_000);
     let own = cluster.node(victim).state().log().root();
-    assert_eq!(cluster.node(victim).head().unwrap().head, Head { cluster_id, size: 3, root: own });
+    assert_eq!(cluster.node(victim).checkpoint().unwrap().head, Head { cluster_id, size: 3, root: own });
     assert!(cluster.warnings[victim].iter().any(|text| text.starts_with("impossible: a quorum")));
     // Notes that cannot be parsed.
     cluster.warnings[victim].clear();
@@ -254,7 +254,7 @@ fn disabled_checkpoints_are_explained_to_clients() {
     let leader = cluster.leader();
     assert!(is_committed(&cluster.execute(leader, "open", open("alice"))));
     cluster.run_ms(1_000);
-    assert!(cluster.nodes().all(|node| node.head().is_none()));
+    assert!(cluster.nodes().all(|node| node.checkpoint().is_none()));
     let token = cluster.send(leader, checkpoint(1, 0));
     let NodeReply::Failed(ApiError { code, message, .. }) = &cluster.replies[leader][&token] else {
         panic!("a checkpoint")
@@ -269,7 +269,7 @@ fn waiters_are_bounded_and_released_on_disconnect_and_shutdown() {
     let gone = cluster.send(leader, checkpoint(9, 1_000));
     let waiting = cluster.send(leader, checkpoint(9, u32::MAX));
     let far = cluster.send(leader, checkpoint(u64::MAX, u32::MAX));
-    cluster.event(leader, Event::ApiGone { token: gone });
+    cluster.event(leader, Event::ClientGone { token: gone });
     cluster.run_ms(2_000);
     assert!(cluster.replies[leader].is_empty() || !cluster.replies[leader].contains_key(&gone));
     let many: Vec<u64> = (0..1_100).map(|_| cluster.send(leader, checkpoint(9, u32::MAX))).collect();

@@ -206,7 +206,7 @@ impl Cluster {
     fn perform(&mut self, id: usize, effect: Effect) {
         match (effect, &mut self.windows, self.slow_lookups.get_mut(&id)) {
             (Effect::Message(to, payload), ..) => self.wire.push_back((id, to.place(), payload)),
-            (Effect::OpenWindow(turn), Some(windows), _) => windows.push((id, turn)),
+            (Effect::OpenWindow(window), Some(windows), _) => windows.push((id, window)),
             (Effect::Lookup(lookup), _, Some(slow)) => {
                 slow.push(Event::Fetched { job: lookup.job, fetched: self.archives[&id].fetch(lookup.ids) });
             }
@@ -217,7 +217,7 @@ impl Cluster {
                 assert!(self.replies[id].insert(token, reply).is_none(), "one response per token");
             }
             (Effect::Notice(Notice::Warning(text)), ..) => self.warnings[id].push(text),
-            (Effect::Notice(Notice::HandingOver { to }), ..) => self.successors[id].push(to),
+            (Effect::Notice(Notice::TransferringLeadership { to }), ..) => self.successors[id].push(to),
             (effect, ..) => self.hosts[id].complete(effect, self.archives.get(&id)),
         }
     }

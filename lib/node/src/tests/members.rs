@@ -196,7 +196,7 @@ fn checkpoints_are_signed_by_the_previous_voters() {
         cluster.write(leader, &format!("b{number}"), credit("alice", 1));
         cluster.run_ms(10);
         for at in [leader, new] {
-            let Some(head) = cluster.node(at).head() else { continue };
+            let Some(head) = cluster.node(at).checkpoint() else { continue };
             head.check(&keys(&cluster, leader, head.head.size - 1)).expect("signed by a quorum of them");
         }
     }
@@ -307,7 +307,7 @@ fn rekeyed_member_signs_with_its_new_key() {
     assert_eq!(members(&cluster, leader).unsigned(), None, "both of the old voters have signed");
     assert!(is_committed(&cluster.execute(leader, "b", credit("alice", 1))));
     cluster.run_ms(1_000);
-    let head = cluster.node(leader).head().unwrap();
+    let head = cluster.node(leader).checkpoint().unwrap();
     assert_eq!(head.head.size, cluster.node(leader).state().log().size());
     head.check(&keys(&cluster, leader, u64::MAX)).expect("the new keys");
     assert!(members(&cluster, leader).iter().all(|(_, member)| member.role == MemberRole::Voter));

@@ -52,7 +52,7 @@ fn watchers_receive_only_the_events_that_they_asked_for() {
     let without_balances = cluster.events[&all].iter().filter(|event| !matches!(event, WatchEvent::Balance { .. }));
     assert!(without_balances.eq(&cluster.events[&blocks]));
 
-    cluster.event(others[new], Event::ApiGone { token: tracers[new] });
+    cluster.event(others[new], Event::ClientGone { token: tracers[new] });
     let before = cluster.events[&tracers[new]].len();
     cluster.run_ms(1_000);
     assert_eq!(cluster.events[&tracers[new]].len(), before, "it has disconnected");

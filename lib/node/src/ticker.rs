@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// The tick schedule of one node. Times are durations since any fixed origin of a monotonic clock.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct Ticker {
     tick: Duration,
     /// When the next undelivered tick is due.
     next: Duration,
@@ -19,7 +19,7 @@ pub struct Pace {
     quiet: u32,
 }
 
-impl Pace {
+impl Ticker {
     /// Starts with a tick that is due `now`. `tick` must be above zero.
     pub fn new(tick: Duration, now: Duration) -> Self {
         Self { tick, next: now, quiet: 0 }
@@ -50,7 +50,7 @@ impl Pace {
 mod tests {
     use std::time::Duration;
 
-    use super::Pace;
+    use super::Ticker;
 
     const TICK: Duration = Duration::from_millis(10);
 
@@ -60,44 +60,44 @@ mod tests {
 
     #[test]
     fn busy_node_gets_every_tick_on_time() {
-        let mut pace = Pace::new(TICK, ms(100));
-        let delivered: Vec<u32> = (95..135).step_by(5).map(|now| pace.pass(ms(now))).collect();
+        let mut ticker = Ticker::new(TICK, ms(100));
+        let delivered: Vec<u32> = (95..135).step_by(5).map(|now| ticker.pass(ms(now))).collect();
         assert_eq!(delivered, [0, 1, 0, 1, 0, 1, 0, 1]);
-        assert_eq!(pace.rest(0), ms(140));
+        assert_eq!(ticker.rest(0), ms(140));
     }
 
     #[test]
     fn quiet_ticks_are_delivered_with_the_next_active_tick() {
-        let mut pace = Pace::new(TICK, ms(100));
-        assert_eq!(pace.rest(4), ms(140));
-        assert_eq!(pace.pass(ms(141)), 5);
-        assert_eq!((pace.pass(ms(142)), pace.rest(0)), (0, ms(150)));
+        let mut ticker = Ticker::new(TICK, ms(100));
+        assert_eq!(ticker.rest(4), ms(140));
+        assert_eq!(ticker.pass(ms(141)), 5);
+        assert_eq!((ticker.pass(ms(142)), ticker.rest(0)), (0, ms(150)));
     }
 
     #[test]
     fn early_wakeup_delivers_elapsed_ticks_first() {
-        let mut pace = Pace::new(TICK, ms(100));
-        pace.rest(8);
-        assert_eq!(pace.pass(ms(133)), 4);
+        let mut ticker = Ticker::new(TICK, ms(100));
+        ticker.rest(8);
+        assert_eq!(ticker.pass(ms(133)), 4);
         // The event may have made the remaining ticks matter.
-        assert_eq!(pace.rest(0), ms(140));
-        assert_eq!(pace.pass(ms(140)), 1);
+        assert_eq!(ticker.rest(0), ms(140));
+        assert_eq!(ticker.pass(ms(140)), 1);
         // Woken before the first tick: none has elapsed, but the rest is still over.
-        pace.rest(8);
-        assert_eq!((pace.pass(ms(149)), pace.pass(ms(171))), (0, 1));
+        ticker.rest(8);
+        assert_eq!((ticker.pass(ms(149)), ticker.pass(ms(171))), (0, 1));
     }
 
     #[test]
     fn ticks_missed_in_a_pause_are_skipped() {
-        let mut pace = Pace::new(TICK, ms(100));
-        assert_eq!(pace.pass(ms(100)), 1);
+        let mut ticker = Ticker::new(TICK, ms(100));
+        assert_eq!(ticker.pass(ms(100)), 1);
         // A busy node gets one tick, as if it had been stopped right before it.
-        assert_eq!((pace.pass(ms(5_003)), pace.rest(0)), (1, ms(5_013)));
+        assert_eq!((ticker.pass(ms(5_003)), ticker.rest(0)), (1, ms(5_013)));
         // An idle node gets only the quiet ticks. The next follows after its pending messages are read.
-        assert_eq!(pace.rest(6), ms(5_073));
-        assert_eq!((pace.pass(ms(9_000)), pace.rest(0)), (6, ms(9_010)));
+        assert_eq!(ticker.rest(6), ms(5_073));
+        assert_eq!((ticker.pass(ms(9_000)), ticker.rest(0)), (6, ms(9_010)));
         // Less than one tick late counts as on time.
-        pace.rest(6);
-        assert_eq!((pace.pass(ms(9_079)), pace.rest(0)), (7, ms(9_080)));
+        ticker.rest(6);
+        assert_eq!((ticker.pass(ms(9_079)), ticker.rest(0)), (7, ms(9_080)));
     }
 }
