@@ -81,7 +81,7 @@ impl Disk {
 
     /// Queues a batch. With a `group`, [`Disk::durable`] reaches that number once it is synced.
     pub fn persist(&self, group: Option<u64>, batch: Batch) {
-        let bytes = weight(&batch);
+        let bytes = estimated_bytes(&batch);
         self.shared.backlog_bytes.fetch_add(bytes, Ordering::AcqRel);
         // The thread ends early only after an error, which the loop is about to see.
         let _ = self.jobs.send(Job::Persist { group, batch, bytes });
@@ -211,7 +211,7 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
 }
 
 /// Estimates the size of a batch.
-fn weight(batch: &Batch) -> usize {
+fn estimated_bytes(batch: &Batch) -> usize {
     let records: usize = batch
         .writes
         .iter()

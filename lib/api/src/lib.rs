@@ -87,7 +87,7 @@ pub enum Daemon {
     Relay,
 }
 
-/// The request type of one kind of daemon.
+/// The request type of one kind of daemon: [`NodeRequest`] or [`RelayRequest`].
 pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync + 'static {
     /// The response type.
     type Reply: Reply;

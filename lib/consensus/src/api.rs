@@ -142,7 +142,7 @@ pub struct Config {
 
 impl Timers {
     /// 1 ≤ heartbeat < shortest election timeout ≤ longest.
-    pub fn are_possible(&self) -> bool {
+    pub fn are_valid(&self) -> bool {
         let Self { heartbeat_ticks, election_ticks_min, election_ticks_max } = *self;
         heartbeat_ticks > 0 && election_ticks_min > heartbeat_ticks && election_ticks_max >= election_ticks_min
     }

@@ -18,4 +18,4 @@ pub use api::{
 };
 pub use entry::Entry;
 pub use message::Message;
-pub use replica::{Replica, TERMS_SLEPT_MAX};
+pub use replica::{Replica, TERMS_MISSED_MAX};

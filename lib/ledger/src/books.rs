@@ -14,7 +14,7 @@ use crate::refunds::Returned;
 use crate::registry::account_key;
 use crate::smt::{Smt, StateProof};
 
-/// Accounts and values after the blocks that were applied, from block 0 on without a gap.
+/// A ledger rebuilt by replay: accounts and values after the applied blocks, from block 0 on without a gap.
 #[derive(Clone, Debug, Default)]
 pub struct Books {
     /// Its ids and state tree stay empty.

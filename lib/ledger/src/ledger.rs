@@ -88,21 +88,21 @@ impl Ledger {
     }
 
     /// The feature level after these blocks, which are executed and not yet adopted.
-    pub fn level(&self, under: &[&Executed]) -> u32 {
-        under.iter().rev().find_map(|below| below.effects.level).or(self.registry.level).unwrap_or(LEVEL_MIN)
+    pub fn level(&self, parents: &[&Executed]) -> u32 {
+        parents.iter().rev().find_map(|parent| parent.effects.level).or(self.registry.level).unwrap_or(LEVEL_MIN)
     }
 
     pub fn root(&self) -> Hash {
         self.tree.root()
     }
 
-    /// Executes a batch as the next block, on top of the uncommitted blocks `under` it (oldest first). `root` is the
+    /// Executes a batch as the next block, on top of the uncommitted `parents` (oldest first). `root` is the
     /// transaction root of a block that another node proposed; without it, the entries are encoded and hashed here.
     pub fn execute<R: Borrow<Request>>(
         &self,
         context: BlockContext,
         fetched: &Fetched,
-        under: &[&Executed],
+        parents: &[&Executed],
         batch: impl IntoIterator<Item = R>,
         root: Option<Hash>,
     ) -> Executed {
@@ -112,7 +112,7 @@ impl Ledger {
         let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
         let digests = Request::digests(batch.iter().map(Borrow::borrow));
         self.prefetch(batch.iter().map(Borrow::borrow));
-        let mut overlay = Overlay::new(self, fetched, under, context, capacity, Mode::Execute);
+        let mut overlay = Overlay::new(self, fetched, parents, context, capacity, Mode::Execute);
         let mut decisions = Vec::with_capacity(capacity);
         let (mut ranges, mut blames) = (Vec::new(), Vec::new());
         let (mut body, mut results, mut attestation) = (Vec::new(), Vec::new(), None);
@@ -134,7 +134,7 @@ impl Ledger {
                 results.push((index, std::mem::take(&mut overlay.result)));
             }
             if let Some(requested) = request.attestation() {
-                attestation = Some((index, Box::new(self.attest(&requested.prefix, under, height))));
+                attestation = Some((index, Box::new(self.attest(&requested.prefix, parents, height))));
             }
             if root.is_none() {
                 let begin = match (&request.operation, results.last(), &attestation) {
@@ -153,8 +153,8 @@ impl Ledger {
             decisions.push(Decision::Included { index, outcome });
         }
         let (mut effects, ids) = overlay.finish();
-        let backfills = blinding_seed.is_some() && self.backfill(under).is_none_or(|before| before.cursor.is_some());
-        let tree = self.plan_tree(&mut effects, under, height, blinding_seed);
+        let backfills = blinding_seed.is_some() && self.backfill(parents).is_none_or(|before| before.cursor.is_some());
+        let tree = self.plan_tree(&mut effects, parents, height, blinding_seed);
         let entries = ranges.into_iter().map(|range| &body[range]);
         Executed {
             transaction_root: root.unwrap_or_else(|| merkle::root(&entry_leaves(blinding_seed, entries))),
@@ -215,8 +215,8 @@ impl Ledger {
     /// Returns the attestation for the block at `height`. It describes the state before that block, so its position
     /// within the block does not matter.
     #[cold]
-    fn attest(&self, prefix: &Prefix, under: &[&Executed], height: u64) -> Attestation {
-        let totals = rules::attested_totals(&self.registry.accounts, under, prefix);
+    fn attest(&self, prefix: &Prefix, parents: &[&Executed], height: u64) -> Attestation {
+        let totals = rules::attested_totals(&self.registry.accounts, parents, prefix);
         Attestation { prefix: prefix.clone(), as_of: height.saturating_sub(1), totals }
     }
 

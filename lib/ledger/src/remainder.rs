@@ -61,14 +61,15 @@ impl Request {
 }
 
 impl State {
-    /// What is left of the payment that a single-verb refund names, after the uncommitted block `under`. `None` also if
+    /// What is left of the payment that a single-verb refund names, after the uncommitted `parent`. `None` also if
     /// the refund's id is taken: it will not execute. `fetched` must cover the request.
-    pub fn remainder(&self, fetched: &Fetched, under: Option<&Executed>, refund: &Request) -> Option<Remainder> {
+    pub fn remainder(&self, fetched: &Fetched, parent: Option<&Executed>, refund: &Request) -> Option<Remainder> {
         let Operation::Reverse { original, .. } = &refund.operation else { return None };
-        if self.request_with(fetched, &refund.id).is_some() || under.is_some_and(|under| under.includes(&refund.id)) {
+        if self.request_with(fetched, &refund.id).is_some() || parent.is_some_and(|parent| parent.includes(&refund.id))
+        {
             return None;
         }
-        let refunded = under.and_then(|under| under.effects.refunds.get(&original.id));
+        let refunded = parent.and_then(|parent| parent.effects.refunds.get(&original.id));
         let refunded = refunded.or_else(|| self.returned_with(fetched, &original.id));
         original.remainder(self.hold_with(fetched, &original.id), refunded)
     }

@@ -116,7 +116,7 @@ impl SledDb {
         };
         let watchdog = IoWatchdog::start(db.get(), &config)
             .map_err(|error| StoreError::io("starting the maintenance thread for", sled_dir, error))?;
-        let mut engine = SledDb {
+        let mut database = SledDb {
             _watchdog: watchdog,
             tree: Tree { db, config, dir: data_dir.to_owned() },
             handle,
@@ -125,8 +125,8 @@ impl SledDb {
             dirty: true,
             is_durable,
         };
-        engine.sync()?;
-        Ok(engine)
+        database.sync()?;
+        Ok(database)
     }
 
     pub fn tree(&self) -> &Tree {
@@ -354,26 +354,26 @@ mod tests {
         let base = tempfile::tempdir().unwrap();
         let sled_dir = base.path().join("sled");
         {
-            let mut engine = SledDb::open(&sled_dir, base.path()).unwrap();
-            (0..100_u8).for_each(|number| engine.insert(&[b'k', number], vec![number]).unwrap());
-            engine.remove(b"k\x07").unwrap();
-            assert!(engine.dirty);
-            engine.sync().unwrap();
-            assert!(!engine.dirty);
+            let mut database = SledDb::open(&sled_dir, base.path()).unwrap();
+            (0..100_u8).for_each(|number| database.insert(&[b'k', number], vec![number]).unwrap());
+            database.remove(b"k\x07").unwrap();
+            assert!(database.dirty);
+            database.sync().unwrap();
+            assert!(!database.dirty);
         }
-        let engine = SledDb::open(&sled_dir, base.path()).unwrap();
-        let rows: Vec<u8> = engine.tree().scan(vec![b'k', 5]..).unwrap().map(|row| row.unwrap().1[0]).collect();
+        let database = SledDb::open(&sled_dir, base.path()).unwrap();
+        let rows: Vec<u8> = database.tree().scan(vec![b'k', 5]..).unwrap().map(|row| row.unwrap().1[0]).collect();
         assert_eq!(rows, [5, 6].into_iter().chain(8..100).collect::<Vec<u8>>());
-        assert_eq!(engine.tree().get(&[b'k', 99]).unwrap().unwrap(), &[99]);
+        assert_eq!(database.tree().get(&[b'k', 99]).unwrap().unwrap(), &[99]);
     }
 
     #[test]
     fn large_writes_sync_in_between() {
         let base = tempfile::tempdir().unwrap();
-        let mut engine = SledDb::open(&base.path().join("sled"), base.path()).unwrap();
+        let mut database = SledDb::open(&base.path().join("sled"), base.path()).unwrap();
         for number in 0..100_u8 {
-            engine.insert(&[number], vec![number; 65536]).unwrap();
-            assert!(engine.unsynced_bytes <= UNSYNCED_BYTES_MAX);
+            database.insert(&[number], vec![number; 65536]).unwrap();
+            assert!(database.unsynced_bytes <= UNSYNCED_BYTES_MAX);
         }
     }
 

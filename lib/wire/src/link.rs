@@ -167,7 +167,7 @@ impl Introduction {
     }
 
     /// Adopts `faults` if they are newer, and returns whether they were.
-    pub fn heard(&mut self, faults: &Faults) -> bool {
+    pub fn adopt_faults(&mut self, faults: &Faults) -> bool {
         // The version is a timestamp. Without a bound, a faulty relay could make its faults permanent.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let is_plausible = faults.version <= u64::try_from((now + CLOCK_SKEW_MAX).as_millis()).unwrap_or(u64::MAX);
@@ -202,7 +202,7 @@ impl LinkSender {
     }
 
     /// Sends a control frame, if connected.
-    pub fn tell(&self, control: &Control) {
+    pub fn send_control(&self, control: &Control) {
         if let Some(queue) = self.queue().as_ref() {
             // If the queue is closed, the next hello carries the current state. Changes are rare, so no bound is
             // needed.
@@ -349,10 +349,10 @@ async fn attempt(
         // Changes during the handshake had no connection to go to. Holding the lock orders newer ones after these.
         let now = introduction.lock().unwrap_or_else(PoisonError::into_inner);
         if now.hello.roster != hello.roster {
-            sender.tell(&Control::Members(now.hello.roster.clone()));
+            sender.send_control(&Control::Members(now.hello.roster.clone()));
         }
         if now.hello.faults.version != hello.faults.version {
-            sender.tell(&Control::Faults(now.hello().faults));
+            sender.send_control(&Control::Faults(now.hello().faults));
         }
     }
     let initial_events = [LinkEvent::Connected].into_iter().chain(connected.into_iter().map(LinkEvent::PeerUp));

@@ -223,15 +223,15 @@ impl Paths {
     pub fn set_members(&self, roster: Roster) {
         self.introduction().set_members(roster.clone());
         let members = Control::Members(roster);
-        self.relays.iter().for_each(|relay| relay.link.tell(&members));
+        self.relays.iter().for_each(|relay| relay.link.send_control(&members));
     }
 
     /// Passes one relay's faults on to the others, because they apply to every path.
     fn propagate_faults(&self, from: usize, faults: &Faults) {
-        if self.introduction().heard(faults) {
+        if self.introduction().adopt_faults(faults) {
             let faults = Control::Faults(faults.clone());
             let others = self.relays.iter().enumerate().filter(|(index, _)| *index != from);
-            others.for_each(|(_, relay)| relay.link.tell(&faults));
+            others.for_each(|(_, relay)| relay.link.send_control(&faults));
         }
         self.report_other_relays();
     }
@@ -244,7 +244,7 @@ impl Paths {
                 address: other.connection.address.clone(),
                 version: other.connection.connected.then_some(other.faults),
             };
-            relay.link.tell(&Control::Elsewhere(others.map(elsewhere).collect()));
+            relay.link.send_control(&Control::Elsewhere(others.map(elsewhere).collect()));
         }
     }
 

@@ -83,8 +83,8 @@ async fn roster_is_learned_from_members_and_persists() {
     // A member is added, and another one removed.
     let now = roster(2, &[1, 2, 4]);
     let n3 = relay.node(3).await;
-    n1.sender.tell(&Control::Members(now.clone()));
-    n2.sender.tell(&Control::Members(now.clone()));
+    n1.sender.send_control(&Control::Members(now.clone()));
+    n2.sender.send_control(&Control::Members(now.clone()));
     relay.line("the members are n1, n2, n4").await;
     let mut n3 = n3;
     loop {

@@ -51,9 +51,9 @@ async fn command_merges_with_a_concurrent_one_and_yields_to_a_later_one() {
     let mut nodes = relay.three().await;
     let other_relay_has = |nodes: &[Node; 3], faults: &Faults| {
         for node in nodes {
-            node.sender.tell(&Control::Faults(faults.clone()));
+            node.sender.send_control(&Control::Faults(faults.clone()));
             let other = Elsewhere { address: "r2:1".to_owned(), version: Some(faults.version) };
-            node.sender.tell(&Control::Elsewhere(vec![other]));
+            node.sender.send_control(&Control::Elsewhere(vec![other]));
         }
     };
     operator.link(LinkCommand::Loss { percent: 5.0, for_ms: None }).await;

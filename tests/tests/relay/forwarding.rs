@@ -172,8 +172,8 @@ async fn relay_that_lacks_a_fault_is_reported() {
     let nodes = relay.three().await;
     let other = |address: &str, version| Elsewhere { address: address.to_owned(), version };
     // An unreachable relay forwards nothing, so it is not listed.
-    nodes[0].sender.tell(&Control::Elsewhere(vec![other("lags:1", Some(0)), other("dead:1", None)]));
-    nodes[1].sender.tell(&Control::Elsewhere(vec![other("lags:1", Some(0))]));
+    nodes[0].sender.send_control(&Control::Elsewhere(vec![other("lags:1", Some(0)), other("dead:1", None)]));
+    nodes[1].sender.send_control(&Control::Elsewhere(vec![other("lags:1", Some(0))]));
     operator.until(|status| status.members.iter().all(|member| member.connected)).await;
     let reply = operator.partition("n1,n2/n3", None).await;
     let RelayReply::Partition(PartitionReply { not_at, .. }) = reply else { panic!("{reply:?}") };

@@ -61,7 +61,7 @@ impl Replica {
         self.state = State::PreCandidate(self.new_election(false));
         self.reset_election_timer();
         for peer in self.configs.others() {
-            self.ask(peer);
+            self.request_vote(peer);
         }
     }
 
@@ -74,12 +74,12 @@ impl Replica {
         self.state = State::Candidate(self.new_election(transfer));
         self.reset_election_timer();
         for peer in self.configs.others() {
-            self.ask(peer);
+            self.request_vote(peer);
         }
     }
 
     /// Asks one peer for its pre-vote or vote.
-    pub(super) fn ask(&mut self, peer: NodeId) {
+    pub(super) fn request_vote(&mut self, peer: NodeId) {
         let end = self.log.end();
         match &self.state {
             State::PreCandidate(_) => {
@@ -107,7 +107,7 @@ impl Replica {
         let asks = |id: &NodeId| election.fetching.is_some() || !election.granted.contains_key(id);
         let asked: Vec<NodeId> = self.configs.others().into_iter().filter(asks).collect();
         for peer in asked {
-            self.ask(peer);
+            self.request_vote(peer);
         }
     }
 

@@ -58,7 +58,7 @@ impl Replica {
         let (round, carries) = (append.round, !append.records.is_empty());
         let committed = self.log.commit();
         match self.log.term_at(append.prev_index) {
-            Some(own) if own == append.prev_term => self.take(append),
+            Some(own) if own == append.prev_term => self.accept_append(append),
             _ => {
                 let end = self.log.last_not_above(append.prev_index, append.prev_term);
                 let conflict = Conflict { refused: append.prev_index, index: end.last_index, term: end.last_term };
@@ -95,7 +95,7 @@ impl Replica {
     }
 
     /// Merges an append that passed the consistency check into the log, and advances the commit index.
-    fn take(&mut self, mut append: Append) {
+    fn accept_append(&mut self, mut append: Append) {
         self.drop_disputed(&mut append);
         let State::Follower(follower) = &mut self.state else { unreachable!("only a follower accepts an append") };
         let Merge { skip, verified } = rules::merge(&self.log, follower.verified, &append);

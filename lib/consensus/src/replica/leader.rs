@@ -46,7 +46,7 @@ impl Leader {
 
 impl Replica {
     /// True for a leader whose no-op is committed, and whose commit index is therefore current.
-    pub(super) fn serves(&self) -> bool {
+    pub(super) fn is_serving(&self) -> bool {
         matches!(&self.state, State::Leader(leader) if leader.first_index <= self.log.commit())
     }
 
@@ -145,13 +145,13 @@ impl Replica {
             return;
         }
         peer.handle_reply(reply, self.now, &self.log);
-        self.count_commit();
+        self.advance_commit();
         self.confirm_reads();
         self.count_disputes();
     }
 
     /// Advances the commit index after a sync or an acknowledgement.
-    pub(super) fn count_commit(&mut self) {
+    pub(super) fn advance_commit(&mut self) {
         let State::Leader(leader) = &mut self.state else { return };
         let on_quorum = self.configs.reached(leader, rules::own_match_index(&self.log), |peer| peer.matched);
         if let Some(index) = rules::leader_commit(&self.log, self.hard.term, on_quorum) {

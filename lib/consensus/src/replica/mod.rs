@@ -45,7 +45,7 @@ use crate::{
 /// Terms and indexes above this are invalid: no cluster can hold 2^62 elections.
 const NUMBER_MAX: u64 = 1 << 62;
 /// The most elections that a correct member can have missed. A message from further ahead is dropped.
-pub const TERMS_SLEPT_MAX: Term = 1 << 20;
+pub const TERMS_MISSED_MAX: Term = 1 << 20;
 /// A larger term jump is allowed at most once per heartbeat interval.
 const TERM_STEP_MAX: Term = 16;
 
@@ -130,7 +130,7 @@ impl Replica {
     pub fn open(config: Config, durable: Durable) -> (Self, Output) {
         let Config { protocol, id, seed, timers, chunk_bytes_max, cache_bytes_max, tells_commits_late } = config;
         assert!(
-            timers.are_possible(),
+            timers.are_valid(),
             "timers must satisfy 1 <= heartbeat < minimum election timeout <= maximum: {timers:?}"
         );
         let configs = Configurations::open(id, durable.committed, durable.members.clone(), &durable.tail);
@@ -218,7 +218,7 @@ impl Replica {
             last_index: self.log.last_index(),
             committed: self.log.commit(),
             decided: self.decided,
-            can_propose: self.serves() && !self.is_transferring(),
+            can_propose: self.is_serving() && !self.is_transferring(),
             disputes: self.disputes(),
             peers: peers.collect(),
         }
@@ -276,7 +276,7 @@ impl Replica {
     }
 
     fn dispatch(&mut self, from: NodeId, term: Term, body: Body) {
-        let limit = self.hard.term.saturating_add(TERMS_SLEPT_MAX).min(NUMBER_MAX);
+        let limit = self.hard.term.saturating_add(TERMS_MISSED_MAX).min(NUMBER_MAX);
         if !rules::is_term_plausible(term, limit) {
             return self.handle_far_term(from, term, limit, &body);
         }
@@ -407,7 +407,7 @@ impl Replica {
         self.log.set_synced(syncing.last_index.max(self.log.synced()));
         match &self.state {
             State::Candidate(_) => self.count_votes(),
-            State::Leader(_) => self.count_commit(),
+            State::Leader(_) => self.advance_commit(),
             State::Follower(_) | State::PreCandidate(_) => {}
         }
     }

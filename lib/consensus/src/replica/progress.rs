@@ -179,9 +179,9 @@ impl Replica {
         let commit = self.log.commit();
         let settled = peer.disputed.is_none_or(|disputed| peer.next < disputed || commit >= disputed);
         if peer.probing {
-            let ask = !std::mem::replace(&mut peer.is_probe_sent, true);
+            let is_due = !std::mem::replace(&mut peer.is_probe_sent, true);
             let chunk = || self.log.chunk(peer.next, self.chunk_bytes_max).filter(|_| settled).unwrap_or_default();
-            return ask.then(chunk);
+            return is_due.then(chunk);
         }
         if !settled
             || peer.loading.is_some()
@@ -241,7 +241,9 @@ impl Replica {
             }
             // The last reply may be lost too, so the leader's probe must get a new one.
             State::Follower(follower) if follower.leader == Some(id) => follower.forget_last_reply(),
-            State::PreCandidate(_) | State::Candidate(_) if self.configs.others().contains(&id) => self.ask(id),
+            State::PreCandidate(_) | State::Candidate(_) if self.configs.others().contains(&id) => {
+                self.request_vote(id)
+            }
             _ => {}
         }
     }

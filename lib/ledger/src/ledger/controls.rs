@@ -12,8 +12,8 @@ impl Overlay<'_> {
         if !self.may_be_frozen {
             return false;
         }
-        let below = || self.under.iter().rev().find_map(|below| below.effects.controls.frozen.get(account));
-        let changed = self.controls.frozen.get(account).or_else(below).copied();
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.controls.frozen.get(account));
+        let changed = self.controls.frozen.get(account).or_else(uncommitted).copied();
         changed.unwrap_or_else(|| self.ledger.registry.controls.frozen.contains(account))
     }
 
@@ -27,8 +27,8 @@ impl Overlay<'_> {
     }
 
     pub(super) fn closed_through(&self) -> Option<Day> {
-        let below = || self.under.iter().rev().find_map(|below| below.effects.controls.closed_through);
-        self.controls.closed_through.or_else(below).unwrap_or(self.ledger.registry.controls.closed_through)
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.controls.closed_through);
+        self.controls.closed_through.or_else(uncommitted).unwrap_or(self.ledger.registry.controls.closed_through)
     }
 
     /// Closes all days up to `through`. Only past days can be closed, so a payment without a value date is never

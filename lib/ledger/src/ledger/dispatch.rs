@@ -59,7 +59,7 @@ impl Overlay<'_> {
     fn put(&mut self, request: &Request, key: &[u8], value: &[u8]) -> Result<(), Refusal> {
         if let Some(level) = request.raises_level() {
             let is_first = self.height == 0 || self.ids.rows().is_empty();
-            if !is_first || level <= self.ledger.level(self.under) {
+            if !is_first || level <= self.ledger.level(self.parents) {
                 return Err(Refusal::ReservedKey);
             }
             self.level = Some(level);
@@ -78,8 +78,8 @@ impl Overlay<'_> {
     }
 
     fn change_members(&mut self, change: &MemberChange) -> Result<(), Refusal> {
-        let below = || self.under.iter().rev().find_map(|below| below.effects.members.as_ref());
-        let mut members = self.members.as_ref().or_else(below).unwrap_or(&self.ledger.registry.members).clone();
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.members.as_ref());
+        let mut members = self.members.as_ref().or_else(uncommitted).unwrap_or(&self.ledger.registry.members).clone();
         members.change(change, self.height)?;
         self.values.insert(MEMBERS_KEY.to_vec(), members.encode());
         self.members = Some(members);

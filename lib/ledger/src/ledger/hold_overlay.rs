@@ -16,21 +16,21 @@ pub(super) struct HoldUndo {
     held: (Account, Option<Balance>),
 }
 
-/// A block's changes to holds, layered over the ledger and the uncommitted blocks `under` it (oldest first). Without
+/// A block's changes to holds, layered over the ledger and the uncommitted `parents` (oldest first). Without
 /// holds, it costs only lookups in empty maps.
 #[derive(Debug)]
 pub(super) struct HoldOverlay<'a> {
     base: &'a Pendings,
     fetched: &'a Fetched,
-    under: &'a [&'a Executed],
+    parents: &'a [&'a Executed],
     time_ms: u64,
     pub changes: HoldChanges,
 }
 
 impl<'a> HoldOverlay<'a> {
     /// Starts a block at `time_ms` by expiring the holds that are due.
-    pub fn new(base: &'a Pendings, fetched: &'a Fetched, under: &'a [&'a Executed], time_ms: u64) -> Self {
-        let mut run = Self { base, fetched, under, time_ms, changes: HoldChanges::default() };
+    pub fn new(base: &'a Pendings, fetched: &'a Fetched, parents: &'a [&'a Executed], time_ms: u64) -> Self {
+        let mut run = Self { base, fetched, parents, time_ms, changes: HoldChanges::default() };
         for (_, id) in run.due() {
             run.close(&id, PendingStatus::Expired, 0, None);
         }
@@ -40,14 +40,14 @@ impl<'a> HoldOverlay<'a> {
     /// Returns up to [`EXPIRED_PER_BLOCK`] open holds whose deadline has passed, ordered by deadline and id.
     fn due(&self) -> Vec<(u64, RequestId)> {
         // The newest version of each hold that an uncommitted block changed. An open one was also placed there.
-        let mut below: BTreeMap<&RequestId, &Pending> = BTreeMap::new();
-        for executed in self.under {
-            below.extend(&executed.effects.holds.rows);
+        let mut changed: BTreeMap<&RequestId, &Pending> = BTreeMap::new();
+        for executed in self.parents {
+            changed.extend(&executed.effects.holds.rows);
         }
         let time = self.time_ms;
         let committed = self.base.deadlines().take_while(|(expires_ms, _)| *expires_ms <= time);
-        let committed = committed.filter(|(_, id)| !below.contains_key(id)).take(EXPIRED_PER_BLOCK).cloned();
-        let uncommitted = below.iter().filter(|(_, hold)| hold.is_open() && hold.expires_ms <= time);
+        let committed = committed.filter(|(_, id)| !changed.contains_key(id)).take(EXPIRED_PER_BLOCK).cloned();
+        let uncommitted = changed.iter().filter(|(_, hold)| hold.is_open() && hold.expires_ms <= time);
         let mut due: Vec<_> = committed.chain(uncommitted.map(|(id, hold)| (hold.expires_ms, (*id).clone()))).collect();
         due.sort_unstable();
         due.truncate(EXPIRED_PER_BLOCK);
@@ -56,9 +56,9 @@ impl<'a> HoldOverlay<'a> {
 
     /// A hold in any status.
     pub fn get(&self, id: &RequestId) -> Option<&Pending> {
-        let below = || self.under.iter().rev().find_map(|below| below.effects.holds.rows.get(id));
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.holds.rows.get(id));
         let archived = || self.fetched.found.get(id)?.hold.as_ref();
-        self.changes.rows.get(id).or_else(below).or_else(|| self.base.get(id)).or_else(archived)
+        self.changes.rows.get(id).or_else(uncommitted).or_else(|| self.base.get(id)).or_else(archived)
     }
 
     pub fn save(&self, id: &RequestId, payer: &Account) -> HoldUndo {
@@ -84,8 +84,8 @@ impl<'a> HoldOverlay<'a> {
 
     /// Returns the sum of an account's open holds.
     pub fn held(&self, account: &Account) -> Balance {
-        let below = || self.under.iter().rev().find_map(|below| below.effects.holds.held.get(account));
-        self.changes.held.get(account).or_else(below).copied().unwrap_or_else(|| self.base.held(account))
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.holds.held.get(account));
+        self.changes.held.get(account).or_else(uncommitted).copied().unwrap_or_else(|| self.base.held(account))
     }
 
     /// Adjusts an account's held amount.

@@ -50,27 +50,27 @@ pub(crate) type Seeds = BTreeMap<Hash, Seed>;
 
 impl Ledger {
     /// The backfill after these blocks, which are executed and not yet adopted.
-    pub fn backfill(&self, under: &[&Executed]) -> Option<Backfill> {
-        under.last().and_then(|below| below.effects.blinded).map(|(_, backfill)| backfill).or(self.backfill)
+    pub fn backfill(&self, parents: &[&Executed]) -> Option<Backfill> {
+        parents.last().and_then(|parent| parent.effects.blinded).map(|(_, backfill)| backfill).or(self.backfill)
     }
 
     /// Marks a block's effects as blinded, and finds the writes that change nothing. Those keep their salts, so that
     /// salts depend only on the state and not on how a block reached it.
-    pub(super) fn blind(&self, effects: &mut Effects, under: &[&Executed], height: u64, blinding: Blinding) {
-        let before = Backfill::before(self.backfill(under), height, blinding.seed);
+    pub(super) fn blind(&self, effects: &mut Effects, parents: &[&Executed], height: u64, blinding: Blinding) {
+        let before = Backfill::before(self.backfill(parents), height, blinding.seed);
         effects.blinded = Some((blinding.seed, Backfill { cursor: blinding.cursor, ..before }));
         effects.values.retain(|key, value| {
-            let below = under.iter().rev().find_map(|below| below.effects.values.get(key));
-            below.or_else(|| self.values.get(key)) != Some(value)
+            let uncommitted = parents.iter().rev().find_map(|parent| parent.effects.values.get(key));
+            uncommitted.or_else(|| self.values.get(key)) != Some(value)
         });
         for position in 0..effects.accounts.rows().len() {
             let (account, slot) = &effects.accounts.rows()[position];
             if slot.is_changed && slot.now.map(|now| now.balance) == slot.before {
-                let below = under.iter().rev().find_map(|below| {
-                    below.effects.accounts.get(account).filter(|slot| slot.is_changed).and_then(|slot| slot.now)
+                let uncommitted = parents.iter().rev().find_map(|parent| {
+                    parent.effects.accounts.get(account).filter(|slot| slot.is_changed).and_then(|slot| slot.now)
                 });
                 effects.accounts.at_mut(position).keeps_salt =
-                    below.or_else(|| self.registry.accounts.get(account)) == slot.now;
+                    uncommitted.or_else(|| self.registry.accounts.get(account)) == slot.now;
             }
         }
     }
@@ -79,16 +79,16 @@ impl Ledger {
     pub(super) fn plan_tree(
         &self,
         effects: &mut Effects,
-        under: &[&Executed],
+        parents: &[&Executed],
         height: u64,
         seed: Option<Seed>,
     ) -> TreeUpdate {
-        let below: Vec<&TreeUpdate> = under.iter().map(|below| &below.tree).collect();
+        let uncommitted: Vec<&TreeUpdate> = parents.iter().map(|parent| &parent.tree).collect();
         let mut changes = Vec::new();
         if let Some(seed) = seed {
-            let backfill = Backfill::before(self.backfill(under), height, seed);
+            let backfill = Backfill::before(self.backfill(parents), height, seed);
             if let Some(cursor) = backfill.cursor {
-                changes = self.tree.leaves_from(&below, &cursor, BACKFILL_PER_BLOCK + 1);
+                changes = self.tree.leaves_from(&uncommitted, &cursor, BACKFILL_PER_BLOCK + 1);
             }
             let cursor = changes.get(BACKFILL_PER_BLOCK).map(|next| next.key);
             rules::select_for_backfill(&mut changes);
@@ -98,7 +98,7 @@ impl Ledger {
                     _ => leaf(old.key, old.value, Some(backfill.seed)),
                 };
             }
-            self.blind(effects, under, height, Blinding { seed, cursor });
+            self.blind(effects, parents, height, Blinding { seed, cursor });
         }
         // The last change to a key wins, so these override the backfill.
         let mut bytes = Vec::with_capacity(AccountState::BYTES_MAX);
@@ -114,7 +114,7 @@ impl Ledger {
         }));
         let refunds = effects.refunds.iter();
         changes.extend(refunds.map(|(id, total)| leaf(returned_key(id), Hash::of(&[&total.encode()]), seed)));
-        self.tree.plan(&below, changes)
+        self.tree.plan(&uncommitted, changes)
     }
 
     /// Records the seeds of the leaves that a block changes, other than accounts.

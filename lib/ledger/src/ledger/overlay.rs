@@ -24,11 +24,11 @@ pub(super) enum Mode {
     Replay,
 }
 
-/// A block in progress: its changes so far, layered over the ledger and the uncommitted blocks `under` it.
+/// A block in progress: its changes so far, layered over the ledger and its uncommitted `parents`.
 pub(super) struct Overlay<'a> {
     pub ledger: &'a Ledger,
     pub fetched: &'a Fetched,
-    pub under: &'a [&'a Executed],
+    pub parents: &'a [&'a Executed],
     pub mode: Mode,
     pub height: u64,
     pub time_ms: u64,
@@ -53,7 +53,7 @@ impl<'a> Overlay<'a> {
     pub fn new(
         ledger: &'a Ledger,
         fetched: &'a Fetched,
-        under: &'a [&'a Executed],
+        parents: &'a [&'a Executed],
         context: BlockContext,
         requests: usize,
         mode: Mode,
@@ -62,7 +62,7 @@ impl<'a> Overlay<'a> {
         Self {
             ledger,
             fetched,
-            under,
+            parents,
             mode,
             height,
             time_ms,
@@ -73,11 +73,11 @@ impl<'a> Overlay<'a> {
             level: None,
             refunds: BTreeMap::new(),
             ids: Table::new(seed, if mode == Mode::Execute { requests } else { 0 }),
-            holds: HoldOverlay::new(&ledger.registry.holds, fetched, under, time_ms),
+            holds: HoldOverlay::new(&ledger.registry.holds, fetched, parents, time_ms),
             hold_ids: BTreeMap::new(),
             controls: ControlChanges::default(),
             may_be_frozen: !ledger.registry.controls.frozen.is_empty()
-                || under.iter().any(|below| !below.effects.controls.frozen.is_empty()),
+                || parents.iter().any(|parent| !parent.effects.controls.frozen.is_empty()),
             result: TransactionResult::default(),
         }
     }
@@ -106,10 +106,11 @@ impl<'a> Overlay<'a> {
 impl Overlay<'_> {
     /// Looks up a request id in this block, the uncommitted blocks and the ledger.
     pub(super) fn record(&self, id: &RequestId) -> Option<&IdRecord> {
-        let below =
-            || self.under.iter().rev().find_map(|below| below.ids.get(id).or_else(|| below.effects.hold_ids.get(id)));
+        let uncommitted = || {
+            self.parents.iter().rev().find_map(|parent| parent.ids.get(id).or_else(|| parent.effects.hold_ids.get(id)))
+        };
         rules::find_id(self.ids.get(id), || {
-            self.hold_ids.get(id).or_else(below).or_else(|| self.ledger.record(self.fetched, id))
+            self.hold_ids.get(id).or_else(uncommitted).or_else(|| self.ledger.record(self.fetched, id))
         })
     }
 
@@ -118,14 +119,14 @@ impl Overlay<'_> {
         if let Some(position) = self.accounts.position(account) {
             return position;
         }
-        let below = self.under.iter().rev().find_map(|below| {
-            let slot = below.effects.accounts.get(account)?;
+        let uncommitted = self.parents.iter().rev().find_map(|parent| {
+            let slot = parent.effects.accounts.get(account)?;
             slot.now.filter(|_| slot.is_changed)
         });
         let registry = &self.ledger.registry;
         let number = registry.accounts.find(account);
         let committed = || number.map(|number| registry.accounts.at(number));
-        let now = below.or_else(committed).or_else(|| registry.unused_world(account, self.assets()));
+        let now = uncommitted.or_else(committed).or_else(|| registry.unused_world(account, self.assets()));
         let before = now.map(|state| state.balance);
         self.accounts.push(
             account.clone(),
@@ -152,7 +153,7 @@ impl Overlay<'_> {
 
     /// Returns the assets, including those added by this block.
     pub(super) fn assets(&self) -> &Assets {
-        let below = || self.under.iter().rev().find_map(|below| below.effects.assets.as_ref());
-        self.assets.as_ref().or_else(below).unwrap_or(&self.ledger.registry.assets)
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.assets.as_ref());
+        self.assets.as_ref().or_else(uncommitted).unwrap_or(&self.ledger.registry.assets)
     }
 }

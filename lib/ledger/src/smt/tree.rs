@@ -154,20 +154,20 @@ impl Smt {
         let changes = sorted_unique(changes);
         // In batches, because a planned node is in memory twice.
         for part in changes.chunks(KEYS_PER_UPDATE) {
-            let update = plan(View { tree: self, under: &[] }, part);
+            let update = plan(View { tree: self, parents: &[] }, part);
             self.apply(update);
         }
     }
 
-    /// Plans [`Smt::set`] on top of the unapplied updates `under` it (oldest first).
+    /// Plans [`Smt::set`] on top of the unapplied updates `parents` (oldest first).
     #[must_use]
-    pub fn plan(&self, under: &[&TreeUpdate], changes: Vec<impl Into<Leaf>>) -> TreeUpdate {
-        plan(View { tree: self, under }, &sorted_unique(changes))
+    pub fn plan(&self, parents: &[&TreeUpdate], changes: Vec<impl Into<Leaf>>) -> TreeUpdate {
+        plan(View { tree: self, parents }, &sorted_unique(changes))
     }
 
     /// Up to `limit` leaves from the key `from` on, in key order, after these updates are applied.
-    pub fn leaves_from(&self, under: &[&TreeUpdate], from: &Hash, limit: usize) -> Vec<Leaf> {
-        let (view, mut leaves) = (View { tree: self, under }, Vec::new());
+    pub fn leaves_from(&self, parents: &[&TreeUpdate], from: &Hash, limit: usize) -> Vec<Leaf> {
+        let (view, mut leaves) = (View { tree: self, parents }, Vec::new());
         // A subtree with its depth, and whether it is on the path of `from`.
         let mut stack = vec![(view.root().node_ref, 0, true)];
         while let Some((node_ref, depth, is_on_path)) = stack.pop().filter(|_| leaves.len() < limit) {
@@ -214,22 +214,22 @@ impl Smt {
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
     tree: &'a Smt,
-    under: &'a [&'a TreeUpdate],
+    parents: &'a [&'a TreeUpdate],
 }
 
 impl View<'_> {
     pub fn space(&self) -> [Space; 2] {
-        self.under.last().map_or(self.tree.space, |update| update.space)
+        self.parents.last().map_or(self.tree.space, |update| update.space)
     }
 
     pub fn root(&self) -> Subtree {
-        self.under.last().map_or(self.tree.root, |update| update.root)
+        self.parents.last().map_or(self.tree.root, |update| update.root)
     }
 
     #[inline]
     pub fn branch(&self, number: u32) -> Branch {
         let newer = self
-            .under
+            .parents
             .iter()
             .rev()
             .find_map(|update| update.position(NodeRef::branch(number)).map(|at| update.branches[at].1));
@@ -239,7 +239,7 @@ impl View<'_> {
     #[inline]
     pub fn leaf(&self, number: u32) -> Leaf {
         let newer = self
-            .under
+            .parents
             .iter()
             .rev()
             .find_map(|update| update.position(NodeRef::leaf(number)).map(|at| update.leaves[at].1));

@@ -34,9 +34,9 @@ impl State {
         }
     }
 
-    /// Returns the seed of the block after `previous`, on top of the uncommitted blocks `under`.
-    pub(super) fn next_seed(&self, under: &[&Executed], previous: &Hash) -> Option<Seed> {
+    /// Returns the seed of the block after `previous`, on top of the uncommitted `parents`.
+    pub(super) fn next_seed(&self, parents: &[&Executed], previous: &Hash) -> Option<Seed> {
         let secret = || self.secret.expect("State::set_secret precedes the first blinded block");
-        (self.ledger.level(under) >= LEVEL_BLINDED).then(|| rules::block_seed(secret(), previous))
+        (self.ledger.level(parents) >= LEVEL_BLINDED).then(|| rules::block_seed(secret(), previous))
     }
 }

@@ -1,4 +1,4 @@
-//! The leader's side: executing a batch and sealing it into a header.
+//! The leader's side: executing a batch, and building ("sealing") its header.
 
 use std::borrow::Borrow;
 
@@ -34,14 +34,14 @@ impl State {
         })
     }
 
-    /// [`State::execute`] on top of a block that is executed but not yet committed.
+    /// Speculative execution: [`State::execute`] on top of a `parent` block that is executed but not yet committed.
     pub fn execute_behind<R: Borrow<Request>>(
         &self,
-        below: (&Header, &Executed),
+        parent: (&Header, &Executed),
         batch: impl IntoIterator<Item = R>,
         time_ms: u64,
     ) -> Executed {
-        self.execute_behind_with(Fetched::none(), below, batch, time_ms)
+        self.execute_behind_with(Fetched::none(), parent, batch, time_ms)
     }
 
     /// [`State::execute_behind`] for a state that has evicted something.
@@ -70,7 +70,7 @@ impl Executed {
         self.seal_behind(state.tip.hash, state, term, proposer)
     }
 
-    /// [`Executed::seal`] for a block that follows the uncommitted block `previous`.
+    /// [`Executed::seal`] for a block whose parent is `previous`, which may still be uncommitted.
     pub fn seal_behind(&self, previous: Hash, state: &State, term: u64, proposer: NodeName) -> Header {
         let blinding_hash = self.blinding().as_ref().map(Blinding::hash);
         Header {

@@ -35,8 +35,8 @@ impl State {
     ///
     /// # Errors
     /// The first violation found.
-    pub fn check_after(&self, under: &[(&Header, &Executed)], block: &Block) -> Result<Executed, Violation> {
-        self.check_with(Fetched::none(), under, block)
+    pub fn check_after(&self, parents: &[(&Header, &Executed)], block: &Block) -> Result<Executed, Violation> {
+        self.check_with(Fetched::none(), parents, block)
     }
 
     /// [`State::check_after`] for a state that has evicted something.
@@ -49,20 +49,20 @@ impl State {
     pub fn check_with(
         &self,
         fetched: &Fetched,
-        under: &[(&Header, &Executed)],
+        parents: &[(&Header, &Executed)],
         block: &Block,
     ) -> Result<Executed, Violation> {
-        let below = under.last().map(|(header, executed)| Tip {
+        let parent_tip = parents.last().map(|(header, executed)| Tip {
             height: header.height,
             hash: header.hash(),
             time_ms: header.time_ms,
             term: header.term,
             state_root: executed.state_root,
         });
-        let (header, tip) = (&block.header, below.as_ref().unwrap_or(&self.tip));
+        let (header, tip) = (&block.header, parent_tip.as_ref().unwrap_or(&self.tip));
         self.check_follows(tip, header)?;
-        let under: Vec<&Executed> = under.iter().map(|(_, executed)| *executed).collect();
-        level::check(block, self.ledger.level(&under))?;
+        let parents: Vec<&Executed> = parents.iter().map(|(_, executed)| *executed).collect();
+        level::check(block, self.ledger.level(&parents))?;
         // Before executing, because each one scans all accounts.
         if block.entries.iter().filter(|entry| entry.request.attestation().is_some()).count() > 1 {
             return Err(Violation::Attestations);
@@ -70,7 +70,7 @@ impl State {
         let context = BlockContext::after(&tip.hash, tip.height + 1, header.time_ms, self.salt);
         let context = BlockContext { blinding_seed: block.seed(), ..context };
         let requests = block.entries.iter().map(|entry| &entry.request);
-        let executed = self.ledger.execute(context, fetched, &under, requests, Some(header.transaction_root));
+        let executed = self.ledger.execute(context, fetched, &parents, requests, Some(header.transaction_root));
         compare(block, &executed)?;
         Ok(executed)
     }

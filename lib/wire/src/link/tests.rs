@@ -97,7 +97,7 @@ async fn link_delivers_frames_and_peer_events() {
     assert_eq!(next(&mut events).await, LinkEvent::Frame { from: 1, payload: b"back".to_vec() });
     assert_eq!(next(&mut events).await, LinkEvent::PeerDown(1));
     assert_eq!(next(&mut events).await, LinkEvent::PeerUp(1));
-    sender.tell(&Control::Members(Roster::default()));
+    sender.send_control(&Control::Members(Roster::default()));
     assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Members(Roster::default())));
     relay.write_all(&sealed(&seal, &Control::Ping).into_bytes()).await.unwrap();
     assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Pong));
@@ -113,7 +113,7 @@ async fn changes_during_the_handshake_are_sent_after_it() {
     let roster = Roster { version: 2, ..Roster::default() };
     introduction.lock().unwrap().set_members(roster.clone());
     let faults = Faults { version: 3, ..Faults::default() };
-    assert!(introduction.lock().unwrap().heard(&faults));
+    assert!(introduction.lock().unwrap().adopt_faults(&faults));
     admission::answer(&mut relay, &seal, &welcome(&[]), LIMIT).await.unwrap();
     assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Members(roster)));
     assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Faults(faults)));

@@ -11,7 +11,7 @@ use raftbankd::config::genesis::Bank;
 fuzz_target!(|text: &str| {
     let path = Path::new("file.toml");
     if let Ok(config) = raftbankd::config::Config::parse(path, text, &[]) {
-        assert!(config.timers.ticks().are_possible(), "{:?}", config.timers);
+        assert!(config.timers.ticks().are_valid(), "{:?}", config.timers);
     }
     let _ = raftbank_relayd::config::Config::parse(path, text, &[]);
     if let Ok(bank) = Bank::parse(path, text) {

@@ -197,7 +197,7 @@ pub fn reject_stale_append(follower: &mut Replica, from: NodeId, append: &Append
 pub fn append_proposal(leader: &mut Replica, record: Record) {
     plain::append_proposal(leader, record);
     if planted!(LeaderCountsUnsynced) {
-        leader.count_commit();
+        leader.advance_commit();
     }
 }
 

@@ -130,7 +130,7 @@ pub fn has_lost_quorum(silent_ticks: u64, timers: Timers) -> bool {
 /// 2015 correction to §4.1). A membership change also waits until the whole log, and so the previous change, is
 /// committed.
 pub fn may_propose(leader: &Replica, changes_members: bool) -> bool {
-    leader.serves() && (!changes_members || leader.log.commit() == leader.log.last_index())
+    leader.is_serving() && (!changes_members || leader.log.commit() == leader.log.last_index())
 }
 
 /// Every append carries the leader's commit index, even a heartbeat (§3.5).
@@ -202,7 +202,7 @@ pub fn follower_commit(log: &Log, verified: Index, leader_commit: Index) -> Opti
 /// to answer the next heartbeat round, which starts after the read arrived.
 pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
     let State::Leader(leader) = &replica.state else { return None };
-    replica.serves().then(|| Read { id, index: replica.log.commit(), round: leader.round + 1 })
+    replica.is_serving().then(|| Read { id, index: replica.log.commit(), round: leader.round + 1 })
 }
 
 /// A reply can confirm only a heartbeat round that this leader has started.

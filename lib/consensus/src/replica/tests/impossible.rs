@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::message::{Append, Body};
-use crate::replica::TERMS_SLEPT_MAX;
+use crate::replica::TERMS_MISSED_MAX;
 
 /// Node 2 follows node 0 in term 1. Records 1 and 2 are committed; record 3 is only verified.
 fn following() -> Net {
@@ -73,9 +73,9 @@ fn append_that_conflicts_with_the_same_leaders_records_is_dropped() {
 
 #[test]
 fn leaderless_node_approaches_a_far_term_in_steps_and_a_follower_ignores_it() {
-    let far = TERMS_SLEPT_MAX + 5;
+    let far = TERMS_MISSED_MAX + 5;
     let mut net = Net::new(3);
-    for term in [TERMS_SLEPT_MAX, far] {
+    for term in [TERMS_MISSED_MAX, far] {
         net.inject(0, far, Body::Append(append((0, 0), &[])));
         assert_eq!(net.term(2), term);
     }

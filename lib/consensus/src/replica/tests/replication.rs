@@ -252,7 +252,7 @@ fn malformed_messages_change_nothing() {
 
 #[test]
 fn message_raises_the_term_only_by_a_bounded_step() {
-    use super::super::{NUMBER_MAX, TERMS_SLEPT_MAX};
+    use super::super::{NUMBER_MAX, TERMS_MISSED_MAX};
     use crate::message::{Body, LogEnd};
     let mut net = Net::new(3);
     net.elect(0);
@@ -265,17 +265,17 @@ fn message_raises_the_term_only_by_a_bounded_step() {
         net.term(1)
     };
     // Requests are dropped.
-    for term in [before + TERMS_SLEPT_MAX + 1, NUMBER_MAX, u64::MAX] {
+    for term in [before + TERMS_MISSED_MAX + 1, NUMBER_MAX, u64::MAX] {
         assert_eq!(receive(&mut net, term, Body::Vote(end)), before);
         assert_eq!(receive(&mut net, term, Body::TransferVote(end)), before);
     }
     assert_eq!(receive(&mut net, u64::MAX, Body::Stale), before);
     assert!(net.in_flight.is_empty());
     // A report of a newer term advances the term by one step.
-    assert_eq!(receive(&mut net, NUMBER_MAX, Body::Stale), before + TERMS_SLEPT_MAX);
+    assert_eq!(receive(&mut net, NUMBER_MAX, Body::Stale), before + TERMS_MISSED_MAX);
     // At most one step per heartbeat, because a member that joins later has to repeat them all.
-    let second = before + 2 * TERMS_SLEPT_MAX;
-    assert_eq!(receive(&mut net, second, Body::Vote(end)), before + TERMS_SLEPT_MAX);
+    let second = before + 2 * TERMS_MISSED_MAX;
+    assert_eq!(receive(&mut net, second, Body::Vote(end)), before + TERMS_MISSED_MAX);
     net.tick(1, TIMERS.heartbeat_ticks);
     assert_eq!(receive(&mut net, second, Body::Vote(end)), second);
 }

@@ -127,8 +127,8 @@ pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
 
 // Attestations and the backfill.
 
-pub fn attested_totals(accounts: &Accounts, under: &[&Executed], prefix: &Prefix) -> Totals {
-    plain::attested_totals(accounts, if planted!(AttestationIgnoresUncommitted) { &[] } else { under }, prefix)
+pub fn attested_totals(accounts: &Accounts, parents: &[&Executed], prefix: &Prefix) -> Totals {
+    plain::attested_totals(accounts, if planted!(AttestationIgnoresUncommitted) { &[] } else { parents }, prefix)
 }
 
 pub fn select_for_backfill(leaves: &mut Vec<Leaf>) {

@@ -108,7 +108,7 @@ pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
 
 /// Every earlier refund of a payment counts: in this block, in uncommitted blocks, in memory or in the archive.
 pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Returned> {
-    let uncommitted = || overlay.under.iter().rev().find_map(|below| below.effects.refunds.get(id));
+    let uncommitted = || overlay.parents.iter().rev().find_map(|parent| parent.effects.refunds.get(id));
     let committed = || overlay.ledger.registry.refunds.get(id);
     let archived = || overlay.fetched.found.get(id)?.refund.as_ref();
     overlay.refunds.get(id).or_else(uncommitted).or_else(committed).or_else(archived)
@@ -167,10 +167,10 @@ pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
 
 // Attestations and the backfill.
 
-/// An attestation sums the newest state of each account, including changes in the uncommitted blocks `under` it.
-pub fn attested_totals(accounts: &Accounts, under: &[&Executed], prefix: &Prefix) -> Totals {
+/// An attestation sums the newest state of each account, including changes in the uncommitted `parents`.
+pub fn attested_totals(accounts: &Accounts, parents: &[&Executed], prefix: &Prefix) -> Totals {
     let (mut totals, mut seen) = (accounts.totals(prefix), BTreeSet::new());
-    for (account, _, after) in under.iter().rev().flat_map(|below| below.effects.changed()) {
+    for (account, _, after) in parents.iter().rev().flat_map(|parent| parent.effects.changed()) {
         if prefix.matches(account) && seen.insert(account) {
             accounts.get(account).into_iter().for_each(|committed| totals.remove(committed));
             totals.add(after);
