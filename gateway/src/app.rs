@@ -30,7 +30,7 @@ pub struct App {
     /// The configuration at startup, without later reloads.
     pub config: Config,
     /// The client of the leader, or else of any node that responds.
-    pub bank: NodeClient,
+    pub client: NodeClient,
     /// A client for each node, with its socket.
     pub nodes: Vec<(PathBuf, NodeClient)>,
     /// A client for each relay.
@@ -59,7 +59,7 @@ impl App {
     /// Creates the state without connecting to any node.
     pub fn new(config: Config, tokens: Tokens) -> Arc<Self> {
         let sockets = config.bank.nodes.clone();
-        let bank = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient();
+        let client = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient();
         let node = |socket: PathBuf| (socket.clone(), NodeClient::of_any_cluster(socket, TIMEOUT));
         Arc::new(Self {
             nodes: sockets.into_iter().map(node).collect(),
@@ -69,17 +69,17 @@ impl App {
             stopping: watch::Sender::new(false),
             limits: Limits::new(config.http.token_requests_per_second),
             metrics: Metrics::new(),
-            events: Feed::new(&bank, &config.bank.nodes),
-            assets: KnownAssets::new(bank.clone()),
+            events: Feed::new(&client, &config.bank.nodes),
+            assets: KnownAssets::new(client.clone()),
             witnesses: Witnesses::default(),
             pages: Semaphore::new(PAGES_MAX),
-            bank,
+            client,
             config,
         })
     }
 
     /// Reloads the tokens if their file has changed.
-    pub fn look_at_tokens(&self) {
+    pub fn refresh_tokens(&self) {
         self.tokens_file.refresh(&self.tokens);
     }
 
@@ -88,7 +88,7 @@ impl App {
     /// # Errors
     /// No node responds, or too many pages are being read.
     pub async fn accounts(&self, query: AccountQuery, rights: &Rights) -> Result<AccountPage, ApiError> {
-        let Ok(_permit) = timeout(self.bank.timeout(), self.pages.acquire()).await else {
+        let Ok(_permit) = timeout(self.client.timeout(), self.pages.acquire()).await else {
             return Err(ApiError::new(
                 FailKind::NotExecuted,
                 "timeout",
@@ -96,7 +96,7 @@ impl App {
             ));
         };
         let patterns = visible_patterns(&query.patterns, rights);
-        let mut page = self.bank.account_page(AccountQuery { patterns, ..query }).await?;
+        let mut page = self.client.account_page(AccountQuery { patterns, ..query }).await?;
         // The node has filtered already, but access is this gateway's decision.
         page.rows.retain(|(name, _)| rights.sees(name));
         Ok(page)

@@ -17,7 +17,7 @@ const ACCOUNTS_MAX: usize = 100_000;
 /// The cache of assets.
 #[derive(Debug)]
 pub struct KnownAssets {
-    bank: NodeClient,
+    client: NodeClient,
     /// Set if the ledger has no assets, which is permanent.
     whole_units: AtomicBool,
     accounts: RwLock<HashMap<Account, Asset>>,
@@ -30,8 +30,8 @@ pub struct AssetsOf(Option<HashMap<Account, Asset>>);
 
 impl KnownAssets {
     /// Creates an empty cache.
-    pub fn new(bank: NodeClient) -> Self {
-        Self { bank, whole_units: AtomicBool::new(false), accounts: RwLock::default() }
+    pub fn new(client: NodeClient) -> Self {
+        Self { client, whole_units: AtomicBool::new(false), accounts: RwLock::default() }
     }
 
     /// Returns the assets of payments between these pairs of accounts. All cache misses are fetched in one call.
@@ -49,10 +49,10 @@ impl KnownAssets {
             }
             // Only an up-to-date node can tell that an account does not exist.
             if is_second_try {
-                self.bank.catch_up().await?;
+                self.client.catch_up().await?;
             }
             let accounts = Vec::from_iter(unknown.as_flattened());
-            let (assets, each) = self.bank.assets(&accounts).await?;
+            let (assets, each) = self.client.assets(&accounts).await?;
             if assets == Assets::default() {
                 self.whole_units.store(true, Ordering::Relaxed);
                 return Ok(AssetsOf(None));

@@ -13,7 +13,7 @@ use raftbank_client::ledger::{Account, Author, Block, Pending, RequestId};
 use raftbank_client::{ApiError, Found, NodeClient};
 
 use crate::app::App;
-use crate::limits::Place;
+use crate::limits::Permit;
 use crate::problem::Problem;
 use crate::rights::{Denied, Role};
 use crate::tokens::Token;
@@ -29,7 +29,7 @@ pub struct Caller {
     pub token: Arc<Token>,
     app: Arc<App>,
     /// Released with the response.
-    _place: Place<Author>,
+    _permit: Permit<Author>,
 }
 
 impl Caller {
@@ -57,7 +57,7 @@ impl Caller {
 
     fn authenticate(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
         // The token may have just been created or revoked.
-        app.look_at_tokens();
+        app.refresh_tokens();
         let token = app.tokens.borrow().find(secret);
         let Some(token) = token else {
             if !app.limits.wrong_secret(peer) {
@@ -75,40 +75,40 @@ impl Caller {
                 format!("this token expired at {expires}"),
             ));
         }
-        let place = app.limits.begin(&token.name);
-        let place =
-            place.ok_or_else(|| too_many("this token exceeded its rate limit or has too many requests in flight"))?;
-        Ok(Self { token, app: Arc::clone(app), _place: place })
+        let permit = app.limits.begin(&token.name);
+        let permit =
+            permit.ok_or_else(|| too_many("this token exceeded its rate limit or has too many requests in flight"))?;
+        Ok(Self { token, app: Arc::clone(app), _permit: permit })
     }
 
     /// A client that acts on behalf of this token.
-    pub fn bank(&self) -> NodeClient {
-        self.app.bank.on_behalf_of(self.token.name.as_str())
+    pub fn client(&self) -> NodeClient {
+        self.app.client.on_behalf_of(self.token.name.as_str())
     }
 
     /// Acquires one of the token's permits for reports. Keep it until the report is complete.
     ///
     /// # Errors
     /// The token has too many reports in flight.
-    pub fn report(&self) -> Result<Place<Author>, Problem> {
-        let place = self.app.limits.report(&self.token.name);
-        place.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
+    pub fn report(&self) -> Result<Permit<Author>, Problem> {
+        let permit = self.app.limits.report(&self.token.name);
+        permit.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
     }
 
     /// Acquires one of the token's permits for whole statements and exports.
     ///
     /// # Errors
     /// The limit is reached.
-    pub fn download(&self) -> Result<Place<Author>, Problem> {
-        let place = self.app.limits.download(&self.token.name);
-        place.ok_or_else(|| too_many("this token has too many statements and exports in flight; wait for one"))
+    pub fn download(&self) -> Result<Permit<Author>, Problem> {
+        let permit = self.app.limits.download(&self.token.name);
+        permit.ok_or_else(|| too_many("this token has too many statements and exports in flight; wait for one"))
     }
 
     /// Acquires one of the gateway's permits for streamed downloads.
     ///
     /// # Errors
     /// The limit is reached.
-    pub fn long_download(&self) -> Result<Place<()>, Problem> {
+    pub fn long_download(&self) -> Result<Permit<()>, Problem> {
         let why = "the gateway is sending too many long statements and exports; retry later, or use pages";
         self.app.limits.long_download().ok_or_else(|| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "overloaded", why))
     }
@@ -122,9 +122,9 @@ impl Caller {
     ///
     /// # Errors
     /// The token has too many of them in flight.
-    pub fn large(&self) -> Result<Place<Author>, Problem> {
-        let place = self.app.limits.large(&self.token.name);
-        place.ok_or_else(|| too_many("this token has too many batches or block reads in flight; wait for one"))
+    pub fn large(&self) -> Result<Permit<Author>, Problem> {
+        let permit = self.app.limits.large(&self.token.name);
+        permit.ok_or_else(|| too_many("this token has too many batches or block reads in flight; wait for one"))
     }
 
     /// Counts the payments of a batch against the token's rate limit.
@@ -193,12 +193,12 @@ impl Caller {
     /// # Errors
     /// The request does not exist, or no node responds.
     pub async fn look_up(&self, id: &RequestId) -> Result<Found, ApiError> {
-        let bank = self.bank();
-        match bank.look_up(id).await {
+        let client = self.client();
+        match client.look_up(id).await {
             Err(error) if error.code == "unknown_request" => {
                 // The node may be behind.
-                bank.catch_up().await?;
-                bank.look_up(id).await
+                client.catch_up().await?;
+                client.look_up(id).await
             }
             found => found,
         }
@@ -212,7 +212,7 @@ impl Caller {
     /// Whether it created this hold, as in [`Hold::is_own`](crate::rights::Hold::is_own).
     ///
     /// # Errors
-    /// No node answers.
+    /// No node responds.
     pub async fn created(&self, id: &RequestId, hold: &Pending) -> Result<bool, ApiError> {
         if !self.token.rights.has(Role::Spend) {
             return Ok(hold.not_by.as_ref() == Some(&self.token.name));

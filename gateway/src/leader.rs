@@ -13,13 +13,13 @@ use tokio::time::sleep;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Points `client` at whichever of these nodes becomes the leader. Never returns. Only latency depends on it.
-pub async fn follow(bank: &NodeClient, sockets: &[PathBuf]) {
+pub async fn follow(client: &NodeClient, sockets: &[PathBuf]) {
     if sockets.len() < 2 {
         return pending().await;
     }
     let each = sockets.iter().map(async |socket| {
         loop {
-            match watch(bank, socket).await {
+            match watch(client, socket).await {
                 Err(error) if error.code == OTHER_CLUSTER => tracing::warn!("{error}"),
                 Err(error) => tracing::debug!("cannot watch a node's role: {error}"),
                 Ok(()) => {}
@@ -30,11 +30,11 @@ pub async fn follow(bank: &NodeClient, sockets: &[PathBuf]) {
     join_all(each).await;
 }
 
-async fn watch(bank: &NodeClient, socket: &Path) -> Result<(), ApiError> {
-    let mut events = bank.sibling(socket, bank.timeout()).watch(Interest::Node).await?;
+async fn watch(client: &NodeClient, socket: &Path) -> Result<(), ApiError> {
+    let mut events = client.sibling(socket, client.timeout()).watch(Interest::Node).await?;
     while let Some(event) = events.next().await? {
         if let WatchEvent::Role { role: NodeRole::Leader, .. } = event {
-            bank.prefer(socket).await;
+            client.prefer(socket).await;
         }
     }
     Ok(())

@@ -56,7 +56,7 @@ impl Limits {
     }
 
     /// Acquires a permit for a connection from this address.
-    pub fn connect(&self, address: IpAddr) -> Option<Place<IpAddr>> {
+    pub fn connect(&self, address: IpAddr) -> Option<Permit<IpAddr>> {
         self.connections.take(address)
     }
 
@@ -66,7 +66,7 @@ impl Limits {
     }
 
     /// Acquires a permit for a request of this token.
-    pub fn begin(&self, token: &Author) -> Option<Place<Author>> {
+    pub fn begin(&self, token: &Author) -> Option<Permit<Author>> {
         self.count(token, 1).then(|| self.in_flight.take(token.clone())).flatten()
     }
 
@@ -76,22 +76,22 @@ impl Limits {
     }
 
     /// Acquires a permit for a report of this token.
-    pub fn report(&self, token: &Author) -> Option<Place<Author>> {
+    pub fn report(&self, token: &Author) -> Option<Permit<Author>> {
         self.reports.take(token.clone())
     }
 
     /// Acquires a permit for a download of this token.
-    pub fn download(&self, token: &Author) -> Option<Place<Author>> {
+    pub fn download(&self, token: &Author) -> Option<Permit<Author>> {
         self.downloads.take(token.clone())
     }
 
     /// Acquires a permit for a streamed download.
-    pub fn long_download(&self) -> Option<Place<()>> {
+    pub fn long_download(&self) -> Option<Permit<()>> {
         self.long_downloads.take(())
     }
 
     /// Acquires a permit for a batch or block read of this token.
-    pub fn large(&self, token: &Author) -> Option<Place<Author>> {
+    pub fn large(&self, token: &Author) -> Option<Permit<Author>> {
         self.large.take(token.clone())
     }
 
@@ -111,7 +111,7 @@ struct Permits<K> {
 
 /// A permit, which is released when it is dropped.
 #[derive(Debug)]
-pub struct Place<K: Eq + Hash> {
+pub struct Permit<K: Eq + Hash> {
     key: K,
     of: Arc<Permits<K>>,
 }
@@ -121,7 +121,7 @@ impl<K: Eq + Hash + Clone> Permits<K> {
         Arc::new(Self { each_max, all_max, taken: Mutex::default() })
     }
 
-    fn take(self: &Arc<Self>, key: K) -> Option<Place<K>> {
+    fn take(self: &Arc<Self>, key: K) -> Option<Permit<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let (each, all) = &mut *taken;
         let mine = each.get(&key).copied().unwrap_or(0);
@@ -130,28 +130,28 @@ impl<K: Eq + Hash + Clone> Permits<K> {
         }
         each.insert(key.clone(), mine + 1);
         *all += 1;
-        Some(Place { key, of: Arc::clone(self) })
+        Some(Permit { key, of: Arc::clone(self) })
     }
 }
 
-impl Place<Author> {
+impl Permit<Author> {
     /// Wraps a response so that it holds this permit until its last byte is sent: an unread response still takes
     /// memory.
     pub fn until_sent(self, response: Vec<u8>) -> Bytes {
         struct Unsent {
             response: Vec<u8>,
-            _place: Place<Author>,
+            _permit: Permit<Author>,
         }
         impl AsRef<[u8]> for Unsent {
             fn as_ref(&self) -> &[u8] {
                 &self.response
             }
         }
-        Bytes::from_owner(Unsent { response, _place: self })
+        Bytes::from_owner(Unsent { response, _permit: self })
     }
 }
 
-impl<K: Eq + Hash> Drop for Place<K> {
+impl<K: Eq + Hash> Drop for Permit<K> {
     fn drop(&mut self) {
         let mut taken = self.of.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let (each, all) = &mut *taken;

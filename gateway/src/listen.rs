@@ -53,13 +53,13 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, router: Route
                 continue;
             }
         };
-        let Some(place) = app.limits.connect(peer.ip()) else {
+        let Some(permit) = app.limits.connect(peer.ip()) else {
             tracing::warn!(peer = %peer.ip(), "connection rejected: too many open connections");
             continue;
         };
         let (router, tls, stopping) = (router.clone(), tls.borrow().clone(), app.stopping.subscribe());
         tokio::spawn(async move {
-            let _place = place;
+            let _permit = permit;
             serve_connection(stream, peer, tls, router, stopping).await;
         });
     }

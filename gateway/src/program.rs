@@ -140,8 +140,8 @@ impl Gateway {
             () = listen::serve(Arc::clone(&self.app), listener, tls, router(&self.app)) => {}
             () = self.poll_tokens() => {}
             () = self.app.events.follow() => {}
-            () = self.app.witnesses.submit(&self.app.bank, &self.app.metrics.witnesses) => {}
-            () = leader::follow(&self.app.bank, &self.app.config.bank.nodes) => {}
+            () = self.app.witnesses.submit(&self.app.client, &self.app.metrics.witnesses) => {}
+            () = leader::follow(&self.app.client, &self.app.config.bank.nodes) => {}
         }
         notify::stopping();
         self.app.stopping.send_replace(true);
@@ -192,7 +192,7 @@ impl Gateway {
             if self.app.tokens_file.has_failed() {
                 self.app.tokens_file.read(&self.app.tokens);
             } else {
-                self.app.look_at_tokens();
+                self.app.refresh_tokens();
             }
         }
     }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 pub use self::spool::Spool;
 use crate::caller::Caller;
-use crate::limits::Place;
+use crate::limits::Permit;
 use crate::problem::Problem;
 use crate::proxy;
 
@@ -29,7 +29,7 @@ const WHOLE_TIME_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct Download {
     caller: Caller,
-    place: Place<Author>,
+    permit: Permit<Author>,
 }
 
 impl Download {
@@ -38,7 +38,7 @@ impl Download {
     /// # Errors
     /// The token has too many downloads in flight.
     pub fn admit(caller: Caller) -> Result<Self, Problem> {
-        Ok(Self { place: caller.download()?, caller })
+        Ok(Self { permit: caller.download()?, caller })
     }
 
     /// The client of the download.
@@ -61,7 +61,7 @@ impl Download {
         {
             match piece? {
                 Some(piece) => start.extend(piece),
-                None => return Ok(Response::new(self.place.until_sent(start).into())),
+                None => return Ok(Response::new(self.permit.until_sent(start).into())),
             }
         }
         // Only long downloads share this limit, so that slow readers cannot lock out short ones.

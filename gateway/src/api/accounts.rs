@@ -138,7 +138,7 @@ pub async fn asset_to_open(
         let operation = Operation::Open { account: account.clone(), asset: Asset::NONE, overdraft: 0 };
         caller.may(id, &operation, None).map_err(|problem| problem.of(id.as_str()))?;
     }
-    Ok(caller.bank().asset_to_open(account, code).await?)
+    Ok(caller.client().asset_to_open(account, code).await?)
 }
 
 /// List accounts with their balances.
@@ -173,10 +173,10 @@ async fn list(
 
 /// One page of the trial balance at a point in the past.
 async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: When) -> Result<AccountPage, Problem> {
-    let (bank, _place) = (caller.bank(), caller.report()?);
-    bank.catch_up().await?;
+    let (client, _permit) = (caller.client(), caller.report()?);
+    client.catch_up().await?;
     let (mut rows, mut more) = (Vec::new(), 0);
-    let scan = bank.scan_accounts(
+    let scan = client.scan_accounts(
         ScanAt::Past(when::until_now(at)),
         |_, _| {},
         |row| {
@@ -206,16 +206,16 @@ async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: Wh
 async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<Response, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
-    let (bank, lookup) = (caller.bank(), |error| Problem::from(error).of_lookup());
+    let (client, lookup) = (caller.client(), |error| Problem::from(error).of_lookup());
     let Some(at) = moment(at.as_deref())? else {
-        let mut body = BalanceBody::from(&bank.account_details(&account, false).await.map_err(lookup)?);
+        let mut body = BalanceBody::from(&client.account_details(&account, false).await.map_err(lookup)?);
         // An account's metadata is that of the request that opened it.
         body.metadata.take_if(|_| caller.token.rights.is_confined());
         return Ok(json(&body, None));
     };
-    let _place = caller.report()?;
-    bank.catch_up().await?;
-    let (state, height) = bank.balance_then(&account, at, |_, _| {}).await.map_err(lookup)?;
+    let _permit = caller.report()?;
+    client.catch_up().await?;
+    let (state, height) = client.balance_then(&account, at, |_, _| {}).await.map_err(lookup)?;
     Ok(json(&BalanceThenBody { account: AccountBody::new(&account, &state), height }, None))
 }
 
@@ -230,17 +230,17 @@ async fn history(
 ) -> Result<Json<HistoryPage>, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
-    let _place = caller.report()?;
+    let _permit = caller.report()?;
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
     let after = query.after.as_deref().map(str::parse::<Position>).transpose()?;
     let lookup = |error| Problem::from(error).of_lookup();
-    let bank = caller.bank();
-    bank.catch_up().await?;
-    let asset = bank.balance(account.as_str(), true).await.map_err(lookup)?.state.asset;
-    let after = after.map(|place| (place.height, place.index));
+    let client = caller.client();
+    client.catch_up().await?;
+    let asset = client.balance(account.as_str(), true).await.map_err(lookup)?.state.asset;
+    let after = after.map(|permit| (permit.height, permit.index));
     let page = match query.order {
-        Some(Order::Desc) => newest_first(&bank, &account, after, limit).await,
-        _ => bank.history(&account, asset, after, limit).await,
+        Some(Order::Desc) => newest_first(&client, &account, after, limit).await,
+        _ => client.history(&account, asset, after, limit).await,
     };
     let (mut postings, next) = page.map_err(lookup)?;
     caller.token.rights.redact_postings(&mut postings);
@@ -252,22 +252,22 @@ async fn history(
 
 /// At least `rows` postings before a position, newest first and in whole requests; and the next cursor.
 async fn newest_first(
-    bank: &NodeClient,
+    client: &NodeClient,
     account: &Account,
     before: Option<(u64, u32)>,
     rows: usize,
 ) -> Result<(Vec<Posting>, Option<(u64, u32)>), ApiError> {
-    let place = |posting: &Posting| (posting.height, posting.index);
+    let permit = |posting: &Posting| (posting.height, posting.index);
     let span = Span { from: None, to: before.map(|(height, _)| When::Height(height)) };
     // A window ends with a whole block, whose newer postings are on earlier pages. The size of a block bounds this loop.
     let mut window = 2 * rows + 16;
     loop {
         let Report { mut postings, left_out, .. } =
-            bank.newest_postings(account.clone(), span, window, |_, _| {}).await?;
-        postings.retain(|posting| before.is_none_or(|before| place(posting) < before));
+            client.newest_postings(account.clone(), span, window, |_, _| {}).await?;
+        postings.retain(|posting| before.is_none_or(|before| permit(posting) < before));
         postings.reverse();
-        let last = postings.get(rows - 1).map(place);
-        let end = last.and_then(|last| postings.iter().position(|posting| place(posting) < last));
+        let last = postings.get(rows - 1).map(permit);
+        let end = last.and_then(|last| postings.iter().position(|posting| permit(posting) < last));
         if end.is_some() || left_out == 0 {
             postings.truncate(end.unwrap_or(postings.len()));
             return Ok((postings, end.and(last)));

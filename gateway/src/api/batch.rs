@@ -102,7 +102,7 @@ async fn batch(
     mut body: extract::Request,
 ) -> Result<Response, Problem> {
     // Acquire the permit before buffering the body.
-    let place = caller.large()?;
+    let permit = caller.large()?;
     body.extensions_mut().insert(BodyLimit(BATCH_BYTES_MAX));
     let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
@@ -114,7 +114,7 @@ async fn batch(
     let requests: Vec<_> = rows.iter().map(|row| row.request(&assets, &caller)).collect();
     if mode == Mode::DryRun {
         let results = Box::pin(dry_run(&caller, &rows, requests)).await?;
-        return Ok(json(&Results { results }, Some(place)));
+        return Ok(json(&Results { results }, Some(permit)));
     }
     let mut parts = vec![Many::default()];
     for request in requests.iter().flatten().map(Request::encode) {
@@ -133,7 +133,7 @@ async fn batch(
             refused.push(Decided { operation: &request.operation, hold: None, written });
         }
     }
-    let mut culprits = caller.bank().culprits(&refused).await.into_iter();
+    let mut culprits = caller.client().culprits(&refused).await.into_iter();
     let mut sent = sent.into_iter();
     let mut results = Vec::with_capacity(rows.len());
     for (row, request) in rows.iter().zip(requests) {
@@ -146,7 +146,7 @@ async fn batch(
         results.push(outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done));
     }
     app.metrics.batch(results.iter().map(RowResult::status));
-    Ok(json(&Results { results }, Some(place)))
+    Ok(json(&Results { results }, Some(permit)))
 }
 
 /// Sends the parts of a batch in sequence, and stops at the first that fails.
@@ -158,7 +158,7 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
     for part in parts.into_iter().filter(|part| !part.is_empty()) {
         let count = part.len();
         let sent = match failed {
-            false => caller.bank().write_many(part).await,
+            false => caller.client().write_many(part).await,
             true => Err(ApiError::new(
                 FailKind::NotExecuted,
                 "not_sent",
@@ -190,12 +190,12 @@ async fn dry_run(
         let why = format!("a dry run takes up to {STEPS_MAX} transfers, and their ids must differ");
         return Err(Problem::usage("bad_batch", why));
     }
-    let bank = caller.bank();
+    let client = caller.client();
     let (mut results, mut steps, mut free_id) = (Vec::new(), Vec::new(), None);
     for (row, request) in rows.iter().zip(requests) {
         results.push(match request {
             Err(problem) => Err(problem),
-            Ok(request) => match bank.dry_run(&request).await {
+            Ok(request) => match client.dry_run(&request).await {
                 Err(error) if error.kind == FailKind::Refused => Err(error.into()),
                 Err(error) => return Err(error.into()),
                 Ok(run) => match (Problem::unless_committed(&run.written), request.operation) {
@@ -218,7 +218,7 @@ async fn dry_run(
     while let Some(id) = free_id.clone().filter(|_| !steps.is_empty()) {
         let together = Transaction::new(steps.iter().map(|(_, step)| step.clone()).collect(), Vec::new());
         let run =
-            bank.dry_run(&raftbank_client::request(id, None, Operation::Transaction(Box::new(together)))?).await?;
+            client.dry_run(&raftbank_client::request(id, None, Operation::Transaction(Box::new(together)))?).await?;
         let Err(problem) = Problem::unless_committed(&run.written) else { break };
         let Some(step) = run.culprit.step.filter(|step| *step < steps.len()) else { return Err(problem.of_dry_run()) };
         results[steps.remove(step).0] = Err(problem.blaming(&Culprit { step: None, ..run.culprit }));

@@ -67,17 +67,17 @@ pub struct BlocksPage {
     responses((status = 200, description = "Blocks in ascending height.", body = BlocksPage), Problems))]
 async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -> Result<Response, Problem> {
     caller.see_all()?;
-    let place = caller.large()?;
+    let permit = caller.large()?;
     let limit = limit(query.limit, BLOCKS, BLOCKS_MAX)?;
-    let (from, bank) = (query.from.unwrap_or(0), caller.bank());
+    let (from, client) = (query.from.unwrap_or(0), caller.client());
     let last = from.saturating_add(limit as u64 - 1);
-    let head = reach(&bank, last.saturating_add(1)).await?;
+    let head = reach(&client, last.saturating_add(1)).await?;
     check_height(from, head)?;
     let (mut page, mut requests) = (BlocksPage { blocks: Vec::new(), next: None }, 0);
     if from > head {
-        return Ok(json(&page, Some(place)));
+        return Ok(json(&page, Some(permit)));
     }
-    let mut blocks = bank.blocks(from, Some(When::Height(last.min(head)))).await?;
+    let mut blocks = client.blocks(from, Some(When::Height(last.min(head)))).await?;
     while let Some(block) = blocks.next().await? {
         requests += block.entries.len();
         page.blocks.push(BlockBody::from(&block));
@@ -86,7 +86,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
         }
     }
     page.next = page.blocks.last().map(|block| block.height + 1).filter(|next| *next <= head);
-    Ok(json(&page, Some(place)))
+    Ok(json(&page, Some(permit)))
 }
 
 /// Get a block.
@@ -97,20 +97,20 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     responses((status = 200, description = "The block and its requests.", body = BlockBody), Lookups))]
 async fn block(caller: Caller, _: NoQuery, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
     caller.see_all()?;
-    let place = caller.large()?;
-    let bank = caller.bank();
-    reach(&bank, height).await?;
-    let block = bank.block(height).await;
-    Ok(json(&BlockBody::from(&block.map_err(|error| Problem::from(error).of_lookup())?), Some(place)))
+    let permit = caller.large()?;
+    let client = caller.client();
+    reach(&client, height).await?;
+    let block = client.block(height).await;
+    Ok(json(&BlockBody::from(&block.map_err(|error| Problem::from(error).of_lookup())?), Some(permit)))
 }
 
 /// Returns the node's height, after catching up if it is below `wanted`: a lagging node cannot tell where the chain
 /// ends.
-pub(super) async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
-    if bank.status().await?.height < wanted {
-        bank.catch_up().await?;
+pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Problem> {
+    if client.status().await?.height < wanted {
+        client.catch_up().await?;
     }
-    Ok(bank.status().await?.height)
+    Ok(client.status().await?.height)
 }
 
 /// Get a request.
@@ -130,7 +130,7 @@ async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Jso
 #[utoipa::path(get, path = "/v1/assets", tag = "accounts",
     responses((status = 200, description = "The assets; empty if the ledger has none.", body = AssetsBody), Problems))]
 async fn assets(caller: Caller, _: NoQuery) -> Result<Json<AssetsBody>, Problem> {
-    Ok(Json(AssetsBody::from(&caller.bank().assets(&[]).await?.0)))
+    Ok(Json(AssetsBody::from(&caller.client().assets(&[]).await?.0)))
 }
 
 /// Get the cluster status.
@@ -139,5 +139,5 @@ async fn assets(caller: Caller, _: NoQuery) -> Result<Json<AssetsBody>, Problem>
 #[utoipa::path(get, path = "/v1/status", tag = "chain",
     responses((status = 200, description = "The status, with any problems in `findings`.", body = StatusBody), Problems))]
 async fn status(State(app): State<Arc<App>>, _caller: Caller, _: NoQuery) -> Result<Json<StatusBody>, Problem> {
-    Ok(Json(StatusBody::from(&app.bank.status().await?)))
+    Ok(Json(StatusBody::from(&app.client.status().await?)))
 }

@@ -145,7 +145,7 @@ async fn set_overdraft(
 async fn overdraft(caller: &Caller, id: &RequestId, account: Account, text: &str) -> Result<Operation, Problem> {
     // Rights first: the lookup would tell whether a foreign account exists.
     caller.may(id, &Operation::Overdraft { account: account.clone(), asset: Asset::NONE, overdraft: 0 }, None)?;
-    let asset = caller.bank().asset_of(&account, None).await.map_err(|error| Problem::from(error).of_lookup())?;
+    let asset = caller.client().asset_of(&account, None).await.map_err(|error| Problem::from(error).of_lookup())?;
     Ok(Operation::Overdraft { account, asset, overdraft: money::overdraft(text, asset)? })
 }
 
@@ -153,7 +153,7 @@ async fn overdraft(caller: &Caller, id: &RequestId, account: Account, text: &str
 #[utoipa::path(get, path = "/v1/period", tag = "reports",
     responses((status = 200, description = "The last closed day.", body = PeriodBody), Problems))]
 async fn period(caller: Caller, _: NoQuery) -> Result<Json<PeriodBody>, Problem> {
-    let day = caller.bank().closed_through(false).await?;
+    let day = caller.client().closed_through(false).await?;
     Ok(Json(PeriodBody { closed_through: day.map(|day| day.to_string()) }))
 }
 

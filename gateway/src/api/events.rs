@@ -91,7 +91,7 @@ async fn events(
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
     let is_from_now = last.is_none() && from.is_none();
     let outage = app.events.outages();
-    let start = match Start::find(&caller.bank(), last, from).await {
+    let start = match Start::find(&caller.client(), last, from).await {
         // Version 1 has always answered 503 when it could not tell where "now" is.
         Err(problem) if is_temporary(&problem) && (version == Version::Two || !is_from_now) => {
             return Ok(version.retry(&problem));
@@ -105,7 +105,7 @@ async fn events(
         stopping: app.stopping.subscribe(),
         feed: Arc::clone(&app.events),
         next: start.next(),
-        last_block: start.after.and_then(|after| Some((after.place.height, after.hash?))),
+        last_block: start.after.and_then(|after| Some((after.position.height, after.hash?))),
         failing_since: None,
         outage,
         caller,
@@ -157,7 +157,7 @@ impl Version {
     fn preamble(self, start: &Start, is_from_now: bool) -> String {
         let id = match (self, start.after) {
             (Self::Two, Some(after)) => format!("id: {after}\n"),
-            (Self::One, Some(after)) if is_from_now => format!("id: {}\n", after.place),
+            (Self::One, Some(after)) if is_from_now => format!("id: {}\n", after.position),
             _ => String::new(),
         };
         match self {

@@ -85,14 +85,14 @@ async fn export_journal(caller: Caller, Checked(Query(query)): Checked<Query<Exp
 /// The caller may not read every account, too many downloads are in flight, or no node responds.
 pub async fn journal(caller: Caller, format: Format, span: Span, audience: Audience) -> Result<Response, Problem> {
     caller.see_all()?;
-    let (bank, download) = (caller.bank(), Download::admit(caller)?);
+    let (client, download) = (caller.client(), Download::admit(caller)?);
     let format = match format {
         Format::Hledger => JournalFormat::Hledger,
         Format::Beancount => JournalFormat::Beancount,
         Format::Csv => JournalFormat::Csv,
     };
-    bank.catch_up().await?;
-    let journal = bank.journal_stream(format, span, audience).await?;
+    client.catch_up().await?;
+    let journal = client.journal_stream(format, span, audience).await?;
     let pieces = stream::try_unfold(journal, |mut journal| async move {
         Ok(journal.next().await?.map(|piece| (piece.into_bytes(), journal)))
     });

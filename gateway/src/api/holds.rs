@@ -147,10 +147,10 @@ pub async fn open_holds(
     of: Option<&Account>,
     mut after: Option<(u64, String)>,
 ) -> Result<Held, Problem> {
-    let (bank, rights) = (caller.bank(), &caller.token.rights);
-    bank.catch_up().await?;
+    let (client, rights) = (caller.client(), &caller.token.rights);
+    client.catch_up().await?;
     loop {
-        let page = bank.held(of.map(ToString::to_string), after).await;
+        let page = client.held(of.map(ToString::to_string), after).await;
         let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
         page.rows.retain(|(_, pending)| rights.sees(&pending.from) || rights.sees(&pending.to));
         if !page.rows.is_empty() || page.next.is_none() {

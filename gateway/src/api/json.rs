@@ -6,13 +6,13 @@ use axum::response::Response;
 use raftbank_client::ledger::Author;
 use serde::Serialize;
 
-use crate::limits::Place;
+use crate::limits::Permit;
 
-/// Like `axum::Json`, but faster. A large response counts against its token's limit (`place`) until it has been sent.
-pub fn json(body: &impl Serialize, place: Option<Place<Author>>) -> Response {
+/// Like `axum::Json`, but faster. A large response counts against its token's limit (`permit`) until it has been sent.
+pub fn json(body: &impl Serialize, permit: Option<Permit<Author>>) -> Response {
     let bytes = serde_json::to_vec(body).expect("responses serialise to JSON");
-    let mut response = Response::new(match place {
-        Some(place) => place.until_sent(bytes).into(),
+    let mut response = Response::new(match permit {
+        Some(permit) => permit.until_sent(bytes).into(),
         None => bytes.into(),
     });
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

@@ -27,14 +27,14 @@ pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
 pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
     let id = request_id(id)?;
     let found = found(caller, &id).await?;
-    let _place = caller.report()?;
-    Ok(Shown { found, ..caller.bank().show(&id, |_, _| {}).await? })
+    let _permit = caller.report()?;
+    Ok(Shown { found, ..caller.client().show(&id, |_, _| {}).await? })
 }
 
 /// Whether the caller may see a request that was found under `id`: it is about one of its accounts, or its own.
 ///
 /// # Errors
-/// No node answers.
+/// No node responds.
 pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Result<bool, Problem> {
     let (request, rights) = (&found.entry.request, &caller.token.rights);
     if rights.sees_all() || caller.wrote(found) {
@@ -103,12 +103,12 @@ async fn visible(caller: &Caller, id: &RequestId) -> Result<Option<Found>, Probl
 }
 
 async fn any_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, Problem> {
-    let bank = caller.bank();
-    let look = async || Ok::<_, Problem>(bank.held_by_id(vec![id.to_string()]).await?.rows.pop());
+    let client = caller.client();
+    let look = async || Ok::<_, Problem>(client.held_by_id(vec![id.to_string()]).await?.rows.pop());
     let mut found = look().await?;
     if found.is_none() {
         // Only an up-to-date node can tell that a hold does not exist.
-        bank.catch_up().await?;
+        client.catch_up().await?;
         found = look().await?;
     }
     Ok(found.map(|(_, pending)| pending))

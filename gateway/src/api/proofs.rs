@@ -88,12 +88,12 @@ async fn proof(
     Segment(name): Segment,
 ) -> Result<Json<BalanceProofBody>, Problem> {
     let ProofAt { at, witnessed } = query;
-    let (account, bank, rights) = (account(&name)?, caller.bank(), &caller.token.rights);
+    let (account, client, rights) = (account(&name)?, caller.client(), &caller.token.rights);
     caller.see(&account)?;
-    let _place = caller.report()?;
+    let _permit = caller.report()?;
     if let Some(height) = at {
-        reach(&bank, height).await?;
-        let block = bank.block(height).await.map_err(|error| Problem::from(error).of_lookup())?;
+        reach(&client, height).await?;
+        let block = client.block(height).await.map_err(|error| Problem::from(error).of_lookup())?;
         if !rights.sees_all() && !rights.covers_all() {
             caller.see_blinded(&block)?;
         }
@@ -101,11 +101,11 @@ async fn proof(
     let checkpoint = match (witnessed, at) {
         (false, _) => None,
         (true, Some(height)) => Some(witnessed_checkpoint(&app, height).await?),
-        (true, None) => Some(witnessed_checkpoint(&app, bank.newest_height().await?).await?),
+        (true, None) => Some(witnessed_checkpoint(&app, client.newest_height().await?).await?),
     };
-    let proof = bank.balance_proof(account, at, checkpoint, |_, _| {}).await?;
+    let proof = client.balance_proof(account, at, checkpoint, |_, _| {}).await?;
     if at.is_none() && rights.is_confined() {
-        caller.see_blinded(&bank.block(proof.header.height).await?)?;
+        caller.see_blinded(&client.block(proof.header.height).await?)?;
     }
     Ok(Json(BalanceProofBody::from(&proof)))
 }
@@ -123,16 +123,16 @@ async fn receipt(
     anchor: Anchor,
     Segment(id): Segment,
 ) -> Result<Json<ReceiptBody>, Problem> {
-    let (found, bank) = (found(&caller, &request_id(&id)?).await?, caller.bank());
+    let (found, client) = (found(&caller, &request_id(&id)?).await?, caller.client());
     caller.see_receipt(&found)?;
     let receipt = if anchor.witnessed {
         let witnessed = app.witnesses.covering(found.block.header.height).await?;
-        reach(&bank, witnessed.checkpoint.head.size - 1).await?;
-        let mut receipt = bank.receipt(&found, Some(witnessed.checkpoint.clone())).await?;
+        reach(&client, witnessed.checkpoint.head.size - 1).await?;
+        let mut receipt = client.receipt(&found, Some(witnessed.checkpoint.clone())).await?;
         witnessed.trim(&mut receipt);
         receipt
     } else {
-        bank.receipt(&found, None).await?
+        client.receipt(&found, None).await?
     };
     Ok(Json(ReceiptBody::new(&found, &receipt)))
 }
@@ -194,8 +194,8 @@ async fn consistency(
     if old == 0 {
         return Err(Problem::usage("bad_range", "old is the size of a checkpoint, which is at least 1"));
     }
-    let bank = caller.bank();
-    let blocks = reach(&bank, old - 1).await? + 1;
+    let client = caller.client();
+    let blocks = reach(&client, old - 1).await? + 1;
     if blocks < old {
         let why = format!(
             "the chain has only {blocks} blocks. If you hold a valid checkpoint of {old}, the ledger was rolled back: \
@@ -207,11 +207,11 @@ async fn consistency(
     let (size, root) = (new.head.size, new.head.root.to_string());
     let mut proof = ConsistencyProof { old_size: old, hashes: Vec::new(), new };
     if old < size {
-        reach(&bank, size - 1).await?;
+        reach(&client, size - 1).await?;
         if caller.token.rights.is_confined() {
-            caller.see_block_hashes(&bank.block(old).await?)?;
+            caller.see_block_hashes(&client.block(old).await?)?;
         }
-        proof.hashes = bank.consistency(old, size).await?;
+        proof.hashes = client.consistency(old, size).await?;
     }
     let stale = (!is_current).then_some(true);
     Ok(Json(ConsistencyBody { old_size: old, size, root, proof: proof.to_string(), stale }))
@@ -223,13 +223,13 @@ async fn consistency(
 #[utoipa::path(get, path = "/v1/keys", tag = "proofs",
     responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
 async fn keys(caller: Caller, _: NoQuery) -> Result<Json<KeysBody>, Problem> {
-    Ok(Json(KeysBody::from(&keys_of(&caller.bank().status().await?)?)))
+    Ok(Json(KeysBody::from(&keys_of(&caller.client().status().await?)?)))
 }
 
 /// A witnessed checkpoint that covers this block, and whose blocks the node has.
 async fn witnessed_checkpoint(app: &App, height: u64) -> Result<Checkpoint, Problem> {
     let checkpoint = app.witnesses.covering(height).await?.checkpoint;
-    reach(&app.bank, checkpoint.head.size - 1).await?;
+    reach(&app.client, checkpoint.head.size - 1).await?;
     Ok(checkpoint)
 }
 
@@ -241,9 +241,9 @@ async fn newest_checkpoint(
     size_min: u64,
 ) -> Result<(Checkpoint, bool), Problem> {
     if !witnessed {
-        return Ok(caller.bank().current_checkpoint(size_min).await?);
+        return Ok(caller.client().current_checkpoint(size_min).await?);
     }
-    let height = caller.bank().newest_height().await.ok();
+    let height = caller.client().newest_height().await.ok();
     match app.witnesses.covering(height.unwrap_or(0).max(size_min.saturating_sub(1))).await {
         Ok(witnessed) => Ok((witnessed.checkpoint, height.is_some())),
         Err(problem) => {

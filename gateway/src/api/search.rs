@@ -100,7 +100,7 @@ async fn search(
     Checked(Query(pairs)): Checked<Query<Vec<(String, String)>>>,
 ) -> Result<Response, Problem> {
     let query = Criteria::of(pairs)?.query()?;
-    let place = caller.large()?;
+    let permit = caller.large()?;
     let SearchPage { rows, end } = find(&caller, query).await?;
     let results = SearchResults {
         requests: rows.iter().map(|row| SearchHit::new(row, &caller.token)).collect(),
@@ -108,7 +108,7 @@ async fn search(
         examined: end.examined,
         searched_to_ms: end.next.map(|_| end.time_ms),
     };
-    Ok(json(&results, Some(place)))
+    Ok(json(&results, Some(permit)))
 }
 
 /// One page of the matches that the caller may see, with every write acknowledged before the call.
@@ -116,15 +116,15 @@ async fn search(
 /// # Errors
 /// The caller may not see the account or has too many reports in flight, or no node responds.
 pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage, Problem> {
-    let (bank, rights) = (caller.bank(), &caller.token.rights);
+    let (client, rights) = (caller.client(), &caller.token.rights);
     if let Some(name) = &query.account {
         caller.see(&account(name)?)?;
     }
-    let _place = caller.report()?;
-    bank.catch_up().await?;
+    let _permit = caller.report()?;
+    client.catch_up().await?;
     query.account = query.account.or_else(|| rights.only_account().map(str::to_owned));
     if rights.sees_all() {
-        return Ok(bank.search(query).await?);
+        return Ok(client.search(query).await?);
     }
     let wanted = query.limit.max(1) as usize;
     // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
@@ -138,7 +138,7 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     }
     let mut rows = Vec::new();
     let mut end = loop {
-        let mut page = bank.search(node_query.clone()).await?;
+        let mut page = client.search(node_query.clone()).await?;
         page.rows.retain_mut(|row| redact_and_match(row, &query, rights));
         rows.append(&mut page.rows);
         (node_query.before, pages_left) = (page.end.next, pages_left - 1);

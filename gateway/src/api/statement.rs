@@ -72,13 +72,13 @@ async fn statement(
     }
     caller.see(&account)?;
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
-    let (bank, place) = (caller.bank(), caller.report()?);
-    bank.catch_up().await?;
-    let page = bank.statement_page(account, span, query.after.as_deref(), limit).await;
+    let (client, permit) = (caller.client(), caller.report()?);
+    client.catch_up().await?;
+    let page = client.statement_page(account, span, query.after.as_deref(), limit).await;
     let StatementPage { header, mut postings, next } = page.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut postings);
     let postings = Vec::from_iter(postings.iter().map(|posting| body(posting, header.asset)));
-    Ok(json(&StatementBody { postings, next: Some(next), ..StatementBody::from(&header) }, Some(place)))
+    Ok(json(&StatementBody { postings, next: Some(next), ..StatementBody::from(&header) }, Some(permit)))
 }
 
 async fn whole(caller: Caller, account: Account, span: Span) -> Result<Response, Problem> {
@@ -113,9 +113,9 @@ pub async fn csv(caller: Caller, account: Account, span: Span) -> Result<Respons
 
 async fn open(caller: Caller, account: Account, span: Span) -> Result<(Download, PostingStream), Problem> {
     caller.see(&account)?;
-    let (bank, download) = (caller.bank(), Download::admit(caller)?);
-    bank.catch_up().await?;
-    let postings = bank.postings_stream(account, span, PostingFilter::Movements).await;
+    let (client, download) = (caller.client(), Download::admit(caller)?);
+    client.catch_up().await?;
+    let postings = client.postings_stream(account, span, PostingFilter::Movements).await;
     Ok((download, postings.map_err(|error| Problem::from(error).of_lookup())?))
 }
 

@@ -53,13 +53,13 @@ pub struct NewAttestation {
 /// The totals under a prefix, now or at a past point.
 ///
 /// # Errors
-/// The caller may not read every account that could have the prefix, or no node answers.
+/// The caller may not read every account that could have the prefix, or no node responds.
 pub async fn read(caller: &Caller, prefix: &Prefix, at: Option<When>) -> Result<TotalsAt, Problem> {
     if !caller.token.rights.sees_prefix(prefix) {
         return Err(caller.deny(Denied::Prefix(prefix.clone())));
     }
-    let _place = caller.report()?;
-    Ok(caller.bank().totals(prefix, at.map(when::until_now), |_, _| {}).await?)
+    let _permit = caller.report()?;
+    Ok(caller.client().totals(prefix, at.map(when::until_now), |_, _| {}).await?)
 }
 
 /// Sum the balances under a prefix.

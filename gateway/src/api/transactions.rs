@@ -46,8 +46,8 @@ pub(super) async fn prepare(caller: &Caller, id: &RequestId, steps: &[NewStep]) 
             check_access(caller, step, &steps[..number]).await.map_err(blame)?;
         }
     }
-    let bank = caller.bank();
-    let StepError { step, error } = match bank.transaction(steps).await {
+    let client = caller.client();
+    let StepError { step, error } = match client.transaction(steps).await {
         Ok(prepared) => return Ok(prepared),
         Err(failed) => failed,
     };
@@ -56,7 +56,7 @@ pub(super) async fn prepare(caller: &Caller, id: &RequestId, steps: &[NewStep]) 
         // Rights first, so that nobody learns the asset of a foreign account.
         let mut steps = steps[..=step].to_vec();
         forget_asset(&mut steps[step]);
-        let prepared = bank.transaction(&steps).await.map_err(|failed| Problem::from(failed.error).in_step(step))?;
+        let prepared = client.transaction(&steps).await.map_err(|failed| Problem::from(failed.error).in_step(step))?;
         caller.may_transact(id, &prepared).await?;
     }
     Err(Problem::from(error).of_lookup().in_step(step))

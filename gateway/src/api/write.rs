@@ -105,7 +105,7 @@ impl<'a> Write<'a> {
         caller.may_use(&id).map_err(in_request)?;
         lookup::check_refundable(caller, &payment, step).await.map_err(in_request)?;
         let amount = amount.as_ref().map(|amount| amount.0.as_str());
-        let refund = caller.bank().refund(Some(&id), &payment, step, amount, memo).await;
+        let refund = caller.client().refund(Some(&id), &payment, step, amount, memo).await;
         let refund = refund.map_err(|error| in_request(Problem::from(error).of_lookup()))?;
         let wrong_asset = refund.check_asset(asset.as_deref()).map_err(|error| in_request(error.into()));
         let write = match refund.operation {
@@ -172,7 +172,7 @@ impl<'a> Write<'a> {
             if is_dry_run { problem.of_dry_run() } else { problem }
         };
         let options = WriteOptions { is_dry_run, is_remainder: *is_remainder, has_generated_id: false };
-        let mut report = caller.bank().execute(request, options).await.map_err(|error| in_request(error.into()))?;
+        let mut report = caller.client().execute(request, options).await.map_err(|error| in_request(error.into()))?;
         if let Err(problem) = Problem::unless_committed(&report.written) {
             return Err(in_request(problem.blaming(&self.visible(report.culprit))));
         }

@@ -64,9 +64,9 @@ impl Caller {
         let payments: Vec<RequestId> = transaction.refunded_ids().into_iter().cloned().collect();
         if matches!(allowed, Err((_, Denied::RefundOrPostLimit(_) | Denied::StepsLimit(_)))) && !payments.is_empty() {
             // What is left of the payments may be within the limit although they are not.
-            let bank = self.bank();
-            bank.catch_up().await?;
-            let totals = bank.refund_totals(&payments).await?;
+            let client = self.client();
+            client.catch_up().await?;
+            let totals = client.refund_totals(&payments).await?;
             let refunded = payments.into_iter().zip(totals).filter_map(|(id, total)| Some((id, total?))).collect();
             allowed = rights.check_transaction(name, &own_holds, prepared, &refunded);
         }

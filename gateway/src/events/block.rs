@@ -121,7 +121,7 @@ impl Events {
                 || event.prefix.as_ref().is_some_and(|prefix| rights.sees_prefix(prefix));
             if sees && only.is_none_or(|only| event.accounts.contains(only)) {
                 let cursor =
-                    Cursor { place: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
+                    Cursor { position: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
                 let data = event.data_for(rights);
                 let _ = match event.metadata.as_ref().zip(data.strip_suffix('}')) {
                     Some((metadata, open)) => write!(part, "id: {cursor}\ndata: {open},\"metadata\":{metadata}}}\n\n"),

@@ -18,13 +18,13 @@ const END: u32 = u32::MAX;
 /// `HEIGHT-INDEX`, or `HEIGHT-INDEX-HASH`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    pub place: Position,
+    pub position: Position,
     pub hash: Option<Hash>,
 }
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.place)?;
+        write!(f, "{}", self.position)?;
         self.hash.map_or(Ok(()), |hash| write!(f, "-{hash}"))
     }
 }
@@ -33,12 +33,12 @@ impl FromStr for Cursor {
     type Err = Problem;
 
     fn from_str(text: &str) -> Result<Self, Problem> {
-        if let Some((place, hash)) = text.rsplit_once('-')
-            && let (Ok(place), Ok(hash)) = (place.parse(), hash.parse())
+        if let Some((position, hash)) = text.rsplit_once('-')
+            && let (Ok(position), Ok(hash)) = (position.parse(), hash.parse())
         {
-            return Ok(Self { place, hash: Some(hash) });
+            return Ok(Self { position, hash: Some(hash) });
         }
-        Ok(Self { place: text.parse()?, hash: None })
+        Ok(Self { position: text.parse()?, hash: None })
     }
 }
 
@@ -56,10 +56,10 @@ impl Start {
     ///
     /// # Errors
     /// `unknown_cursor`: the position is not in this chain. Or no quorum answers.
-    pub async fn find(bank: &NodeClient, last: Option<Cursor>, from: Option<u64>) -> Result<Self, Problem> {
-        let head = bank.newest_height().await?;
-        let end_of = |height| Cursor { place: Position { height, index: END }, hash: None };
-        let Cursor { place, hash: stated } = match (last, from) {
+    pub async fn find(client: &NodeClient, last: Option<Cursor>, from: Option<u64>) -> Result<Self, Problem> {
+        let head = client.newest_height().await?;
+        let end_of = |height| Cursor { position: Position { height, index: END }, hash: None };
+        let Cursor { position, hash: stated } = match (last, from) {
             (Some(last), _) => last,
             (None, Some(0)) => return Ok(Self { head, after: None }),
             (None, Some(from)) => end_of(from - 1),
@@ -71,29 +71,29 @@ impl Start {
             let why = format!("`from` is a block height, not a date or a time, and the ledger ends at block {head}");
             return Err(Problem::usage("unknown_cursor", why));
         }
-        if place.height > head {
+        if position.height > head {
             return Err(unknown(&format!(
                 "the stream would skip block {}, and the ledger ends at {head}",
-                place.height
+                position.height
             )));
         }
-        let block = match bank.block(place.height).await {
+        let block = match client.block(position.height).await {
             Ok(block) => block,
             Err(_) => {
-                bank.catch_up().await?;
-                bank.block(place.height).await?
+                client.catch_up().await?;
+                client.block(position.height).await?
             }
         };
         let hash = block.hash();
         if stated.is_some_and(|stated| stated != hash) {
-            return Err(unknown(&format!("block {} is not the block that the cursor is from", place.height)));
+            return Err(unknown(&format!("block {} is not the block that the cursor is from", position.height)));
         }
-        Ok(Self { head, after: Some(Cursor { place, hash: Some(hash) }) })
+        Ok(Self { head, after: Some(Cursor { position, hash: Some(hash) }) })
     }
 
     /// The first event to send.
     pub fn next(&self) -> Position {
-        match self.after.map(|after| after.place) {
+        match self.after.map(|after| after.position) {
             None => Position { height: 0, index: 0 },
             Some(Position { height, index: END }) => Position { height: height + 1, index: 0 },
             Some(Position { height, index }) => Position { height, index: index + 1 },

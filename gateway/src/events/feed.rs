@@ -54,9 +54,9 @@ pub struct Feed {
 
 impl Feed {
     /// Creates an idle feed for the nodes at these sockets.
-    pub fn new(bank: &NodeClient, sockets: &[PathBuf]) -> Arc<Self> {
+    pub fn new(client: &NodeClient, sockets: &[PathBuf]) -> Arc<Self> {
         Arc::new(Self {
-            nodes: sockets.iter().map(|socket| bank.sibling(socket, TIMEOUT)).collect(),
+            nodes: sockets.iter().map(|socket| client.sibling(socket, TIMEOUT)).collect(),
             preferred: AtomicUsize::new(0),
             heights: sockets.iter().map(|_| AtomicU64::new(0)).collect(),
             head: watch::Sender::new(0),

@@ -45,7 +45,7 @@ pub async fn collect(app: &App) -> Registry {
         samples.node_up(&socket, reply.is_some());
         if let Some((status, diagnosis)) = reply {
             samples.node(&socket, &status, &diagnosis);
-            samples.cluster(&status, app.bank.cluster());
+            samples.cluster(&status, app.client.cluster());
             if let Ok(Some(storage)) = storage.await {
                 samples.storage(&status.node, &storage);
             }
@@ -115,8 +115,8 @@ impl Samples {
 
     fn node(&mut self, socket: &str, status: &StatusReply, diagnosis: &Diagnosis) {
         let node = ("node", status.node.as_str());
-        let bank: String = status.cluster_id[..8].iter().map(|byte| format!("{byte:02x}")).collect();
-        let about = [node, ("socket", socket), ("version", &status.software), ("bank", &bank)];
+        let cluster: String = status.cluster_id[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        let about = [node, ("socket", socket), ("version", &status.software), ("bank", &cluster)];
         self.set("node_info", "Socket, version and cluster id (first 16 hex digits) of the node", &about, 1.0);
         self.set("node_role", "Current role of the node, as a label", &[node, ("role", status.role.as_str())], 1.0);
         for (name, help, value) in [

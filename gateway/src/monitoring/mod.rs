@@ -50,7 +50,7 @@ async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Respon
 
 /// Ready means that a quorum confirms a read.
 async fn ready(State(app): State<Arc<App>>) -> Response {
-    match app.bank.within(READY_TIMEOUT).newest_height().await {
+    match app.client.within(READY_TIMEOUT).newest_height().await {
         Ok(height) => format!("ready at height {height}\n").into_response(),
         Err(error) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, &error.code, error.message).into_response(),
     }

@@ -15,8 +15,8 @@ use super::amounts::{available, balance, grouped};
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{badge, guard, hidden, metadata, page, url};
-use super::session::{Sent, Visitor};
-use super::statement::{self, Which};
+use super::session::{Submitted, Visitor};
+use super::statement::{self, StatementParams};
 use crate::api::write;
 use crate::app::App;
 
@@ -32,12 +32,12 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/account", get(show)).route("/freeze", post(freeze))
 }
 
-async fn show(visitor: Visitor, Query(which): Query<Which>) -> Result<Markup, ErrorPage> {
+async fn show(visitor: Visitor, Query(params): Query<StatementParams>) -> Result<Markup, ErrorPage> {
     // First, because it checks that the visitor may see the account.
-    let statement = statement::sections(&visitor, &which).await?;
-    let (bank, account) = (visitor.caller.bank(), name(&which.name)?);
+    let statement = statement::sections(&visitor, &params).await?;
+    let (client, account) = (visitor.caller.client(), name(&params.name)?);
     let raftbank_client::AccountDetails { balance: now, is_frozen, metadata: described } =
-        bank.account_details(&account, false).await.map_err(ErrorPage::of_lookup)?;
+        client.account_details(&account, false).await.map_err(ErrorPage::of_lookup)?;
     let (asset, is_closed) = (now.state.asset, now.state.is_closed());
     let body = html! {
         @if is_frozen {
@@ -65,7 +65,7 @@ async fn show(visitor: Visitor, Query(which): Query<Which>) -> Result<Markup, Er
         }
         (statement)
     };
-    Ok(page(&visitor, "/accounts", &which.name, &body))
+    Ok(page(&visitor, "/accounts", &params.name, &body))
 }
 
 fn freeze_button(visitor: &Visitor, account: &Account, is_frozen: bool) -> Markup {
@@ -78,7 +78,7 @@ fn freeze_button(visitor: &Visitor, account: &Account, is_frozen: bool) -> Marku
     } }
 }
 
-async fn freeze(Sent(visitor, Freeze { id, account, frozen }): Sent<Freeze>) -> Result<Redirect, ErrorPage> {
+async fn freeze(Submitted(visitor, Freeze { id, account, frozen }): Submitted<Freeze>) -> Result<Redirect, ErrorPage> {
     let (to, account) = (url("/account", &[("name", &account)]), name(&account)?);
     let operation = if frozen { Operation::Freeze { account } } else { Operation::Unfreeze { account } };
     write::send(&visitor.caller, request_id(&id)?, None, operation, None).await?;

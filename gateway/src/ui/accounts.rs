@@ -16,7 +16,7 @@ use super::amounts::{balance, grouped};
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{account, badge, guard, page, url};
-use super::session::{Sent, Visitor};
+use super::session::{Submitted, Visitor};
 use crate::api::accounts::asset_to_open;
 use crate::api::write;
 use crate::app::App;
@@ -89,7 +89,7 @@ async fn list(
     Ok(page(&visitor, "/accounts", "Accounts", &body))
 }
 
-async fn open(Sent(visitor, OpenForm { id, account, asset }): Sent<OpenForm>) -> Result<Redirect, ErrorPage> {
+async fn open(Submitted(visitor, OpenForm { id, account, asset }): Submitted<OpenForm>) -> Result<Redirect, ErrorPage> {
     let (id, account) = (raftbank_client::request_id(&id)?, name(&account)?);
     let code = Some(asset.as_str()).filter(|code| !code.is_empty());
     let asset = asset_to_open(&visitor.caller, &id, &account, code).await?;

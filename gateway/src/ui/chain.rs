@@ -44,13 +44,13 @@ async fn newest(visitor: Visitor, Query(NewestParams { before }): Query<NewestPa
         let why = "Your token is restricted to certain accounts. Search for a payment, or open its account.";
         return Ok(page(&visitor, "/payments", "Payments", &html! { p.says { (why) } }));
     }
-    let bank = visitor.caller.bank();
-    let head = bank.status().await?.height;
+    let client = visitor.caller.client();
+    let head = client.status().await?.height;
     before.map_or(Ok(()), |before| raftbank_client::check_height(before, head))?;
     let first = before.map_or(head, |before| before.saturating_sub(1).min(head));
     let (mut rows, mut crowded, mut last) = (Vec::new(), Vec::new(), 0);
     for height in (0..=first).rev().take(BLOCKS_MAX) {
-        let block = bank.block(height).await?;
+        let block = client.block(height).await?;
         let left_out = block.entries.len().saturating_sub(OF_BLOCK_MAX);
         rows.extend(requests(&block).skip(left_out).rev());
         crowded.extend((left_out > 0).then_some((height, left_out)));
@@ -59,7 +59,7 @@ async fn newest(visitor: Visitor, Query(NewestParams { before }): Query<NewestPa
             break;
         }
     }
-    bank.resolve_holds(&mut rows).await?;
+    client.resolve_holds(&mut rows).await?;
     let body = html! {
         section.card {
             (activity::table(&visitor, &rows))
@@ -94,11 +94,11 @@ fn requests(block: &Block) -> impl DoubleEndedIterator<Item = Moved> + ExactSize
 
 async fn block(visitor: Visitor, Query(BlockParams { height, from }): Query<BlockParams>) -> Result<Markup, ErrorPage> {
     visitor.caller.see_all()?;
-    let bank = visitor.caller.bank();
-    let block = bank.block(height).await.map_err(ErrorPage::of_lookup)?;
+    let client = visitor.caller.client();
+    let block = client.block(height).await.map_err(ErrorPage::of_lookup)?;
     let (header, next) = (&block.header, from.saturating_add(ROWS_MAX));
     let mut rows = Vec::from_iter(requests(&block).skip(from).take(ROWS_MAX));
-    bank.resolve_holds(&mut rows).await?;
+    client.resolve_holds(&mut rows).await?;
     let body = html! {
         section.card {
             dl {

@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use super::error_page::ErrorPage;
 use super::layout::guard;
-use super::session::{Sent, Visitor};
+use super::session::{Submitted, Visitor};
 use super::status_poller::Snapshot;
 use super::topology::pairs;
 use crate::app::App;
@@ -43,7 +43,10 @@ pub fn is_available(app: &App, visitor: &Visitor) -> bool {
     app.config.page.switchboard && !app.relays.is_empty() && visitor.caller.token.rights.need(Role::Operate).is_ok()
 }
 
-async fn change(State(app): State<Arc<App>>, Sent(visitor, change): Sent<FaultForm>) -> Result<Redirect, ErrorPage> {
+async fn change(
+    State(app): State<Arc<App>>,
+    Submitted(visitor, change): Submitted<FaultForm>,
+) -> Result<Redirect, ErrorPage> {
     visitor.caller.need(Role::Operate)?;
     if !app.config.page.switchboard {
         let why = "fault controls are for development clusters and are disabled: page.switchboard is false";

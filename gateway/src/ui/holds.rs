@@ -16,7 +16,7 @@ use super::amounts::money;
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{account, badge, guard, hidden, note, page, time, url};
-use super::session::{Sent, Visitor};
+use super::session::{Submitted, Visitor};
 use crate::api::holds::open_holds;
 use crate::api::{lookup, write};
 use crate::app::App;
@@ -154,7 +154,7 @@ async fn listing(
         holds.truncate(ROWS_MAX);
         next = holds.last().map(|(id, hold)| (hold.expires_ms, id.to_string()));
     }
-    let mut placed = visitor.caller.bank().placed_holds(holds.iter().map(|(id, _)| id.clone()).collect()).await?;
+    let mut placed = visitor.caller.client().placed_holds(holds.iter().map(|(id, _)| id.clone()).collect()).await?;
     let with_memo = |(id, hold)| {
         let memo = placed.remove(&id).map(|placed| placed.memo).unwrap_or_default();
         (id, hold, memo)
@@ -163,7 +163,7 @@ async fn listing(
     Ok(Listing { rows, next })
 }
 
-async fn end(Sent(visitor, EndForm { id, hold, how }): Sent<EndForm>) -> Result<Redirect, ErrorPage> {
+async fn end(Submitted(visitor, EndForm { id, hold, how }): Submitted<EndForm>) -> Result<Redirect, ErrorPage> {
     let (id, pending) = (request_id(&id)?, request_id(&hold)?);
     let hold = lookup::hold(&visitor.caller, &pending).await?;
     let to = format!("/request?id={pending}");

@@ -65,9 +65,9 @@ async fn trial_balance(
     if when::until_now(When::Day(day.number())) != When::Day(day.number()) {
         return Err(Problem::usage("bad_range", format!("{day} is in the future; choose today or an earlier day")));
     }
-    let (bank, _place) = (caller.bank(), caller.report()?);
-    bank.catch_up().await?;
-    let (_, sums) = bank.scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, each).await?;
+    let (client, _place) = (caller.client(), caller.report()?);
+    client.catch_up().await?;
+    let (_, sums) = client.scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, each).await?;
     Ok((day, sums))
 }
 

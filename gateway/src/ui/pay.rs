@@ -16,7 +16,7 @@ use super::error_page::{ErrorPage, problem_alert};
 use super::form_id::{FormId, fresh_id, id_after};
 use super::layout::{hidden, page, request, url};
 use super::review::{Reviewed, already_submitted, review};
-use super::session::{Sent, Visitor};
+use super::session::{Submitted, Visitor};
 use crate::api::input::{Amount, day};
 use crate::api::payments::money_between;
 use crate::api::write::Write;
@@ -120,7 +120,7 @@ async fn review_page(
     })
 }
 
-async fn pay(State(app): State<Arc<App>>, Sent(visitor, payment): Sent<PaymentForm>) -> Response {
+async fn pay(State(app): State<Arc<App>>, Submitted(visitor, payment): Submitted<PaymentForm>) -> Response {
     let sent = async { payment.write(&app, &visitor).await?.send().await };
     match sent.await {
         Ok(_) => Redirect::to(&url("/request", &[("id", &payment.id)])).into_response(),

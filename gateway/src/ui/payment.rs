@@ -44,7 +44,7 @@ async fn payment(
         return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
     }
     let shown = shown(&visitor.caller, id).await?;
-    let moved = visitor.caller.bank().resolved(&shown.found).await?;
+    let moved = visitor.caller.client().resolved(&shown.found).await?;
     let (entry, own) = (&moved.entry, &moved.entry.request);
     let mut lines = visible_lines(&visitor, &moved);
     let hidden_lines = moved.lines().len() - lines.len();
@@ -146,7 +146,7 @@ async fn holds_of(
     }
     ids.sort();
     ids.dedup();
-    Ok(visitor.caller.bank().held_by_id(ids).await?.rows)
+    Ok(visitor.caller.client().held_by_id(ids).await?.rows)
 }
 
 /// The pairs by which a search also finds this request, under the id of the hold or payment that they come from.

@@ -15,7 +15,7 @@ use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{guard, hidden, page};
 use super::month::{Month, date_field};
-use super::session::{Sent, Visitor};
+use super::session::{Submitted, Visitor};
 use crate::api::write::Write;
 use crate::app::App;
 use crate::problem::Problem;
@@ -36,9 +36,9 @@ pub fn router() -> Router<Arc<App>> {
 /// The state of the period, with the forms if the visitor may use them. `day` is proposed for closing.
 ///
 /// # Errors
-/// No node answers.
+/// No node responds.
 pub async fn section(visitor: &Visitor, day: Day) -> Result<Markup, ApiError> {
-    let closed = visitor.caller.bank().closed_through(false).await?;
+    let closed = visitor.caller.client().closed_through(false).await?;
     let form = |how: &str, label: &str, day: Option<Day>, button: &str| {
         html! { form.inline action="/period" {
             (hidden(&[("how", how)]))
@@ -107,7 +107,7 @@ async fn review(visitor: Visitor, Query(change): Query<PeriodForm>) -> Result<Ma
     Ok(page(&visitor, "/month-end", title, &body))
 }
 
-async fn change(Sent(visitor, change): Sent<PeriodForm>) -> Result<Redirect, ErrorPage> {
+async fn change(Submitted(visitor, change): Submitted<PeriodForm>) -> Result<Redirect, ErrorPage> {
     change.write(&visitor)?.send().await?;
     Ok(Redirect::to("/month-end"))
 }

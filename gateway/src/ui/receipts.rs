@@ -49,7 +49,7 @@ async fn receipt(
         return Ok(named("json", request));
     }
     let ReceiptBody { receipt, request_apart, .. } =
-        ReceiptBody::new(&found, &visitor.caller.bank().receipt(&found, None).await?);
+        ReceiptBody::new(&found, &visitor.caller.client().receipt(&found, None).await?);
     if file == "receipt" {
         return Ok(named("txt", receipt));
     }
@@ -63,6 +63,6 @@ async fn receipt(
 }
 
 async fn keys(visitor: Visitor) -> Result<Response, ErrorPage> {
-    let keys = keys_of(&visitor.caller.bank().status().await?)?;
+    let keys = keys_of(&visitor.caller.client().status().await?)?;
     Ok(download("keys.txt", keys.to_string()))
 }

@@ -19,7 +19,7 @@ use super::form_id::{FormId, fresh_id, id_after};
 use super::layout::{hidden, page, request, url};
 use super::pay::{date_input, refusal};
 use super::review::{Reviewed, already_submitted, review};
-use super::session::{Sent, Visitor};
+use super::session::{Submitted, Visitor};
 use crate::api::input::day;
 use crate::api::lookup::shown;
 use crate::api::write::{Refund, Write};
@@ -151,7 +151,7 @@ async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result
     })
 }
 
-async fn refund(Sent(visitor, form): Sent<RefundForm>) -> Result<Response, ErrorPage> {
+async fn refund(Submitted(visitor, form): Submitted<RefundForm>) -> Result<Response, ErrorPage> {
     let sent = async { form.write(&visitor).await?.send().await };
     let Err(problem) = sent.await.map_err(|problem| form.renumbered(problem)) else {
         return Ok(Redirect::to(&url("/request", &[("id", &form.id)])).into_response());

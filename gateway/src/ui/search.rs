@@ -141,7 +141,7 @@ async fn by_id(visitor: &Visitor, q: &str) -> Result<Option<(RequestId, Moved)>,
     spellings.extend([q.to_lowercase(), q.to_uppercase()].into_iter().filter(|other| other != q));
     for id in spellings.iter().filter_map(|text| RequestId::parse(text).ok()) {
         match found(&visitor.caller, &id).await {
-            Ok(found) => return Ok(Some((id, visitor.caller.bank().resolved(&found).await?))),
+            Ok(found) => return Ok(Some((id, visitor.caller.client().resolved(&found).await?))),
             Err(problem) if [403, 404].contains(&problem.status) => {}
             Err(problem) => return Err(problem),
         }

@@ -37,7 +37,7 @@ pub struct Visitor {
 }
 
 /// A submitted form with a valid CSRF token, and its sender.
-pub struct Sent<T>(pub Visitor, pub T);
+pub struct Submitted<T>(pub Visitor, pub T);
 
 #[derive(Deserialize)]
 struct CsrfField {
@@ -87,7 +87,7 @@ impl FromRequestParts<Arc<App>> for Visitor {
     }
 }
 
-impl<T: DeserializeOwned> FromRequest<Arc<App>> for Sent<T> {
+impl<T: DeserializeOwned> FromRequest<Arc<App>> for Submitted<T> {
     type Rejection = Response;
 
     async fn from_request(request: Request, app: &Arc<App>) -> Result<Self, Response> {
@@ -185,7 +185,7 @@ async fn log_out(
     State(app): State<Arc<App>>,
     version: Version,
     headers: HeaderMap,
-    Sent(..): Sent<LogOut>,
+    Submitted(..): Submitted<LogOut>,
 ) -> Response {
     let is_https = proxy::is_https(&app.config.http, version, &headers);
     let headers = [(SET_COOKIE, cookie(is_https, "", "; Max-Age=0")), (LOCATION, "/login".to_owned())];

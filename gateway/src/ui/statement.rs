@@ -25,12 +25,12 @@ use crate::api::statement;
 use crate::app::App;
 use crate::problem::Problem;
 
-/// Postings of a page.
+/// The page size.
 const ROWS_MAX: u64 = 50;
 
-/// Which statement, and which page of it.
+/// Selects a statement and a page of it.
 #[derive(Deserialize)]
-pub struct Which {
+pub struct StatementParams {
     pub name: String,
     /// Short for its first and last day.
     #[serde(default)]
@@ -55,7 +55,7 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 impl Range {
-    fn of(Which { month, from, to, .. }: &Which) -> Result<Self, Problem> {
+    fn of(StatementParams { month, from, to, .. }: &StatementParams) -> Result<Self, Problem> {
         let wrong = |why: String| Problem::usage("bad_range", why);
         let month = match (month.as_str(), date_field(from)?, date_field(to)?) {
             ("", None, None) => Month::now(),
@@ -92,14 +92,15 @@ impl Range {
 /// The statement, after the future-dated payments if it reaches today.
 ///
 /// # Errors
-/// The range is invalid, the visitor may not see the account, or no node answers.
-pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Problem> {
-    let range = Range::of(which)?;
-    let (caller, account) = (&visitor.caller, name(&which.name)?);
+/// The range is invalid, the visitor may not see the account, or no node responds.
+pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Markup, Problem> {
+    let range = Range::of(params)?;
+    let (caller, account) = (&visitor.caller, name(&params.name)?);
     caller.see(&account)?;
-    let (bank, _place) = (caller.bank(), caller.report()?);
-    bank.catch_up().await?;
-    let summary = bank.account_summary(account, range.span(), which.until.map(|until| until.max(1)), ROWS_MAX as usize);
+    let (client, _place) = (caller.client(), caller.report()?);
+    client.catch_up().await?;
+    let summary =
+        client.account_summary(account, range.span(), params.until.map(|until| until.max(1)), ROWS_MAX as usize);
     let AccountSummary { header, mut postings, chart } =
         summary.await.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut postings);
@@ -113,8 +114,8 @@ pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Proble
     let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
     let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end()));
     let (from, to) = (range.first.map(|first| first.to_string()).unwrap_or_default(), range.last.to_string());
-    let link = |path, until: &str| url(path, &[("name", &which.name), ("from", &from), ("to", &to), ("until", until)]);
-    let in_month = |month: Month| url("/account", &[("name", &which.name), ("month", &month.to_string())]);
+    let link = |path, until: &str| url(path, &[("name", &params.name), ("from", &from), ("to", &to), ("until", until)]);
+    let in_month = |month: Month| url("/account", &[("name", &params.name), ("month", &month.to_string())]);
     let figures = [
         ("Opening balance", header.opening),
         ("Money in", header.turnover.money_in),
@@ -135,7 +136,7 @@ pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Proble
                 a href=(link("/statement.csv", "")) { "Download CSV" }
             }
             form.inline action="/account" {
-                (hidden(&[("name", &which.name)]))
+                (hidden(&[("name", &params.name)]))
                 label { "From" input type="date" name="from" value=(from); }
                 label { "To" input type="date" name="to" value=(to); }
                 button { "Show" }
@@ -165,9 +166,9 @@ pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Proble
 async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) -> Result<Markup, ApiError> {
     // The ledger accepts value dates up to 366 days ahead.
     let range = Range { first: Some(day_at(ordinal(today) + 1)), last: day_at(ordinal(today) + 367) };
-    let (bank, account) = (visitor.caller.bank(), current.account.clone());
+    let (client, account) = (visitor.caller.client(), current.account.clone());
     let AccountSummary { header, mut postings, .. } =
-        bank.account_summary(account, range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
+        client.account_summary(account, range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
     if postings.is_empty() {
         return Ok(html! {});
     }
@@ -189,7 +190,7 @@ async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) 
 async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<Markup, ApiError> {
     let placed = postings.iter().filter(|posting| posting.holds.is_some());
     let ids = Vec::from_iter(placed.map(|posting| hold_id(posting).to_string()));
-    let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.bank().held_by_id(ids).await?.rows };
+    let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.client().held_by_id(ids).await?.rows };
     let holds = BTreeMap::from_iter(holds);
     Ok(html! { div.table { table.postings {
         thead { tr { th { "Value date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
@@ -198,7 +199,7 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
             td.when { time { (posting.date) } }
             td.name {
                 @if let Some(other) = &posting.counterpart { (account(visitor, other)) " " }
-                (marks(posting, hold))
+                (badges(posting, hold))
                 (note(posting.id.as_str(), &posting.memo))
             }
             td.number.change {
@@ -220,8 +221,8 @@ fn hold_id(posting: &Posting) -> &RequestId {
     posting.pending.as_ref().unwrap_or(&posting.id)
 }
 
-/// What a posting is, unless it is a plain payment. `hold` is the one that it placed, as it is now.
-fn marks(posting: &Posting, hold: Option<&Pending>) -> Markup {
+/// Badges for a posting's kind and state, unless it is a plain payment. `hold` is the one that it placed, as it is now.
+fn badges(posting: &Posting, hold: Option<&Pending>) -> Markup {
     if let Some(state) = hold.map(PaymentState::of_hold) {
         let tone = if state.tone == "open" { "open" } else { "plain" };
         return badge(tone, &format!("Hold, {}", state.name.to_lowercase()));
@@ -244,13 +245,13 @@ fn marks(posting: &Posting, hold: Option<&Pending>) -> Markup {
 }
 
 /// The file that `bankctl -o csv --excel statement` writes.
-async fn csv(visitor: Visitor, Query(which): Query<Which>) -> Result<Response, ErrorPage> {
-    let range = Range::of(&which)?;
-    let body = statement::csv(visitor.caller, name(&which.name)?, range.span()).await?;
+async fn csv(visitor: Visitor, Query(params): Query<StatementParams>) -> Result<Response, ErrorPage> {
+    let range = Range::of(&params)?;
+    let body = statement::csv(visitor.caller, name(&params.name)?, range.span()).await?;
     let days = match (range.month(), range.first) {
         (Some(month), _) => month.to_string(),
         (None, Some(first)) => format!("{first}-to-{}", range.last),
         (None, None) => format!("to-{}", range.last),
     };
-    Ok(download(&format!("{}-{days}.csv", which.name), body))
+    Ok(download(&format!("{}-{days}.csv", params.name), body))
 }

@@ -123,7 +123,7 @@ impl StatusPoller {
 
 /// Queries all nodes concurrently. Also returns the leader's index in `app.nodes`, and its height.
 async fn poll(app: &App) -> (Snapshot, Option<(usize, u64)>) {
-    let is_ours = |status: &StatusReply| app.bank.cluster().is_none_or(|cluster| cluster == status.cluster_id);
+    let is_ours = |status: &StatusReply| app.client.cluster().is_none_or(|cluster| cluster == status.cluster_id);
     let nodes =
         app.nodes.iter().map(async |(_, node)| timeout(POLL_TIMEOUT, node.status()).await.ok()?.ok().filter(is_ours));
     let (nodes, faults) = tokio::join!(join_all(nodes), faults(app));
@@ -200,7 +200,7 @@ impl Faults {
 /// Times one linearizable read.
 async fn read_latency_ms(app: &App) -> Option<f64> {
     let begun = Instant::now();
-    let read = timeout(POLL_TIMEOUT, app.bank.within(POLL_TIMEOUT).get("raftbank/members", false)).await;
+    let read = timeout(POLL_TIMEOUT, app.client.within(POLL_TIMEOUT).get("raftbank/members", false)).await;
     read.ok()?.ok()?;
     Some(begun.elapsed().as_secs_f64() * 1_000.0)
 }

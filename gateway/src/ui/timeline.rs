@@ -33,15 +33,15 @@ pub async fn timeline(
     let mut seen = BTreeSet::from_iter(this.entry.ids().map(RequestId::as_str));
     ids.retain(|id| seen.insert(id));
 
-    let (bank, mut events) = (visitor.caller.bank(), Vec::new());
+    let (client, mut events) = (visitor.caller.client(), Vec::new());
     let mut positions = BTreeSet::from([(this.height, this.index)]);
     for id in ids.iter().take(RELATED_MAX).filter_map(|id| RequestId::parse(id).ok()) {
-        let found = match bank.look_up(&id).await {
+        let found = match client.look_up(&id).await {
             // A declined request may name anything.
             Err(error) if error.code == "unknown_request" => continue,
             found => found?,
         };
-        let moved = bank.resolved(&found).await?;
+        let moved = client.resolved(&found).await?;
         let is_visible = visitor.caller.token.rights.sees_all() || !visible_lines(visitor, &moved).is_empty();
         if is_visible && positions.insert((moved.height, moved.index)) {
             events.push(((moved.time_ms, moved.height, moved.index), event(visitor, &moved, false)));

@@ -17,7 +17,7 @@ use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{guard, hidden, page, url};
 use super::month::date_field;
-use super::session::{Sent, Visitor};
+use super::session::{Submitted, Visitor};
 use crate::api::totals::read;
 use crate::api::write::Write;
 use crate::app::App;
@@ -99,7 +99,7 @@ async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup
     Ok(page(&visitor, "/month-end", "Totals", &body))
 }
 
-async fn attest(Sent(visitor, form): Sent<TotalsForm>) -> Result<Redirect, ErrorPage> {
+async fn attest(Submitted(visitor, form): Submitted<TotalsForm>) -> Result<Redirect, ErrorPage> {
     let operation = raftbank_client::attest(prefix(&form.prefix)?);
     Write::new(&visitor.caller, request_id(&form.id)?, None, operation, None)?.send().await?;
     Ok(Redirect::to(&url("/request", &[("id", &form.id)])))

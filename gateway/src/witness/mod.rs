@@ -57,14 +57,14 @@ impl Witnesses {
     }
 
     /// Submits checkpoints until it is dropped.
-    pub async fn submit(&self, bank: &NodeClient, metrics: &WitnessMetrics) {
+    pub async fn submit(&self, client: &NodeClient, metrics: &WitnessMetrics) {
         let mut setups = self.setup.subscribe();
         loop {
             let setup = setups.borrow_and_update().clone();
             metrics.reset(setup.as_deref());
             let rounds = async {
                 match &setup {
-                    Some(setup) => rounds::run(self, setup, bank, metrics).await,
+                    Some(setup) => rounds::run(self, setup, client, metrics).await,
                     None => std::future::pending().await,
                 }
             };

@@ -32,7 +32,7 @@ pub enum NotCosigned {
 pub async fn add_checkpoint(
     setup: &Setup,
     witness: &Witness,
-    bank: &NodeClient,
+    client: &NodeClient,
     head: &Head,
     known: &mut u64,
 ) -> Result<SignatureLine, NotCosigned> {
@@ -44,7 +44,7 @@ pub async fn add_checkpoint(
         let hashes = if old_size == 0 || old_size == head.size {
             Vec::new()
         } else {
-            let hashes = bank.consistency(old_size, head.size).await;
+            let hashes = client.consistency(old_size, head.size).await;
             hashes.map_err(|error| failed(format!("no node gives a consistency proof: {}", error.message)))?
         };
         let body = ConsistencyProof { old_size, hashes, new: new.clone() }.to_string();
@@ -56,7 +56,7 @@ pub async fn add_checkpoint(
                 let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 return cosignature(&witness.key, head, &text, now.as_secs());
             }
-            (StatusCode::CONFLICT, Some(size)) if size > head.size => return Err(ahead(bank, size).await),
+            (StatusCode::CONFLICT, Some(size)) if size > head.size => return Err(ahead(client, size).await),
             (StatusCode::CONFLICT, Some(size)) => *known = size,
             _ => return Err(refusal(status, &text, old_size, head.size)),
         }
@@ -65,8 +65,8 @@ pub async fn add_checkpoint(
 }
 
 /// The witness has cosigned more blocks than were submitted. That is harmless if they exist.
-async fn ahead(bank: &NodeClient, size: u64) -> NotCosigned {
-    match bank.newest_height().await {
+async fn ahead(client: &NodeClient, size: u64) -> NotCosigned {
+    match client.newest_height().await {
         Ok(height) if size - 1 <= height => NotCosigned::Overtaken,
         Ok(height) => {
             NotCosigned::Inconsistent(format!("it has cosigned {size} blocks, but the chain has only {}", height + 1))

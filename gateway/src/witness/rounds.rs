@@ -35,14 +35,14 @@ impl Round {
 
 struct Rounds<'a> {
     setup: &'a Setup,
-    bank: &'a NodeClient,
+    client: &'a NodeClient,
     metrics: &'a WitnessMetrics,
     current: watch::Sender<Round>,
 }
 
 /// Never returns.
-pub async fn run(shared: &Witnesses, setup: &Setup, bank: &NodeClient, metrics: &WitnessMetrics) {
-    let rounds = Rounds { setup, bank, metrics, current: watch::Sender::default() };
+pub async fn run(shared: &Witnesses, setup: &Setup, client: &NodeClient, metrics: &WitnessMetrics) {
+    let rounds = Rounds { setup, client, metrics, current: watch::Sender::default() };
     tokio::join!(rounds.lead(shared), join_all((0..setup.witnesses.len()).map(|position| rounds.serve(position))));
 }
 
@@ -50,7 +50,7 @@ impl Rounds<'_> {
     async fn lead(&self, shared: &Witnesses) {
         let (mut keys, mut last_error) = (self.setup.keys.clone().without_witnesses(), None);
         loop {
-            let checkpoint = verified_checkpoint(self.bank, &mut keys).await;
+            let checkpoint = verified_checkpoint(self.client, &mut keys).await;
             let head = checkpoint.as_ref().ok().map(|checkpoint| checkpoint.head.clone());
             self.current.send_modify(|round| *round = Round { number: round.number + 1, head, answers: Vec::new() });
             let witnessed = match checkpoint {
@@ -98,7 +98,7 @@ impl Rounds<'_> {
             served = number;
             let Some(head) = head else { continue };
             let start = Instant::now();
-            let answer = timeout(limit, add_checkpoint(self.setup, witness, self.bank, &head, &mut known)).await;
+            let answer = timeout(limit, add_checkpoint(self.setup, witness, self.client, &head, &mut known)).await;
             let answer = answer.unwrap_or_else(|_| Err(NotCosigned::Failed(format!("no answer within {limit:?}"))));
             let failure = answer.as_ref().err();
             self.metrics.record(name, head.size, failure, start.elapsed());
@@ -129,9 +129,9 @@ fn log(name: &str, Head { size, root, .. }: &Head, failure: Option<&NotCosigned>
 
 /// The newest checkpoint, if a quorum has signed it. `keys` follow only the voter changes that their own quorum has
 /// signed, so no single node can commit the witnesses to a history of its making.
-async fn verified_checkpoint(bank: &NodeClient, keys: &mut Keys) -> Result<Checkpoint, String> {
-    let (mut checkpoint, _) = bank.current_checkpoint(0).await.map_err(|error| error.message)?;
-    let voters = bank.status().await.and_then(|status| keys_of(&status)).map_err(|error| error.message)?;
+async fn verified_checkpoint(client: &NodeClient, keys: &mut Keys) -> Result<Checkpoint, String> {
+    let (mut checkpoint, _) = client.current_checkpoint(0).await.map_err(|error| error.message)?;
+    let voters = client.status().await.and_then(|status| keys_of(&status)).map_err(|error| error.message)?;
     if voters.cluster_id() != keys.cluster_id() {
         return Err(format!(
             "witness.keys is for {}, but the cluster is {}. After a restore or --refound, register anew (audit.md, \
@@ -141,7 +141,7 @@ async fn verified_checkpoint(bank: &NodeClient, keys: &mut Keys) -> Result<Check
         ));
     }
     if voters.nodes().len() != keys.nodes().len() || voters.nodes().iter().any(|key| !keys.nodes().contains(key)) {
-        for proof in bank.voters(|_, _| {}).await.map_err(|error| error.message)? {
+        for proof in client.voters(|_, _| {}).await.map_err(|error| error.message)? {
             // The list begins with changes that are older than the keys.
             let _ = VotersProof::parse(&proof).and_then(|change| keys.follow(change));
         }
