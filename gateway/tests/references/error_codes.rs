@@ -13,7 +13,7 @@ const CONSTRUCTORS: [&str; 8] = [
     "FailKind::",
     "StatusCode::",
     "::usage(",
-    "misused(",
+    "usage_error(",
     "not_valid(",
     "Why::new(",
     "Failure::new(",

@@ -206,8 +206,8 @@ pub enum NodeReply {
 }
 
 impl NodeReply {
-    /// Clears `duplicate` for the results above `height`, for a caller that knows that no earlier call wrote them. A row
-    /// that repeats an earlier row of its batch remains a duplicate.
+    /// Clears `duplicate` for the results above `height`, for a caller that knows that no earlier call wrote them. A
+    /// row that repeats an earlier row of its batch remains a duplicate.
     #[must_use]
     pub fn without_own_copies(mut self, height: u64) -> Self {
         let mut rows = BTreeSet::new();

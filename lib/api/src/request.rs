@@ -242,7 +242,8 @@ pub enum NodeRequest {
         /// The request fails with `lagging` if the node has not applied this block.
         height_min: u64,
     },
-    /// One end of an account's history in a span of heights or times. A stream of `Progress` and `Movements`, then `History`.
+    /// One end of an account's history in a span of heights or times. A stream of `Progress` and `Movements`, then
+    /// `History`.
     History {
         /// The account's name.
         account: String,

@@ -1,7 +1,7 @@
 //! How a program tells another which feature level it supports.
 //!
-//! The handshakes of level 1 cannot take another field, but each has a free-text name and version. The level is appended
-//! to that text, as in `raftbankd/0.3.0 level=2`. A program of level 1 only displays it, and appends nothing.
+//! The handshakes of level 1 cannot take another field, but each has a free-text name and version. The level is
+//! appended to that text, as in `raftbankd/0.3.0 level=2`. A program of level 1 only displays it, and appends nothing.
 
 use crate::{SOFTWARE_BYTES_MAX, printable};
 

@@ -10,8 +10,8 @@ use raftbank_ledger::Request;
 use raftbank_query::RefundFacts;
 use tokio::time::Instant;
 
-use crate::client::answer;
-use crate::retry::Retry;
+use crate::transport::answer;
+use crate::transport::retry::Retry;
 use crate::{NodeClient, account, request_id};
 
 impl NodeClient {

@@ -20,64 +20,48 @@
 #![doc = include_str!("../examples/pay.rs")]
 //! ```
 //!
-//! Higher-level methods combine several queries into a statement ([`NodeClient::report`]), the details of a payment
+//! [`NodeClient::execute`] adds the cause of a refusal, the effects and warnings, or makes it a dry run. Other methods
+//! return a statement ([`NodeClient::report`]), the details of a payment
 //! ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]). [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
 
-mod account_details;
-mod account_scan;
-mod accounts;
-mod balances;
-pub mod bodies;
-mod client;
-mod controls;
-pub mod journal;
-mod json_writer;
+mod cluster;
+mod input;
 mod legacy;
-mod listing;
-pub mod money;
-mod node;
-mod pin;
-mod proving;
-mod related;
-mod relay;
-mod reports;
-mod requests;
-pub mod retry;
-mod search;
-mod shown;
-pub mod text;
-mod totals;
-mod upgrade;
-pub mod when;
+mod output;
+mod read;
+mod transport;
 mod write;
 
-pub use account_details::AccountDetails;
-pub use account_scan::{ScanAt, ScannedAccount};
-pub use accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Movements, account_state};
-pub use balances::TrialBalance;
-pub use client::{Client, Stream};
-pub use journal::JournalFormat;
-pub use json_writer::{JsonStyle, JsonWriter};
-pub use listing::AccountPage;
-pub use node::{Blocks, Events};
-pub use pin::OTHER_CLUSTER;
-pub use proving::{keys_of, signer, voter_keys};
+pub use cluster::node::{Blocks, Events};
+pub use input::names::{account, request_id};
+pub use input::request::{request, with_metadata};
+pub use input::when::Span;
+pub use input::{money, when};
+pub use output::journal::JournalFormat;
+pub use output::json_writer::{JsonStyle, JsonWriter};
+pub use output::{bodies, journal, text};
 pub use raftbank_api as api;
 pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
     Around, Matcher, Moved, Part, Payment, Posting, Report, Search, check_height, matches_search, mistaken_height,
 };
-pub use reports::{
+pub use read::account_details::AccountDetails;
+pub use read::account_scan::{ScanAt, ScannedAccount};
+pub use read::accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Movements, account_state};
+pub use read::balances::TrialBalance;
+pub use read::listing::AccountPage;
+pub use read::lookup::Found;
+pub use read::proving::{keys_of, signer, voter_keys};
+pub use read::reports::{
     AccountStream, AccountSummary, ChartPoint, PaymentFilter, PaymentStream, PostingStream, RequestStream, SpanAccount,
     StatementHeader, StatementPage, payments_of,
 };
-pub use requests::{Found, account, request, request_id, with_metadata};
-pub use search::SearchPage;
-pub use shown::{Hold, RefundablePart, Returned, Shown};
-pub use totals::{TotalsAt, attest, prefix};
-pub use when::Span;
+pub use read::search::SearchPage;
+pub use read::shown::{Hold, RefundablePart, Returned, Shown};
+pub use read::totals::{TotalsAt, attest, prefix};
+pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
 pub use write::{Culprit, Decided, DryRun, Prepared, PreparedRefund, StepError, WriteOptions, WriteReport};
 
 /// A client for one or more nodes.

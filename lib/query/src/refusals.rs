@@ -1,7 +1,8 @@
 //! Explains refusals that the node no longer remembers from executing them.
 //!
-//! A transaction's entry names its step and account. A single payment needs only its payer's terms, which the index has.
-//! The leg of a linked transfer depends on balances, holds and freezes, so its block is replayed on the state before it.
+//! A transaction's entry names its step and account. A single payment needs only its payer's terms, which the index
+//! has. The leg of a linked transfer depends on balances, holds and freezes, so its block is replayed on the state
+//! before it.
 
 use std::collections::BTreeMap;
 

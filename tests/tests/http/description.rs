@@ -27,7 +27,7 @@ fn codes_in(path: &Path, found: &mut BTreeSet<String>) {
     }
     let source = fs::read_to_string(path).unwrap();
     let source: String = source.split("#[cfg(test)]\nmod tests {").next().unwrap().split_whitespace().collect();
-    for marker in ["FailKind::", "StatusCode::", "Problem::usage(", "misused("] {
+    for marker in ["FailKind::", "StatusCode::", "Problem::usage(", "usage_error("] {
         for rest in source.split(marker).skip(1) {
             let rest = rest.trim_start_matches(|c: char| c.is_ascii_alphabetic() || c == '_').trim_start_matches(',');
             found.extend(rest.strip_prefix('"').and_then(|rest| rest.split('"').next()).map(str::to_owned));

@@ -3,9 +3,10 @@
 use raftbank_api::{ApiError, NodeReply, NodeRequest, UNSUPPORTED, Written};
 use raftbank_ledger::{Entry, Request};
 
-use super::{Culprit, WriteReport, refusal};
-use crate::accounts::{after, damaged};
-use crate::client::{answer, unexpected};
+use super::refusal::{self, Culprit};
+use super::report::WriteReport;
+use crate::read::accounts::after;
+use crate::transport::{answer, damaged, unexpected};
 use crate::{AccountAfter, NodeClient};
 
 /// The outcome that a write would have now. Another write may commit before the real one.
@@ -23,7 +24,8 @@ pub struct DryRun {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Executes a write after everything that was acknowledged before this call, and records nothing: its id stays free.
+    /// Executes a write after everything that was acknowledged before this call, and records nothing: its id stays
+    /// free.
     pub async fn dry_run(&self, request: &Request) -> Result<DryRun, ApiError> {
         Ok(self.dry_run_with_funds(request, false).await?.0)
     }

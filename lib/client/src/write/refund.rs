@@ -6,9 +6,8 @@ use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, RefundQuery, Refu
 use raftbank_ledger::{Asset, Operation, Pending, Refundable, Request, RequestId, Step, movements};
 
 use super::send::with_balances;
-use crate::accounts::damaged;
-use crate::client::{answer, unexpected};
-use crate::requests::misused;
+use crate::input::names::usage_error;
+use crate::transport::{answer, damaged, unexpected};
 use crate::{AccountAfter, NodeClient, money, request_id};
 
 /// A refund that is ready to be sent.
@@ -75,7 +74,7 @@ impl PreparedRefund {
         };
         *memo = new_memo;
         if let Some(text) = text {
-            let [asset] = self.assets[..] else { return Err(misused("bad_amount", ambiguous)) };
+            let [asset] = self.assets[..] else { return Err(usage_error("bad_amount", ambiguous)) };
             *amount = Some(money::read(text, asset)?);
         }
         Ok(self)
@@ -84,9 +83,9 @@ impl PreparedRefund {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Builds the refund of a payment, or of one `step` or leg of it: this `amount`, or else all that is left. A capture
-    /// can be named by its own id or by its hold's. `id` is the id that the refund will have, so that a retry gets the
-    /// request of its first attempt.
+    /// Builds the refund of a payment, or of one `step` or leg of it: this `amount`, or else all that is left. A
+    /// capture can be named by its own id or by its hold's. `id` is the id that the refund will have, so that a retry
+    /// gets the request of its first attempt.
     ///
     /// # Errors
     /// `not_reversible`, `unknown_request`, `bad_amount`, `id_reused`. As [`Client::ask`](crate::Client::ask).
@@ -120,8 +119,8 @@ impl NodeClient {
         refund.complete(amount, memo)
     }
 
-    /// The operation of [`NodeClient::refund`] for the whole payment `id`; `under` is the refund's own id. Send a refund
-    /// without an amount with [`NodeClient::submit_remainder`].
+    /// The operation of [`NodeClient::refund`] for the whole payment `id`; `under` is the refund's own id. Send a
+    /// refund without an amount with [`NodeClient::submit_remainder`].
     pub async fn reversal(
         &self,
         under: Option<&RequestId>,

@@ -8,8 +8,8 @@ use raftbank_ledger::{Account, Entry, Operation, Pending, accounts_named};
 use raftbank_query::recorded_cause;
 use tokio::time::{Instant, timeout_at};
 
-use crate::accounts::after;
-use crate::client::answer;
+use crate::read::accounts::after;
+use crate::transport::answer;
 use crate::{AccountAfter, NodeClient};
 
 /// The refusal is already known, so its caller waits no longer than this for the explanation.

@@ -3,8 +3,8 @@
 use raftbank_api::{ApiError, Many, NodeReply, NodeRequest, WriteResult, Written};
 use raftbank_ledger::Request;
 
-use crate::accounts::after;
-use crate::client::{answer, unexpected};
+use crate::read::accounts::after;
+use crate::transport::{answer, unexpected};
 use crate::{AccountAfter, NodeClient};
 
 /// Errors are those of the [crate documentation](crate).

@@ -1,14 +1,14 @@
-//! Builds a transaction from what an application wrote: reads its amounts in their assets, and fetches the holds and
-//! payments that its steps refer to.
+//! Builds a transaction from an application's steps: reads its amounts in their assets, and fetches the holds and
+//! payments that the steps refer to.
 
 use std::collections::BTreeMap;
 
 use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{Asset, Leg, Money, Operation, Original, Pending, RequestId, STEPS_MAX, Step, Transaction};
 
-use crate::bodies::{Amount, NewStep};
-use crate::client::unexpected;
-use crate::requests::misused;
+use crate::input::json::{Amount, NewStep};
+use crate::input::names::usage_error;
+use crate::transport::unexpected;
 use crate::{NodeClient, account, money, request_id};
 
 /// A transaction that is ready to be sent.
@@ -50,13 +50,14 @@ struct Builder<'a> {
 }
 
 impl NodeClient {
-    /// Builds a transaction. The same steps give the same transaction whenever they are built, so a retry is a duplicate.
+    /// Builds a transaction. The same steps give the same transaction whenever they are built, so a retry is a
+    /// duplicate.
     ///
     /// # Errors
     /// A step is malformed, or refers to a hold or payment that does not exist. As [`Client::ask`](crate::Client::ask).
     pub async fn transaction(&self, steps: &[NewStep]) -> Result<Prepared, StepError> {
         if !(1..=STEPS_MAX).contains(&steps.len()) {
-            let error = misused("bad_argument", format!("{} steps; 1 to {STEPS_MAX} are allowed", steps.len()));
+            let error = usage_error("bad_argument", format!("{} steps; 1 to {STEPS_MAX} are allowed", steps.len()));
             return Err(StepError { step: None, error });
         }
         let mut builder = Builder { node: self, holds: BTreeMap::new(), originals: BTreeMap::new() };
@@ -100,7 +101,7 @@ impl Builder<'_> {
                 self.refund(request_id(request)?, *step, amount.as_ref(), asset.as_deref(), memo.clone()).await?
             }
         };
-        step.check().map_err(|error| misused("bad_argument", error))?;
+        step.check().map_err(|error| usage_error("bad_argument", error))?;
         Ok(step)
     }
 

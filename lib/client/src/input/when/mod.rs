@@ -1,0 +1,331 @@
+//! Parses and formats points in time and periods.
+//!
+//! A date is a value date or a UTC day, never a local one. A time of day is in the zone that it names, or else in the
+//! local zone (`TZ`). A zone that cannot be resolved is an error, never UTC.
+
+mod typed;
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use jiff::civil::Date;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::{SignedDuration, Timestamp, Zoned};
+use raftbank_api::{ApiError, When};
+use raftbank_ledger::Day;
+
+use crate::input::names::usage_error;
+
+/// The last millisecond of the year 9999.
+const TIME_MS_MAX: u64 = 253_402_300_799_999;
+
+const EXPECTED: &str = "use a date (2026-11-30, yesterday), a time (18:00, \"2026-11-30 18:00 UTC\"), a relative time \
+                        (-7d) or a block height (120)";
+
+const ZONES: &str = "use a name from the tzdata package, such as Europe/Berlin";
+const OFFSET: &str = "add a UTC offset, such as +01:00";
+
+/// A period, with both ends included.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Span {
+    /// The start; by default that of the chain.
+    pub from: Option<When>,
+    /// The end; by default now.
+    pub to: Option<When>,
+}
+
+impl Span {
+    /// Both ends. A span of days that has begun ends today at the latest: what is dated later does not count yet. A
+    /// span that starts after today is taken as given, since its caller may be in a zone where that day has begun.
+    pub fn bounds(self) -> (Option<When>, Option<When>) {
+        let today = latest_today().number();
+        let to = match (self.from, self.to) {
+            (Some(When::Day(from)), to) if from > today => to.or(self.from),
+            (_, None) if self.is_of_days() => Some(When::Day(today)),
+            (_, to) => to.map(until_now),
+        };
+        (self.from, to)
+    }
+
+    /// Whether it is a span of days that ends today, so that everything after it is dated ahead.
+    pub fn ends_today(self) -> bool {
+        self.bounds().1 == Some(When::Day(latest_today().number()))
+    }
+
+    /// Whether it selects by value date.
+    pub fn is_of_days(self) -> bool {
+        [self.from, self.to].iter().any(|when| matches!(when, Some(When::Day(_))))
+    }
+
+    /// Describes its start and end for display. `from` and `to` are the heights that they resolved to.
+    pub fn in_words(self, from: u64, to: u64) -> (String, String) {
+        let day = |number| Day::of_number(number).map(|day| day.to_string()).unwrap_or_default();
+        let begin = match self.from {
+            Some(When::Day(number)) => format!("before {}", day(number)),
+            _ => format!("before block {from}"),
+        };
+        let end = match self.bounds().1 {
+            Some(When::Day(number)) => format!("at the end of {}", day(number)),
+            _ => format!("after block {to}"),
+        };
+        (begin, end)
+    }
+}
+
+/// Reads a height, a date, a time, or a span back from now.
+///
+/// # Errors
+/// It is none of these, its time zone is unknown, or a clock change makes it ambiguous.
+pub fn when(text: &str) -> Result<When, String> {
+    let wrong = || format!("{text:?} is not a valid point in time; {EXPECTED}");
+    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return text.parse().map(When::Height).map_err(|_| wrong());
+    }
+    if let Some(day) = Day::parse(text) {
+        return Ok(When::Day(day.number()));
+    }
+    if let Some(span) = text.strip_prefix('-').or_else(|| text.strip_suffix(" ago")) {
+        let span = humantime::parse_duration(span).map_err(|_| wrong())?;
+        let span = SignedDuration::try_from(span).map_err(|_| wrong())?;
+        return Timestamp::now().checked_sub(span).ok().and_then(millis).map(When::Time).ok_or_else(wrong);
+    }
+    if Pieces::parse(text).is_ok() {
+        return iso_time(text, wrong);
+    }
+    let iso = typed::to_iso(text, Timestamp::now(), &TimeZone::system()).ok_or_else(wrong)?;
+    Day::parse(&iso).map_or_else(|| iso_time(&iso, wrong), |day| Ok(When::Day(day.number())))
+}
+
+/// Reads a date with a time of day, in ISO 8601. `wrong` is the error for anything else.
+fn iso_time(text: &str, wrong: impl Fn() -> String + Copy) -> Result<When, String> {
+    let pieces = Pieces::parse(text).map_err(|_| wrong())?;
+    let time = pieces.time().ok_or_else(wrong)?;
+    let zone = pieces.to_time_zone().map_err(|_| format!("{text:?} names an unknown time zone; {ZONES}"))?;
+    let moment = match (pieces.offset(), zone) {
+        (Some(_), None) => text.parse().map_err(|_| wrong())?,
+        (Some(_), Some(_)) => {
+            let conflict =
+                |_| format!("the UTC offset in {text:?} conflicts with its time zone; specify only one of them");
+            text.parse::<Zoned>().map_err(conflict)?.timestamp()
+        }
+        (None, zone) => {
+            let moment = zone.map_or_else(local_zone, Ok)?.to_ambiguous_timestamp(pieces.date().to_datetime(time));
+            match moment.offset() {
+                AmbiguousOffset::Unambiguous { .. } => moment.unambiguous().map_err(|_| wrong())?,
+                AmbiguousOffset::Gap { .. } => {
+                    return Err(format!("{text:?} does not exist in its time zone: the clocks skip it; {OFFSET}"));
+                }
+                AmbiguousOffset::Fold { .. } => {
+                    return Err(format!("{text:?} occurs twice in its time zone: the clocks go back; {OFFSET}"));
+                }
+            }
+        }
+    };
+    millis(moment).map(When::Time).ok_or_else(wrong)
+}
+
+/// The zone in `TZ`, or else the system's. A system without one, such as a bare container, is in UTC.
+///
+/// # Errors
+/// `TZ` names no zone that this system knows.
+pub fn local_zone() -> Result<TimeZone, String> {
+    TimeZone::try_system().or_else(|_| match std::env::var_os("TZ") {
+        // These need no time zone database.
+        Some(name) if !["UTC", "Etc/UTC", "GMT"].iter().any(|utc| name == *utc) => {
+            Err(format!("TZ={} is an unknown time zone; {ZONES}", name.display()))
+        }
+        _ => Ok(TimeZone::UTC),
+    })
+}
+
+fn millis(moment: Timestamp) -> Option<u64> {
+    u64::try_from(moment.as_millisecond()).ok()
+}
+
+/// Reads a value date. One that is far ahead is taken for a typing error.
+///
+/// # Errors
+/// It is not a date, or is more than a year ahead.
+pub fn day(text: &str) -> Result<Day, String> {
+    let day = Day::parse(text)
+        .ok_or_else(|| format!("{text:?} is not a valid date; use YYYY-MM-DD, in 1970 or later, such as 2026-11-30"))?;
+    let year_ahead = Timestamp::now().checked_add(SignedDuration::from_hours(366 * 24)).ok().and_then(millis);
+    if year_ahead.is_some_and(|limit| day > Day::of(limit)) {
+        return Err(format!("value date {day} is more than a year ahead; use an earlier date, such as today's"));
+    }
+    Ok(day)
+}
+
+/// Replaces a future day by today.
+pub fn until_now(when: When) -> When {
+    match when {
+        When::Day(number) => When::Day(number.min(latest_today().number())),
+        when => when,
+    }
+}
+
+/// Today in UTC, which is the default value date.
+pub fn today() -> Day {
+    Day::of(millis(Timestamp::now()).unwrap_or(0))
+}
+
+/// Today in UTC or in the local zone, whichever is later: east of UTC, the caller's today is not in the future.
+fn latest_today() -> Day {
+    later_day(Timestamp::now(), &TimeZone::system())
+}
+
+fn later_day(now: Timestamp, zone: &TimeZone) -> Day {
+    let ahead_ms = u64::try_from(zone.to_offset(now).seconds()).unwrap_or(0) * 1_000;
+    Day::of(millis(now).unwrap_or(0) + ahead_ms)
+}
+
+fn date(day: Day) -> Option<Date> {
+    let (year, month, day) = day.parts();
+    Date::new(i16::try_from(year).ok()?, i8::try_from(month).ok()?, i8::try_from(day).ok()?).ok()
+}
+
+/// The preceding height, millisecond or day; `None` for the first.
+pub fn before(when: When) -> Option<When> {
+    match when {
+        When::Height(height) => height.checked_sub(1).map(When::Height),
+        When::Time(time_ms) => time_ms.checked_sub(1).map(When::Time),
+        When::Day(number) => {
+            let day = date(Day::of_number(number)?)?.yesterday().ok()?;
+            Day::parse(&day.to_string()).map(|day| When::Day(day.number()))
+        }
+    }
+}
+
+/// Converts a day to its first or last millisecond in UTC, for queries that select blocks by their timestamps.
+///
+/// # Errors
+/// `bad_range`: it is too far ahead.
+pub fn in_blocks(when: When, first: bool) -> Result<When, ApiError> {
+    let When::Day(number) = when else { return Ok(when) };
+    let moment = || {
+        let date = date(Day::of_number(number)?)?;
+        let date = if first { date } else { date.tomorrow().ok()? };
+        millis(date.to_zoned(TimeZone::UTC).ok()?.timestamp())
+    };
+    let moment = moment().ok_or_else(|| usage_error("bad_range", "the date is out of range"))?;
+    Ok(When::Time(if first { moment } else { moment.saturating_sub(1) }))
+}
+
+/// Formats a time in UTC, for programs. A block header can hold any number.
+pub fn utc(time_ms: u64) -> String {
+    if time_ms > TIME_MS_MAX {
+        return format!("{time_ms} ms after 1970");
+    }
+    humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(time_ms)).to_string()
+}
+
+/// Formats a time in the local zone.
+pub fn local(time_ms: u64) -> String {
+    let moment = i64::try_from(time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    match moment {
+        Some(moment) => moment.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%:z").to_string(),
+        None => format!("{time_ms} ms after 1970"),
+    }
+}
+
+/// Formats the local time of day, to the millisecond.
+pub fn clock(time_ms: u64) -> String {
+    let moment = i64::try_from(time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    moment.map_or_else(String::new, |moment| moment.to_zoned(TimeZone::system()).strftime("%H:%M:%S%.3f").to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::When;
+
+    use super::{Span, TIME_MS_MAX, TimeZone, before, later_day, latest_today, local, utc, when};
+
+    #[test]
+    fn parses_heights_dates_times_and_relative_times() {
+        assert_eq!(when("120"), Ok(When::Height(120)));
+        assert_eq!(when("2026-11-30"), Ok(When::Day(20_261_130)));
+        assert_eq!(when("2026-11-30T18:00:00Z"), Ok(When::Time(1_796_061_600_000)));
+        assert_eq!(when("2026-11-30 18:00:00+01:00"), Ok(When::Time(1_796_058_000_000)));
+        assert_eq!(when("2026-11-30 18:00:00 UTC"), Ok(When::Time(1_796_061_600_000)));
+        assert!(matches!(when("2026-11-30 18:00"), Ok(When::Time(_))));
+        assert!(matches!((when("yesterday"), when("09:28 UTC")), (Ok(When::Day(_)), Ok(When::Time(_)))));
+        assert!(matches!(when("2 hours ago"), Ok(When::Time(_))));
+        assert!(matches!((when("-7d"), when("-1h 30m")), (Ok(When::Time(_)), Ok(When::Time(_)))));
+        for text in ["", "-", "-5", "now", "2026-02-30", "2026-11-30 25:00", "99999999999999999999", "-999999999999d"] {
+            assert!(when(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_span_of_days_ends_today_at_the_latest() {
+        let (past, today, future) = (When::Day(20_200_101), When::Day(latest_today().number()), When::Day(99_990_101));
+        let to = |from, to| Span { from, to }.bounds().1;
+        assert_eq!([to(None, Some(past)), to(None, Some(future))], [Some(past), Some(today)]);
+        assert_eq!([to(Some(past), None), to(Some(When::Height(1)), None)], [Some(today), None]);
+    }
+
+    #[test]
+    fn a_span_that_starts_after_today_keeps_its_end() {
+        let (first, last) = (Some(When::Day(99_990_101)), Some(When::Day(99_990_131)));
+        assert_eq!(Span { from: first, to: last }.bounds(), (first, last));
+        assert_eq!(Span { from: first, to: None }.bounds(), (first, first));
+    }
+
+    #[test]
+    fn today_begins_earlier_in_the_east_and_no_later_in_the_west() {
+        let day = |now: &str, hours| {
+            later_day(now.parse().expect("a time"), &TimeZone::fixed(jiff::tz::offset(hours))).to_string()
+        };
+        assert_eq!(day("2026-12-25T11:51Z", 13), "2026-12-26");
+        assert_eq!(day("2026-12-25T10:59Z", 13), "2026-12-25");
+        assert_eq!(day("2026-12-25T01:00Z", -8), "2026-12-25");
+    }
+
+    #[test]
+    fn a_named_zone_is_honoured_or_refused() {
+        assert_eq!(when("2026-12-25T12:00[+05:30]"), when("2026-12-25T06:30Z"));
+        let refusal = |text: &str| when(text).expect_err(text);
+        assert!(refusal("2026-12-25T12:00[Europe/Berln]").contains("unknown time zone"));
+        assert!(refusal("2026-12-25T12:00+01:00[Europe/Berln]").contains("unknown time zone"));
+        for text in ["2026-12-25[+01:00]", "2026-12-25 12:00 CET", "2026-12-25T12:00 01:00"] {
+            assert!(refusal(text).contains("is not a valid point in time"), "{text}");
+        }
+        if TimeZone::get("Europe/Berlin").is_err() {
+            return raftbank_codec::skipped("tzdata is not installed");
+        }
+        for (text, in_utc) in [
+            ("2026-12-25T12:00[Europe/Berlin]", "2026-12-25T11:00Z"),
+            ("2026-07-01 12:00[Europe/Berlin]", "2026-07-01T10:00Z"),
+            ("2026-07-01 12:00 Europe/Berlin", "2026-07-01T10:00Z"),
+            ("2026-10-25T02:30+01:00[Europe/Berlin]", "2026-10-25T01:30Z"),
+            ("2026-12-25T12:00Z[Europe/Berlin]", "2026-12-25T12:00Z"),
+        ] {
+            assert_eq!(when(text), Ok(when(in_utc).expect("a time")), "{text}");
+        }
+        assert!(refusal("2026-12-25T12:00+02:00[Europe/Berlin]").contains("offset"));
+        assert!(refusal("2026-03-29T02:30[Europe/Berlin]").contains("does not exist"));
+        assert!(refusal("2026-10-25T02:30[Europe/Berlin]").contains("occurs twice"));
+    }
+
+    #[test]
+    fn before_returns_the_preceding_day_height_or_millisecond() {
+        assert_eq!(before(When::Day(20_260_301)), Some(When::Day(20_260_228)));
+        assert_eq!((before(When::Height(7)), before(When::Time(7))), (Some(When::Height(6)), Some(When::Time(6))));
+        assert_eq!((before(When::Day(19_700_101)), before(When::Height(0))), (None, None));
+    }
+
+    #[test]
+    fn local_time_parses_back() {
+        let time_ms = 1_796_061_600_000;
+        assert_eq!(when(&local(time_ms)), Ok(When::Time(time_ms)));
+        assert_eq!(local(u64::MAX), "18446744073709551615 ms after 1970");
+    }
+
+    #[test]
+    fn utc_formats_any_number() {
+        assert_eq!(utc(0), "1970-01-01T00:00:00.000Z");
+        assert_eq!(utc(TIME_MS_MAX), "9999-12-31T23:59:59.999Z");
+        assert_eq!(utc(TIME_MS_MAX + 1), "253402300800000 ms after 1970");
+        assert_eq!(utc(u64::MAX), "18446744073709551615 ms after 1970");
+    }
+}

@@ -1,0 +1,83 @@
+//! Visits all accounts of one state, without holding them in memory.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::{ApiError, NodeReply, NodeRequest, When};
+use raftbank_ledger::{Account, AccountState, Asset, Balance};
+
+use crate::NodeClient;
+use crate::read::accounts::account_rows;
+use crate::transport::unexpected;
+
+/// The state that [`NodeClient::scan_accounts`] reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScanAt {
+    /// One that includes every write acknowledged before the call.
+    Latest,
+    /// The node's own, which may be stale.
+    Local,
+    /// A past one.
+    Past(When),
+}
+
+/// A row of a trial balance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScannedAccount {
+    /// The account's name.
+    pub account: Account,
+    /// Its state.
+    pub state: AccountState,
+    /// A `world` account that exists only implicitly, because no payment has used it.
+    pub is_implicit: bool,
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl NodeClient {
+    /// Calls `each` with the rows of a trial balance in name order. Returns their height, and the sum of each asset.
+    ///
+    /// `each` must not wait for a slow reader: the rows hold up the connection, and the node drops one that stalls. For
+    /// `progress` see [`NodeClient::accounts_at`].
+    pub async fn scan_accounts(
+        &self,
+        at: ScanAt,
+        mut progress: impl FnMut(u64, u64),
+        mut each: impl FnMut(ScannedAccount),
+    ) -> Result<(u64, BTreeMap<Asset, Balance>), ApiError> {
+        let (at, height_min) = match at {
+            ScanAt::Latest => (None, self.caught_up_height().await?),
+            ScanAt::Local => (None, 0),
+            ScanAt::Past(at) => (Some(at), 0),
+        };
+        let mut sums = BTreeMap::from_iter(self.assets(&[]).await?.0.iter().map(|asset| (asset, 0)));
+        if sums.is_empty() {
+            sums.insert(Asset::NONE, 0);
+        }
+        let mut worlds = BTreeMap::from_iter(sums.keys().map(|asset| (Account::world(*asset), *asset)));
+        let implicit =
+            |(account, asset)| ScannedAccount { account, state: AccountState::new(asset, 0), is_implicit: true };
+        let mut stream = self.stream(NodeRequest::AllAccounts { at, height_min }).await?;
+        let (mut height, mut received) = (0, 0);
+        loop {
+            match stream.next().await? {
+                NodeReply::Progress { done, total } => progress(done, total),
+                NodeReply::Accounts(part) => {
+                    (height, received) = (part.height, received + part.accounts.len() as u64);
+                    for (account, state) in account_rows(part.accounts)? {
+                        while let Some(world) = worlds.first_entry().filter(|world| *world.key() <= account) {
+                            let world = world.remove_entry();
+                            if world.0 != account {
+                                each(implicit(world));
+                            }
+                        }
+                        *sums.entry(state.asset).or_default() += state.balance;
+                        each(ScannedAccount { account, state, is_implicit: false });
+                    }
+                }
+                NodeReply::End { count } if count == received => break,
+                other => return Err(unexpected(&other)),
+            }
+        }
+        worlds.into_iter().map(implicit).for_each(each);
+        Ok((height, sums))
+    }
+}

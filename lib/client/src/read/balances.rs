@@ -1,0 +1,65 @@
+//! Past balances and the trial balance.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::{ApiError, FailKind, When};
+use raftbank_ledger::{Account, AccountState, Asset, Balance};
+
+use crate::when::until_now;
+use crate::{Accounts, NodeClient};
+
+/// All accounts, and the sum of their balances for each asset, which is always 0.
+#[derive(Clone, Debug)]
+pub struct TrialBalance {
+    /// The height at which it was read.
+    pub height: u64,
+    /// Sorted by name, followed by the `world` accounts that were never used.
+    pub rows: Vec<(Account, AccountState)>,
+    /// By asset.
+    pub sums: BTreeMap<Asset, Balance>,
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl NodeClient {
+    /// Adds up all accounts.
+    pub async fn trial_balance(&self, accounts: Accounts) -> Result<TrialBalance, ApiError> {
+        let Accounts { height, mut rows } = accounts;
+        let (assets, _) = self.assets(&[]).await?;
+        let mut assets: Vec<Asset> = assets.iter().collect();
+        if assets.is_empty() {
+            assets.push(Asset::NONE);
+        }
+        for asset in &assets {
+            let world = Account::world(*asset);
+            if rows.iter().all(|(name, _)| *name != world) {
+                rows.push((world, AccountState::new(*asset, 0)));
+            }
+        }
+        let sum = |asset: &Asset| rows.iter().map(|(_, of)| if of.asset == *asset { of.balance } else { 0 }).sum();
+        let sums = assets.iter().map(|asset| (*asset, sum(asset))).collect();
+        Ok(TrialBalance { height, rows, sums })
+    }
+
+    /// An account's past state, and the height that it was read at. For `progress` see [`NodeClient::accounts_at`].
+    ///
+    /// # Errors
+    /// `unknown_account` if it did not exist then. As [`Client::ask`](crate::Client::ask).
+    pub async fn balance_then(
+        &self,
+        account: &Account,
+        at: When,
+        progress: impl FnMut(u64, u64),
+    ) -> Result<(AccountState, u64), ApiError> {
+        let mut found = self.accounts_at(Some(account), until_now(at), progress).await?;
+        let state = match found.rows.pop() {
+            Some((_, state)) => state,
+            // `world` always exists, but has no row before its first use.
+            None if account.is_world() => AccountState::new(self.asset_of(account, None).await?, 0),
+            None => {
+                let message = format!("account {account} did not exist at that point");
+                return Err(ApiError::new(FailKind::Refused, "unknown_account", message));
+            }
+        };
+        Ok((state, found.height))
+    }
+}

@@ -1,0 +1,16 @@
+//! Typed reads: accounts, holds, requests, reports and proofs. The node computes each answer; these files page through
+//! it and decode it.
+
+pub(crate) mod account_details;
+pub(crate) mod account_scan;
+pub(crate) mod accounts;
+pub(crate) mod balances;
+pub(crate) mod controls;
+pub(crate) mod listing;
+pub(crate) mod lookup;
+pub(crate) mod proving;
+pub(crate) mod related;
+pub(crate) mod reports;
+pub(crate) mod search;
+pub(crate) mod shown;
+pub(crate) mod totals;

@@ -1,0 +1,80 @@
+//! Searches by text, account, amount and metadata.
+
+use std::collections::HashMap;
+
+use raftbank_api::{
+    ACCOUNT_METADATA_KEY, ApiError, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery, UNSUPPORTED,
+};
+use raftbank_ledger::{Account, Metadata, Pending, RelatedHold};
+
+use crate::read::accounts::moved;
+use crate::transport::{damaged, unexpected};
+use crate::{Moved, NodeClient, request_id};
+
+/// One page of a search.
+#[derive(Clone, Debug)]
+pub struct SearchPage {
+    /// The matching requests, newest first. Refused ones, and those that move no money, are among them.
+    pub rows: Vec<Moved>,
+    /// How far the node has looked.
+    pub end: SearchEnd,
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl NodeClient {
+    /// One page of a search at this node, which may be behind. A page can be empty and still have a `next`.
+    /// Captures, voids and refunds also match the metadata of their hold or payment.
+    pub async fn search(&self, query: SearchQuery) -> Result<SearchPage, ApiError> {
+        query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
+        self.search_page(NodeRequest::SearchLines(Box::new(query))).await
+    }
+
+    async fn search_page(&self, request: NodeRequest) -> Result<SearchPage, ApiError> {
+        let (mut stream, mut rows) = (self.stream(request).await?, Vec::new());
+        let mut holds: HashMap<(u64, u32), Vec<RelatedHold>> = HashMap::new();
+        loop {
+            match stream.next().await? {
+                NodeReply::Progress { .. } => {}
+                NodeReply::Movements { rows: more } => {
+                    rows.extend(more.into_iter().map(moved).collect::<Result<Vec<_>, _>>()?);
+                }
+                NodeReply::RelatedHolds { rows } => {
+                    for row in rows {
+                        holds.entry((row.height, row.index)).or_default().push(related_hold(row)?);
+                    }
+                }
+                NodeReply::Searched(end) => {
+                    for row in &mut rows {
+                        row.related = holds.remove(&(row.height, row.index)).unwrap_or_default();
+                    }
+                    return Ok(SearchPage { rows, end });
+                }
+                other => return Err(unexpected(&other)),
+            }
+        }
+    }
+
+    /// The metadata that an account was opened with. Reopening it with other metadata replaces that.
+    pub async fn account_metadata(&self, account: &Account) -> Result<Metadata, ApiError> {
+        let metadata = vec![(ACCOUNT_METADATA_KEY.to_owned(), account.to_string())];
+        match self
+            .search_page(NodeRequest::Search(Box::new(SearchQuery { metadata, limit: 1, ..SearchQuery::default() })))
+            .await
+        {
+            Ok(mut page) => Ok(page.rows.pop().map(|row| row.entry.request.metadata).unwrap_or_default()),
+            // A 0.2.0 node has a chain without metadata.
+            Err(error) if error.code == UNSUPPORTED => Ok(Metadata::default()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+fn related_hold(row: RelatedHoldRow) -> Result<RelatedHold, ApiError> {
+    Ok(RelatedHold {
+        id: request_id(&row.id)?,
+        pending: Pending::decode(&row.pending).map_err(damaged)?,
+        memo: row.memo,
+        metadata: Metadata::new(row.metadata).map_err(damaged)?,
+        capture_metadata: Metadata::new(row.capture_metadata).map_err(damaged)?,
+    })
+}

@@ -1,0 +1,341 @@
+//! The connection to a daemon: connects lazily, retries and fails over until the timeout.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED};
+use raftbank_wire::client::{ClientError, Connection};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::pin::{ClusterPin, OTHER_CLUSTER, is_other_cluster};
+use super::retry::{Heard, Next, Retry};
+use super::stream::Stream;
+
+/// The pause between attempts.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The most daemons that share a request's timeout.
+const TRIES_MAX: u32 = 3;
+/// The cap on the timeout that a daemon suggests.
+const SUGGESTED_TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
+
+/// A client for one daemon, or for the first of several that responds. Clones share the connection.
+///
+/// A client stays with the cluster that it reached first: nodes of any other are skipped, and reported as
+/// [`OTHER_CLUSTER`] if none of its own responds. So are sockets that lead to different clusters from the start.
+#[derive(Clone, Debug)]
+pub struct Client<Q: Question> {
+    endpoints: Arc<Mutex<Endpoints<Q>>>,
+    pin: Option<Arc<ClusterPin>>,
+    /// The number of sockets.
+    daemons: usize,
+    timeout: Duration,
+    /// The daemon's suggested timeout in milliseconds, if this client follows it.
+    pace: Option<Arc<SuggestedTimeout>>,
+    patient: bool,
+    /// The author of writes, if it is not the user of this process.
+    author: Option<Arc<str>>,
+}
+
+/// The timeout that the current daemon suggests, in milliseconds.
+type SuggestedTimeout = AtomicU64;
+
+#[derive(Debug)]
+struct Endpoints<Q: Question> {
+    /// The socket that responded last, followed by the others in failover order.
+    sockets: Vec<PathBuf>,
+    connection: Option<Connection<Q>>,
+    /// The time and the cause of the last failure to connect.
+    failed: Option<(Instant, ClientError)>,
+}
+
+impl<Q: Question> Client<Q> {
+    /// Creates a client for the daemon at this socket, without connecting. No request takes longer than `timeout`.
+    pub fn new(socket: impl Into<PathBuf>, timeout: Duration) -> Self {
+        Self::of_any(vec![socket.into()], timeout)
+    }
+
+    /// Creates a client for the first daemon that responds. If that one disconnects, cannot serve a request or stays
+    /// silent, the request goes to the next, a write under the same id.
+    ///
+    /// # Panics
+    /// `sockets` is empty.
+    pub fn of_any(sockets: Vec<PathBuf>, timeout: Duration) -> Self {
+        assert!(!sockets.is_empty(), "a client has at least one socket");
+        let (daemons, pin) = (sockets.len(), Some(Arc::new(ClusterPin::new(sockets.clone()))));
+        let endpoints = Endpoints { sockets, connection: None, failed: None };
+        Self {
+            endpoints: Arc::new(Mutex::new(endpoints)),
+            pin,
+            daemons,
+            timeout,
+            pace: None,
+            patient: false,
+            author: None,
+        }
+    }
+
+    /// Like [`Client::new`], with a connection of its own, but bound to the same cluster as this client.
+    #[must_use]
+    pub fn sibling(&self, socket: impl Into<PathBuf>, timeout: Duration) -> Self {
+        Self { pin: self.pin.clone(), ..Self::new(socket, timeout) }
+    }
+
+    /// Like [`Client::new`], but for monitoring: it accepts a daemon of any cluster.
+    pub fn of_any_cluster(socket: impl Into<PathBuf>, timeout: Duration) -> Self {
+        Self { pin: None, ..Self::new(socket, timeout) }
+    }
+
+    /// The identity of the cluster that this client is bound to, once it has reached a node.
+    pub fn cluster(&self) -> Option<[u8; 32]> {
+        self.pin.as_ref()?.cluster()
+    }
+
+    /// Returns a clone with another timeout.
+    #[must_use]
+    pub fn within(&self, timeout: Duration) -> Self {
+        Self { timeout, pace: None, ..self.clone() }
+    }
+
+    /// Returns a clone that uses the daemon's suggested timeout where that is longer than its own.
+    #[must_use]
+    pub fn paced(&self) -> Self {
+        Self { pace: Some(Arc::default()), ..self.clone() }
+    }
+
+    /// Returns a clone that waits until the timeout for an unreachable daemon. By default that fails at once, unless
+    /// the daemon goes away during the request.
+    #[must_use]
+    pub fn patient(&self) -> Self {
+        Self { patient: true, ..self.clone() }
+    }
+
+    /// Returns a clone that writes as another author. Only root, the node's user and gateways may do that.
+    #[must_use]
+    pub fn on_behalf_of(&self, author: &str) -> Self {
+        Self { author: Some(author.into()), ..self.clone() }
+    }
+
+    /// The timeout of a request.
+    pub fn timeout(&self) -> Duration {
+        let pace = self.pace.as_ref().map_or(0, |pace| pace.load(Ordering::Relaxed));
+        self.timeout.max(Duration::from_millis(pace))
+    }
+
+    /// The socket of the daemon that responded last, or else the first.
+    pub async fn socket(&self) -> PathBuf {
+        self.endpoints.lock().await.sockets[0].clone()
+    }
+
+    /// Returns the socket that requests go to. With several, this connects to find the first that responds.
+    pub async fn choose(&self) -> PathBuf {
+        if self.daemons > 1 {
+            let _ = self.connect().await; // the next request reports the error
+        }
+        self.socket().await
+    }
+
+    /// Sends future requests to this socket first. Requests in flight at another daemon continue.
+    pub async fn prefer(&self, socket: &Path) {
+        let mut endpoints = self.endpoints.lock().await;
+        if let Some(at @ 1..) = endpoints.sockets.iter().position(|known| known == socket) {
+            endpoints.sockets.rotate_left(at);
+            endpoints.connection = None;
+        }
+    }
+
+    /// Connects, unless already connected.
+    ///
+    /// # Errors
+    /// No daemon is reachable.
+    pub async fn connect(&self) -> Result<(), ApiError> {
+        self.connection(self.timeout).await.map(|_| ()).map_err(|error| unreachable::<Q>(&error))
+    }
+
+    /// Returns the open connection, or a new one to the first daemon that responds.
+    async fn connection(&self, limit: Duration) -> Result<Connection<Q>, ClientError> {
+        let connection = self.connected(limit).await?;
+        if let Some(pace) = &self.pace {
+            let patience = connection.patience().min(SUGGESTED_TIMEOUT_MAX);
+            pace.store(u64::try_from(patience.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
+        }
+        Ok(connection)
+    }
+
+    async fn connected(&self, limit: Duration) -> Result<Connection<Q>, ClientError> {
+        let deadline = Instant::now() + limit;
+        let Ok(mut endpoints) = timeout_at(deadline, self.endpoints.lock()).await else {
+            return Err(ClientError::NotSent(format!("no response within {limit:?}")));
+        };
+        if let Some(connection) = endpoints.connection.as_ref().filter(|connection| !connection.is_closed()) {
+            return Ok(connection.clone());
+        }
+        // Requests that wait for the connection share one attempt.
+        if let Some((at, error)) = &endpoints.failed
+            && at.elapsed() < RETRY_INTERVAL
+        {
+            return Err(error.clone());
+        }
+        let connected = endpoints.connect(self.pin.as_deref(), deadline).await;
+        endpoints.failed = connected.as_ref().err().map(|error| (Instant::now(), error.clone()));
+        endpoints.connection = connected.as_ref().ok().cloned();
+        connected
+    }
+
+    /// Sends a request and returns its response. Retries on a new connection until the timeout, a write under the same
+    /// id.
+    ///
+    /// # Errors
+    /// The daemon reports an error, is unreachable, or does not respond in time.
+    pub async fn ask(&self, request: Q) -> Result<Q::Reply, ApiError> {
+        self.ask_until_settled(request, &mut self.retry()).await
+    }
+
+    pub(crate) fn retry(&self) -> Retry {
+        Retry::among(self.daemons)
+    }
+
+    pub(crate) async fn ask_until_settled(&self, mut request: Q, retry: &mut Retry) -> Result<Q::Reply, ApiError> {
+        if let Some(author) = &self.author {
+            request.set_author(author);
+        }
+        let begun = Instant::now();
+        // Re-read each time, because the suggested timeout arrives with the connection.
+        let left = || self.timeout().saturating_sub(begun.elapsed());
+        let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
+        let (mut patient, mut failed) = (self.patient, None);
+        while !left().is_zero() {
+            match self.connection(left()).await {
+                Ok(connection) => {
+                    patient = true;
+                    let share = left().min(self.timeout() / tries);
+                    request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
+                    // The grace period lets a late "not executed" arrive; silence would leave the outcome unknown.
+                    let limit = left().min(share + self.timeout() / 10);
+                    match connection.call(&request, limit).await {
+                        Ok(reply) => {
+                            if retry.heard(Heard::of(&reply)) == Next::Done {
+                                // The level may have been raised for an earlier copy by now.
+                                return reply.into_result().map_err(|error| match error.code.as_str() {
+                                    UPGRADE_REQUIRED => retry.objection(error),
+                                    _ => error,
+                                });
+                            }
+                            failed = reply.error().filter(|error| !error.is_stopping()).cloned().or(failed);
+                        }
+                        Err(error) => {
+                            let harmless = error.not_sent() || !request.writes();
+                            retry.heard(if harmless { Heard::NotSent } else { Heard::Nothing });
+                        }
+                    }
+                    self.fail_over(&connection);
+                    if connection.is_closed() {
+                        continue;
+                    }
+                }
+                Err(error) if !patient => return Err(unreachable::<Q>(&error)),
+                Err(error) if self.patient || is_other_cluster(&error) => failed = Some(unreachable::<Q>(&error)),
+                Err(_) => {}
+            }
+            sleep(RETRY_INTERVAL.min(left())).await;
+        }
+        Err(self.timeout_error(retry, failed).await)
+    }
+
+    /// Builds the error for a timeout. `failed` is the last error that a daemon reported.
+    async fn timeout_error(&self, retry: &Retry, failed: Option<ApiError>) -> ApiError {
+        let kind = if retry.is_unknown() { FailKind::Unknown } else { FailKind::NotExecuted };
+        if let Some(error) = failed.filter(|error| error.kind == kind) {
+            return error;
+        }
+        if kind == FailKind::Unknown {
+            let message = "outcome unknown: the request was in flight and no response arrived";
+            return ApiError::new(kind, "outcome_unknown", message);
+        }
+        let message = format!("no response within {:?} from {}", self.timeout(), self.socket().await.display());
+        ApiError::new(kind, "timeout", message)
+    }
+
+    /// Fails over to the next daemon, if there is one. Other requests in flight on this connection continue.
+    fn fail_over(&self, connection: &Connection<Q>) {
+        // Whoever holds the lock is reconnecting already.
+        let Ok(mut endpoints) = self.endpoints.try_lock() else { return };
+        if endpoints.sockets.len() > 1 && endpoints.connection.as_ref().is_some_and(|shared| shared.is_same(connection))
+        {
+            endpoints.connection = None;
+            endpoints.sockets.rotate_left(1);
+        }
+    }
+
+    /// Starts a streaming request. It is not retried if the connection is lost.
+    ///
+    /// Unread responses block the shared connection, so finish or drop a stream before you await anything else.
+    ///
+    /// # Errors
+    /// No daemon is reachable.
+    pub async fn stream(&self, request: Q) -> Result<Stream<Q>, ApiError> {
+        let connection = self.connection(self.timeout).await.map_err(|error| unreachable::<Q>(&error))?;
+        let responses = connection.stream(&request).await;
+        Ok(Stream { responses, limit: self.timeout(), _connection: connection })
+    }
+}
+
+impl<Q: Question> Endpoints<Q> {
+    /// Connects to the first daemon that responds. If none does, returns the first one's error, or else that one
+    /// belongs to another cluster.
+    async fn connect(&mut self, pin: Option<&ClusterPin>, deadline: Instant) -> Result<Connection<Q>, ClientError> {
+        let mut first = None;
+        for at in 0..self.sockets.len() {
+            // A frozen daemon must leave time for the others.
+            let left = deadline.saturating_duration_since(Instant::now());
+            let share = left / u32::try_from(self.sockets.len() - at).unwrap_or(u32::MAX);
+            let (socket, until) = (&self.sockets[at], Instant::now() + share);
+            let checked = async {
+                let connection = Connection::connect(socket, share).await?;
+                if let Some(pin) = pin {
+                    pin.check(socket, &connection, until.saturating_duration_since(Instant::now())).await?;
+                }
+                Ok::<_, ClientError>(connection)
+            };
+            match checked.await {
+                Ok(connection) => {
+                    self.sockets[..=at].rotate_right(1);
+                    return Ok(connection);
+                }
+                // Without a pin the nodes disagree, whichever is asked.
+                Err(error) if is_other_cluster(&error) && pin.is_some_and(|pin| pin.cluster().is_none()) => {
+                    return Err(error);
+                }
+                Err(error) if is_other_cluster(&error) => first = Some(error),
+                Err(error) => {
+                    first.get_or_insert(error);
+                }
+            }
+        }
+        Err(first.expect("a client has at least one socket"))
+    }
+}
+
+/// Converts a failure to connect.
+fn unreachable<Q: Question>(error: &ClientError) -> ApiError {
+    match error {
+        ClientError::Refused { code, message } if code == "wrong_socket" => {
+            ApiError::new(FailKind::Usage, code, message.clone())
+        }
+        ClientError::Refused { code, message } if code == OTHER_CLUSTER => {
+            ApiError::new(FailKind::NotExecuted, code, message.clone())
+        }
+        // The daemon is running, and its message names the cause.
+        ClientError::Refused { message, .. } => ApiError::new(FailKind::NotExecuted, "turned_away", message.clone()),
+        error => {
+            let who = match Q::DAEMON {
+                Daemon::Node => "no node is reachable",
+                Daemon::Relay => "no relay is reachable",
+            };
+            ApiError::new(FailKind::NotExecuted, "unreachable", format!("{who}: {error}"))
+        }
+    }
+}
