@@ -103,7 +103,10 @@ async fn old_node_takes_every_refund_and_a_retry_across_its_upgrade_gets_the_fir
         ("transfer shop a0 1 --id frozen", "account_frozen"),
     ];
     for (line, code) in lines {
-        assert_eq!(outcome(&run(&old, &format!("{line} --dry-run"))).0, code, "{line}");
+        // The dry run of a file prints its rows instead.
+        if line != legs {
+            assert_eq!(outcome(&run(&old, &format!("{line} --dry-run"))).0, code, "{line}");
+        }
         let first = run(&old, line);
         assert_eq!((outcome(&first), &first["account"]), ((code, Some(false)), &Value::Null), "{line}");
     }

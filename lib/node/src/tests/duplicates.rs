@@ -4,9 +4,10 @@ use raftbank_api::{NodeReply, Written};
 use raftbank_consensus::NodeId;
 
 use super::batches::pack;
-use super::cluster::{Cluster, credit, is_committed, write};
+use super::cluster::{Cluster, credit, decode, is_committed, write};
 use crate::Event;
 use crate::message::{Body, CallId, Inclusion};
+use crate::testing::TICK_MS;
 
 /// The leader comes first. Everybody has heard everybody's feature level.
 fn three() -> (Cluster, [usize; 3]) {
@@ -51,7 +52,7 @@ fn announcement_of_a_lost_proposal_does_not_clear_duplicate() {
     cluster.next_token += 1;
     let token = cluster.next_token;
     cluster.event(follower, Event::Api { token, request: write("rent", credit("alice", 5), 10_000).into() });
-    let forwarded = cluster.wire.iter().find_map(|(.., payload)| match super::cluster::decode(payload).body {
+    let forwarded = cluster.wire.iter().find_map(|(.., payload)| match decode(payload).body {
         Body::Forward { call, .. } => Some(call),
         _ => None,
     });
@@ -75,8 +76,17 @@ fn follower_that_cannot_reach_the_leader_reports_the_outcome_at_its_deadline() {
     cluster.isolate(follower);
     cluster.write(leader, "rent", credit("alice", 5));
     let retry = cluster.write_within(2_000, follower, "rent", credit("alice", 5));
-    cluster.blocked.remove(&(leader, follower));
-    cluster.run_ms(2_100);
+    cluster.blocked.clear();
+    // Replication resumes, but every forwarded attempt is lost.
+    for _ in 0..2_100 / TICK_MS {
+        cluster.mono_ms += TICK_MS;
+        (0..3).for_each(|node| cluster.event(node, Event::Tick));
+        while let Some((from, to, payload)) = cluster.wire.pop_front() {
+            if !matches!(decode(&payload).body, Body::Forward { .. }) {
+                cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
+            }
+        }
+    }
     assert_eq!(cluster.node(follower).role().1, Some(NodeId::at(leader)));
     let reply = &cluster.replies[follower][&retry];
     assert!(matches!(reply, NodeReply::Written(Written { duplicate: true, .. })), "{reply:?}");
@@ -89,7 +99,7 @@ fn older_follower_gets_no_announcement() {
     cluster.run_ms(1_000);
     cluster.event(old, Event::Api { token: u64::MAX, request: write("rent", credit("alice", 5), 3_000).into() });
     while let Some((from, to, payload)) = cluster.wire.pop_front() {
-        assert!(super::cluster::decode(&payload).body.level() <= 2);
+        assert!(decode(&payload).body.level() <= 2);
         cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
     }
     assert_eq!(flags(&cluster, old, u64::MAX), [false]);
