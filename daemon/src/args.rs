@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
 
-use crate::verify::Against;
+use crate::verify::ExpectedCheckpoint;
 
 /// The default of `--config`.
 pub const CONFIG_PATH: &str = "/etc/raftbank/raftbankd.toml";
@@ -68,7 +68,7 @@ pub struct Args {
     /// A checkpoint that `--verify` must find in the chain, given as log tree size and root hash.
     #[arg(long, value_name = "SIZE:ROOT", requires = "verify", conflicts_with_all = actions_except("verify"),
         value_parser = against)]
-    pub against: Option<Against>,
+    pub against: Option<ExpectedCheckpoint>,
 
     /// Create the data directory from a complete export of this ledger's chain, and exit.
     #[arg(long, value_name = "FILE", groups = ["action", "printing"])]
@@ -129,10 +129,10 @@ fn actions_except(own: &'static str) -> impl Iterator<Item = &'static str> {
 }
 
 /// Reads `SIZE:ROOT`.
-fn against(text: &str) -> Result<Against, String> {
+fn against(text: &str) -> Result<ExpectedCheckpoint, String> {
     let parts = text.split_once(':').and_then(|(size, root)| Some((size.parse().ok()?, root.parse().ok()?)));
     let (size, root) = parts.ok_or("expected SIZE:ROOT, a tree size and a root hash of 64 hexadecimal digits")?;
-    Ok(Against { size, root })
+    Ok(ExpectedCheckpoint { size, root })
 }
 
 /// How a result is printed.

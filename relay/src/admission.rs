@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::relay_problem::RelayProblem;
-use raftbank_wire::admission::{Hello, Place, Roster};
+use raftbank_wire::admission::{Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::hello::Greeting;
 use serde::{Deserialize, Serialize};
@@ -83,7 +83,7 @@ impl Admission {
     ///
     /// # Errors
     /// The node belongs to another cluster, or is not a member of this one.
-    pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Place, Refusal> {
+    pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<RosterEntry, Refusal> {
         if self.cluster.as_ref().is_some_and(|cluster| cluster.cluster_id != hello.cluster_id) {
             let detail = "either a new cluster was forced with --refound, or genesis.toml or relay.addresses differ between the nodes";
             return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(detail) });
@@ -186,7 +186,7 @@ mod tests {
     /// A member list of voters with these numbers. Each key is derived from the number.
     fn roster(version: u64, numbers: &[u16]) -> Roster {
         let member =
-            |number: &u16| Place { number: *number, name: format!("n{number}"), key: key(*number), votes: true };
+            |number: &u16| RosterEntry { number: *number, name: format!("n{number}"), key: key(*number), votes: true };
         Roster { version, members: numbers.iter().map(member).collect() }
     }
 

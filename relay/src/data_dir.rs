@@ -45,7 +45,7 @@ pub fn write(dir: &Path, cluster: &ClusterInfo) -> io::Result<()> {
 mod tests {
     use std::fs;
 
-    use raftbank_wire::admission::{Place, Roster};
+    use raftbank_wire::admission::{Roster, RosterEntry};
 
     use super::*;
 
@@ -53,7 +53,7 @@ mod tests {
     fn the_member_list_round_trips_and_corruption_is_detected() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read(dir.path()).unwrap(), None);
-        let member = |number: u16| Place { number, name: "n".repeat(64), key: [7; 32], votes: true };
+        let member = |number: u16| RosterEntry { number, name: "n".repeat(64), key: [7; 32], votes: true };
         let cluster =
             ClusterInfo { cluster_id: [1; 32], roster: Roster { version: 3, members: (1..40).map(member).collect() } };
         fs::write(dir.path().join(FILE_NAME), "an earlier list").unwrap();

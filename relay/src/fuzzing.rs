@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayRequest};
-use raftbank_wire::admission::{Hello, Place, Roster};
+use raftbank_wire::admission::{Hello, Roster, RosterEntry};
 use raftbank_wire::control::{self, Control};
 use raftbank_wire::queue::Queue;
 use rand::SeedableRng;
@@ -105,7 +105,7 @@ pub fn run(program: &[u8]) {
 
 /// Returns a list of `count` members whose keys are derived from their numbers.
 fn roster(version: u64, count: usize) -> Roster {
-    let member = |number: u16| Place {
+    let member = |number: u16| RosterEntry {
         number,
         name: format!("n{number}"),
         key: [u8::try_from(number).unwrap_or(0); 32],

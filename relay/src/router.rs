@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayMember};
-use raftbank_wire::admission::{Place, Roster};
+use raftbank_wire::admission::{Roster, RosterEntry};
 use raftbank_wire::control::{self, Control};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::frame::Frame;
@@ -135,7 +135,7 @@ impl Router {
     }
 
     /// Adds a member, unless its number is already known.
-    pub fn add_member(&mut self, entry: &Place) {
+    pub fn add_member(&mut self, entry: &RosterEntry) {
         let (name, key) = (entry.name.clone(), entry.key);
         self.members.entry(entry.number).or_insert(Member { name, key, link: None, delayed: Backlog::default() });
         self.faults.set_members(self.members.values().map(|member| member.name.clone()).collect());

@@ -12,7 +12,7 @@ use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Load, LoadPlan};
 use raftbank_tests::{long, members};
-use raftbank_wire::admission::{Answer, Hello, Place, Roster, Secret, ask};
+use raftbank_wire::admission::{Answer, Hello, Roster, RosterEntry, Secret, ask};
 use raftbank_wire::faults::Faults;
 use tokio::net::TcpStream;
 
@@ -107,7 +107,7 @@ async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
     cluster.converged().await.unwrap();
     let load = load(&cluster, "strangers");
     let status = cluster.status(0).await.unwrap();
-    let entries = status.members.iter().map(|member| Place {
+    let entries = status.members.iter().map(|member| RosterEntry {
         number: member.number,
         name: member.id.clone(),
         key: [9; 32],

@@ -17,7 +17,7 @@ use raftbank_ledger::{
 };
 use raftbank_node::message::{Body, CallId, Envelope};
 use raftbank_tests::members::founders;
-use raftbank_wire::admission::{Answer, Hello, Place, Roster};
+use raftbank_wire::admission::{Answer, Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::frame::{ReadTimeouts, read_frame, read_tagged};
 
@@ -222,14 +222,14 @@ fn frames_on_a_socket_and_handshakes() {
         });
     });
     // The handshake between a node and a relay.
-    let place = |number: u16| Place { number, name: format!("n{number}"), key: [7; 32], votes: true };
+    let entry = |number: u16| RosterEntry { number, name: format!("n{number}"), key: [7; 32], votes: true };
     let hello = encode(&Hello {
         cluster_id: [1; 32],
         number: 1,
         node: "n1".into(),
         incarnation: 5,
         software: "test".into(),
-        roster: Roster { version: 1, members: (1..3).map(place).collect() },
+        roster: Roster { version: 1, members: (1..3).map(entry).collect() },
         faults: Faults::default(),
     });
     assert!(decode::<Hello>(&hello, LIMIT_BYTES).is_ok());

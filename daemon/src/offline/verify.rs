@@ -9,16 +9,16 @@ use raftbank_store::SledStore;
 use crate::args::Output;
 use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
-use crate::verify::{Against, VerifyReport, books};
+use crate::verify::{ExpectedCheckpoint, VerifyReport, chain};
 
 /// Verifies the data directory, prints the result, and returns the exit code.
-pub fn run(dir: &Path, against: Option<Against>, output: Output) -> Result<u8, Failure> {
+pub fn run(dir: &Path, against: Option<ExpectedCheckpoint>, output: Output) -> Result<u8, Failure> {
     if let Some(reason) = corruption_flag::read(dir)? {
         output::note(format_args!("raftbankd: a previous run of this node stopped on corruption: {reason}"));
     }
     let copy = SledStore::open_copy(dir).map_err(of_store)?;
     let show = std::io::stderr().is_terminal();
-    let report = books(&copy.reader, against.as_ref(), &mut |done, total| {
+    let report = chain(&copy.reader, against.as_ref(), &mut |done, total| {
         if show {
             output::status(format_args!("\rverified {done} of {total} blocks"));
         }

@@ -199,7 +199,7 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
         }
         if !closing && is_watermark_stale && watermark_synced_at.elapsed() >= WATERMARK_INTERVAL {
             shared.busy(true);
-            store.sync_mark()?;
+            store.sync_watermark()?;
             watermark_synced_at = Instant::now();
             is_watermark_stale = false;
         }

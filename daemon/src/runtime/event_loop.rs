@@ -17,7 +17,7 @@ use super::disk::{self, Disk};
 use super::index_lag::LagLog;
 use super::ports::Runtime;
 use super::relays::{self, roster};
-use super::{Report, notices};
+use super::{WorkerEvent, notices};
 use crate::failure::of_store;
 
 /// The most events taken from one source per iteration.
@@ -59,7 +59,7 @@ struct EventLoop {
 enum Wakeup {
     /// A sync has completed, or it is time for a tick.
     Due,
-    Report(Report),
+    Worker(WorkerEvent),
     Link((usize, LinkEvent)),
     Client(Incoming<NodeRequest>),
 }
@@ -111,9 +111,10 @@ impl EventLoop {
 
     /// Waits for the next event. Syncs take priority, then timers, then peers, then clients.
     async fn wait(&mut self) -> Wakeup {
-        let tick = self.runtime.started + self.ticker.rest(self.driver.quiet_ticks(&self.runtime.node));
+        let tick = self.runtime.started + self.ticker.next_wakeup(self.driver.quiet_ticks(&self.runtime.node));
         let open = self.accepts_input();
-        let Runtime { disk, reports, link_events, incoming, watchdog, window_deadline, paths, .. } = &mut self.runtime;
+        let Runtime { disk, worker_events, link_events, incoming, watchdog, window_deadline, paths, .. } =
+            &mut self.runtime;
         let wake = [watchdog.due(), paths.copies_due(), window_deadline.map(|(_, at)| at)]
             .into_iter()
             .flatten()
@@ -122,7 +123,7 @@ impl EventLoop {
             biased;
             () = disk.changed() => Wakeup::Due,
             () = sleep_until(wake.into()) => Wakeup::Due,
-            Some(report) = reports.recv() => Wakeup::Report(report),
+            Some(event) = worker_events.recv() => Wakeup::Worker(event),
             Some(event) = link_events.recv(), if open => Wakeup::Link(event),
             Some(request) = incoming.recv(), if open => Wakeup::Client(request),
         }
@@ -136,7 +137,7 @@ impl EventLoop {
     /// Collects all other ready events, so that they are processed as one batch.
     fn drain(&mut self, wakeup: Wakeup) -> Result<(), Failure> {
         self.poll_disk()?;
-        for _ in 0..self.ticker.pass(self.runtime.started.elapsed()) {
+        for _ in 0..self.ticker.take_due(self.runtime.started.elapsed()) {
             self.driver.tick(now(self.runtime.started));
         }
         // Update the count before any status request reads it.
@@ -145,13 +146,13 @@ impl EventLoop {
         }
         match wakeup {
             Wakeup::Due => {}
-            Wakeup::Report(report) => self.on_report(report)?,
+            Wakeup::Worker(event) => self.on_worker_event(event)?,
             Wakeup::Link(event) => self.on_link_event(event),
             Wakeup::Client(request) => self.on_request(request),
         }
         for _ in 0..EVENTS_MAX {
-            let Ok(report) = self.runtime.reports.try_recv() else { break };
-            self.on_report(report)?;
+            let Ok(event) = self.runtime.worker_events.try_recv() else { break };
+            self.on_worker_event(event)?;
         }
         if !self.accepts_input() {
             return Ok(());
@@ -197,20 +198,20 @@ impl EventLoop {
         Ok(())
     }
 
-    fn on_report(&mut self, report: Report) -> Result<(), Failure> {
-        match report {
-            Report::Event(event) => {
+    fn on_worker_event(&mut self, event: WorkerEvent) -> Result<(), Failure> {
+        match event {
+            WorkerEvent::Node(event) => {
                 if let Event::Fetched { .. } = event {
                     self.paused_since = None;
                 }
                 self.driver.push(event);
             }
-            Report::Shutdown => {
+            WorkerEvent::Shutdown => {
                 self.runtime.supervisor.stopping();
                 self.driver.push(Event::Shutdown);
             }
-            Report::ReadFailed(error) => return Err(of_store(error)),
-            Report::Damaged(problem) => return Err(Failure::Corrupt(with_remedy(&problem))),
+            WorkerEvent::ReadFailed(error) => return Err(of_store(error)),
+            WorkerEvent::Corrupt(problem) => return Err(Failure::Corrupt(with_remedy(&problem))),
         }
         Ok(())
     }

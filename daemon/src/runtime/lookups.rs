@@ -7,7 +7,7 @@ use raftbank_ledger::Fetched;
 use raftbank_node::{Event, Lookup};
 use raftbank_store::{StoreError, of_index};
 
-use super::Report;
+use super::WorkerEvent;
 
 /// Longer lookups go to a thread even if the filters would settle them, to leave the node's thread to execution.
 const INLINE_IDS_MAX: usize = 512;
@@ -24,9 +24,9 @@ pub struct Lookups {
 
 impl Lookups {
     /// Starts the threads, which end when this is dropped.
-    pub fn start(index: Index, reports: &tokio::sync::mpsc::Sender<Report>) -> std::io::Result<Self> {
+    pub fn start(index: Index, to_loop: &tokio::sync::mpsc::Sender<WorkerEvent>) -> std::io::Result<Self> {
         let start = |name: &str| {
-            let ((jobs, queue), index, reports) = (mpsc::channel(), index.clone(), reports.clone());
+            let ((jobs, queue), index, to_loop) = (mpsc::channel(), index.clone(), to_loop.clone());
             let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
                 for Lookup { job, ids, .. } in queue {
                     let view = index.view();
@@ -34,13 +34,13 @@ impl Lookups {
                         view.fetch(ids, view.archived().unwrap_or(0))
                     }));
                     let panicked = |_| Err(raftbank_index::Error::Corrupt("a lookup panicked".to_owned()));
-                    let report = match fetched.unwrap_or_else(panicked) {
-                        Ok(fetched) => Report::Event(Event::Fetched { job, fetched }),
-                        Err(error) => Report::ReadFailed(of_index(error)),
+                    let event = match fetched.unwrap_or_else(panicked) {
+                        Ok(fetched) => WorkerEvent::Node(Event::Fetched { job, fetched }),
+                        Err(error) => WorkerEvent::ReadFailed(of_index(error)),
                     };
                     drop(view);
                     // The receiver is gone once the node has stopped.
-                    let _ = reports.blocking_send(report);
+                    let _ = to_loop.blocking_send(event);
                 }
             });
             thread.map(|_| jobs)
@@ -48,7 +48,7 @@ impl Lookups {
         Ok(Self { urgent: start("lookup-blocks")?, other: start("lookup-clients")?, archived: None, index })
     }
 
-    /// Returns the result at once if it needs no disk read. Otherwise it arrives as a report.
+    /// Returns the result at once if it needs no disk read. Otherwise it arrives as a [`WorkerEvent`].
     pub fn lookup(&self, lookup: Lookup) -> Option<Event> {
         if lookup.ids.len() <= INLINE_IDS_MAX
             && let view = self.index.view()

@@ -18,9 +18,9 @@ pub mod miner;
 pub mod notices;
 pub mod ports;
 pub mod relays;
-mod report;
 pub mod scrub;
 pub mod supervisor;
 pub mod sync_times;
+mod worker_event;
 
-pub use self::report::{REPORTS_MAX, Report};
+pub use self::worker_event::{WORKER_EVENTS_MAX, WorkerEvent};

@@ -22,7 +22,7 @@ use super::lookups::Lookups;
 use super::miner::{self, Miner};
 use super::notices::Notices;
 use super::supervisor::Supervisor;
-use super::{Report, index_lag};
+use super::{WorkerEvent, index_lag};
 
 /// Concurrent reads of old records for peers. Consensus requests one chunk per peer at a time.
 pub const LOADS_MAX: usize = 6;
@@ -57,10 +57,10 @@ pub struct Runtime {
     pub clients: Clients,
     /// The node's notices that are not logged yet.
     pub notices: Notices,
-    /// Reports from the worker threads.
-    pub reports: mpsc::Receiver<Report>,
-    /// The sender for `reports`.
-    pub reporter: mpsc::Sender<Report>,
+    /// Events from the worker threads.
+    pub worker_events: mpsc::Receiver<WorkerEvent>,
+    /// The sender for `worker_events`.
+    pub to_loop: mpsc::Sender<WorkerEvent>,
     /// The status for the supervisor.
     pub supervisor: Supervisor,
     /// The supervisor's watchdog, fed once per iteration.
@@ -98,17 +98,17 @@ impl Ports for Runtime {
 
     fn load(&mut self, load: Load) -> bool {
         let Ok(permit) = Arc::clone(&self.loads).try_acquire_owned() else { return false };
-        let (reader, reporter) = (self.reader.clone(), self.reporter.clone());
+        let (reader, to_loop) = (self.reader.clone(), self.to_loop.clone());
         tokio::task::spawn_blocking(move || {
             let Load { peer, from, bytes_max } = load;
             // Waiting for a lagging indexer would leave the peer with nothing. The engine asks again for the rest.
-            let report = match reader.ready_records(from, bytes_max) {
-                Ok(records) => Report::Event(Event::Loaded { peer, from, records }),
-                Err(error) => Report::ReadFailed(error),
+            let event = match reader.ready_records(from, bytes_max) {
+                Ok(records) => WorkerEvent::Node(Event::Loaded { peer, from, records }),
+                Err(error) => WorkerEvent::ReadFailed(error),
             };
             drop(permit);
             // The receiver is gone once the loop has ended.
-            let _ = reporter.blocking_send(report);
+            let _ = to_loop.blocking_send(event);
         });
         true
     }
@@ -140,10 +140,10 @@ impl Ports for Runtime {
         if header.difficulty <= miner::INLINE_DIFFICULTY_MAX {
             return Some(Event::Mined { job, nonce: miner::search(&header, || true) });
         }
-        let reporter = self.reporter.clone();
+        let to_loop = self.to_loop.clone();
         // The receiver is gone once the loop has ended.
         self.miner.mine(job, header, move |nonce| {
-            let _ = reporter.blocking_send(Report::Event(Event::Mined { job, nonce }));
+            let _ = to_loop.blocking_send(WorkerEvent::Node(Event::Mined { job, nonce }));
         });
         None
     }

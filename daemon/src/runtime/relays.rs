@@ -6,7 +6,7 @@ use raftbank_ledger::{Member, MemberRole, Members};
 use raftbank_node::driver::Driver;
 use raftbank_node::{LinkChange, Now};
 use raftbank_proofs::encryption_key;
-use raftbank_wire::admission::{Place, Roster};
+use raftbank_wire::admission::{Roster, RosterEntry};
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::{PathEvent, Paths};
 
@@ -21,7 +21,7 @@ pub fn roster(members: &Members) -> Roster {
     let place = |(number, member): (u16, &Member)| {
         let key = encryption_key(&member.key.0)?;
         let votes = member.role == MemberRole::Voter && members.get(number).is_some();
-        Some(Place { number, name: member.name.to_string(), key, votes })
+        Some(RosterEntry { number, name: member.name.to_string(), key, votes })
     };
     Roster { version: members.version(), members: leaving.chain(members.iter()).filter_map(place).collect() }
 }

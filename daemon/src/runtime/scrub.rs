@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use raftbank_api::{Scrub, StorageReply};
 use raftbank_store::{SledReader, StoreError, of_index};
 
-use super::Report;
+use super::WorkerEvent;
 use crate::config::Storage;
 
 /// The wall clock can jump, so a wait is never longer than this.
@@ -35,12 +35,12 @@ struct Worker {
 }
 
 impl Scrubber {
-    /// Starts the thread. Corruption goes to `reports`.
+    /// Starts the thread. Corruption goes to the event loop.
     pub fn start(
         reader: SledReader,
         data_dir: &Path,
         settings: Storage,
-        reports: tokio::sync::mpsc::Sender<Report>,
+        to_loop: tokio::sync::mpsc::Sender<WorkerEvent>,
     ) -> std::io::Result<Self> {
         let file = data_dir.join("scrub");
         let scrub_interval_ms = settings.scrub_interval_s.saturating_mul(1_000);
@@ -54,7 +54,7 @@ impl Scrubber {
         std::thread::Builder::new().name("scrub".to_owned()).spawn(move || {
             if let Err(error) = worker.run() {
                 // The receiver is gone once the node has stopped.
-                let _ = reports.blocking_send(Report::ReadFailed(error));
+                let _ = to_loop.blocking_send(WorkerEvent::ReadFailed(error));
             }
         })?;
         Ok(Self { reader, data_dir: data_dir.to_owned(), status, _stop })

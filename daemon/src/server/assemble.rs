@@ -34,7 +34,7 @@ use crate::runtime::ports::{LOADS_MAX, Runtime};
 use crate::runtime::relays::roster;
 use crate::runtime::scrub::Scrubber;
 use crate::runtime::supervisor::Supervisor;
-use crate::runtime::{Report, clock, event_loop};
+use crate::runtime::{WorkerEvent, clock, event_loop};
 
 /// The capacity of the queue of client requests.
 const INCOMING_MAX: usize = 1_024;
@@ -63,8 +63,8 @@ pub struct NodeParts {
 pub async fn run_node(
     config: Config,
     parts: NodeParts,
-    reporter: mpsc::Sender<Report>,
-    reports: mpsc::Receiver<Report>,
+    to_loop: mpsc::Sender<WorkerEvent>,
+    worker_events: mpsc::Receiver<WorkerEvent>,
 ) -> Result<NodeExit, Failure> {
     let bound = socket::bind(&config.node.socket).await.map_err(|error| match error {
         BindError::Io { path, source } => Failure::of_setting("node.socket", &path, source),
@@ -99,10 +99,10 @@ pub async fn run_node(
     let server = socket::spawn(bound, server_config, requests);
     let (join, rights) = (JoinSettings { relays, secret, genesis }, Rights::new(config.node.gateways));
     let lookups =
-        Lookups::start(reader.index().clone(), &reporter).map_err(Failure::io("starting the lookup threads"))?;
-    let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, reporter.clone())
+        Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
+    let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())
         .map_err(Failure::io("starting the scrub thread"))?;
-    let workers = Workers::new(reader.clone(), scrubber, node.state(), reporter.clone());
+    let workers = Workers::new(reader.clone(), scrubber, node.state(), to_loop.clone());
     let clients = Clients::new(workers, join, rights, server.old_clients());
     let runtime = Runtime {
         node,
@@ -118,8 +118,8 @@ pub async fn run_node(
         clients,
         reader,
         notices: Notices::default(),
-        reports,
-        reporter,
+        worker_events,
+        to_loop,
         // Timed from here, because loading the chain may have taken minutes.
         supervisor: Supervisor::new(Instant::now()),
         watchdog: Watchdog::from_env(),

@@ -25,7 +25,7 @@ use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};
 use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
-use crate::runtime::{REPORTS_MAX, Report};
+use crate::runtime::{WORKER_EVENTS_MAX, WorkerEvent};
 
 /// The node's identity and credentials.
 pub struct Start {
@@ -71,8 +71,8 @@ fn open_and_run(args: &Args, config: &Config, start: Start, logging: &Logging) -
     let joined = start.join.map(|join| join.members);
     let genesis = start.genesis.block;
     let parts = NodeParts { store, reader, genesis, signers: start.keys, joined, relays, secret, opened, started };
-    let (reporter, reports) = mpsc::channel(REPORTS_MAX);
-    watch_signals(args, logging, reporter.clone())?;
+    let (to_loop, worker_events) = mpsc::channel(WORKER_EVENTS_MAX);
+    watch_signals(args, logging, to_loop.clone())?;
     let executor = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(THREADS_MAX)
@@ -80,7 +80,7 @@ fn open_and_run(args: &Args, config: &Config, start: Start, logging: &Logging) -
         .map_err(Failure::io("cannot start the async runtime"))?;
     // Spawned as a task: waking the future in `block_on` writes to a descriptor, even from this thread, and costs an
     // extra turn of the runtime.
-    let node = executor.spawn(run_node(config.clone(), parts, reporter, reports));
+    let node = executor.spawn(run_node(config.clone(), parts, to_loop, worker_events));
     let result = executor.block_on(node).unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
     executor.shutdown_background();
     result
@@ -121,7 +121,7 @@ fn announce(config: &Config, genesis: &GenesisBlock, reader: &SledReader, opened
 }
 
 /// `SIGHUP` reloads only `[log]`. An invalid configuration changes nothing.
-fn watch_signals(args: &Args, logging: &Logging, reporter: mpsc::Sender<Report>) -> Result<(), Failure> {
+fn watch_signals(args: &Args, logging: &Logging, to_loop: mpsc::Sender<WorkerEvent>) -> Result<(), Failure> {
     let (path, logging) = (args.config.clone(), logging.clone());
     let reload = move || {
         let log = Config::load(&path)?.log;
@@ -132,7 +132,7 @@ fn watch_signals(args: &Args, logging: &Logging, reporter: mpsc::Sender<Report>)
     signals::watch(move |signal| match signal {
         Signal::Stop => {
             // The receiver is gone once the loop has ended.
-            let _ = reporter.blocking_send(Report::Shutdown);
+            let _ = to_loop.blocking_send(WorkerEvent::Shutdown);
         }
         Signal::Reload => reload().unwrap_or_else(|error| tracing::error!("reload failed: {error}")),
     })

@@ -33,7 +33,7 @@ pub struct VerifyReport {
 
 /// A checkpoint that the chain must contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Against {
+pub struct ExpectedCheckpoint {
     /// Number of blocks.
     pub size: u64,
     /// Root of the log tree over them.
@@ -45,9 +45,9 @@ pub struct Against {
 ///
 /// # Errors
 /// The store cannot be read. Readable but invalid data is a problem in the report instead.
-pub fn books<R: Reader>(
+pub fn chain<R: Reader>(
     reader: &R,
-    against: Option<&Against>,
+    against: Option<&ExpectedCheckpoint>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
 ) -> Result<Option<VerifyReport>, StoreError> {
     let mut report = VerifyReport {
@@ -71,7 +71,7 @@ pub fn books<R: Reader>(
 /// Walks the chain and fills in the report. Returns false if `progress` cancelled it.
 fn walk<R: Reader>(
     reader: &R,
-    against: Option<&Against>,
+    against: Option<&ExpectedCheckpoint>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
     verifier: &mut Option<Verifier>,
     report: &mut VerifyReport,
@@ -124,7 +124,7 @@ fn walk<R: Reader>(
 /// Executes the next block and compares it with the store's derived data. A mismatch goes into the report.
 fn check_block<R: Reader>(
     reader: &R,
-    against: Option<&Against>,
+    against: Option<&ExpectedCheckpoint>,
     verifier: &mut Option<Verifier>,
     (index, term, entry): (u64, u64, &[u8]),
     report: &mut VerifyReport,
@@ -155,7 +155,7 @@ fn check_block<R: Reader>(
 }
 
 /// Compares the root with the checkpoint's, once the chain has reached its size.
-fn check_checkpoint(log: &LogTree, against: Option<&Against>) -> Result<(), String> {
+fn check_checkpoint(log: &LogTree, against: Option<&ExpectedCheckpoint>) -> Result<(), String> {
     match against {
         Some(against) if against.size == 0 => Err("a checkpoint of zero blocks matches no chain".to_owned()),
         Some(against) if against.size == log.size() && against.root != log.root() => Err(format!(

@@ -5,7 +5,7 @@ use raftbank_consensus::{Entry, Record};
 use raftbank_ledger::{Amount, Block, Hash, LogNode, LogTree, Operation, State};
 use raftbank_store::{Reader, StoreError};
 
-use super::{Against, VerifyReport, books};
+use super::{ExpectedCheckpoint, VerifyReport, chain};
 use crate::fixtures::{account, genesis, next_block};
 use crate::offline::verify::{json, table};
 
@@ -79,9 +79,9 @@ fn verify(log: &FakeLog) -> VerifyReport {
     verify_against(log, None)
 }
 
-fn verify_against(log: &FakeLog, against: Option<Against>) -> VerifyReport {
+fn verify_against(log: &FakeLog, against: Option<ExpectedCheckpoint>) -> VerifyReport {
     let mut last = (0, 0);
-    let report = books(log, against.as_ref(), &mut |done, total| {
+    let report = chain(log, against.as_ref(), &mut |done, total| {
         last = (done, total);
         true
     });
@@ -106,7 +106,7 @@ fn valid_chain_verifies() {
 
 #[test]
 fn progress_callback_can_cancel() {
-    assert_eq!(books(&make(2, 0), None, &mut |_, _| false).expect("readable"), None);
+    assert_eq!(chain(&make(2, 0), None, &mut |_, _| false).expect("readable"), None);
 }
 
 #[test]
@@ -170,8 +170,8 @@ fn detects_a_modified_or_missing_log_tree_node() {
 #[test]
 fn checkpoint_exposes_a_truncated_or_rewritten_chain() {
     let good = make(6, 0);
-    let checkpoints: Vec<Against> = (0..=6)
-        .map(|blocks| Against { size: blocks + 1, root: verify(&make(blocks, 0)).log_root })
+    let checkpoints: Vec<ExpectedCheckpoint> = (0..=6)
+        .map(|blocks| ExpectedCheckpoint { size: blocks + 1, root: verify(&make(blocks, 0)).log_root })
         .inspect(|against| assert_eq!(against.size, verify(&make(against.size - 1, 0)).blocks))
         .collect();
     for checkpoint in &checkpoints {
@@ -195,7 +195,7 @@ fn checkpoint_exposes_a_truncated_or_rewritten_chain() {
         let expected = format!("block {} or an earlier one was rewritten", checkpoint.size - 1);
         assert_eq!(problem.is_some_and(|problem| problem.contains(&expected)), checkpoint.size > 3, "{checkpoint:?}");
     }
-    assert!(verify_against(&good, Some(Against { size: 0, root: checkpoints[0].root })).problem.is_some());
+    assert!(verify_against(&good, Some(ExpectedCheckpoint { size: 0, root: checkpoints[0].root })).problem.is_some());
 }
 
 #[test]

@@ -54,7 +54,7 @@ const BACKOFF_MS_MAX: u64 = 16_000;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Arrival {
     /// The decrypted payload.
-    pub said: Option<Vec<u8>>,
+    pub payload: Option<Vec<u8>>,
     /// A handshake response to send to the peer.
     pub reply: Option<Vec<u8>>,
     /// Whether a new session was established, in which case recently sent frames may have been lost.
@@ -179,18 +179,18 @@ impl Channels {
             DATA => {
                 let is_session = |known: &Session| known.id == session;
                 if let Some(known) = peer.open.iter_mut().find(|known| is_session(known)) {
-                    let said = known.open(rest)?;
+                    let payload = known.open(rest)?;
                     peer.last_received_ms = now_ms;
                     peer.mismatches.clear();
-                    return Ok(Arrival { said, ..Arrival::default() });
+                    return Ok(Arrival { payload, ..Arrival::default() });
                 }
                 let Some(position) = peer.unconfirmed.iter().position(is_session) else {
                     return Ok(Arrival::default());
                 };
-                let said = peer.unconfirmed[position].open(rest)?;
+                let payload = peer.unconfirmed[position].open(rest)?;
                 let known = peer.unconfirmed.remove(position).ok_or(Damaged)?;
                 peer.establish(known, *backoff_ms, now_ms);
-                Ok(Arrival { said, is_new: true, ..Arrival::default() })
+                Ok(Arrival { payload, is_new: true, ..Arrival::default() })
             }
             _ => Err(Damaged),
         }

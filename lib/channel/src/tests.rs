@@ -28,13 +28,13 @@ fn pair() -> [Channels; 2] {
 
 /// Delivers frames in both directions until none are left, and returns the payloads that each side received.
 fn deliver(pair: &mut [Channels; 2], mut wire: Vec<(usize, Vec<u8>)>, now_ms: u64) -> [Vec<Vec<u8>>; 2] {
-    let mut said = [Vec::new(), Vec::new()];
+    let mut payload = [Vec::new(), Vec::new()];
     while let Some((to, frame)) = wire.pop() {
         let arrival = pair[to].open(if to == 0 { 2 } else { 1 }, &frame, now_ms).unwrap();
-        said[to].extend(arrival.said);
+        payload[to].extend(arrival.payload);
         wire.extend(arrival.reply.map(|reply| (1 - to, reply)));
     }
-    said
+    payload
 }
 
 /// Two nodes with a session that both may use.
@@ -44,7 +44,7 @@ fn connected() -> [Channels; 2] {
     deliver(&mut pair, initiations, 0);
     assert!(pair[0].is_open(2) && !pair[1].is_open(1), "the responder waits for the first data frame");
     let hello = pair[0].seal(2, b"hello").unwrap();
-    assert_eq!(pair[1].open(1, &hello, 0).unwrap().said.unwrap(), b"hello");
+    assert_eq!(pair[1].open(1, &hello, 0).unwrap().payload.unwrap(), b"hello");
     assert!(pair[1].is_open(1));
     pair
 }
@@ -56,9 +56,9 @@ fn payloads_of_any_length_round_trip() {
         let content = vec![7; length];
         let frame = one.seal(2, &content).unwrap();
         assert!(!frame.windows(8).any(|part| part == [7; 8]));
-        assert_eq!(two.open(1, &frame, 0).unwrap().said, Some(content.clone()));
+        assert_eq!(two.open(1, &frame, 0).unwrap().payload, Some(content.clone()));
         let frame = two.seal(1, &content).unwrap();
-        assert_eq!(one.open(2, &frame, 0).unwrap().said, Some(content));
+        assert_eq!(one.open(2, &frame, 0).unwrap().payload, Some(content));
     }
 }
 
@@ -67,7 +67,7 @@ fn oversized_payload_is_dropped_and_the_session_continues() {
     let [mut one, mut two] = connected();
     assert_eq!(one.seal(2, &vec![7; CHUNKS_MAX * CHUNK_BYTES]), None);
     let frame = one.seal(2, b"next").unwrap();
-    assert_eq!(two.open(1, &frame, 0).unwrap().said, Some(b"next".to_vec()));
+    assert_eq!(two.open(1, &frame, 0).unwrap().payload, Some(b"next".to_vec()));
 }
 
 #[test]
@@ -79,13 +79,13 @@ fn corrupt_frames_yield_no_payload() {
             for bit in 0..8 {
                 let mut corrupted = frame.clone();
                 corrupted[at] ^= 1 << bit;
-                let said = two.open(1, &corrupted, 0).map(|arrival| (arrival.said, arrival.is_new));
-                assert!(matches!(said, Err(Damaged) | Ok((None, false))), "byte {at}, bit {bit}");
+                let payload = two.open(1, &corrupted, 0).map(|arrival| (arrival.payload, arrival.is_new));
+                assert!(matches!(payload, Err(Damaged) | Ok((None, false))), "byte {at}, bit {bit}");
             }
-            assert!(!matches!(two.open(1, &frame[..at], 0), Ok(Arrival { said: Some(_), .. })), "cut at {at}");
+            assert!(!matches!(two.open(1, &frame[..at], 0), Ok(Arrival { payload: Some(_), .. })), "cut at {at}");
         }
         // The frame has not been received yet.
-        assert!(two.open(1, &frame, 0).unwrap().said.is_some());
+        assert!(two.open(1, &frame, 0).unwrap().payload.is_some());
     }
     let [mut one, mut two] = pair();
     let (_, initiation) = one.tick(0).remove(0);
@@ -103,16 +103,16 @@ fn each_frame_is_accepted_once_in_any_order() {
     let frames: Vec<Vec<u8>> = (0..200_u8).map(|number| one.seal(2, &[number]).unwrap()).collect();
     let mut order: Vec<usize> = (0..200).map(|at| at * 77 % 200).collect();
     order.extend(0..200);
-    let said: Vec<u8> =
-        order.iter().filter_map(|at| two.open(1, &frames[*at], 0).unwrap().said).map(|said| said[0]).collect();
-    assert_eq!(said.len(), 200);
+    let payload: Vec<u8> =
+        order.iter().filter_map(|at| two.open(1, &frames[*at], 0).unwrap().payload).map(|payload| payload[0]).collect();
+    assert_eq!(payload.len(), 200);
     // A frame older than the replay window is indistinguishable from a replay.
     let late = one.seal(2, b"late").unwrap();
     for _ in 0..WINDOW {
         let frame = one.seal(2, b"").unwrap();
         two.open(1, &frame, 0).unwrap();
     }
-    assert_eq!(two.open(1, &late, 0).unwrap().said, None);
+    assert_eq!(two.open(1, &late, 0).unwrap().payload, None);
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn replayed_initiation_evicts_no_session() {
         pair[1].tick(now_ms);
     }
     let frame = pair[0].seal(2, b"still here").unwrap();
-    assert_eq!(pair[1].open(1, &frame, 0).unwrap().said.unwrap(), b"still here");
+    assert_eq!(pair[1].open(1, &frame, 0).unwrap().payload.unwrap(), b"still here");
 }
 
 /// A recorded initiation from an earlier process of the first node.
@@ -221,7 +221,7 @@ fn restarted_peer_reconnects_with_one_handshake() {
         deliver(&mut pair, initiations, now_ms);
         for from in [0, 1] {
             let frame = pair[from].seal(2 - from as u16, b"well?").unwrap();
-            assert_eq!(pair[1 - from].open(from as u16 + 1, &frame, now_ms).unwrap().said.unwrap(), b"well?");
+            assert_eq!(pair[1 - from].open(from as u16 + 1, &frame, now_ms).unwrap().payload.unwrap(), b"well?");
         }
     }
 }
@@ -246,8 +246,8 @@ fn bad_network(loss: u32, delay_ms: u64, seed: u64) -> (usize, usize) {
         for (_, to, frame) in due {
             let arrival = pair[to].open(2 - to as u16, &frame, now_ms).unwrap();
             new.extend(arrival.reply.map(|reply| (1 - to, reply)));
-            if let Some(said) = arrival.said {
-                assert!(received.insert(said), "twice");
+            if let Some(payload) = arrival.payload {
+                assert!(received.insert(payload), "twice");
             }
         }
         for (to, frame) in new {

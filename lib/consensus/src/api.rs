@@ -27,7 +27,7 @@ impl NodeId {
     }
 
     /// The zero-based position: the inverse of [`NodeId::at`].
-    pub fn place(self) -> usize {
+    pub fn position(self) -> usize {
         usize::from(self.0) - 1
     }
 }
@@ -135,9 +135,9 @@ pub struct Config {
     pub chunk_bytes_max: usize,
     /// The size of the committed records cached for followers. Older ones are requested through [`Output::loads`].
     pub cache_bytes_max: usize,
-    /// Piggybacks the commit index on the next append, or sends it on the next tick or on [`Input::TellCommits`],
+    /// Piggybacks the commit index on the next append, or sends it on the next tick or on [`Input::SendCommitIndex`],
     /// instead of at once. This saves most messages under a steady write load.
-    pub tells_commits_late: bool,
+    pub piggybacks_commit: bool,
 }
 
 impl Timers {
@@ -178,9 +178,9 @@ pub enum Input {
     },
     /// Asks for a linearizable read (ReadIndex, Raft thesis §6.4).
     ReadBarrier(BarrierId),
-    /// Leader: sends the commit index to this peer now, despite [`Config::tells_commits_late`]. Ignored if the peer is
+    /// Leader: sends the commit index to this peer now, despite [`Config::piggybacks_commit`]. Ignored if the peer is
     /// up to date or this node is not the leader.
-    TellCommits(NodeId),
+    SendCommitIndex(NodeId),
     /// The result of one of [`Output::loads`]; exactly one per load. May hold fewer records than requested, or none
     /// after a failure.
     Loaded {
@@ -192,7 +192,7 @@ pub enum Input {
         records: Vec<Record>,
     },
     /// Leader: transfers leadership (Raft thesis §3.10) to the given voter, or else to the first active voter that has
-    /// the whole log durably. Proposals are refused meanwhile. Results in [`Event::HandingOver`], or in
+    /// the whole log durably. Proposals are refused meanwhile. Results in [`Event::TransferStarted`], or in
     /// [`Event::TransferFailed`] after an election timeout, and then this node stays leader. Ignored on other nodes and
     /// during a transfer.
     TransferLeadership(Option<NodeId>),
@@ -286,7 +286,7 @@ pub enum Event {
     Contradicted(Index),
     /// Leader: this voter has the whole log and was sent TimeoutNow. Reported once per target. A role change shows
     /// whether it won.
-    HandingOver(NodeId),
+    TransferStarted(NodeId),
     /// Leader: no voter was eligible, or none took over within an election timeout. This node stays leader.
     TransferFailed,
 }

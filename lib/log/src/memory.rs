@@ -245,7 +245,7 @@ impl Inner {
         let (hard, last_index) = self.synced.raft_state();
         let incarnations = self.synced.incarnations.version;
         self.watermark = Watermark { hard, incarnations, last_index, committed: self.summary.applied };
-        // The watermark is synced at once for a term, vote or incarnation, and by [`Store::sync_mark`] for records.
+        // The watermark is synced at once for a term, vote or incarnation, and by `sync_watermark` for records.
         let Watermark { last_index, committed, .. } = self.synced_watermark;
         self.synced_watermark = Watermark { last_index, committed, ..self.watermark };
     }
@@ -263,7 +263,7 @@ impl Inner {
         })
     }
 
-    fn sync_mark(&mut self) -> Result<(), StoreError> {
+    fn sync_watermark(&mut self) -> Result<(), StoreError> {
         self.sync()?;
         self.synced_watermark = self.watermark;
         Ok(())
@@ -381,12 +381,12 @@ impl Store for MemoryStore {
         self.attempt(Inner::sync)
     }
 
-    fn sync_mark(&mut self) -> Result<(), StoreError> {
-        self.attempt(Inner::sync_mark)
+    fn sync_watermark(&mut self) -> Result<(), StoreError> {
+        self.attempt(Inner::sync_watermark)
     }
 
     fn close(mut self) -> Result<(), StoreError> {
-        self.attempt(Inner::sync_mark)
+        self.attempt(Inner::sync_watermark)
     }
 }
 

@@ -88,7 +88,7 @@ pub trait Store: Send {
     ///
     /// # Errors
     /// `Io` from the disk.
-    fn sync_mark(&mut self) -> Result<(), StoreError>;
+    fn sync_watermark(&mut self) -> Result<(), StoreError>;
 
     /// Syncs everything, records a clean shutdown, and releases the data directory.
     ///

@@ -115,7 +115,7 @@ impl Driver {
             Ok(arrival) => arrival,
             Err(Rejected::UnknownKey) => return false,
             Err(Rejected::Damaged) => {
-                self.events.push_back(Event::Damaged { from });
+                self.events.push_back(Event::CorruptFrame { from });
                 return false;
             }
         };
@@ -123,10 +123,10 @@ impl Driver {
         if arrival.is_new {
             self.events.push_back(Event::Link(LinkChange::Up(from)));
         }
-        let Some(frame) = arrival.said else { return false };
+        let Some(frame) = arrival.payload else { return false };
         match unpack(frame) {
             Some(messages) => self.events.extend(messages.into_iter().map(|payload| Event::Frame { from, payload })),
-            None => self.events.push_back(Event::Damaged { from }),
+            None => self.events.push_back(Event::CorruptFrame { from }),
         }
         true
     }
@@ -182,7 +182,7 @@ impl Driver {
     pub fn step(&mut self, node: &mut Node, mut now: impl FnMut() -> Now) {
         while let Some(event) = self.events.pop_front() {
             let more = !self.events.is_empty();
-            self.actions.extend(node.step_in_turn(now(), event, more));
+            self.actions.extend(node.step_batched(now(), event, more));
         }
         self.update_peers(node, now());
     }

@@ -39,7 +39,7 @@ pub enum Event {
         payload: Vec<u8>,
     },
     /// A frame was dropped because it was corrupted or forged.
-    Damaged {
+    CorruptFrame {
         /// The claimed sender.
         from: NodeId,
     },

@@ -91,7 +91,7 @@ impl Node {
             timers: config.timers,
             chunk_bytes_max: CHUNK_BYTES_MAX,
             cache_bytes_max: CACHE_BYTES_MAX,
-            tells_commits_late: true,
+            piggybacks_commit: true,
         };
         let leadership = Leadership::new(durable.hard.term);
         let (engine, output) = Replica::open(engine_config, durable);

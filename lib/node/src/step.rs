@@ -15,12 +15,12 @@ use crate::rules;
 impl Node {
     /// Handles one event and returns the resulting actions, in order.
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Action> {
-        self.step_in_turn(now, event, false)
+        self.step_batched(now, event, false)
     }
 
     /// Like [`Node::step`]. `more` promises another event before the actions are performed, so reads can wait to share
     /// one barrier.
-    pub fn step_in_turn(&mut self, now: Now, event: Event, more: bool) -> Vec<Action> {
+    pub fn step_batched(&mut self, now: Now, event: Event, more: bool) -> Vec<Action> {
         let mut next = self.lookups.admit(event);
         while let Some(event) = next.filter(|_| !self.cx.has_stopped()) {
             self.cx.begin(now, more || self.lookups.has_deferred());
@@ -40,7 +40,7 @@ impl Node {
         match event {
             Event::Tick => self.tick(),
             Event::Frame { from, payload } => self.receive(from, &payload),
-            Event::Damaged { from } => self.peers.record_drop(from, DropReason::Damaged, &self.cx),
+            Event::CorruptFrame { from } => self.peers.record_drop(from, DropReason::Damaged, &self.cx),
             Event::Link(change) => self.link_changed(change),
             Event::Api { token, request } => self.client_request(token, request),
             Event::ClientGone { token } => {
@@ -199,7 +199,7 @@ impl Node {
                      this node's state is corrupt; `raftbankd --verify` shows whether its data directory is too"
                 ),
             ),
-            consensus::Event::HandingOver(to) => {
+            consensus::Event::TransferStarted(to) => {
                 self.transfer_sent();
                 self.cx.notice(Notice::TransferringLeadership { to });
             }

@@ -26,13 +26,13 @@ impl Ticker {
     }
 
     /// Records that the next `quiet` ticks do nothing. Returns the latest time to wake the node.
-    pub fn rest(&mut self, quiet: u32) -> Duration {
+    pub fn next_wakeup(&mut self, quiet: u32) -> Duration {
         self.quiet = quiet;
         self.next + self.tick * quiet
     }
 
     /// Returns how many ticks to deliver now, before any other event. Afterwards no tick counts as quiet.
-    pub fn pass(&mut self, now: Duration) -> u32 {
+    pub fn take_due(&mut self, now: Duration) -> u32 {
         let quiet = std::mem::take(&mut self.quiet);
         let Some(late) = now.checked_sub(self.next) else { return 0 };
         let passed = u32::try_from(late.as_nanos() / self.tick.as_nanos().max(1) + 1).unwrap_or(u32::MAX);
@@ -61,43 +61,43 @@ mod tests {
     #[test]
     fn busy_node_gets_every_tick_on_time() {
         let mut ticker = Ticker::new(TICK, ms(100));
-        let delivered: Vec<u32> = (95..135).step_by(5).map(|now| ticker.pass(ms(now))).collect();
+        let delivered: Vec<u32> = (95..135).step_by(5).map(|now| ticker.take_due(ms(now))).collect();
         assert_eq!(delivered, [0, 1, 0, 1, 0, 1, 0, 1]);
-        assert_eq!(ticker.rest(0), ms(140));
+        assert_eq!(ticker.next_wakeup(0), ms(140));
     }
 
     #[test]
     fn quiet_ticks_are_delivered_with_the_next_active_tick() {
         let mut ticker = Ticker::new(TICK, ms(100));
-        assert_eq!(ticker.rest(4), ms(140));
-        assert_eq!(ticker.pass(ms(141)), 5);
-        assert_eq!((ticker.pass(ms(142)), ticker.rest(0)), (0, ms(150)));
+        assert_eq!(ticker.next_wakeup(4), ms(140));
+        assert_eq!(ticker.take_due(ms(141)), 5);
+        assert_eq!((ticker.take_due(ms(142)), ticker.next_wakeup(0)), (0, ms(150)));
     }
 
     #[test]
     fn early_wakeup_delivers_elapsed_ticks_first() {
         let mut ticker = Ticker::new(TICK, ms(100));
-        ticker.rest(8);
-        assert_eq!(ticker.pass(ms(133)), 4);
+        ticker.next_wakeup(8);
+        assert_eq!(ticker.take_due(ms(133)), 4);
         // The event may have made the remaining ticks matter.
-        assert_eq!(ticker.rest(0), ms(140));
-        assert_eq!(ticker.pass(ms(140)), 1);
-        // Woken before the first tick: none has elapsed, but the rest is still over.
-        ticker.rest(8);
-        assert_eq!((ticker.pass(ms(149)), ticker.pass(ms(171))), (0, 1));
+        assert_eq!(ticker.next_wakeup(0), ms(140));
+        assert_eq!(ticker.take_due(ms(140)), 1);
+        // Woken before the first tick: none has elapsed, but the quiet period still ends.
+        ticker.next_wakeup(8);
+        assert_eq!((ticker.take_due(ms(149)), ticker.take_due(ms(171))), (0, 1));
     }
 
     #[test]
     fn ticks_missed_in_a_pause_are_skipped() {
         let mut ticker = Ticker::new(TICK, ms(100));
-        assert_eq!(ticker.pass(ms(100)), 1);
+        assert_eq!(ticker.take_due(ms(100)), 1);
         // A busy node gets one tick, as if it had been stopped right before it.
-        assert_eq!((ticker.pass(ms(5_003)), ticker.rest(0)), (1, ms(5_013)));
+        assert_eq!((ticker.take_due(ms(5_003)), ticker.next_wakeup(0)), (1, ms(5_013)));
         // An idle node gets only the quiet ticks. The next follows after its pending messages are read.
-        assert_eq!(ticker.rest(6), ms(5_073));
-        assert_eq!((ticker.pass(ms(9_000)), ticker.rest(0)), (6, ms(9_010)));
+        assert_eq!(ticker.next_wakeup(6), ms(5_073));
+        assert_eq!((ticker.take_due(ms(9_000)), ticker.next_wakeup(0)), (6, ms(9_010)));
         // Less than one tick late counts as on time.
-        ticker.rest(6);
-        assert_eq!((ticker.pass(ms(9_079)), ticker.rest(0)), (7, ms(9_080)));
+        ticker.next_wakeup(6);
+        assert_eq!((ticker.take_due(ms(9_079)), ticker.next_wakeup(0)), (7, ms(9_080)));
     }
 }

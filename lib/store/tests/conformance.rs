@@ -248,7 +248,7 @@ fn run<B: Backend>(steps: &[Step]) {
         match step {
             Step::Sync | Step::SyncWatermark => {
                 match step {
-                    Step::SyncWatermark => store.sync_mark().unwrap(),
+                    Step::SyncWatermark => store.sync_watermark().unwrap(),
                     _ => store.sync().unwrap(),
                 }
                 known = model.applied;

@@ -226,7 +226,7 @@ fn idle_store_writes_nothing() {
     for _ in 0..5 {
         store.write(&Batch::default()).unwrap();
         store.sync().unwrap();
-        store.sync_mark().unwrap();
+        store.sync_watermark().unwrap();
     }
     std::thread::sleep(std::time::Duration::from_millis(700));
     assert_eq!(common::snapshot(base.path()), before);

@@ -111,8 +111,8 @@ fn lifecycle(dir: &Path, phase: &mut &str) -> Result<(), StoreError> {
             durable(store.sync())?;
         }
         *phase = "syncing the watermark";
-        durable(store.sync_mark())?;
-        durable(store.sync_mark())?;
+        durable(store.sync_watermark())?;
+        durable(store.sync_watermark())?;
         *phase = "closing";
         drop(reader);
         durable(store.close())?;

@@ -25,13 +25,13 @@ fn rollback_below_the_watermark_is_detected() {
         let (mut store, _, _) = disk.open(&common::expected()).unwrap();
         store.write(&write(1, &chain, 1)).unwrap();
         store.sync().unwrap();
-        store.sync_mark().unwrap();
+        store.sync_watermark().unwrap();
         let backup = disk.image();
         chain.small_block(1);
         store.write(&write(term, &chain, 2)).unwrap();
         store.sync().unwrap();
         if syncs_watermark {
-            store.sync_mark().unwrap();
+            store.sync_watermark().unwrap();
         }
         disk.crash(|_| 0);
         disk.roll_back(backup);

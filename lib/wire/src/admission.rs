@@ -102,12 +102,12 @@ pub struct Roster {
     /// Counts the changes of the list.
     pub version: u64,
     /// In the order of their numbers.
-    pub members: Vec<Place>,
+    pub members: Vec<RosterEntry>,
 }
 
 /// A member in a [`Roster`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct RosterEntry {
     /// The member's number, which addresses its frames.
     pub number: u16,
     /// Its name.
@@ -293,14 +293,14 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(60);
 
     fn hello() -> Hello {
-        let place = |number: u16| Place { number, name: format!("n{number}"), key: [7; 32], votes: true };
+        let entry = |number: u16| RosterEntry { number, name: format!("n{number}"), key: [7; 32], votes: true };
         Hello {
             cluster_id: [1; 32],
             number: 2,
             node: "n2".into(),
             incarnation: 5,
             software: "test/1".into(),
-            roster: Roster { version: 1, members: (1..40).map(place).collect() },
+            roster: Roster { version: 1, members: (1..40).map(entry).collect() },
             faults: Faults::default(),
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftbank_api::{LinkCommand, PartitionCommand};
-use raftbank_wire::admission::{Place, Roster};
+use raftbank_wire::admission::{Roster, RosterEntry};
 use raftbank_wire::control;
 use raftbank_wire::queue::Queue;
 
@@ -21,7 +21,7 @@ struct Fixture {
 /// Three members, all connected.
 fn fixture() -> Fixture {
     let mut router = Router::new(false).unwrap();
-    let member = |number: u16| Place { number, name: format!("n{number}"), key: [0; 32], votes: true };
+    let member = |number: u16| RosterEntry { number, name: format!("n{number}"), key: [0; 32], votes: true };
     router.set_members(&Roster { version: 1, members: (1..4).map(member).collect() });
     router.open();
     let links = [1, 2, 3].map(|member| router.connect(member, "test/1".to_owned()));

@@ -125,11 +125,11 @@ impl World {
     }
 
     pub(super) fn server(&self, node: NodeId) -> &Server {
-        &self.servers[node.place()]
+        &self.servers[node.position()]
     }
 
     pub(super) fn server_mut(&mut self, node: NodeId) -> &mut Server {
-        &mut self.servers[node.place()]
+        &mut self.servers[node.position()]
     }
 
     /// Adds a machine that is not a member yet.
@@ -219,7 +219,7 @@ impl World {
             chunk_bytes_max: self.chunk_bytes_max,
             cache_bytes_max: self.cache_bytes_max,
             // Members need not agree on this, so mix both settings.
-            tells_commits_late: node.0.is_multiple_of(2),
+            piggybacks_commit: node.0.is_multiple_of(2),
         };
         let phase = self.kernel.rng.below(TICK_US);
         let server = self.server_mut(node);
@@ -302,7 +302,7 @@ impl World {
                 let undone = cut && server.lists.len() < lists;
                 self.counts.conflicts_cut += u64::from(cut);
                 self.counts.changes_undone += u64::from(undone);
-                let server = &self.servers[node.place()];
+                let server = &self.servers[node.position()];
                 for (record, at) in records.iter().zip(*from as usize..) {
                     let (term, chain) = (server.terms[at - 1], server.chain[at - 1]);
                     self.checker.written(node, record, term, chain)?;
@@ -352,7 +352,7 @@ impl World {
                 let by = self.server(node).term;
                 let before = self.checker.committed();
                 for record in &records {
-                    self.checker.commit(node, by, self.servers[node.place()].members(), record)?;
+                    self.checker.commit(node, by, self.servers[node.position()].members(), record)?;
                     self.server_mut(node).apply(record)?;
                     if let Some(entry) = &record.entry {
                         self.written(node, entry);
@@ -389,7 +389,7 @@ impl World {
                 if role == Role::Leader && was != (role, term) {
                     self.counts.elections += 1;
                     self.counts.transfers += u64::from(self.transfer_targets.contains(&(node, term)));
-                    let server = &self.servers[node.place()];
+                    let server = &self.servers[node.position()];
                     self.checker.elected(node, term, &server.terms, &server.chain)?;
                 }
                 Ok(())
@@ -401,7 +401,7 @@ impl World {
                 self.later(0, Event::Stop(node));
                 Ok(())
             }
-            EngineEvent::HandingOver(_) | EngineEvent::TransferFailed => Ok(()),
+            EngineEvent::TransferStarted(_) | EngineEvent::TransferFailed => Ok(()),
         }
     }
 

@@ -86,7 +86,7 @@ impl World {
         for at in 0..self.members.len() {
             let (relay, now) = (RelayConnection { connected: true, ..RelayConnection::default() }, self.now());
             self.members[at].host.driver.link(LinkChange::Relays(vec![relay]), now);
-            let others = self.members.iter().map(|member| member.id).filter(|id| id.place() != at);
+            let others = self.members.iter().map(|member| member.id).filter(|id| id.position() != at);
             for other in others.collect::<Vec<_>>() {
                 self.members[at].host.driver.link(LinkChange::Up(other), now);
             }
@@ -166,7 +166,7 @@ impl World {
             Event::SyncDone => self.metered(at, Part::Store, |member| member.host.sync(u64::MAX))?,
             Event::WatermarkDue => {
                 self.later(1_000_000, at, Event::WatermarkDue);
-                return Ok(self.metered(at, Part::Store, |member| member.host.store.sync_mark())?);
+                return Ok(self.metered(at, Part::Store, |member| member.host.store.sync_watermark())?);
             }
             Event::Loaded(load) => self.metered(at, Part::Store, |member| member.host.load(load))?,
         }
@@ -210,7 +210,7 @@ impl World {
                     self.members[at].spent = self.members[at].spent + Tally::frame(payload.len());
                     let from = self.members[at].id;
                     for delay_us in self.kernel.copies(from, to) {
-                        self.later(delay_us, to.place(), Event::Frame(from, payload.clone()));
+                        self.later(delay_us, to.position(), Event::Frame(from, payload.clone()));
                     }
                 }
                 Effect::Reply { reply, .. } => self.answered += committed(reply)?,

@@ -70,7 +70,7 @@ impl Contents {
                 return Err(ReadError::Wrong(format!("block {height} is not the log's")));
             }
         }
-        match verify::books(reader, None, &mut |_, _| true)? {
+        match verify::chain(reader, None, &mut |_, _| true)? {
             Some(report) if report.problem.is_none() => {}
             Some(report) => return Err(ReadError::Wrong(format!("verify: {:?}", report.problem))),
             None => return wrong("verify stopped"),

@@ -56,7 +56,7 @@ impl World {
     /// The archive takes some of the applied blocks. The node learns of it a little later.
     pub(super) fn flush(&mut self, node: NodeId) -> Result<(), Violation> {
         self.flush_later(node);
-        let machine = &mut self.machines[node.place()];
+        let machine = &mut self.machines[node.position()];
         let Some(process) = &machine.process else { return Ok(()) };
         let (_, blocks) = process.reader.applied();
         let next = machine.archive.as_ref().map_or(0, |archive| archive.height() + 1);
@@ -78,7 +78,7 @@ impl World {
 
     /// Reads the archive as it is now. By the time the result arrives, more may have been evicted.
     pub(super) fn look_up(&mut self, node: NodeId, Lookup { job, ids, is_urgent }: Lookup) -> Result<(), Violation> {
-        let machine = &self.machines[node.place()];
+        let machine = &self.machines[node.position()];
         let (Some(archiving), Some(archive)) = (self.archiving, &machine.archive) else {
             violated!("{node:?} looks up {ids:?}, and has no archive");
         };
@@ -113,7 +113,7 @@ impl World {
 
     /// Counts the rows that only the archive has.
     fn count_found(&mut self, node: NodeId, fetched: &Fetched, is_urgent: bool) {
-        let Some(process) = &self.machines[node.place()].process else { return };
+        let Some(process) = &self.machines[node.position()].process else { return };
         let (state, counts) = (process.node.state(), &mut self.counts);
         counts.paused_checks += u64::from(is_urgent && process.node.is_paused());
         for (id, row) in fetched.found.iter().filter(|(id, _)| state.request(id).is_none()) {

@@ -401,7 +401,7 @@ impl World {
         let is_read = matches!(command.task, Task::Read { .. });
         if let Some((_, node, epoch, token)) = client.token.take() {
             let delay_us = self.kernel.rng.range(100, 1_000_000);
-            self.later(delay_us, Event::ApiGone { node, epoch, token });
+            self.later(delay_us, Event::ClientGone { node, epoch, token });
         }
         let ids = self.ids();
         self.clients[at].home = self.kernel.rng.pick(&ids);
@@ -545,7 +545,7 @@ impl World {
             return;
         }
         *(if linearizable { &mut self.counts.reads } else { &mut self.counts.local_views }) += 1;
-        let (node, known) = (node.place(), self.kernel.now_us);
+        let (node, known) = (node.position(), self.kernel.now_us);
         self.history.views.push(View { node, sent: sent_us, known, linearizable, height, sight });
     }
 }

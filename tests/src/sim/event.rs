@@ -97,7 +97,7 @@ pub enum Event {
         copy: u64,
         request: NodeRequest,
     },
-    ApiGone {
+    ClientGone {
         node: NodeId,
         epoch: u64,
         token: u64,

@@ -333,7 +333,7 @@ impl World {
         };
         if is_older || knew_less {
             self.power_cut(node);
-            self.observer.loses(&self.machines[node.place()]);
+            self.observer.loses(&self.machines[node.position()]);
             let machine = self.machine_mut(node);
             if knew_less {
                 // Only the page with the peers' incarnations.

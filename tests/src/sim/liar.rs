@@ -98,7 +98,7 @@ impl World {
             if term > TERM_MAX {
                 violated!("{:?} is in term {term}", machine.id);
             }
-            match verify::books(&process.reader, None, &mut |_, _| true) {
+            match verify::chain(&process.reader, None, &mut |_, _| true) {
                 Ok(Some(report)) if report.problem.is_none() => {}
                 other => violated!("the ledger of {:?} is wrong: {other:?}", machine.id),
             }

@@ -143,7 +143,7 @@ impl Observer {
                 let since_us = now_us.saturating_sub(SHOWN_US);
                 // Including learners, which may be being promoted.
                 let members = node.state().members();
-                let machine = |(number, _)| machines.get(NodeId(number).place());
+                let machine = |(number, _)| machines.get(NodeId(number).position());
                 let clock = |machine: &Machine| machine.latest_clock_ms(since_us, now_us);
                 let mut shown: Vec<u64> = members.iter().filter_map(machine).map(clock).collect();
                 shown.sort_unstable_by(|a, b| b.cmp(a));

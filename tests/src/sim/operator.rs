@@ -99,7 +99,7 @@ impl World {
     fn rescue_stranded_member(&mut self) {
         let members = &self.observer.members;
         // A member that is being added has no machine yet.
-        let has_left = |id: NodeId| members.get(id.0).is_none() && id.place() < self.machines.len();
+        let has_left = |id: NodeId| members.get(id.0).is_none() && id.position() < self.machines.len();
         let is_alone = |machine: &&Machine| {
             let mut others = machine.process.iter().flat_map(|process| process.node.others()).peekable();
             // A sole member has no peers either, and is healthy.
@@ -126,7 +126,7 @@ impl World {
             let mut all = members.iter();
             members.unsigned().is_none()
                 && all.all(|(number, member)| {
-                    let machine = self.machines.get(NodeId(number).place());
+                    let machine = self.machines.get(NodeId(number).position());
                     machine.is_some_and(|machine| !machine.gone) && member.role != MemberRole::Joining
                 })
         };
@@ -166,7 +166,7 @@ impl World {
 
     fn next_change(&mut self) -> Option<Task> {
         let members = self.observer.members.clone();
-        let is_gone = |number: u16| self.machines.get(NodeId(number).place()).is_some_and(|machine| machine.gone);
+        let is_gone = |number: u16| self.machines.get(NodeId(number).position()).is_some_and(|machine| machine.gone);
         let lost = members.iter().find(|(number, _)| is_gone(*number));
         let new_key = self.operator.next_id + 1_000;
         let (change, key) = if let Some((number, member)) = lost {

@@ -13,7 +13,7 @@ use crate::rules::{Violation, violated};
 impl World {
     /// Writes the queued batches and schedules the end of their fsync, unless one is in progress.
     pub(super) fn write(&mut self, node: NodeId) -> Result<(), Violation> {
-        let machine = &mut self.machines[node.place()];
+        let machine = &mut self.machines[node.position()];
         let (epoch, sync_us) = (machine.epoch, machine.sync_us);
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
         match process.begin_sync() {
@@ -58,7 +58,7 @@ impl World {
         match exit_code {
             0 if stopping => {
                 let failed =
-                    process.write_all().err().or(process.store.sync().err()).or(process.store.sync_mark().err());
+                    process.write_all().err().or(process.store.sync().err()).or(process.store.sync_watermark().err());
                 if let Some(error) = failed {
                     return self.disk_failed(node, &error);
                 }
@@ -104,7 +104,7 @@ impl World {
 
     pub(super) fn start(&mut self, node: NodeId) -> Result<(), Violation> {
         let (seed, now_us) = (self.kernel.rng.any(), self.kernel.now_us);
-        let machine = &mut self.machines[node.place()];
+        let machine = &mut self.machines[node.position()];
         if machine.process.is_some() || machine.gone {
             return Ok(());
         }

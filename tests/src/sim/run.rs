@@ -143,7 +143,7 @@ fn check_final_state(world: &mut World) -> Result<(), Violation> {
         if chain.len() > longest.len() {
             longest = chain;
         }
-        match verify::books(&process.reader, None, &mut |_, _| true) {
+        match verify::chain(&process.reader, None, &mut |_, _| true) {
             Ok(Some(report)) => {
                 if let Some(problem) = report.problem {
                     violated!("the ledger of {node:?} is wrong: {problem}");

@@ -149,11 +149,11 @@ impl World {
     }
 
     pub(super) fn machine(&self, node: NodeId) -> &Machine {
-        &self.machines[node.place()]
+        &self.machines[node.position()]
     }
 
     pub(super) fn machine_mut(&mut self, node: NodeId) -> &mut Machine {
-        &mut self.machines[node.place()]
+        &mut self.machines[node.position()]
     }
 
     pub(super) fn dispatch(&mut self, event: Event) -> Result<(), Violation> {
@@ -173,7 +173,7 @@ impl World {
             | Event::Link { node, epoch, .. }
             | Event::Connect { node, epoch, .. }
             | Event::Api { node, epoch, .. }
-            | Event::ApiGone { node, epoch, .. }
+            | Event::ClientGone { node, epoch, .. }
             | Event::Terminate { node, epoch } => (*node, Some(*epoch)),
             Event::Frame { to, .. } => (*to, None),
             Event::Resume { node, epoch } => {
@@ -242,7 +242,7 @@ impl World {
 
     fn dispatch_to_node(&mut self, node: NodeId, event: Event) -> Result<(), Violation> {
         let now_us = self.kernel.now_us;
-        let machine = &mut self.machines[node.place()];
+        let machine = &mut self.machines[node.position()];
         let (epoch, now) = (machine.epoch, machine.now(now_us));
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
         // As in the daemon, an idle node first gets the ticks that it slept through.
@@ -280,7 +280,7 @@ impl World {
             }
             Event::SyncDone { .. } => return self.sync_done(node),
             Event::MarkDue { .. } => {
-                let synced = process.store.sync_mark();
+                let synced = process.store.sync_watermark();
                 self.later(1_000_000, Event::MarkDue { node, epoch });
                 return synced.or_else(|error| self.disk_failed(node, &error));
             }
@@ -336,7 +336,7 @@ impl World {
                 }
                 process.driver.push(node::Event::Api { token, request: request.into() });
             }
-            Event::ApiGone { token, .. } => process.driver.push(node::Event::ClientGone { token }),
+            Event::ClientGone { token, .. } => process.driver.push(node::Event::ClientGone { token }),
             Event::Terminate { .. } => {
                 process.stopping = true;
                 process.driver.push(node::Event::Shutdown);
@@ -379,7 +379,7 @@ impl World {
 
     /// Checks and schedules the results of a turn. The first `earlier_writes` queued writes are already checked.
     fn perform_effects(&mut self, node: NodeId, earlier_writes: usize) -> Result<(), Violation> {
-        let at = node.place();
+        let at = node.position();
         let epoch = self.machines[at].epoch;
         let Some(process) = self.machines[at].process.as_mut() else { return Ok(()) };
         let effects = std::mem::take(&mut process.outbox.effects);
@@ -442,7 +442,7 @@ impl World {
 
     /// Checks the node's newest checkpoint.
     fn head(&mut self, node: NodeId) -> Result<(), Violation> {
-        let Some(process) = self.machines[node.place()].process.as_mut() else { return Ok(()) };
+        let Some(process) = self.machines[node.position()].process.as_mut() else { return Ok(()) };
         let head = process.host.node.checkpoint();
         if head == process.head.as_ref() {
             return Ok(());
@@ -508,7 +508,7 @@ impl World {
     }
 
     fn is_linked(&self, node: NodeId, relay: usize) -> bool {
-        let machine = self.machines.get(node.place()).and_then(|machine| machine.process.as_ref());
+        let machine = self.machines.get(node.position()).and_then(|machine| machine.process.as_ref());
         machine.is_some_and(|process| process.linked[relay])
     }
 

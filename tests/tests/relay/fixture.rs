@@ -11,7 +11,7 @@ use raftbank_channel::public;
 use raftbank_tests::binaries::daemon;
 use raftbank_tests::process::Process;
 use raftbank_tests::wait::{POLL_TIMEOUT, until};
-use raftbank_wire::admission::{Answer, Hello, Place, Roster, Secret, ask};
+use raftbank_wire::admission::{Answer, Hello, Roster, RosterEntry, Secret, ask};
 use raftbank_wire::client::Connection;
 use raftbank_wire::faults::Faults;
 use raftbank_wire::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
@@ -165,7 +165,7 @@ pub fn private(number: u8) -> [u8; 32] {
 pub fn roster(version: u64, numbers: &[u16]) -> Roster {
     let index = |number: &u16| {
         let key = public(&private(u8::try_from(*number).unwrap()));
-        Place { number: *number, name: format!("n{number}"), key, votes: true }
+        RosterEntry { number: *number, name: format!("n{number}"), key, votes: true }
     };
     Roster { version, members: numbers.iter().map(index).collect() }
 }

@@ -76,7 +76,7 @@ fn a_peers_handshake_and_sealed_frame_are_understood() -> Result<()> {
         let mut node = Channels::new(Identity { cluster: [9; 32], id: 2, keys: vec![[2; 32]] }, [2; 32], 100);
         node.set_peers([(1, public(&[1; 32]))], 0);
         assert_eq!(node.open(1, &frame("question")?, 0)?.reply, Some(frame("answer")?));
-        assert_eq!(node.open(1, &frame("sealed")?, 0)?.said, Some(b"payload".to_vec()));
+        assert_eq!(node.open(1, &frame("sealed")?, 0)?.payload, Some(b"payload".to_vec()));
         Ok(())
     })
 }

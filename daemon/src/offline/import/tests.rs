@@ -72,7 +72,7 @@ fn imported_node_has_the_same_ledger() {
     let imported = import(&fixture.config, &fixture.genesis, &export).unwrap();
     assert_eq!((imported.height, imported.state.tip()), (40, state.tip()));
     let copy = SledStore::open_copy(&fixture.config.node.data_dir).unwrap();
-    let report = verify::books(&copy.reader, None, &mut |_, _| true).unwrap().unwrap();
+    let report = verify::chain(&copy.reader, None, &mut |_, _| true).unwrap().unwrap();
     assert_eq!((report.problem, report.head, report.blocks), (None, state.tip().hash, 41));
     assert_eq!(report.log_root, state.log().root());
     let hard = copy.opened.durable.hard;

@@ -10,7 +10,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
 use super::response::Response;
-use crate::runtime::Report;
+use crate::runtime::WorkerEvent;
 
 /// Well below a client's default timeout of 5 s between two replies.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
@@ -64,7 +64,7 @@ pub async fn run(
     permits: Arc<Semaphore>,
     responder: Responder<NodeReply>,
     sends_progress: bool,
-    reports: mpsc::Sender<Report>,
+    to_loop: mpsc::Sender<WorkerEvent>,
     work: impl FnOnce(&Caller) -> Response + Send + 'static,
 ) {
     let caller = Arc::new(Caller { responder, progress: Mutex::new((0, 1, Instant::now())) });
@@ -95,12 +95,12 @@ pub async fn run(
         () = caller.keep_alive(sends_progress) => task.await,
     };
     // After a panic, dropping the responder tells the client.
-    let Ok(Response { last, report }) = response else { return };
+    let Ok(Response { last, failure }) = response else { return };
     if let (Some(last), Some(caller)) = (last, Arc::into_inner(caller)) {
         caller.responder.finish(&last);
     }
-    if let Some(report) = report {
+    if let Some(failure) = failure {
         // The receiver is gone once the node has stopped.
-        let _ = reports.send(report).await;
+        let _ = to_loop.send(failure).await;
     }
 }

@@ -6,7 +6,7 @@ use raftbank_api::{ApiError, FailKind, NodeReply};
 use raftbank_query::Error;
 use raftbank_store::{StoreError, of_index};
 
-use crate::runtime::Report;
+use crate::runtime::WorkerEvent;
 
 /// The end of a worker's job.
 #[derive(Debug)]
@@ -14,17 +14,17 @@ pub struct Response {
     /// The final reply; `None` if the client has disconnected.
     pub last: Option<NodeReply>,
     /// A storage failure for the event loop.
-    pub report: Option<Report>,
+    pub failure: Option<WorkerEvent>,
 }
 
 impl From<Result<NodeReply, Error>> for Response {
     fn from(result: Result<NodeReply, Error>) -> Self {
-        let (last, report) = match result {
+        let (last, failure) = match result {
             Ok(reply) => (Some(reply), None),
             Err(Error::Rejected(error)) => (Some(error.into()), None),
             Err(Error::Disconnected) => (None, None),
             Err(Error::Corrupt(problem)) => {
-                (Some(failed(FailKind::Corruption, "corruption", problem.clone())), Some(Report::Damaged(problem)))
+                (Some(failed(FailKind::Corruption, "corruption", problem.clone())), Some(WorkerEvent::Corrupt(problem)))
             }
             Err(Error::Storage(error)) => {
                 let error = match error.downcast::<raftbank_index::Error>() {
@@ -35,10 +35,10 @@ impl From<Result<NodeReply, Error>> for Response {
                     StoreError::Corrupt { .. } => (FailKind::Corruption, "corruption"),
                     _ => (FailKind::Internal, "disk"),
                 };
-                (Some(failed(kind, code, error.to_string())), Some(Report::ReadFailed(error)))
+                (Some(failed(kind, code, error.to_string())), Some(WorkerEvent::ReadFailed(error)))
             }
         };
-        Self { last, report }
+        Self { last, failure }
     }
 }
 

@@ -19,8 +19,8 @@ use super::background::{self, Caller};
 use super::past_state::PastState;
 use super::response::{Response, failed};
 use crate::runtime::scrub::Scrubber;
-use crate::runtime::{Report, last_backup};
-use crate::verify::{self, Against};
+use crate::runtime::{WorkerEvent, last_backup};
+use crate::verify::{self, ExpectedCheckpoint};
 
 /// Concurrent reads of blocks and of proofs in the log tree.
 const BLOCK_READS_MAX: usize = 3;
@@ -63,7 +63,7 @@ pub struct Workers {
     scrubber: Scrubber,
     name_order: Arc<NameOrder>,
     past_state: Arc<PastState<State>>,
-    reports: mpsc::Sender<Report>,
+    to_loop: mpsc::Sender<WorkerEvent>,
     block_reads: Pool,
     point_reads: Pool,
     pages: Pool,
@@ -81,8 +81,8 @@ fn view(reader: &SledReader, height: u64) -> Result<View, Error> {
 }
 
 impl Workers {
-    /// Corruption that a worker finds is sent to `reports`.
-    pub fn new(reader: SledReader, scrubber: Scrubber, state: &State, reports: mpsc::Sender<Report>) -> Self {
+    /// Corruption that a worker finds is sent to the event loop.
+    pub fn new(reader: SledReader, scrubber: Scrubber, state: &State, to_loop: mpsc::Sender<WorkerEvent>) -> Self {
         let (name_order, snapshot) = (Arc::<NameOrder>::default(), state.account_snapshot());
         let order = Arc::clone(&name_order);
         tokio::task::spawn_blocking(move || order.prepare(&snapshot));
@@ -91,7 +91,7 @@ impl Workers {
             scrubber,
             name_order,
             past_state: PastState::start(),
-            reports,
+            to_loop,
             block_reads: Pool::quick(BLOCK_READS_MAX),
             point_reads: Pool::quick(POINT_READS_MAX),
             pages: Pool::quick(LISTINGS_MAX),
@@ -112,7 +112,7 @@ impl Workers {
     ) {
         let reader = self.reader.clone();
         let work = move |caller: &Caller| work(&reader, caller).into();
-        tokio::spawn(background::run(Arc::clone(&pool.permits), responder, pool.is_slow, self.reports.clone(), work));
+        tokio::spawn(background::run(Arc::clone(&pool.permits), responder, pool.is_slow, self.to_loop.clone(), work));
     }
 
     /// Serves a query from the index. The answer includes every block of `state`.
@@ -233,7 +233,7 @@ impl Workers {
 
     /// Re-executes the chain, which must contain the checkpoint `against`.
     pub(super) fn verify(&self, against: Option<(u64, [u8; 32])>, responder: Responder<NodeReply>, head: u64) {
-        let against = against.map(|(size, root)| Against { size, root: Hash(root) });
+        let against = against.map(|(size, root)| ExpectedCheckpoint { size, root: Hash(root) });
         self.spawn(&self.verifications, responder, move |reader, caller| {
             let verified = view(reader, head).and_then(|_| verify_chain(reader, against.as_ref(), caller));
             verified.unwrap_or_else(|error| Err(error).into())
@@ -264,8 +264,12 @@ impl Workers {
     }
 }
 
-fn verify_chain(reader: &SledReader, against: Option<&Against>, client: &impl Sink) -> Result<Response, Error> {
-    let report = verify::books(reader, against, &mut |done, total| {
+fn verify_chain(
+    reader: &SledReader,
+    against: Option<&ExpectedCheckpoint>,
+    client: &impl Sink,
+) -> Result<Response, Error> {
+    let report = verify::chain(reader, against, &mut |done, total| {
         client.send(&NodeReply::Progress { done, total });
         !client.is_closed()
     });
@@ -281,5 +285,5 @@ fn verify_chain(reader: &SledReader, against: Option<&Against>, client: &impl Si
         uncommitted: report.uncommitted,
         problem: report.problem,
     });
-    Ok(Response { last: Some(reply), report: corruption.map(Report::Damaged) })
+    Ok(Response { last: Some(reply), failure: corruption.map(WorkerEvent::Corrupt) })
 }

@@ -52,7 +52,7 @@ impl Store for Spy {
         Ok(())
     }
 
-    fn sync_mark(&mut self) -> Result<(), StoreError> {
+    fn sync_watermark(&mut self) -> Result<(), StoreError> {
         self.seen.lock().expect("not poisoned").watermark_syncs += 1;
         Ok(())
     }

@@ -155,7 +155,7 @@ impl Replica {
         let State::Leader(leader) = &mut self.state else { return };
         let on_quorum = self.configs.reached(leader, rules::own_match_index(&self.log), |peer| peer.matched);
         if let Some(index) = rules::leader_commit(&self.log, self.hard.term, on_quorum) {
-            if !self.tells_commits_late {
+            if !self.piggybacks_commit {
                 leader.append_to_all();
             }
             self.commit_to(index);

@@ -62,7 +62,7 @@ pub struct Replica {
     peers: Vec<NodeId>,
     timers: Timers,
     chunk_bytes_max: usize,
-    tells_commits_late: bool,
+    piggybacks_commit: bool,
     rng: ChaCha8Rng,
 
     hard: HardState,
@@ -128,7 +128,7 @@ impl Replica {
     /// # Panics
     /// If the timers are invalid or `durable` is inconsistent.
     pub fn open(config: Config, durable: Durable) -> (Self, Output) {
-        let Config { protocol, id, seed, timers, chunk_bytes_max, cache_bytes_max, tells_commits_late } = config;
+        let Config { protocol, id, seed, timers, chunk_bytes_max, cache_bytes_max, piggybacks_commit } = config;
         assert!(
             timers.are_valid(),
             "timers must satisfy 1 <= heartbeat < minimum election timeout <= maximum: {timers:?}"
@@ -149,7 +149,7 @@ impl Replica {
             peers: Vec::new(),
             timers,
             chunk_bytes_max,
-            tells_commits_late,
+            piggybacks_commit,
             rng: ChaCha8Rng::seed_from_u64(seed),
             hard,
             hard_written: hard,
@@ -188,7 +188,7 @@ impl Replica {
             Input::Synced(group) => self.synced(group),
             Input::Propose { term, last_index, entry, members } => self.propose(term, last_index, entry, members),
             Input::ReadBarrier(id) => self.read_barrier(id),
-            Input::TellCommits(peer) => self.send_commit_index(peer),
+            Input::SendCommitIndex(peer) => self.send_commit_index(peer),
             Input::Loaded { peer, from, records } => self.loaded(peer, from, records),
             Input::TransferLeadership(target) => self.transfer_leadership(target),
             Input::Eligible(eligible) => self.set_eligible(eligible),

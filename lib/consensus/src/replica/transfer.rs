@@ -111,7 +111,7 @@ impl Replica {
                 let ready = successors.into_iter().filter(is_ready);
                 let Some(next) = ready.into_iter().find(|id| !transfer.passed_over.contains(id)) else { return };
                 transfer.notified = Some((next, now));
-                self.out.events.push(Event::HandingOver(next));
+                self.out.events.push(Event::TransferStarted(next));
                 next
             }
         };

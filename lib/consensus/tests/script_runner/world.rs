@@ -53,7 +53,7 @@ pub fn id(node: Name) -> NodeId {
 }
 
 pub fn name(id: NodeId) -> Name {
-    Name(id.place())
+    Name(id.position())
 }
 
 impl World {
@@ -80,7 +80,7 @@ impl World {
         let members: Vec<NodeId> = (0..nodes).map(|node| id(Name(node))).collect();
         self.founders = Members { voters: members[..voters].to_vec(), learners: Vec::new() };
         for node in &members {
-            let (id, seed) = (*node, node.place() as u64 * 1000);
+            let (id, seed) = (*node, node.position() as u64 * 1000);
             let config = Config {
                 protocol: self.protocol,
                 id,
@@ -88,7 +88,7 @@ impl World {
                 timers,
                 chunk_bytes_max,
                 cache_bytes_max,
-                tells_commits_late: false,
+                piggybacks_commit: false,
             };
             let durable = Image { members: self.founders.clone(), ..Image::default() };
             let (engine, disk, loads) = (None, Disk { durable, ..Disk::default() }, VecDeque::new());
@@ -193,7 +193,7 @@ impl World {
             }
             Event::Impossible { from, what } => format!("drops what {} claims: {what}", wire::name(from)),
             Event::Contradicted(index) => format!("is contradicted at {index}"),
-            Event::HandingOver(to) => format!("hands over to {}", wire::name(to)),
+            Event::TransferStarted(to) => format!("hands over to {}", wire::name(to)),
             Event::TransferFailed => "leads on: nobody took over".to_owned(),
         };
         self.line(&format!("  {text}"));

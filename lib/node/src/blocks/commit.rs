@@ -83,7 +83,7 @@ impl Node {
 
     /// Sends the commit index to a peer, which responds to its client only after applying the block itself.
     pub(crate) fn announce_commit(&mut self, peer: NodeId) {
-        let input = Input::TellCommits(peer);
+        let input = Input::SendCommitIndex(peer);
         if !self.inputs.contains(&input) {
             self.inputs.push_back(input);
         }

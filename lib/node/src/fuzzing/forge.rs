@@ -31,7 +31,7 @@ pub struct Victim<'a> {
 
 /// Returns a message for the victim that member `from` forges according to `program`.
 pub fn lie(victim: &Victim<'_>, from: NodeId, incarnation: u64, wall_ms: u64, program: &[u8]) -> Vec<u8> {
-    let from = u8::try_from(from.place()).unwrap_or(u8::MAX - 1);
+    let from = u8::try_from(from.position()).unwrap_or(u8::MAX - 1);
     victim.message(from, incarnation, (wall_ms, wall_ms), &mut Program(program))
 }
 

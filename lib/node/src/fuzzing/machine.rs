@@ -157,11 +157,11 @@ impl Machine {
     fn check(&mut self, effect: &Effect, observed: &mut Observed) {
         match effect {
             Effect::Message(to, payload) => {
-                assert_ne!(to.place(), usize::from(self.id));
+                assert_ne!(to.position(), usize::from(self.id));
                 let envelope = Envelope::decode(payload).expect("a sent message decodes");
                 assert_eq!(envelope.incarnation, self.incarnation);
                 // A member may have been added that has no machine.
-                let to = u8::try_from(to.place()).ok().filter(|to| *to < MEMBERS);
+                let to = u8::try_from(to.position()).ok().filter(|to| *to < MEMBERS);
                 observed.frames.extend(to.map(|to| (to, payload.clone())));
             }
             Effect::Reply { token, reply, last, .. } => {

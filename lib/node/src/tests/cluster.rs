@@ -205,7 +205,7 @@ impl Cluster {
 
     fn perform(&mut self, id: usize, effect: Effect) {
         match (effect, &mut self.windows, self.slow_lookups.get_mut(&id)) {
-            (Effect::Message(to, payload), ..) => self.wire.push_back((id, to.place(), payload)),
+            (Effect::Message(to, payload), ..) => self.wire.push_back((id, to.position(), payload)),
             (Effect::OpenWindow(window), Some(windows), _) => windows.push((id, window)),
             (Effect::Lookup(lookup), _, Some(slow)) => {
                 slow.push(Event::Fetched { job: lookup.job, fetched: self.archives[&id].fetch(lookup.ids) });

@@ -39,7 +39,7 @@ fn drop_reason_is_shown_until_a_valid_message_arrives() {
     cluster.inject_as(999, (1, 0), beacon(77));
     assert_eq!(refused(&mut cluster).as_deref(), Some("other_incarnation"));
     for (event, why) in [
-        (|from| Event::Damaged { from }, "damaged"),
+        (|from| Event::CorruptFrame { from }, "damaged"),
         (|from| Event::Frame { from, payload: b"what is this?".to_vec() }, "unreadable"),
     ] as [(fn(NodeId) -> Event, &str); 2]
     {

@@ -41,7 +41,7 @@ fn turn(cluster: &mut Cluster, leader: usize, events: Vec<Event>) -> Output {
 /// Delivers messages to the followers, and returns their responses.
 fn confirmations(cluster: &mut Cluster, leader: usize, frames: Vec<(NodeId, Vec<u8>)>) -> Vec<Event> {
     for (to, payload) in frames {
-        cluster.event(to.place(), Event::Frame { from: NodeId::at(leader), payload });
+        cluster.event(to.position(), Event::Frame { from: NodeId::at(leader), payload });
     }
     cluster.wire.drain(..).map(|(from, _, payload)| Event::Frame { from: NodeId::at(from), payload }).collect()
 }

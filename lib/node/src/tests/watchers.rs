@@ -22,7 +22,7 @@ fn watchers_receive_only_the_events_that_they_asked_for() {
         [Interest::Balances, Interest::Blocks].map(|interest| cluster.send(others[0], NodeRequest::Watch(interest)));
     cluster.isolate(old);
     cluster.run_ms(3_000);
-    let new = others.into_iter().position(|at| cluster.node(at).role().1.map(|id| id.place()) == Some(at)).unwrap();
+    let new = others.into_iter().position(|at| cluster.node(at).role().1.map(|id| id.position()) == Some(at)).unwrap();
     assert!(is_committed(&cluster.execute(others[new], "more", credit("alice", 5))));
 
     let trace = |token| cluster.events[token].iter().filter_map(message).collect::<Vec<_>>();

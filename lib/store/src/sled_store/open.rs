@@ -327,6 +327,6 @@ fn build_store(
         reader: reader.clone(),
     };
     // Everything recovered is durable by now, so the watermark may cover it.
-    store.sync_mark()?;
+    store.sync_watermark()?;
     Ok((store, reader, opened))
 }

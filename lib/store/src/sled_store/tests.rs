@@ -45,7 +45,7 @@ fn vote_syncs_the_watermark_and_append_only_writes_it() {
     store.sync().unwrap();
     assert_eq!(store.watermark.current().last_index, 10);
     assert!(store.watermark.is_dirty(), "records cost no second sync");
-    store.sync_mark().unwrap();
+    store.sync_watermark().unwrap();
     assert!(!store.watermark.is_dirty());
 }
 
@@ -63,7 +63,7 @@ fn watermark_is_lowered_and_synced_before_truncation() {
     store.sync().unwrap();
     assert_eq!(store.watermark.current().last_index, 7);
     // A truncation above the watermark leaves it unchanged.
-    store.sync_mark().unwrap();
+    store.sync_watermark().unwrap();
     store.write(&no_ops(8, 12, 2)).unwrap();
     store.write(&no_ops(10, 10, 2)).unwrap();
     assert_eq!(store.watermark.current().last_index, 7);

@@ -204,7 +204,7 @@ impl Store for SledStore {
         self.attempt(SledStore::sync_all)
     }
 
-    fn sync_mark(&mut self) -> Result<(), StoreError> {
+    fn sync_watermark(&mut self) -> Result<(), StoreError> {
         self.attempt(|store| {
             store.sync_all()?;
             store.watermark.sync()?;

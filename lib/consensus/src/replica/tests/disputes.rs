@@ -8,7 +8,7 @@ fn disputed_by(followers: &[usize]) -> Net {
     net.elect(0);
     net.rejects.extend(followers.iter().map(|node| (*node, 2)));
     net.propose(0);
-    net.deliver_if(|_, to, _| to == id(0) || followers.contains(&to.place()));
+    net.deliver_if(|_, to, _| to == id(0) || followers.contains(&to.position()));
     net
 }
 

@@ -22,7 +22,7 @@ impl Net {
     }
 
     fn voters(&self, node: usize) -> Vec<usize> {
-        self.nodes[node].configs.current().voters.iter().map(|id| id.place()).collect()
+        self.nodes[node].configs.current().voters.iter().map(|id| id.position()).collect()
     }
 }
 
@@ -104,7 +104,7 @@ fn removed_leader_commits_its_removal_and_transfers_leadership() {
     let committed = net.last(0);
     net.tick_all(2);
     assert!(net.committed(1) >= committed, "without its own copy");
-    assert!(net.events[0].iter().any(|event| matches!(event, Event::HandingOver(_))));
+    assert!(net.events[0].iter().any(|event| matches!(event, Event::TransferStarted(_))));
     let next = [1, 2].into_iter().find(|node| net.role(*node) == Role::Leader).expect("at once");
     let term = net.term(next);
     // The removed node never deposes the new leader.

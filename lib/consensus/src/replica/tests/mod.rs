@@ -47,7 +47,7 @@ fn config(node: usize) -> Config {
         timers: TIMERS,
         chunk_bytes_max: 1 << 20,
         cache_bytes_max: 1 << 20,
-        tells_commits_late: false,
+        piggybacks_commit: false,
     }
 }
 
@@ -154,7 +154,7 @@ impl Net {
         for _ in 0..10_000 {
             let Some((from, to, message)) = self.in_flight.pop_front() else { return };
             if !self.cut.contains(&(from, to)) && pass(from, to, &message) {
-                self.step(to.place(), Input::Receive { from, message });
+                self.step(to.position(), Input::Receive { from, message });
             }
         }
         panic!("the exchange does not end");

@@ -70,7 +70,7 @@ fn reply_of_an_older_term_or_round_confirms_no_read() {
         if to == id(0) {
             kept.push((from, message));
         } else {
-            net.step(to.place(), Input::Receive { from, message });
+            net.step(to.position(), Input::Receive { from, message });
         }
     }
     assert!(kept.len() >= 2);

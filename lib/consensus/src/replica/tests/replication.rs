@@ -341,7 +341,7 @@ fn commit_notification_gets_no_redundant_reply() {
 
 #[test]
 fn probe_after_a_reset_gets_a_reply_even_if_it_advances_the_commit() {
-    let mut net = Net::on(vec![Durable::default(); 3], |config| config.tells_commits_late = true);
+    let mut net = Net::on(vec![Durable::default(); 3], |config| config.piggybacks_commit = true);
     net.elect(0);
     net.tick(0, 1);
     net.propose(0);
@@ -359,7 +359,7 @@ fn probe_after_a_reset_gets_a_reply_even_if_it_advances_the_commit() {
 
 #[test]
 fn deferred_commit_index_is_sent_with_the_next_append_or_tick() {
-    let mut net = Net::on(vec![Durable::default(); 3], |config| config.tells_commits_late = true);
+    let mut net = Net::on(vec![Durable::default(); 3], |config| config.piggybacks_commit = true);
     net.elect(0);
     net.tick(0, 1);
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [1, 1, 1]);
@@ -377,9 +377,9 @@ fn deferred_commit_index_is_sent_with_the_next_append_or_tick() {
     // On request, one follower is notified at once and only once. It does not reply.
     let messages = std::cell::Cell::new(0);
     for _ in 0..2 {
-        net.step(0, Input::TellCommits(id(2)));
-        net.step(0, Input::TellCommits(id(0)));
-        net.step(1, Input::TellCommits(id(2)));
+        net.step(0, Input::SendCommitIndex(id(2)));
+        net.step(0, Input::SendCommitIndex(id(0)));
+        net.step(1, Input::SendCommitIndex(id(2)));
         net.deliver_if(|_, _, _| {
             messages.set(messages.get() + 1);
             true

@@ -18,7 +18,7 @@ fn leader(net: &Net) -> Option<usize> {
 }
 
 fn notified(net: &Net) -> Vec<NodeId> {
-    let notified = |event: &Event| if let Event::HandingOver(to) = event { Some(*to) } else { None };
+    let notified = |event: &Event| if let Event::TransferStarted(to) = event { Some(*to) } else { None };
     net.events[0].iter().filter_map(notified).collect()
 }
 

@@ -3,18 +3,18 @@
 use raftbank_node::Event;
 use raftbank_store::StoreError;
 
-/// The capacity of the report queue. Each thread has at most two in flight.
-pub const REPORTS_MAX: usize = 64;
+/// The capacity of the queue. Each thread has at most two in flight.
+pub const WORKER_EVENTS_MAX: usize = 64;
 
 /// A message to the event loop.
 #[derive(Debug)]
-pub enum Report {
+pub enum WorkerEvent {
     /// An event for the node.
-    Event(Event),
+    Node(Event),
     /// Old records could not be read.
     ReadFailed(StoreError),
     /// A verification found corruption.
-    Damaged(String),
+    Corrupt(String),
     /// Stop cleanly.
     Shutdown,
 }
