@@ -34,6 +34,7 @@ pub mod statement;
 pub mod status;
 pub mod submit;
 pub mod totals;
+mod totals_text;
 pub mod transaction;
 pub mod transfer;
 pub mod upgrade;

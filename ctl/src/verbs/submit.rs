@@ -6,7 +6,7 @@ use raftbank_client::{AccountAfter, WriteOptions, WriteReport, request, request_
 use raftbank_ledger::{Operation, Refusal, Request, RequestId};
 
 use super::accounts::terms;
-use super::totals::attested;
+use super::totals_text::attested;
 use crate::args::{DateArg, Format, WriteArgs};
 use crate::context::Context;
 use crate::describe;

@@ -4,13 +4,13 @@ use clap::Args;
 use raftbank_api::When;
 use raftbank_client::bodies::TotalsBody;
 use raftbank_client::{prefix, when};
-use raftbank_ledger::{Attestation, Prefix, Total, Totals};
 
 use super::submit::send;
+use super::totals_text::text;
 use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{progress, table};
+use crate::output::progress;
 
 /// `totals`.
 #[derive(Clone, Debug, Args)]
@@ -63,19 +63,4 @@ pub struct AttestArgs {
 
 pub async fn attest(context: &mut Context, args: AttestArgs) -> Result<(), Failure> {
     send(context, args.write, DateArg::default(), raftbank_client::attest(prefix(&args.prefix)?)).await
-}
-
-/// Formats the result of an attestation as text.
-pub fn attested(Attestation { prefix, as_of, totals }: &Attestation) -> Vec<String> {
-    vec![format!("totals as of height {as_of}:"), text(prefix, totals)]
-}
-
-fn text(prefix: &Prefix, totals: &Totals) -> String {
-    if totals.rows().is_empty() {
-        return format!("no account name starts with \"{prefix}\"");
-    }
-    let row = |Total { asset, accounts, positive, negative }: &Total| {
-        [accounts.to_string(), asset.show(*positive), asset.show(*negative), asset.to_string()]
-    };
-    table([">ACCOUNTS", ">POSITIVE", ">NEGATIVE", ""], totals.rows().iter().map(row))
 }

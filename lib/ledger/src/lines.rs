@@ -18,7 +18,7 @@ use crate::asset::Money;
 use crate::block::Entry;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
-use crate::request::{Effect, Leg, Metadata, Operation, Original, Step, Transaction};
+use crate::request::{Effect, Leg, Line, Metadata, Operation, Original, Step, Transaction};
 
 /// Money that an entry moves, reserves or releases, or would have had it not been refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,9 +126,27 @@ pub(crate) fn of_operation<'a>(operation: &'a Operation, hold: Option<HoldRef<'a
     Interpreter { is_committed: true, holds: |_: &RequestId| hold }.operation(None, operation, each);
 }
 
-/// Calls `each` with the lines of a transaction, as far as they need no lookup.
-pub(crate) fn of_transaction<'a>(transaction: &'a Transaction, each: impl FnMut(EntryLine<'a>)) {
-    Interpreter { is_committed: true, holds: |_: &RequestId| None }.transaction(transaction, each);
+impl Transaction {
+    /// Its lines, in order, as far as they need no lookup. Posts, voids and refunds have lines only in a committed
+    /// entry. [`Entry::lines`] says more, and covers every verb.
+    pub fn lines(&self) -> Vec<Line<'_>> {
+        let mut all = Vec::new();
+        Interpreter { is_committed: true, holds: |_: &RequestId| None }.transaction(self, |line| {
+            let EntryLine { step, from: Cow::Borrowed(from), to: Cow::Borrowed(to), amount, memo, .. } = line else {
+                unreachable!("steps name their accounts")
+            };
+            let part = line.refunded_step.unwrap_or(0);
+            all.push(Line { number: step, step: &self.steps[step], part, from, to, amount, memo });
+        });
+        all
+    }
+}
+
+impl Step {
+    /// Whether it changes balances.
+    pub fn moves_money(&self) -> bool {
+        self.summary().kind.moves_money()
+    }
 }
 
 struct Interpreter<H> {

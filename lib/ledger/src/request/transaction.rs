@@ -7,11 +7,8 @@
 //! - The **result** is filled in by execution. It records the money that the posts, voids and refunds moved, which
 //!   depends on the state, so that a block or a receipt can be read on its own.
 
-use std::borrow::Cow;
-
 use super::{Leg, Operation, Original};
 use crate::asset::Money;
-use crate::lines::{self, EntryLine};
 use crate::names::{Account, RequestId};
 
 /// Maximum number of steps. The minimum is 1.
@@ -150,11 +147,6 @@ impl Step {
         }
     }
 
-    /// Whether it changes balances.
-    pub fn moves_money(&self) -> bool {
-        self.summary().kind.moves_money()
-    }
-
     /// Its memo; empty for a void.
     pub fn memo(&self) -> &str {
         match self {
@@ -229,20 +221,6 @@ impl Transaction {
             }));
         }
         ids
-    }
-
-    /// Its lines, in order. Posts, voids and refunds have lines only in a committed entry.
-    /// [`Entry::lines`](crate::Entry::lines) says more, and covers every verb.
-    pub fn lines(&self) -> Vec<Line<'_>> {
-        let mut all = Vec::new();
-        lines::of_transaction(self, |EntryLine { step, from, to, amount, memo, refunded_step, .. }| {
-            let (Cow::Borrowed(from), Cow::Borrowed(to)) = (from, to) else {
-                unreachable!("steps name their accounts")
-            };
-            let part = refunded_step.unwrap_or(0);
-            all.push(Line { number: step, step: &self.steps[step], part, from, to, amount, memo });
-        });
-        all
     }
 
     /// The most bytes that execution adds to its encoding.

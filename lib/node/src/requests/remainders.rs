@@ -9,14 +9,6 @@ use crate::requests::responses::balances;
 use crate::requests::tracked::{Ticket, TrackedRequest};
 use crate::requests::tracker::RequestTracker;
 
-/// A refund of the remainder. The tracked request is its current form.
-#[derive(Debug)]
-pub(super) struct RemainderRefund {
-    /// As the client sent it. Every reduction starts from this, because the block behind the last one may be lost.
-    pub submitted: Request,
-    pub reduced_to: Option<Remainder>,
-}
-
 /// The payments that the requests selected for a block refund.
 #[derive(Debug, Default)]
 pub(crate) struct RefundedInBlock<'a>(BTreeSet<&'a RequestId>);

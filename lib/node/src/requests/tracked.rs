@@ -2,13 +2,12 @@
 
 use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Fetched, Remainder};
+use raftbank_ledger::{Fetched, Remainder, Request};
 
 use crate::action::Notice;
 use crate::context::Context;
 use crate::message::{Body, CallId};
 use crate::requests::kind::RequestKind;
-use crate::requests::remainders::RemainderRefund;
 use crate::rules;
 
 /// Numbers the requests that a node tracks, in order of arrival. Unrelated to the client's request id.
@@ -72,6 +71,14 @@ pub(super) enum LookupState {
     NotStarted,
     InFlight,
     Done(Box<Fetched>),
+}
+
+/// A refund of the remainder. The tracked request is its current form.
+#[derive(Debug)]
+pub(super) struct RemainderRefund {
+    /// As the client sent it. Every reduction starts from this, because the block behind the last one may be lost.
+    pub submitted: Request,
+    pub reduced_to: Option<Remainder>,
 }
 
 impl TrackedRequest {

@@ -12,9 +12,8 @@ use crate::peers::table::Peers;
 use crate::requests::inclusions::Inclusions;
 use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
-use crate::requests::remainders::RemainderRefund;
 use crate::requests::responses::{balances, decided, recorded};
-use crate::requests::tracked::{LookupState, Origin, Stage, TIMEOUT_MS_MAX, Ticket, TrackedRequest};
+use crate::requests::tracked::{LookupState, Origin, RemainderRefund, Stage, TIMEOUT_MS_MAX, Ticket, TrackedRequest};
 use crate::rules;
 
 /// The most requests that a node tracks.
