@@ -101,10 +101,10 @@ async fn balances_at_a_date_lists_by_prefix_and_exports() {
     }
     assert_eq!(api.get("/v1/export?format=pdf").status, 400);
     api.commit("/v1/holds", "room", &hold("a0", "a1", "5"));
-    api.commit("/v1/holds/room/post", "checkout", &json!({ "metadata": { "pending": "forged" } }));
+    api.commit("/v1/holds/room/post", "checkout", &json!({ "metadata": { "captures": "forged" } }));
     for (format, tags) in [
-        ("hledger", "; pending: room\n    ; meta-pending: forged"),
-        ("beancount", "pending: \"room\"\n  meta-pending:"),
+        ("hledger", "; captures: room\n    ; meta-captures: forged"),
+        ("beancount", "captures: \"room\"\n  meta-captures:"),
     ] {
         let journal = api.get(&format!("/v1/export?format={format}")).text;
         assert!(journal.contains(tags), "a capture names its hold: {journal}");

@@ -82,9 +82,9 @@ fn call_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
     let body = if case["body"].is_null() { String::new() } else { case["body"].to_string() };
     let mut response = cluster.ask(text(&case["http"])?, text(&case["token"])?, &headers, &body)?;
     // The journal tag that links a capture to its hold counts as a new field.
-    let released_has_tag = case["answer"]["body"].to_string().contains("; pending: ");
+    let released_has_tag = case["answer"]["body"].to_string().contains("; captures: ");
     if let Some(journal) = response["body"].as_str().filter(|_| !released_has_tag) {
-        let lines = journal.split_inclusive('\n').filter(|line| !line.starts_with("    ; pending: "));
+        let lines = journal.split_inclusive('\n').filter(|line| !line.starts_with("    ; captures: "));
         response["body"] = json!(lines.collect::<String>());
     }
     Ok(response)

@@ -32,7 +32,7 @@ pub fn payment(out: &mut String, payment: &Payment) {
             _ = writeln!(out, "  held_by: {}", quoted(held_by));
         }
         if let Some(id) = pending {
-            _ = writeln!(out, "  pending: \"{id}\"");
+            _ = writeln!(out, "  captures: \"{id}\"");
         }
         if let Some(id) = reverses {
             _ = writeln!(out, "  reverses: \"{id}\"");

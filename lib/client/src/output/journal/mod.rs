@@ -18,7 +18,7 @@ use crate::{NodeClient, Span};
 
 /// Tags that the exports write themselves, or that mean something to hledger or beancount.
 const RESERVED_TAGS: [&str; 10] =
-    ["id", "by", "held_by", "pending", "reverses", "date", "date2", "type", "filename", "lineno"];
+    ["id", "by", "held_by", "captures", "reverses", "date", "date2", "type", "filename", "lineno"];
 /// Starts the tag of a metadata key that cannot be used as it is.
 const ESCAPED_TAG: &str = "meta-";
 
