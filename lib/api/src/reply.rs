@@ -132,9 +132,9 @@ pub enum NodeReply {
     AccountPage(crate::AccountPageReply),
     /// The end of the response to `History`.
     History(crate::HistoryReply),
-    /// What the data directory holds.
+    /// The data directory's contents.
     Storage(crate::StorageReply),
-    /// What a write would do.
+    /// The result of a dry run.
     DryRun {
         /// Its outcome. The position is that of the next block, unless it is a duplicate.
         written: Written,

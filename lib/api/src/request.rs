@@ -259,7 +259,7 @@ pub enum NodeRequest {
         /// The payment's request id.
         payment: String,
     },
-    /// What the data directory holds, and the last scrub. Response: `Storage`.
+    /// The data directory's contents, and the last scrub. Response: `Storage`.
     Storage,
     /// Note that a backup signed by a quorum has just finished, for monitoring. Response: `Storage`.
     RecordBackup {

@@ -11,7 +11,7 @@ pub const SEARCH_ROWS_MAX: u32 = 1_000;
 /// metadata. No real key contains a colon.
 pub const ACCOUNT_METADATA_KEY: &str = ":account";
 
-/// What to search for. Every criterion that is set must match.
+/// Search criteria. Every one that is set must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SearchQuery {
     /// Part of an id, account name, memo or metadata value, in any letter case; or an amount.

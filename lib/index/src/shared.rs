@@ -42,7 +42,7 @@ pub(crate) struct Current {
     pub failure: Option<Error>,
 }
 
-/// What an index occupies.
+/// The space used by an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {
     /// How many segments there are.
@@ -174,7 +174,7 @@ impl Index {
         Ok(current.view.clone())
     }
 
-    /// What the index occupies.
+    /// Returns the space used by the index.
     ///
     /// # Errors
     /// `Io`.

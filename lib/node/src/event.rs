@@ -46,7 +46,7 @@ pub enum Event {
     /// Connectivity changed.
     Link(LinkChange),
     /// A client request. The node responds with one or more `Action::Reply` that carry the same token.
-    Api {
+    Request {
         /// Chosen by the runtime, and never reused.
         token: u64,
         /// The request. The runtime serves all routes other than `Leader` and `Local` itself.

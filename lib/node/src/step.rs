@@ -42,7 +42,7 @@ impl Node {
             Event::Frame { from, payload } => self.receive(from, &payload),
             Event::CorruptFrame { from } => self.peers.record_drop(from, DropReason::Damaged, &self.cx),
             Event::Link(change) => self.link_changed(change),
-            Event::Api { token, request } => self.client_request(token, request),
+            Event::Request { token, request } => self.client_request(token, request),
             Event::ClientGone { token } => {
                 self.watchers.forget(token, &mut self.cx);
                 self.checkpoints.forget_client(token);

@@ -18,7 +18,7 @@ struct Args {
     dir: PathBuf,
 }
 
-/// What a page's foot says.
+/// The text of a page's footer.
 const SOURCE: &str = concat!("raftbank ", env!("CARGO_PKG_VERSION"));
 
 fn main() -> Result<()> {

@@ -24,7 +24,7 @@ fn run(root: &Path, script: &str, action: &str) -> (bool, String) {
     (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
 
-/// A data folder of this format.
+/// A data directory of this format.
 fn folder(root: &Path, path: &str, format: u32) {
     let dir = root.join(path);
     fs::create_dir_all(&dir).unwrap();
@@ -32,7 +32,7 @@ fn folder(root: &Path, path: &str, format: u32) {
     fs::write(dir.join("meta"), meta).unwrap();
 }
 
-/// A data folder whose log is a sparse file of this size.
+/// A data directory whose log is a sparse file of this size.
 fn folder_with_log(root: &Path, path: &str, format: u32, bytes: u64) {
     folder(root, path, format);
     fs::create_dir_all(root.join(path).join("sled")).unwrap();

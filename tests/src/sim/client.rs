@@ -269,7 +269,7 @@ impl World {
         }
         let epoch = self.machine(node).epoch;
         let delay_us = self.kernel.rng.range(20, 300);
-        self.later(delay_us, Event::Api { node, epoch, client: at, copy, request });
+        self.later(delay_us, Event::Request { node, epoch, client: at, copy, request });
         Ok(())
     }
 

@@ -90,7 +90,7 @@ pub enum Event {
         epoch: u64,
         relay: usize,
     },
-    Api {
+    Request {
         node: NodeId,
         epoch: u64,
         client: usize,

@@ -65,7 +65,7 @@ impl World {
         let client = OPERATOR + self.operator.next_id as usize;
         let node = self.kernel.rng.pick(&running);
         let epoch = self.machine(node).epoch;
-        self.later(20, Event::Api { node, epoch, client, copy: 0, request });
+        self.later(20, Event::Request { node, epoch, client, copy: 0, request });
     }
 
     /// Asks a random node to make a random member the leader. The transfer may fail, but requests must be unaffected.
@@ -74,7 +74,7 @@ impl World {
         let request = NodeRequest::Lead { node: self.machine(target).name.to_string(), timeout_ms: 1_000 };
         let epoch = self.machine(node).epoch;
         // Tasks count from 1, so the reply is ignored.
-        self.later(20, Event::Api { node, epoch, client: OPERATOR, copy: 0, request });
+        self.later(20, Event::Request { node, epoch, client: OPERATOR, copy: 0, request });
     }
 
     /// Handles a reply, which may belong to an earlier task.

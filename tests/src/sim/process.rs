@@ -95,7 +95,7 @@ impl World {
             }
         }
         for event in process.paused.into_iter().flatten() {
-            if let Event::Api { client, copy, .. } = event {
+            if let Event::Request { client, copy, .. } = event {
                 self.later(20, Event::Broken { client, copy });
             }
         }
@@ -136,7 +136,7 @@ impl World {
         if self.kernel.rng.chance(200) {
             self.later(
                 1_000,
-                Event::Api {
+                Event::Request {
                     node,
                     epoch,
                     client: usize::MAX,

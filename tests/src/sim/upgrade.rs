@@ -63,7 +63,7 @@ impl World {
         let id = format!("finalize-{}", self.upgrade.attempts);
         let request = NodeRequest::Finalize { id, level: LEVEL_MAX, force: false, timeout_ms: 2_000 };
         let epoch = self.machine(node).epoch;
-        self.later(20, Event::Api { node, epoch, client: OPERATOR, copy: 0, request });
+        self.later(20, Event::Request { node, epoch, client: OPERATOR, copy: 0, request });
     }
 
     /// If a finalize may have raced with a rollback, only the new binary can continue. Otherwise the cluster must

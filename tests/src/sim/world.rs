@@ -172,7 +172,7 @@ impl World {
             | Event::WindowExpired { node, epoch, .. }
             | Event::Link { node, epoch, .. }
             | Event::Connect { node, epoch, .. }
-            | Event::Api { node, epoch, .. }
+            | Event::Request { node, epoch, .. }
             | Event::ClientGone { node, epoch, .. }
             | Event::Terminate { node, epoch } => (*node, Some(*epoch)),
             Event::Frame { to, .. } => (*to, None),
@@ -227,7 +227,7 @@ impl World {
         let process = machine.process.as_mut().filter(|_| current);
         let Some(process) = process else {
             // A request to a dead process breaks its client's connection.
-            if let Event::Api { client, copy, .. } = event {
+            if let Event::Request { client, copy, .. } = event {
                 self.later(10, Event::Broken { client, copy });
             }
             return Ok(());
@@ -304,7 +304,7 @@ impl World {
                 let token = self.next_token;
                 self.next_token += 1;
                 process.queries.insert(token, (request.clone(), process.node.state().tip().height));
-                process.driver.push(node::Event::Api { token, request: request.into() });
+                process.driver.push(node::Event::Request { token, request: request.into() });
             }
             Event::Mined { job, nonce, .. } => {
                 self.counts.mined += 1;
@@ -323,7 +323,7 @@ impl World {
                 self.relays_change(node);
                 self.peers_found(node, relay);
             }
-            Event::Api { client, copy, request, .. } => {
+            Event::Request { client, copy, request, .. } => {
                 let token = self.next_token;
                 self.next_token += 1;
                 if matches!(request, NodeRequest::Watch(_)) {
@@ -334,7 +334,7 @@ impl World {
                         client.token = Some((copy, node, epoch, token));
                     }
                 }
-                process.driver.push(node::Event::Api { token, request: request.into() });
+                process.driver.push(node::Event::Request { token, request: request.into() });
             }
             Event::ClientGone { token, .. } => process.driver.push(node::Event::ClientGone { token }),
             Event::Terminate { .. } => {

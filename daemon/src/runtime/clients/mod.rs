@@ -77,7 +77,7 @@ impl Clients {
                 let token = self.next_token;
                 self.next_token += 1;
                 self.waiting.insert(token, responder);
-                return Some(Event::Api { token, request });
+                return Some(Event::Request { token, request });
             }
             Route::Index(query) => workers.query(query, responder, state),
             Route::Listing(listing) => workers.list(listing, responder, state),

@@ -1,4 +1,4 @@
-//! Formats answers for people and programs: JSON bodies, accounting exports and safe text. No other folder of this
+//! Formats answers for people and programs: JSON bodies, accounting exports and safe text. No other module of this
 //! crate depends on it.
 
 pub mod bodies;

@@ -276,7 +276,7 @@ impl Cluster {
     pub fn send(&mut self, id: usize, request: NodeRequest) -> u64 {
         self.next_token += 1;
         let token = self.next_token;
-        self.event(id, Event::Api { token, request: request.into() });
+        self.event(id, Event::Request { token, request: request.into() });
         self.deliver();
         token
     }

@@ -51,7 +51,7 @@ fn announcement_of_a_lost_proposal_does_not_clear_duplicate() {
     cluster.write(leader, "rent", credit("alice", 5));
     cluster.next_token += 1;
     let token = cluster.next_token;
-    cluster.event(follower, Event::Api { token, request: write("rent", credit("alice", 5), 10_000).into() });
+    cluster.event(follower, Event::Request { token, request: write("rent", credit("alice", 5), 10_000).into() });
     let forwarded = cluster.wire.iter().find_map(|(.., payload)| match decode(payload).body {
         Body::Forward { call, .. } => Some(call),
         _ => None,
@@ -97,7 +97,7 @@ fn older_follower_gets_no_announcement() {
     let (mut cluster, [_, old, _]) = three();
     cluster.restart(old, |config| config.level_max = 2);
     cluster.run_ms(1_000);
-    cluster.event(old, Event::Api { token: u64::MAX, request: write("rent", credit("alice", 5), 3_000).into() });
+    cluster.event(old, Event::Request { token: u64::MAX, request: write("rent", credit("alice", 5), 3_000).into() });
     while let Some((from, to, payload)) = cluster.wire.pop_front() {
         assert!(decode(&payload).body.level() <= 2);
         cluster.event(to, Event::Frame { from: NodeId::at(from), payload });

@@ -64,7 +64,7 @@ fn write(id: &str) -> NodeRequest {
 fn send_undelivered(cluster: &mut Cluster, at: usize, request: NodeRequest) -> u64 {
     cluster.next_token += 1;
     let token = cluster.next_token;
-    cluster.event(at, Event::Api { token, request: request.into() });
+    cluster.event(at, Event::Request { token, request: request.into() });
     token
 }
 

@@ -124,7 +124,7 @@ fn binary_below_the_level_is_excluded_and_both_sides_report_it() {
     let token = cluster.next_token + 1;
     cluster.next_token = token;
     let request = NodeRequest::Finalize { id: "f".into(), level: 2, force: false, timeout_ms: 3_000 };
-    cluster.event(leader, Event::Api { token, request: request.into() });
+    cluster.event(leader, Event::Request { token, request: request.into() });
     while cluster.written[leader].len() < 2 {
         let (from, to, payload) = cluster.wire.pop_front().unwrap();
         cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
