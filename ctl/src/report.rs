@@ -64,7 +64,7 @@ impl ReportOutput {
         result
     }
 
-    /// Call after each batch of rows. Returns false once nobody reads the report.
+    /// Call after each batch of rows. Returns false once the reader has closed the pipe.
     pub async fn advance(&mut self, (done, total): (u64, u64)) -> bool {
         if done < total {
             self.bar.set_length(total);

@@ -173,7 +173,7 @@ fn frames_between_nodes() {
     let envelope = |body| encode(&Envelope { incarnation: 2, wall_ms: 3, body });
     let call = CallId { process: 1, ticket: 2 };
     let accounts = NodeReply::Accounts(AccountsReply { height: 1, accounts: vec![("alice".into(), state()); 3] });
-    // An append with two records, spelled by hand: nobody outside of consensus can make one.
+    // An append with two records, encoded by hand because only consensus can construct one.
     let list = (vec![1_u16, 2], vec![3_u16]);
     let records = vec![(1_u64, 5_u64, None, None), (2, 5, Some(vec![7_u8; 40]), Some(list))];
     let append = [encode(&(0_u32, 5_u64, 4_u32)), encode(&([0_u64; 4], records))].concat();

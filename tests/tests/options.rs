@@ -1,7 +1,7 @@
 //! No option is accepted and then ignored.
 //!
 //! The options of every command are read from `--help`. Each must be listed in [`USES`] for every way of using its command
-//! that accepts it, and the other ways must refuse it. So a new option fails here until somebody has thought of them all.
+//! that accepts it, and the other ways must refuse it. So a new option fails here until it is classified for each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -109,7 +109,7 @@ async fn possible_mark(
         if !marks.contains(&mark) {
             marks.push(mark);
         }
-        // Three decimals may be a result that nobody rounded.
+        // Three decimals may be an unrounded result.
         if asset.decimals() > 0 || !amount.is_usual_grouping {
             ambiguities.note(GROUPED_HINT, row.line, || {
                 let (text, decimals) = (&amount.text, asset.decimals());

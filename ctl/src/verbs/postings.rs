@@ -39,7 +39,7 @@ impl PostingWriter {
         Self::Csv(writer)
     }
 
-    /// Writes the postings of a stream as they arrive, for as long as somebody reads them.
+    /// Writes the postings of a stream as they arrive, until the reader closes the pipe.
     pub async fn write_all(&mut self, report: &mut ReportOutput, stream: &mut PostingStream) -> Result<(), Failure> {
         while let Some(postings) = stream.next().await? {
             let StatementHeader { account, asset, .. } = stream.header();

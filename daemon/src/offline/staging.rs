@@ -15,7 +15,7 @@ use crate::failure::of_store;
 const INSIDE: &str = ".staging";
 /// The store's marker of an unfinished data directory. No node starts while it is there.
 const UNFINISHED: &str = "creating";
-/// What a fresh file system has in its root.
+/// The only entry in the root of a fresh file system.
 const LOST_AND_FOUND: &str = "lost+found";
 
 /// Has `fill` create the data directory under the name `dir.suffix`, then moves it to `dir`. If `dir` exists, it may be a

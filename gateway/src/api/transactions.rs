@@ -53,7 +53,7 @@ pub(super) async fn prepare(caller: &Caller, id: &RequestId, steps: &[NewStep]) 
     };
     let Some(step) = step else { return Err(error.into()) };
     if error.code == "wrong_asset" {
-        // Rights first, so that nobody learns the asset of a foreign account.
+        // Authorize first, so that an error cannot disclose the asset of a foreign account.
         let mut steps = steps[..=step].to_vec();
         forget_asset(&mut steps[step]);
         let prepared = client.transaction(&steps).await.map_err(|failed| Problem::from(failed.error).in_step(step))?;

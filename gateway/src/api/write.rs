@@ -115,7 +115,7 @@ impl<'a> Write<'a> {
             }
             single => Self::new(caller, id, date, single, None)?,
         };
-        // Rights first, so that nobody learns the asset of a foreign account.
+        // Authorize first, so that an error cannot disclose the asset of a foreign account.
         wrong_asset?;
         Ok(Self { is_remainder: refund.is_remainder, hides_step: true, ..write })
     }
