@@ -66,7 +66,8 @@ pub async fn run(context: &mut Context, args: StatementArgs) -> Result<(), Failu
         node.statement_page(account, span, args.after.as_deref(), limit).await?;
     let frame = Frame { header, span, page: Some(PageBounds { is_first: args.after.is_none(), next }) };
     let mut report = ReportOutput::new(out, "rows");
-    let mut writer = frame.begin(&mut report, out.format, postings.iter().any(|posting| !posting.metadata.is_empty()));
+    // Another page may have metadata, and all pages need the same columns.
+    let mut writer = frame.begin(&mut report, out.format, true);
     writer.write(&mut report, &frame.header.account, frame.header.asset, &postings);
     frame.end(&mut report, writer);
     report.finish(Ok(())).await?;

@@ -147,7 +147,9 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
 
 #[tokio::test]
 async fn pages_join_to_the_whole_statement() {
-    let api = Api::start(Plan::new(1)).await;
+    let api = Api::upgraded(Plan::new(1)).await;
+    // Only one page has metadata, yet all need its CSV column.
+    api.commit("/v1/transfers", "tagged", &with_long_metadata(transfer("a0", "a1", "1")));
     api.commit("/v1/transfers/linked", "legs", &linked(&[("a0", "a1", "2"); 5]));
     for (id, date) in [("late", "2020-03-01"), ("early", "2020-02-01")] {
         api.commit("/v1/transfers", id, &with(transfer("a1", "a0", "3"), "date", date));
