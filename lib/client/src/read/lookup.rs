@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use crate::NodeClient;
 
 /// The pause between polls of a node that is behind.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A request with its position in the chain.
 #[derive(Clone, Debug)]

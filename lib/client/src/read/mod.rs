@@ -14,3 +14,4 @@ pub(crate) mod reports;
 pub(crate) mod search;
 pub(crate) mod shown;
 pub(crate) mod totals;
+pub(crate) mod upgraded;

@@ -8,6 +8,7 @@ use raftbank_api::{
 use raftbank_ledger::{Account, Metadata, Pending, RelatedHold};
 
 use crate::read::accounts::moved;
+use crate::read::upgraded::Responses;
 use crate::transport::{damaged, unexpected};
 use crate::{Moved, NodeClient, request_id};
 
@@ -23,17 +24,18 @@ pub struct SearchPage {
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
     /// One page of a search at this node, which may be behind. A page can be empty and still have a `next`.
-    /// Captures, voids and refunds also match the metadata of their hold or payment.
+    /// Captures, voids and refunds also match the metadata of their hold or payment. If this node is too old to search,
+    /// another of the client's nodes does, once it has reached this one's height.
     pub async fn search(&self, query: SearchQuery) -> Result<SearchPage, ApiError> {
         query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
-        self.search_page(NodeRequest::SearchLines(Box::new(query))).await
+        Self::search_page(self.start_at_upgraded(NodeRequest::SearchLines(Box::new(query)), None).await?).await
     }
 
-    async fn search_page(&self, request: NodeRequest) -> Result<SearchPage, ApiError> {
-        let (mut stream, mut rows) = (self.stream(request).await?, Vec::new());
+    async fn search_page((mut reply, mut stream): Responses) -> Result<SearchPage, ApiError> {
+        let mut rows = Vec::new();
         let mut holds: HashMap<(u64, u32), Vec<RelatedHold>> = HashMap::new();
         loop {
-            match stream.next().await? {
+            match reply {
                 NodeReply::Progress { .. } => {}
                 NodeReply::Movements { rows: more } => {
                     rows.extend(more.into_iter().map(moved).collect::<Result<Vec<_>, _>>()?);
@@ -51,17 +53,19 @@ impl NodeClient {
                 }
                 other => return Err(unexpected(&other)),
             }
+            reply = stream.next().await?;
         }
     }
 
     /// The metadata that an account was opened with. Reopening it with other metadata replaces that.
     pub async fn account_metadata(&self, account: &Account) -> Result<Metadata, ApiError> {
         let metadata = vec![(ACCOUNT_METADATA_KEY.to_owned(), account.to_string())];
-        match self
-            .search_page(NodeRequest::Search(Box::new(SearchQuery { metadata, limit: 1, ..SearchQuery::default() })))
-            .await
-        {
-            Ok(mut page) => Ok(page.rows.pop().map(|row| row.entry.request.metadata).unwrap_or_default()),
+        let query = SearchQuery { metadata, limit: 1, ..SearchQuery::default() };
+        match self.start(NodeRequest::Search(Box::new(query))).await {
+            Ok(responses) => {
+                let mut page = Self::search_page(responses).await?;
+                Ok(page.rows.pop().map(|row| row.entry.request.metadata).unwrap_or_default())
+            }
             // A 0.2.0 node has a chain without metadata.
             Err(error) if error.code == UNSUPPORTED => Ok(Metadata::default()),
             Err(error) => Err(error),

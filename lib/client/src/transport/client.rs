@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED};
@@ -29,6 +29,7 @@ const SUGGESTED_TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 #[derive(Clone, Debug)]
 pub struct Client<Q: Question> {
     endpoints: Arc<Mutex<Endpoints<Q>>>,
+    alternates: Arc<Alternates<Q>>,
     pin: Option<Arc<ClusterPin>>,
     /// The number of sockets.
     daemons: usize,
@@ -52,6 +53,21 @@ struct Endpoints<Q: Question> {
     failed: Option<(Instant, ClientError)>,
 }
 
+/// A separate, lazy connection to each of several sockets, for requests that must not move the shared one.
+#[derive(Debug)]
+struct Alternates<Q: Question> {
+    endpoints: Vec<Arc<Mutex<Endpoints<Q>>>>,
+    /// The index of the one to try first.
+    preferred: AtomicUsize,
+}
+
+impl<Q: Question> Alternates<Q> {
+    fn new(sockets: &[PathBuf]) -> Arc<Self> {
+        let endpoints = sockets.iter().map(|socket| Endpoints::shared(vec![socket.clone()])).collect();
+        Arc::new(Self { endpoints, preferred: AtomicUsize::new(0) })
+    }
+}
+
 impl<Q: Question> Client<Q> {
     /// Creates a client for the daemon at this socket, without connecting. No request takes longer than `timeout`.
     pub fn new(socket: impl Into<PathBuf>, timeout: Duration) -> Self {
@@ -66,9 +82,9 @@ impl<Q: Question> Client<Q> {
     pub fn of_any(sockets: Vec<PathBuf>, timeout: Duration) -> Self {
         assert!(!sockets.is_empty(), "a client has at least one socket");
         let (daemons, pin) = (sockets.len(), Some(Arc::new(ClusterPin::new(sockets.clone()))));
-        let endpoints = Endpoints { sockets, connection: None, failed: None };
         Self {
-            endpoints: Arc::new(Mutex::new(endpoints)),
+            alternates: Alternates::new(if daemons > 1 { &sockets[..] } else { &[] }),
+            endpoints: Endpoints::shared(sockets),
             pin,
             daemons,
             timeout,
@@ -82,6 +98,28 @@ impl<Q: Question> Client<Q> {
     #[must_use]
     pub fn sibling(&self, socket: impl Into<PathBuf>, timeout: Duration) -> Self {
         Self { pin: self.pin.clone(), ..Self::new(socket, timeout) }
+    }
+
+    /// Returns a client for each socket, or none if there is only one. They are bound to this client's cluster, keep
+    /// their connections between calls, and do not change where this client's requests go.
+    pub(crate) fn alternates(&self) -> Vec<Self> {
+        let alternate = |endpoints| Self {
+            endpoints: Arc::clone(endpoints),
+            daemons: 1,
+            patient: false,
+            ..self.within(self.timeout())
+        };
+        let mut clients = Vec::from_iter(self.alternates.endpoints.iter().map(alternate));
+        clients.rotate_left(self.alternates.preferred.load(Ordering::Relaxed));
+        clients
+    }
+
+    /// Puts one of [`Client::alternates`] first from now on.
+    pub(crate) fn prefer_alternate(&self, alternate: &Self) {
+        let is_same = |endpoints| Arc::ptr_eq(endpoints, &alternate.endpoints);
+        if let Some(at) = self.alternates.endpoints.iter().position(is_same) {
+            self.alternates.preferred.store(at, Ordering::Relaxed);
+        }
     }
 
     /// Like [`Client::new`], but for monitoring: it accepts a daemon of any cluster.
@@ -284,6 +322,10 @@ impl<Q: Question> Client<Q> {
 }
 
 impl<Q: Question> Endpoints<Q> {
+    fn shared(sockets: Vec<PathBuf>) -> Arc<Mutex<Self>> {
+        Arc::new(Mutex::new(Self { sockets, connection: None, failed: None }))
+    }
+
     /// Connects to the first daemon that responds. If none does, returns the first one's error, or else that one
     /// belongs to another cluster.
     async fn connect(&mut self, pin: Option<&ClusterPin>, deadline: Instant) -> Result<Connection<Q>, ClientError> {

@@ -16,7 +16,7 @@ pub struct PageCursor {
     pub row: RowCursor,
 }
 
-pub fn invalid() -> ApiError {
+fn invalid() -> ApiError {
     usage_error("bad_cursor", "invalid cursor; use `next` from the previous page, with the same account and period")
 }
 

@@ -4,9 +4,7 @@
 
 use std::time::Duration;
 
-use raftbank_api::{
-    ApiError, FailKind, NodeReply, NodeRequest, ReportPart, ReportQuery, ReportReply, ReportRows, UNSUPPORTED,
-};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, ReportPart, ReportQuery, ReportReply, ReportRows};
 use raftbank_ledger::DecodeError;
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, sleep};
@@ -32,15 +30,10 @@ pub fn convert<R, T>(rows: Vec<R>, convert: impl FnMut(R) -> Result<T, DecodeErr
 }
 
 impl NodeClient {
-    /// Fetches one page, without retrying.
+    /// Fetches one page from a node that supports reports, without retrying.
     pub(super) async fn first_page(&self, query: &ReportQuery) -> Result<ReportReply, ApiError> {
-        match self.last(NodeRequest::Report(Box::new(query.clone())), |_, _| {}).await {
-            Err(error) if error.code == UNSUPPORTED => {
-                let message = format!("this report needs a newer node; upgrade the node first ({error})");
-                Err(ApiError { message, ..error })
-            }
-            reply => answer!(reply?, NodeReply::Report(page) => *page),
-        }
+        let request = NodeRequest::Report(Box::new(query.clone()));
+        answer!(self.last_at_upgraded(request, query.height, |_, _| {}).await?, NodeReply::Report(page) => *page)
     }
 
     /// Fetches a page at a fixed height. Any node has the same one, so this retries for the length of the timeout.

@@ -8,7 +8,7 @@ use raftbank_ledger::{Account, Asset, Balance, Day};
 use raftbank_query::{Posting, Report, wire};
 
 use super::Opening;
-use super::cursor::{self, PageCursor};
+use super::cursor::PageCursor;
 use super::pages::{convert, query};
 use crate::transport::{answer, damaged};
 use crate::{NodeClient, Span};
@@ -140,7 +140,8 @@ impl NodeClient {
     /// that the first one saw. Call [`NodeClient::catch_up`] first.
     ///
     /// # Errors
-    /// `bad_cursor` if `after` is malformed or belongs to another account or span. As [`NodeClient::postings_stream`].
+    /// `bad_cursor` if `after` is malformed or belongs to another account or span; `lagging` if the node has not
+    /// reached its height. As [`NodeClient::postings_stream`].
     pub async fn statement_page(
         &self,
         account: Account,
@@ -153,8 +154,11 @@ impl NodeClient {
         let opening =
             Opening { height: after.map(|after| after.height), ..Opening::new(PostingFilter::Movements, start) };
         let mut statement = match self.open_statement(account, span, opening).await {
-            // A node that has caught up has the height of every genuine cursor.
-            Err(error) if error.code == "lagging" => return Err(cursor::invalid()),
+            // Anyone can forge a cursor, so the message leaves out the node's height.
+            Err(error) if error.code == "lagging" && after.is_some() => {
+                let message = "this node is behind: it has not reached the block of the statement's first page";
+                return Err(ApiError { message: message.to_owned(), ..error });
+            }
             statement => statement?,
         };
         let postings = statement.take(self, limit).await?;

@@ -17,6 +17,8 @@ use tokio::sync::mpsc;
 use super::tests::{account, amount, blocks, push};
 use crate::{NodeClient, Posting, Span};
 
+mod other_nodes;
+
 /// The scripted account has this many credits of 1, two in each request.
 const ROWS: u64 = 20;
 const HEIGHT: u64 = 77;
