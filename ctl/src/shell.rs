@@ -76,7 +76,7 @@ struct Shell {
 struct InFlight {
     /// The line as entered.
     text: String,
-    effect: Effect,
+    effect: CommandEffect,
     /// Resolves to the command's output.
     task: JoinHandle<Vec<Printed>>,
     /// Other commands were in flight too, so its output is labelled with its text.
@@ -85,7 +85,7 @@ struct InFlight {
 
 /// The effect of a command that can be pipelined.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Effect {
+enum CommandEffect {
     /// Prints locally, without a request.
     Local,
     Query,
@@ -96,7 +96,7 @@ enum Effect {
     },
 }
 
-impl Effect {
+impl CommandEffect {
     /// Returns `None` if the command must wait for all earlier ones.
     fn of(verb: &Verb) -> Option<Self> {
         let payment = |from: &str, to: &str| {
@@ -185,14 +185,14 @@ impl Shell {
     }
 
     /// Waits until no command in flight matches the predicate.
-    async fn wait_for(&mut self, context: &Context, predicate: impl Fn(&Effect) -> bool) {
+    async fn wait_for(&mut self, context: &Context, predicate: impl Fn(&CommandEffect) -> bool) {
         while self.in_flight.iter().any(|command| predicate(&command.effect)) {
             self.print_next(context).await;
         }
     }
 
     /// Starts a command. Its output is buffered, and printed in order.
-    fn begin(&mut self, text: &str, effect: Effect, work: impl Future<Output = ()> + Send + 'static) {
+    fn begin(&mut self, text: &str, effect: CommandEffect, work: impl Future<Output = ()> + Send + 'static) {
         self.just_started = true;
         let is_labelled = !self.in_flight.is_empty();
         self.in_flight.iter_mut().for_each(|command| command.is_labelled = true);
@@ -206,7 +206,7 @@ impl Shell {
 
     /// Reports an invalid line, in order with the other results.
     fn reject(&mut self, text: &str, out: Out, failure: Failure) {
-        self.begin(text, Effect::Local, async move { out.failure(&failure) });
+        self.begin(text, CommandEffect::Local, async move { out.failure(&failure) });
     }
 
     /// Executes one line. Returns false to exit.
@@ -216,7 +216,7 @@ impl Shell {
             Ok(ParsedLine::Empty) => return true,
             Ok(ParsedLine::Exit) => return false,
             Ok(ParsedLine::Help) => {
-                self.begin(text, Effect::Local, async { line(HELP) });
+                self.begin(text, CommandEffect::Local, async { line(HELP) });
                 return true;
             }
             Ok(ParsedLine::Command(args)) => *args,
@@ -225,7 +225,7 @@ impl Shell {
                 return true;
             }
             Err(LineError::Arguments(error)) => {
-                self.begin(text, Effect::Local, async move {
+                self.begin(text, CommandEffect::Local, async move {
                     match out.is_json() && error.use_stderr() {
                         true => out.failure(&Failure::from_clap(&error)),
                         false => note(bounded(&error.to_string()).trim_end()),
@@ -235,7 +235,7 @@ impl Shell {
             }
         };
         let mut context = context.overridden_by(options);
-        let Some(effect) = Effect::of(&verb) else {
+        let Some(effect) = CommandEffect::of(&verb) else {
             self.wait_for(&context, |_| true).await;
             if let Err(failure) = cli::dispatch(&mut context, verb).await {
                 out.failure(&failure);
@@ -354,12 +354,12 @@ pub fn split(text: &str) -> Result<Vec<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Effect, split};
+    use super::{CommandEffect, split};
     use crate::cli;
 
-    fn effect(line: &str) -> Option<Effect> {
+    fn effect(line: &str) -> Option<CommandEffect> {
         let words = std::iter::once("bankctl").chain(line.split_whitespace());
-        Effect::of(&cli::parse(words).expect(line).verb)
+        CommandEffect::of(&cli::parse(words).expect(line).verb)
     }
 
     #[test]

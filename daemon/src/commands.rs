@@ -11,7 +11,7 @@ use crate::data_dir;
 use crate::failure::of_store;
 use crate::offline::restore::{self, Cut};
 use crate::offline::{check_config, dump, import, migrate, refound, verify};
-use crate::server::{self, Start};
+use crate::server::{self, NodeIdentity};
 
 /// Runs the command and returns the exit code.
 pub fn run(args: &Args) -> Result<u8, Failure> {
@@ -84,7 +84,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::line(imported.report(&config, args.output))?;
         return Ok(0);
     }
-    server::serve(args, &config, Start { genesis, join, keys })
+    server::serve(args, &config, NodeIdentity { genesis, join, keys })
 }
 
 fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<u8, Failure> {

@@ -39,7 +39,7 @@ const VERSION_JITTER: u64 = 1_000;
 /// The state shared by all tasks. The lock is never held across an `await`.
 #[derive(Debug)]
 pub struct Hub {
-    state: Mutex<State>,
+    state: Mutex<HubState>,
     /// Wakes the timer loop to recompute its deadline.
     reschedule: Notify,
     /// Notified when a node reports faults, or the state of the other relays.
@@ -50,7 +50,7 @@ pub struct Hub {
 }
 
 #[derive(Debug)]
-struct State {
+struct HubState {
     router: Router,
     admission: Admission,
     refusals: Refusals,
@@ -87,7 +87,7 @@ impl Hub {
             router.set_members(&cluster.roster);
         }
         Ok(Arc::new(Self {
-            state: Mutex::new(State {
+            state: Mutex::new(HubState {
                 router,
                 admission: Admission::new(cluster),
                 refusals: Refusals::default(),
@@ -145,7 +145,7 @@ impl Hub {
     }
 
     /// Applies the changes that a quorum has agreed on.
-    fn apply(&self, state: &mut State, agreed: Agreed) {
+    fn apply(&self, state: &mut HubState, agreed: Agreed) {
         if let Some(cluster) = agreed.cluster {
             let members: Vec<_> = cluster.roster.members.iter().map(|entry| entry.name.as_str()).collect();
             tracing::info!(version = cluster.roster.version, "the members are {}", members.join(", "));
@@ -352,13 +352,13 @@ impl Hub {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, HubState> {
         // A panic under the lock is a bug, but the relay keeps serving the other connections.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl HubState {
     /// Adopts another relay's faults, then reapplies the local commands that they may lack.
     fn import_faults(&mut self, faults: Faults) {
         let now = Instant::now();

@@ -11,7 +11,7 @@ use tokio::net::UnixStream;
 use super::files::{self, FileError, NodeFile};
 use super::paths::{NodePaths, instances};
 use super::unit::{self, Unit, UnitStatus};
-use super::users::{self, Caller};
+use super::users::{self, CurrentUser};
 use super::{command, in_time};
 
 /// The remedy for a file system that does not respond.
@@ -79,7 +79,7 @@ struct Installation {
 
 /// Checks the socket's permissions, the configuration, the genesis file and the data directory.
 fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<Installation, Absence> {
-    if let Some(why) = permission(socket, &Caller::now()) {
+    if let Some(why) = permission(socket, &CurrentUser::now()) {
         return Err(why);
     }
     let paths = paths.unwrap_or_else(|| NodePaths::of_socket(socket, root));
@@ -118,7 +118,7 @@ fn other_nodes(paths: &NodePaths, file: &NodeFile, root: &Path) -> Option<Absenc
 }
 
 /// Detects a socket that this user may not access.
-fn permission(socket: &Path, caller: &Caller) -> Option<Absence> {
+fn permission(socket: &Path, caller: &CurrentUser) -> Option<Absence> {
     if access(socket, Access::WRITE_OK) != Err(Errno::ACCESS) {
         return None;
     }

@@ -4,18 +4,18 @@ use nix::unistd::{Group, User};
 
 /// The user who runs this program.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Caller {
+pub struct CurrentUser {
     /// The user's name, or number.
     pub name: String,
     pub root: bool,
 }
 
-impl Caller {
+impl CurrentUser {
     pub fn now() -> Self {
         Self { name: user(rustix::process::geteuid().as_raw()), ..Self::unnamed() }
     }
 
-    /// Like [`Caller::now`], but with the numeric id as the name, which needs no disk access.
+    /// Like [`CurrentUser::now`], but with the numeric id as the name, which needs no disk access.
     pub fn unnamed() -> Self {
         let uid = rustix::process::geteuid();
         Self { name: uid.as_raw().to_string(), root: uid.is_root() }

@@ -5,7 +5,7 @@ use raftbank_ledger::{Asset, Assets};
 
 use super::ambiguities::Ambiguities;
 use super::layout::Layout;
-use super::records::Record;
+use super::records::CsvRecord;
 use super::{at_line, currency, quoted};
 use crate::failure::Failure;
 
@@ -89,7 +89,7 @@ impl Ignored {
         Self(layout.ignored.iter().map(contents).collect())
     }
 
-    pub fn note(&mut self, record: &Record) {
+    pub fn note(&mut self, record: &CsvRecord) {
         for column in self.0.iter_mut().take_while(|column| column.at < record.cells.len()) {
             let text = record.cells[column.at].value();
             if text.is_empty() {
@@ -119,7 +119,7 @@ impl Ignored {
         self.0.iter().try_for_each(|column| column.check_marks(ambiguities))
     }
 
-    pub fn codes(&self, record: &Record) -> Vec<CurrencyCell> {
+    pub fn codes(&self, record: &CsvRecord) -> Vec<CurrencyCell> {
         let columns = self.0.iter().take_while(|column| column.at < record.cells.len());
         let columns = columns
             .filter(|column| column.has_currency_title || (column.codes > 0 && 2 * column.codes >= column.filled));

@@ -8,7 +8,7 @@ use raftbank_client::account;
 use raftbank_ledger::Account;
 
 use super::options::{self, Column, FileArgs};
-use super::records::{Cell, Record, Records, Syntax};
+use super::records::{Cell, CsvRecord, Records, Syntax};
 use super::text::Text;
 use super::{Schema, amount, at_line, quoted};
 use crate::failure::Failure;
@@ -71,7 +71,7 @@ impl Layout {
         let preamble_lines = args.skip_lines.unwrap_or(0);
         let mut layout = Self { syntax, columns, is_named, payer, ignored: Vec::new(), preamble_lines };
         layout.check(&layout.columns).map_err(|why| Failure::usage("usage", format!("--columns: {why}")))?;
-        let Start { mut titles, line, is_header } = layout.find_start(text, args.delimiter)?;
+        let TableStart { mut titles, line, is_header } = layout.find_start(text, args.delimiter)?;
         if is_header {
             let mut records = Records::new(text.lines_after(line - 1)?, layout.syntax);
             if let Some(header) = records.next().transpose()? {
@@ -108,7 +108,7 @@ impl Layout {
     }
 
     /// The record would be a header or a payment with `--from`.
-    pub fn lacks_payer(&self, record: &Record) -> bool {
+    pub fn lacks_payer(&self, record: &CsvRecord) -> bool {
         let cells: Vec<&str> = record.cells.iter().map(Cell::value).collect();
         let columns = columns(&cells, true);
         let is_header = REQUIRED.map(|column| columns.contains(&column)) == [false, true, true];
@@ -123,12 +123,12 @@ impl Layout {
         self.columns.iter().position(|other| *other == column)
     }
 
-    pub fn cell<'a>(&self, record: &'a Record, column: Column) -> Option<&'a Cell> {
+    pub fn cell<'a>(&self, record: &'a CsvRecord, column: Column) -> Option<&'a Cell> {
         record.cells.get(self.position(column)?)
     }
 
     /// The value in a column; empty if the cell is omitted.
-    pub fn value<'a>(&self, record: &'a Record, column: Column) -> &'a str {
+    pub fn value<'a>(&self, record: &'a CsvRecord, column: Column) -> &'a str {
         self.cell(record, column).map_or("", Cell::value)
     }
 
@@ -138,7 +138,7 @@ impl Layout {
     }
 
     /// Refuses a record that lacks a required cell, or has values beyond the last column.
-    pub fn check_width(&self, record: &Record) -> Result<(), Failure> {
+    pub fn check_width(&self, record: &CsvRecord) -> Result<(), Failure> {
         let width = record.cells.len();
         let too_wide = record.cells.iter().skip(self.columns.len()).any(|cell| !cell.value().is_empty());
         if !too_wide && self.required().iter().all(|column| self.cell(record, *column).is_some()) {
@@ -199,7 +199,7 @@ impl Layout {
     }
 
     /// Sets the delimiter. If nothing is recognised, the table starts at the first text, whose error then says why.
-    fn find_start(&mut self, text: &mut Text, mut delimiter: Option<char>) -> Result<Start, Failure> {
+    fn find_start(&mut self, text: &mut Text, mut delimiter: Option<char>) -> Result<TableStart, Failure> {
         let mut lines = text.lines_after(self.preamble_lines)?;
         let mut titles: Vec<(u64, String)> = Vec::new();
         while titles.len() <= TITLES_MAX
@@ -218,7 +218,7 @@ impl Layout {
                 let is_header = self.is_header(cells.iter().map(String::as_str));
                 self.guess_payer_column(&cells);
                 if is_header || self.is_payment(&cells) {
-                    return Ok(Start { titles, line: lines.number, is_header });
+                    return Ok(TableStart { titles, line: lines.number, is_header });
                 }
             }
             titles.push((lines.number, line));
@@ -226,7 +226,7 @@ impl Layout {
         let first = titles.iter().find(|(_, title)| !is_comment(title)).or(titles.first());
         let count = |candidate: &char| first.map_or(0, |(_, title)| title.matches(*candidate).count());
         self.syntax.delimiter = delimiter.or(DELIMITERS.into_iter().rev().max_by_key(count)).unwrap_or(',');
-        Ok(Start { line: first.map_or(lines.number + 1, |(line, _)| *line), titles: Vec::new(), is_header: false })
+        Ok(TableStart { line: first.map_or(lines.number + 1, |(line, _)| *line), titles: Vec::new(), is_header: false })
     }
 
     /// Whether a line is a comment, or a single cell that is not a payment under any other delimiter.
@@ -241,7 +241,7 @@ impl Layout {
         is_comment(line) || (cells == 1 && (!self.is_payment(&words) || (has_year && is_prose)))
     }
 
-    fn name_columns(&mut self, header: &Record, schema: &Schema, warnings: &mut Vec<String>) -> Result<(), String> {
+    fn name_columns(&mut self, header: &CsvRecord, schema: &Schema, warnings: &mut Vec<String>) -> Result<(), String> {
         let titles: Vec<&str> = header.cells.iter().map(Cell::value).collect();
         let columns = columns(&titles, self.payer.is_some() && !self.is_named);
         if self.is_named {
@@ -279,7 +279,7 @@ impl Layout {
 }
 
 /// The first line of the table, and the lines with text above it.
-struct Start {
+struct TableStart {
     titles: Vec<(u64, String)>,
     line: u64,
     is_header: bool,

@@ -44,7 +44,7 @@ impl Cell {
 }
 
 #[derive(Debug)]
-pub struct Record {
+pub struct CsvRecord {
     /// Its first line.
     pub line: u64,
     pub cells: Vec<Cell>,
@@ -63,7 +63,7 @@ impl<R: BufRead> Records<R> {
         Self { lines, syntax }
     }
 
-    fn record(&mut self) -> Result<Option<Record>, Failure> {
+    fn record(&mut self) -> Result<Option<CsvRecord>, Failure> {
         let Some(mut source) = self.lines.text()? else { return Ok(None) };
         let Syntax { delimiter, quotes } = self.syntax;
         let ends = [delimiter, '\r', '\n'];
@@ -92,7 +92,7 @@ impl<R: BufRead> Records<R> {
                 at = end;
             }
             if !source[at..].starts_with(delimiter) {
-                return Ok(Some(Record { line, cells, source }));
+                return Ok(Some(CsvRecord { line, cells, source }));
             }
             at += 1;
         }
@@ -126,7 +126,7 @@ impl<R: BufRead> Records<R> {
 }
 
 impl<R: BufRead> Iterator for Records<R> {
-    type Item = Result<Record, Failure>;
+    type Item = Result<CsvRecord, Failure>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {

@@ -9,7 +9,7 @@ use super::ignored::CurrencyCell;
 use super::layout::{COLUMNS_HINT, Layout, PAYER_HINT};
 use super::options::{Allow, Column, DecimalMark};
 use super::pricing::Parties;
-use super::records::{Cell, Record};
+use super::records::{Cell, CsvRecord};
 use super::split::Split;
 use super::survey::Conventions;
 use super::{RowFormat, at_line, currency, date, quoted, shift};
@@ -50,7 +50,7 @@ pub struct Row {
 }
 
 impl Row {
-    pub(super) fn read(record: &Record, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
+    pub(super) fn read(record: &CsvRecord, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
         let split = match format.args.allows(Allow::NumberAfterAmount) {
             true => None,
             false => Split::find(record, format, &conventions.next_column, conventions.mark),
@@ -66,7 +66,7 @@ impl Row {
         Ok(Self { split: split.map(Box::new), ..row })
     }
 
-    fn from_cells(record: &Record, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
+    fn from_cells(record: &CsvRecord, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
         let layout = &format.layout;
         let value = |column| layout.value(record, column);
         layout.check_width(record)?;
@@ -229,7 +229,7 @@ fn number(text: &str, layout: &Layout, mark: Option<DecimalMark>) -> Result<(Str
 
 /// Spaces around an unquoted memo are padding, except where release 0.2.0 kept them: in a comma-separated row without
 /// other padding. The memo is part of the request, so a file that is run again after an upgrade must give the same one.
-fn memo(record: &Record, layout: &Layout) -> Result<String, Failure> {
+fn memo(record: &CsvRecord, layout: &Layout) -> Result<String, Failure> {
     let Some(cell) = layout.cell(record, Column::Memo) else { return Ok(String::new()) };
     let is_plain_row = layout.syntax.delimiter == ',' && record.cells.iter().filter(|cell| cell.is_padded).count() <= 1;
     let memo = if cell.is_quoted || is_plain_row { &cell.text } else { cell.value() };
@@ -255,7 +255,7 @@ fn totals_row(failure: Failure) -> Failure {
 }
 
 /// Rewords the error if the row is not meant as a payment at all, or lacks its payer.
-fn explained(failure: Failure, record: &Record, layout: &Layout) -> Failure {
+fn explained(failure: Failure, record: &CsvRecord, layout: &Layout) -> Failure {
     let values = || record.cells.iter().map(Cell::value);
     let first = values().find(|value| !value.is_empty()).unwrap_or_default().to_lowercase();
     let [from, to] = [Column::From, Column::To].map(|column| layout.value(record, column));

@@ -5,12 +5,12 @@ use super::amount::{is_number, plain};
 use super::layout::Layout;
 use super::options::{Column, DecimalMark};
 use super::quoted;
-use super::records::Record;
+use super::records::CsvRecord;
 
 pub const HINT: &str = "put cells with a comma in quotes; if the row is right: --allow number-after-amount";
 
 /// The other reading of a row whose real amount may be in the next cell.
-pub fn other_reading(record: &Record, layout: &Layout) -> Option<String> {
+pub fn other_reading(record: &CsvRecord, layout: &Layout) -> Option<String> {
     let at = layout.position(Column::Amount).filter(|_| layout.syntax.delimiter == ',')?;
     let [before, amount, next] = record.cells.get(at.checked_sub(1)?..at + 2)? else { return None };
     let is_free_text = |column: &Column| matches!(column, Column::Memo | Column::Skip);

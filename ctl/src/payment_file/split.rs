@@ -11,7 +11,7 @@ use super::ambiguities::Ambiguities;
 use super::amount::{is_digits, plain, split_unit};
 use super::layout::Layout;
 use super::options::{Column, DecimalMark};
-use super::records::{Cell, Record};
+use super::records::{Cell, CsvRecord};
 use super::{RowFormat, currency, quoted};
 use crate::failure::Failure;
 
@@ -53,7 +53,7 @@ struct Evidence {
 
 impl Split {
     pub(super) fn find(
-        record: &Record,
+        record: &CsvRecord,
         format: &RowFormat,
         others: &NextColumn,
         mark: Option<DecimalMark>,
@@ -190,7 +190,7 @@ struct Pair<'a> {
 }
 
 impl<'a> Pair<'a> {
-    fn of(record: &'a Record, layout: &Layout) -> Option<Self> {
+    fn of(record: &'a CsvRecord, layout: &Layout) -> Option<Self> {
         let at = layout.position(Column::Amount)? + 1;
         let (amount, tail) = (record.cells.get(at - 1)?, Tail::of(record.cells.get(at)?)?);
         let (written, delimiter) = (amount.value(), layout.syntax.delimiter);
@@ -213,7 +213,7 @@ impl<'a> Pair<'a> {
     }
 
     /// A split moves the later cells to the right, so the accounts among them must be found there.
-    fn can_shift(&self, record: &Record, layout: &Layout, cells: usize) -> bool {
+    fn can_shift(&self, record: &CsvRecord, layout: &Layout, cells: usize) -> bool {
         let accounts = [Column::From, Column::To].into_iter().filter_map(|column| layout.position(column));
         accounts
             .filter(|at| *at >= self.at)
@@ -221,7 +221,7 @@ impl<'a> Pair<'a> {
     }
 
     /// The text with the cells after the tail that continue it too, as in `1,250,000`.
-    fn with_further_groups(&self, record: &Record, layout: &Layout) -> Option<String> {
+    fn with_further_groups(&self, record: &CsvRecord, layout: &Layout) -> Option<String> {
         let (mut text, mut number, mut longest) = (self.text(), self.number(), None);
         let tails = record.cells[self.at + 1..].iter().map_while(Tail::of).take(8);
         for (count, tail) in (2..).zip(tails).filter(|_| self.tail.suffix.is_empty()) {
@@ -286,7 +286,7 @@ struct LongNumbers {
 }
 
 impl NextColumn {
-    pub fn note(&mut self, record: &Record, layout: &Layout) {
+    pub fn note(&mut self, record: &CsvRecord, layout: &Layout) {
         self.rows += 1;
         let amount = layout.value(record, Column::Amount);
         let text = layout.position(Column::Amount).map_or("", |at| value(record, at + 1));
@@ -330,7 +330,7 @@ impl NextColumn {
     }
 
     /// Returns why a bare number is out of place at `at`. Only an `id` column or a counter may hold one.
-    fn lacks_numbers(&self, record: &Record, format: &RowFormat, at: usize) -> Option<&'static str> {
+    fn lacks_numbers(&self, record: &CsvRecord, format: &RowFormat, at: usize) -> Option<&'static str> {
         let layout = &format.layout;
         let (number, next) = (value(record, at), value(record, at + 1));
         let is_id = layout.columns.get(at) == Some(&Column::Id);
@@ -353,7 +353,7 @@ impl NextColumn {
     }
 
     /// Returns the evidence, from the other ids and the rest of the row, that a number in the id column is not an id.
-    fn contradicts(&self, pair: &Pair<'_>, record: &Record, layout: &Layout) -> Option<&'static str> {
+    fn contradicts(&self, pair: &Pair<'_>, record: &CsvRecord, layout: &Layout) -> Option<&'static str> {
         if layout.columns.get(pair.at) != Some(&Column::Id) || !is_digits(pair.tail.text) {
             return None;
         }
@@ -380,6 +380,6 @@ impl NextColumn {
     }
 }
 
-fn value(record: &Record, at: usize) -> &str {
+fn value(record: &CsvRecord, at: usize) -> &str {
     record.cells.get(at).map_or("", Cell::value)
 }

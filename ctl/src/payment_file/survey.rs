@@ -4,7 +4,7 @@ use super::amount::{self, Ambiguous};
 use super::date::{self, ORDERS};
 use super::ignored::Ignored;
 use super::options::{Allow, Column, DateOrder, DecimalMark};
-use super::records::Record;
+use super::records::CsvRecord;
 use super::split::NextColumn;
 use super::text::Text;
 use super::{RowFormat, at_line, quoted};
@@ -58,7 +58,7 @@ pub(super) fn run(text: &mut Text, format: &RowFormat, warnings: &mut Vec<String
 }
 
 impl Conventions {
-    fn note(&mut self, record: &Record, RowFormat { args, layout, .. }: &RowFormat) -> Result<(), Failure> {
+    fn note(&mut self, record: &CsvRecord, RowFormat { args, layout, .. }: &RowFormat) -> Result<(), Failure> {
         self.rows += 1;
         self.next_column.note(record, layout);
         self.ignored.note(record);

@@ -168,10 +168,15 @@ impl<R: BufRead> Lines<R> {
 
 /// The input as UTF-8, without its byte order mark.
 fn decoded(input: impl BufRead, encoding: &'static Encoding) -> impl BufRead {
-    BufReader::new(Decoded { input, decoder: encoding.new_decoder_with_bom_removal(), ended: false, malformed: false })
+    BufReader::new(DecodedText {
+        input,
+        decoder: encoding.new_decoder_with_bom_removal(),
+        ended: false,
+        malformed: false,
+    })
 }
 
-struct Decoded<R> {
+struct DecodedText<R> {
     input: R,
     decoder: Decoder,
     ended: bool,
@@ -179,7 +184,7 @@ struct Decoded<R> {
     malformed: bool,
 }
 
-impl<R: BufRead> Read for Decoded<R> {
+impl<R: BufRead> Read for DecodedText<R> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         while !self.ended && !self.malformed {
             let bytes = self.input.fill_buf()?;

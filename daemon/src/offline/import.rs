@@ -12,7 +12,7 @@ use crate::args::Output;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::offline::chain_writer::ChainWriter;
-use crate::offline::progress::Progress;
+use crate::offline::progress::ProgressLine;
 use crate::offline::staging;
 
 /// The result of an import.
@@ -69,7 +69,7 @@ fn fill(
             genesis.cluster_id
         )));
     }
-    let (mut writer, mut progress) = (ChainWriter::create(dir, config, genesis)?, Progress::new("imported", None));
+    let (mut writer, mut progress) = (ChainWriter::create(dir, config, genesis)?, ProgressLine::new("imported", None));
     for block in blocks {
         let block = block.map_err(unreadable)?;
         writer.append(&block).map_err(|failure| match failure {

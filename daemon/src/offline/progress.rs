@@ -8,7 +8,7 @@ use raftbank_service::output;
 use crate::format::grouped;
 
 /// Rewrites one line on a terminal. Elsewhere it prints a line every ten seconds.
-pub struct Progress {
+pub struct ProgressLine {
     verb: &'static str,
     total: Option<u64>,
     is_terminal: bool,
@@ -16,7 +16,7 @@ pub struct Progress {
     is_line_open: bool,
 }
 
-impl Progress {
+impl ProgressLine {
     /// For lines such as `restored 1,200 of 5,000 blocks`.
     pub fn new(verb: &'static str, total: Option<u64>) -> Self {
         Self { verb, total, is_terminal: std::io::stderr().is_terminal(), shown: Instant::now(), is_line_open: false }
@@ -38,7 +38,7 @@ impl Progress {
     }
 }
 
-impl Drop for Progress {
+impl Drop for ProgressLine {
     fn drop(&mut self) {
         if self.is_line_open {
             output::status("\r\x1b[K");

@@ -16,7 +16,7 @@ use crate::data_dir;
 use crate::data_dir::corruption_flag;
 use crate::failure::{invalid, of_store};
 use crate::offline::chain_writer::ChainWriter;
-use crate::offline::progress::Progress;
+use crate::offline::progress::ProgressLine;
 use crate::offline::staging;
 use crate::random;
 
@@ -51,7 +51,7 @@ fn fill(config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<(State, H
     let (old_store, reader, found) = SledStore::open(dir, &expected).map_err(of_store)?;
     let (number, committed) = (found.meta.number, found.state.tip().height);
     let (mut writer, mut progress) =
-        (ChainWriter::create(new, config, genesis)?, Progress::new("copied", Some(committed)));
+        (ChainWriter::create(new, config, genesis)?, ProgressLine::new("copied", Some(committed)));
     for record in reader.walk(1, READ_BYTES) {
         let Some(entry) = record.map_err(of_store)?.entry else { continue };
         let block = Block::decode(&entry).map_err(|error| invalid(&error.clone().into(), error.to_string()))?;

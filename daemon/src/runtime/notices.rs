@@ -17,12 +17,12 @@ const SUMMARY_EVERY: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub struct Notices {
     waiting: Vec<Notice>,
-    blocks: Option<Blocks>,
+    blocks: Option<BlockSummary>,
 }
 
 /// The blocks committed since the last summary.
 #[derive(Debug)]
-struct Blocks {
+struct BlockSummary {
     since: Instant,
     blocks: u64,
     requests: usize,
@@ -33,8 +33,12 @@ impl Notices {
     /// Queues a notice for [`Notices::log`]. Below debug level, blocks are only counted.
     pub fn add(&mut self, notice: Notice) {
         if let Notice::Committed { height, requests, .. } = notice {
-            let blocks =
-                self.blocks.get_or_insert_with(|| Blocks { since: Instant::now(), blocks: 0, requests: 0, height });
+            let blocks = self.blocks.get_or_insert_with(|| BlockSummary {
+                since: Instant::now(),
+                blocks: 0,
+                requests: 0,
+                height,
+            });
             blocks.blocks += 1;
             blocks.requests += requests;
             blocks.height = height;
@@ -57,7 +61,7 @@ impl Notices {
 
     /// Logs a summary of the committed blocks, if one is due or the node has stopped.
     pub fn log_summary(&mut self, has_ended: bool) {
-        if let Some(Blocks { blocks, requests, height, .. }) =
+        if let Some(BlockSummary { blocks, requests, height, .. }) =
             self.blocks.take_if(|blocks| has_ended || blocks.since.elapsed() >= SUMMARY_EVERY)
         {
             tracing::info!(blocks, requests, height, "blocks committed");

@@ -28,14 +28,14 @@ use crate::failure::of_store;
 use crate::runtime::{WORKER_EVENTS_MAX, WorkerEvent};
 
 /// The node's identity and credentials.
-pub struct Start {
+pub struct NodeIdentity {
     pub genesis: GenesisBlock,
     pub join: Option<Join>,
     pub keys: Vec<SignerKey>,
 }
 
 /// Runs the node until it stops, and returns the exit code.
-pub fn serve(args: &Args, config: &Config, start: Start) -> Result<u8, Failure> {
+pub fn serve(args: &Args, config: &Config, start: NodeIdentity) -> Result<u8, Failure> {
     let about = [("NODE", config.node.id.as_str())];
     let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir)?;
     let data_dir = &config.node.data_dir;
@@ -54,7 +54,7 @@ pub fn serve(args: &Args, config: &Config, start: Start) -> Result<u8, Failure> 
 }
 
 /// Opens the data directory and runs the node on it.
-fn open_and_run(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result<NodeExit, Failure> {
+fn open_and_run(args: &Args, config: &Config, start: NodeIdentity, logging: &Logging) -> Result<NodeExit, Failure> {
     let started = Instant::now();
     let (relays, secret) = relays::resolve(config, start.join.as_ref())?;
     let dir = &config.node.data_dir;

@@ -8,7 +8,7 @@ use raftbank_client::ledger::{Author, Hash, RequestId};
 use raftbank_client::text::visible;
 use raftbank_service::Failure;
 
-use super::document::{Document, Entry, State};
+use super::document::{Document, ParseResult, TokenTable};
 use super::storage::{self, LOAD_BYTES_MAX, WRITE_BYTES_MAX};
 use super::{Expiry, Token, Tokens, secret};
 use crate::args::AddArgs;
@@ -170,13 +170,13 @@ pub fn list(path: &Path) -> Result<(String, Tokens), Failure> {
     Ok((rows.iter().map(line).collect(), Tokens::of(&document)))
 }
 
-fn row(entry: &Entry) -> [String; 6] {
+fn row(entry: &TokenTable) -> [String; 6] {
     let joined = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(",") };
     let name = visible(entry.name().unwrap_or("?")).to_string();
     let ids = entry.ids().map_or_else(|| "-".to_owned(), |ids| format!("{ids}..."));
     let Token { rights, expires, .. } = match &entry.state {
-        State::Valid(token) => &**token,
-        State::Disabled { problem, .. } => {
+        ParseResult::Valid(token) => &**token,
+        ParseResult::Disabled { problem, .. } => {
             let state = if problem.is_some() { "(invalid)" } else { "(disabled)" };
             return [&name, state, "-", "-", &ids, "-"].map(str::to_owned);
         }
@@ -201,9 +201,11 @@ fn row(entry: &Entry) -> [String; 6] {
 fn find(path: &Path, document: &Document, name: &str) -> Result<(usize, Token), Failure> {
     let at = document.entries.iter().position(|entry| entry.is_named(name)).ok_or_else(|| unknown(name))?;
     let why = match &document.entries[at].state {
-        State::Valid(token) => return Ok((at, (**token).clone())),
-        State::Disabled { problem: Some(problem), .. } => format!("{problem}; correct it, or revoke token {name}"),
-        State::Disabled { problem: None, .. } => {
+        ParseResult::Valid(token) => return Ok((at, (**token).clone())),
+        ParseResult::Disabled { problem: Some(problem), .. } => {
+            format!("{problem}; correct it, or revoke token {name}")
+        }
+        ParseResult::Disabled { problem: None, .. } => {
             format!("an older version has rewritten the file and disabled token {name}; revoke it and add it again")
         }
     };

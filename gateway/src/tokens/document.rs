@@ -28,22 +28,22 @@ pub struct Document {
     head: String,
     /// Id prefixes of revoked tokens. Only a token that is created with one may use it.
     pub reserved: Vec<RequestId>,
-    pub entries: Vec<Entry>,
+    pub entries: Vec<TokenTable>,
     unknown_keys: Vec<String>,
     /// Why a gateway refuses the whole file: it may be a botched copy.
     pub fatal: Option<String>,
 }
 
 /// One `[[token]]`, with the comments directly above it.
-pub struct Entry {
+pub struct TokenTable {
     text: String,
     /// The number of its first line.
     line: usize,
-    pub state: State,
+    pub state: ParseResult,
 }
 
 /// The result of parsing an entry.
-pub enum State {
+pub enum ParseResult {
     Valid(Box<Token>),
     /// It does not work. `problem` is `None` if the cause is a rewrite by an older version.
     Disabled {
@@ -75,7 +75,7 @@ impl Document {
         let mut line = 1 + head.matches('\n').count();
         for text in sections {
             let state = read_entry(text, line, &mut document.fatal);
-            document.entries.push(Entry { text: text.to_owned(), line, state });
+            document.entries.push(TokenTable { text: text.to_owned(), line, state });
             line += text.matches('\n').count();
         }
         document.disable_shared_names();
@@ -97,7 +97,10 @@ impl Document {
 
     fn disable_shared_names(&mut self) {
         let mut counts = HashMap::<String, usize>::new();
-        self.entries.iter().filter_map(Entry::name).for_each(|name| *counts.entry(name.to_owned()).or_default() += 1);
+        self.entries
+            .iter()
+            .filter_map(TokenTable::name)
+            .for_each(|name| *counts.entry(name.to_owned()).or_default() += 1);
         for entry in &mut self.entries {
             if entry.token().is_some_and(|token| token.needs_unique_name() && counts[token.name.as_str()] > 1) {
                 let problem = format!("line {}: `name`: another token has the same name", entry.line);
@@ -108,8 +111,8 @@ impl Document {
 
     /// Every mistake, with its line and key.
     pub fn problems(&self) -> Vec<String> {
-        let of_entry = |entry: &Entry| match &entry.state {
-            State::Disabled { name, problem: Some(problem), .. } => {
+        let of_entry = |entry: &TokenTable| match &entry.state {
+            ParseResult::Disabled { name, problem: Some(problem), .. } => {
                 let token = name.as_ref().map_or("this token".to_owned(), |name| format!("token {}", visible(name)));
                 Some(format!("{problem} ({token} does not work)"))
             }
@@ -127,12 +130,12 @@ impl Document {
         }
         let last = self.entries.last().map_or(&self.head, |entry| &entry.text);
         let text = if last.ends_with("\n\n") { "" } else { "\n" }.to_owned() + &entry::render(&token);
-        self.entries.push(Entry { text, line: 0, state: State::Valid(Box::new(token)) });
+        self.entries.push(TokenTable { text, line: 0, state: ParseResult::Valid(Box::new(token)) });
     }
 
     /// Removes every entry with this name, and keeps their ids reserved. Returns whether there was one.
     pub fn remove(&mut self, name: &str) -> bool {
-        let removed: Vec<Entry> = self.entries.extract_if(.., |entry| entry.is_named(name)).collect();
+        let removed: Vec<TokenTable> = self.entries.extract_if(.., |entry| entry.is_named(name)).collect();
         for entry in &removed {
             // Without its header, the next token is part of this entry. Its text is kept for the repair.
             if strings(&entry.text).filter(|(key, _)| key == "name").count() > 1 {
@@ -182,23 +185,23 @@ impl fmt::Display for Document {
     }
 }
 
-impl Entry {
+impl TokenTable {
     /// Its token, if that works.
     pub fn token(&self) -> Option<&Token> {
-        if let State::Valid(token) = &self.state { Some(token) } else { None }
+        if let ParseResult::Valid(token) = &self.state { Some(token) } else { None }
     }
 
     pub fn name(&self) -> Option<&str> {
         match &self.state {
-            State::Valid(token) => Some(token.name.as_str()),
-            State::Disabled { name, .. } => name.as_deref(),
+            ParseResult::Valid(token) => Some(token.name.as_str()),
+            ParseResult::Disabled { name, .. } => name.as_deref(),
         }
     }
 
     pub fn ids(&self) -> Option<&RequestId> {
         match &self.state {
-            State::Valid(token) => token.ids.as_ref(),
-            State::Disabled { ids, .. } => ids.as_ref(),
+            ParseResult::Valid(token) => token.ids.as_ref(),
+            ParseResult::Disabled { ids, .. } => ids.as_ref(),
         }
     }
 
@@ -213,7 +216,7 @@ impl Entry {
     /// Replaces its token.
     pub fn set(&mut self, token: Token) {
         let comments: String = self.text.split_inclusive('\n').take_while(|line| is_comment(line)).collect();
-        (self.text, self.state) = (comments + &entry::render(&token), State::Valid(Box::new(token)));
+        (self.text, self.state) = (comments + &entry::render(&token), ParseResult::Valid(Box::new(token)));
     }
 }
 
@@ -252,9 +255,9 @@ fn expand_inline_tokens(head: &str) -> Option<String> {
 }
 
 /// A syntax error also goes into `fatal`, unless that holds an earlier one.
-fn read_entry(text: &str, line: usize, fatal: &mut Option<String>) -> State {
+fn read_entry(text: &str, line: usize, fatal: &mut Option<String>) -> ParseResult {
     match toml::from_str(text).map(Section::token) {
-        Ok(Ok(Some(token))) => State::Valid(Box::new(token)),
+        Ok(Ok(Some(token))) => ParseResult::Valid(Box::new(token)),
         Ok(Ok(None)) => disabled(text, None),
         Ok(Err(why)) => disabled(text, Some(format!("line {line}: {why}"))),
         Err(error) => {
@@ -267,9 +270,13 @@ fn read_entry(text: &str, line: usize, fatal: &mut Option<String>) -> State {
     }
 }
 
-fn disabled(text: &str, problem: Option<String>) -> State {
+fn disabled(text: &str, problem: Option<String>) -> ParseResult {
     let value = |wanted: &str| strings(text).find(|(key, _)| key == wanted).map(|(_, value)| value);
-    State::Disabled { name: value("name"), ids: value("ids").and_then(|ids| RequestId::parse(&ids).ok()), problem }
+    ParseResult::Disabled {
+        name: value("name"),
+        ids: value("ids").and_then(|ids| RequestId::parse(&ids).ok()),
+        problem,
+    }
 }
 
 /// The `key = value` lines of a text that need not be valid TOML, without quotes and comments.

@@ -35,7 +35,7 @@ pub enum Route {
 /// A write or a linearizable read. Followers forward only these.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LeaderRequest {
-    Write { write: Write, balances: bool, timeout_ms: u32 },
+    Write { write: EncodedWrite, balances: bool, timeout_ms: u32 },
     Batch { requests: Vec<u8>, by: String, timeout_ms: u32 },
     ChangeMembers { request: Vec<u8>, by: String, force: bool, timeout_ms: u32 },
     Finalize { id: String, level: u32, force: bool, timeout_ms: u32 },
@@ -52,7 +52,7 @@ impl LeaderRequest {
 
 /// An encoded ledger request, its author, and whether it refunds whatever is left of a payment.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Write {
+pub struct EncodedWrite {
     pub request: Vec<u8>,
     pub by: String,
     pub is_remainder: bool,
@@ -82,7 +82,7 @@ pub enum LocalRequest {
     ExpiredHolds { after: (u64, String), until_ms: u64 },
     Refunded(Vec<String>),
     RefundTotals(Vec<String>),
-    DryRun { write: Write, is_explained: bool },
+    DryRun { write: EncodedWrite, is_explained: bool },
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -132,11 +132,11 @@ impl From<NodeRequest> for Routed {
             route
         };
         let write = |request, by, is_remainder, balances, timeout_ms| {
-            Leader(W::Write { write: Write { request, by, is_remainder }, balances, timeout_ms })
+            Leader(W::Write { write: EncodedWrite { request, by, is_remainder }, balances, timeout_ms })
         };
         let read = |read, local, timeout_ms| Leader(W::Read { read, local, timeout_ms });
         let dry_run = |request, by, is_remainder, is_explained| {
-            Local(L::DryRun { write: Write { request, by, is_remainder }, is_explained })
+            Local(L::DryRun { write: EncodedWrite { request, by, is_remainder }, is_explained })
         };
         let route = match request {
             N::Write { request, by, timeout_ms } => write(request, by, false, false, timeout_ms),

@@ -102,7 +102,7 @@ pub fn with_digest(position: Position, row: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// A row, decoded up to a position.
-struct Decoded {
+struct DecodedRow {
     opening: Option<AccountState>,
     closing: Option<AccountState>,
     first: Position,
@@ -113,7 +113,12 @@ struct Decoded {
 /// Calls `each` with the mentions of a row up to and including `through`. With `may_sum`, it uses the digest if that
 /// ends no later.
 #[inline]
-fn decode((key, row): &Row, through: Position, may_sum: bool, mut each: impl FnMut(Mention)) -> Result<Decoded, Error> {
+fn decode(
+    (key, row): &Row,
+    through: Position,
+    may_sum: bool,
+    mut each: impl FnMut(Mention),
+) -> Result<DecodedRow, Error> {
     let mut read = || {
         let position = Position(keys::suffix(key));
         let Parsed { digest, opening, first, mut lines, day, mentions } = parse(position, row)?;
@@ -129,7 +134,7 @@ fn decode((key, row): &Row, through: Position, may_sum: bool, mut each: impl FnM
                 each(mention);
             }
         })?;
-        Some(Decoded { opening, closing: last_terms.map(|state| state.with_balance(balance)), first, lines })
+        Some(DecodedRow { opening, closing: last_terms.map(|state| state.with_balance(balance)), first, lines })
     };
     read().ok_or_else(|| Error::malformed("row of postings"))
 }
@@ -165,7 +170,7 @@ impl View {
         Ok(Box::new(move |batch| {
             let Some(row) = (if is_done { None } else { rows.next().transpose()? }) else { return Ok(false) };
             let (position, length) = (Position(keys::suffix(&row.0)), batch.len());
-            let Decoded { opening, closing, .. } =
+            let DecodedRow { opening, closing, .. } =
                 decode(&row, to, reading == Reading::Summed && position >= from, |mention| {
                     if mention.position >= from {
                         batch.push(mention);
@@ -184,7 +189,7 @@ impl View {
     }
 
     /// The row that holds the account's last posting up to and including a position, decoded up to there.
-    fn decoded_through(&self, account: &Account, position: Position) -> Result<Option<Decoded>, Error> {
+    fn decoded_through(&self, account: &Account, position: Position) -> Result<Option<DecodedRow>, Error> {
         let position = position.min(Position::end_of(self.height()));
         let row = self.last_row(&keys::named(keys::POSTINGS, account.as_str()), position.0, position.height())?;
         row.map(|row| decode(&row, position, true, drop)).transpose()

@@ -7,13 +7,13 @@ use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::asset::Asset;
 use crate::blinding::Seed;
-use crate::index::{Index, ShortHash};
+use crate::index::{HashIndex, ShortHash};
 use crate::names::Account;
 use crate::totals::{Prefix, Totals};
 
 /// An account's name and state. Flattening the state saves a quarter of the memory.
 #[derive(Clone, Debug)]
-struct Row {
+struct AccountRow {
     name: Account,
     balance: Balance,
     asset: Asset,
@@ -39,7 +39,7 @@ fn word(name_prefix: [u8; NAME_PREFIX_BYTES]) -> u128 {
     u128::from_le_bytes(bytes)
 }
 
-impl Row {
+impl AccountRow {
     fn state(&self) -> AccountState {
         AccountState { balance: self.balance, asset: self.asset, overdraft: self.overdraft }
     }
@@ -50,22 +50,22 @@ const CHUNK: usize = 1 << 10;
 
 /// Rows by number, in copy-on-write chunks: a clone costs one pointer per chunk, and growing moves no row.
 #[derive(Clone, Debug, Default)]
-struct Rows(Vec<Arc<Vec<Row>>>);
+struct Rows(Vec<Arc<Vec<AccountRow>>>);
 
 impl Rows {
     fn len(&self) -> usize {
         self.0.last().map_or(0, |last| (self.0.len() - 1) * CHUNK + last.len())
     }
 
-    fn at(&self, number: u32) -> &Row {
+    fn at(&self, number: u32) -> &AccountRow {
         &self.0[number as usize / CHUNK][number as usize % CHUNK]
     }
 
-    fn at_mut(&mut self, number: u32) -> &mut Row {
+    fn at_mut(&mut self, number: u32) -> &mut AccountRow {
         &mut Arc::make_mut(&mut self.0[number as usize / CHUNK])[number as usize % CHUNK]
     }
 
-    fn push(&mut self, row: Row) {
+    fn push(&mut self, row: AccountRow) {
         match self.0.last_mut() {
             Some(last) if last.len() < CHUNK => Arc::make_mut(last).push(row),
             _ => self.0.push(Arc::new(vec![row])),
@@ -137,7 +137,7 @@ impl AccountSnapshot {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Accounts {
     rows: Rows,
-    index: Index,
+    index: HashIndex,
     /// Running totals by asset, so that a page of accounts need not add up all of them.
     sums: BTreeMap<Asset, Balance>,
 }
@@ -192,7 +192,7 @@ impl Accounts {
         let sum = self.sums.entry(asset).or_default();
         *sum = sum.wrapping_add(balance);
         let name_prefix = name_prefix_of(account.as_str().as_bytes());
-        self.rows.push(Row { name: account.clone(), balance, asset, overdraft, seed: None, name_prefix });
+        self.rows.push(AccountRow { name: account.clone(), balance, asset, overdraft, seed: None, name_prefix });
         self.index.insert(self.hash(account), number);
         number
     }
@@ -237,7 +237,7 @@ impl Accounts {
 
     /// Rebuilds the index with a secret seed.
     pub fn salt(&mut self, salt: u64) {
-        self.index = Index::seeded(salt);
+        self.index = HashIndex::seeded(salt);
         for number in (0..).take(self.rows.len()) {
             let hash = self.index.hash(self.rows.at(number).name.as_str());
             self.index.insert(hash, number);

@@ -34,7 +34,7 @@ impl Hash {
         if length > SHORT_BYTES_MAX {
             return Self::of_long(parts);
         }
-        let mut message = Message::EMPTY;
+        let mut message = HashInput::EMPTY;
         message.put(parts, length);
         let mut state = INITIAL;
         compress256(&mut state, &message.blocks[..message.used]);
@@ -49,7 +49,7 @@ impl Hash {
         messages: impl IntoIterator<Item = [&'a [u8]; PARTS]>,
         hashes: &mut Vec<Self>,
     ) {
-        let mut group = [Message::EMPTY; LANES];
+        let mut group = [HashInput::EMPTY; LANES];
         let mut waiting = 0;
         for parts in messages {
             let length = parts.iter().map(|part| part.len()).sum();
@@ -69,7 +69,7 @@ impl Hash {
         Self::hash_group(&group[..waiting], hashes);
     }
 
-    fn hash_group(group: &[Message], hashes: &mut Vec<Self>) {
+    fn hash_group(group: &[HashInput], hashes: &mut Vec<Self>) {
         let mut states = [INITIAL; LANES];
         compress_interleaved(&mut states, group);
         hashes.extend(states.iter().zip(group).map(|(state, _)| Self::of_state(state)));
@@ -102,12 +102,12 @@ impl Hash {
 /// A padded message of one or two blocks (FIPS 180-4 §5.1.1). Nearly every message is a tree node of this size, and
 /// padding it in place costs a third less than the buffered general interface.
 #[derive(Clone, Copy)]
-struct Message {
+struct HashInput {
     blocks: [[u8; BLOCK_BYTES]; 2],
     used: usize,
 }
 
-impl Message {
+impl HashInput {
     const EMPTY: Self = Self { blocks: [[0; BLOCK_BYTES]; 2], used: 0 };
 
     fn put(&mut self, parts: &[&[u8]], length: usize) {
@@ -126,7 +126,7 @@ impl Message {
 }
 
 /// Advances each state by its message, interleaving their blocks.
-fn compress_interleaved(states: &mut [[u32; 8]; LANES], messages: &[Message]) {
+fn compress_interleaved(states: &mut [[u32; 8]; LANES], messages: &[HashInput]) {
     for (state, message) in states.iter_mut().zip(messages) {
         compress256(state, &message.blocks[..1]);
     }
@@ -166,7 +166,7 @@ impl Midstate {
             counts::hashed_after(self.length, suffix.len());
             let mut blocks = self.blocks;
             blocks.as_flattened_mut()[at..at + suffix.len()].copy_from_slice(&suffix);
-            Message { blocks, used: self.used }
+            HashInput { blocks, used: self.used }
         });
         let mut states = [self.state; LANES];
         compress_interleaved(&mut states, &messages);

@@ -2,7 +2,7 @@
 //! its record, and about ten bytes of index.
 
 use crate::hash::Hash;
-use crate::index::{Index, ShortHash};
+use crate::index::{HashIndex, ShortHash};
 use crate::names::RequestId;
 use crate::outcome::Outcome;
 use crate::slab::Slab;
@@ -31,7 +31,7 @@ impl IdRecord {
 const CHUNK: usize = 1 << 16;
 
 #[derive(Clone, Debug)]
-struct Row {
+struct IdRow {
     /// The chunk that holds the id's text.
     chunk: u32,
     offset: u16,
@@ -42,9 +42,9 @@ struct Row {
 /// The request ids that are in memory.
 #[derive(Clone, Debug, Default)]
 pub struct Ids {
-    rows: Slab<Row>,
+    rows: Slab<IdRow>,
     texts: Vec<Vec<u8>>,
-    index: Index,
+    index: HashIndex,
 }
 
 impl Ids {
@@ -89,7 +89,7 @@ impl Ids {
 
     /// Drops the ids of the blocks up to `height`, in time linear in those that remain.
     pub(crate) fn retain_above(&mut self, height: u64) {
-        let mut kept = Self { index: Index::seeded(self.index.seed()), ..Self::default() };
+        let mut kept = Self { index: HashIndex::seeded(self.index.seed()), ..Self::default() };
         let count = u32::try_from(self.rows.len()).expect("fewer than 2^32 ids fit in memory");
         // Rows are in the order of the chain.
         let first = (0..count).rev().take_while(|number| self.rows.at(*number).record.height > height).last();
@@ -114,7 +114,7 @@ impl Ids {
         let offset = u16::try_from(last.len()).expect("the offset is within a chunk");
         last.extend_from_slice(text);
         let length = u8::try_from(text.len()).expect("at most 64 bytes");
-        self.rows.push(Row { chunk, offset, length, record });
+        self.rows.push(IdRow { chunk, offset, length, record });
         self.index.insert(hash, number);
         true
     }
@@ -132,7 +132,7 @@ impl Ids {
 
     /// Rebuilds the index with a secret seed.
     pub(crate) fn salt(&mut self, salt: u64) {
-        self.index = Index::seeded(salt);
+        self.index = HashIndex::seeded(salt);
         for number in (0..).take(self.rows.len()) {
             let hash = self.index.hash(self.text(number));
             self.index.insert(hash, number);

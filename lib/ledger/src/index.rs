@@ -28,19 +28,19 @@ impl ShortHash {
 
 /// Row numbers with their hashes, so that growing and skipping mismatches load no rows.
 #[derive(Clone)]
-pub(crate) struct Index {
+pub(crate) struct HashIndex {
     shards: Vec<HashTable<(u32, ShortHash)>>,
     hasher: FixedState,
     seed: u64,
 }
 
-impl Default for Index {
+impl Default for HashIndex {
     fn default() -> Self {
         Self::seeded(0)
     }
 }
 
-impl Index {
+impl HashIndex {
     /// The hash of a row's key.
     pub fn hash<K: Key + ?Sized>(&self, key: &K) -> ShortHash {
         ShortHash((self.hasher.hash_one(key) >> 32) as u32)
@@ -67,7 +67,7 @@ impl Index {
     }
 }
 
-impl std::fmt::Debug for Index {
+impl std::fmt::Debug for HashIndex {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} rows", self.shards.iter().map(HashTable::len).sum::<usize>())
     }

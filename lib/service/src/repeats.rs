@@ -74,7 +74,7 @@ impl Repeats {
 
     /// Counts the event and returns whether to log it.
     fn should_log(&self, event: &Event<'_>) -> bool {
-        let mut message = Message(String::new());
+        let mut message = MessageVisitor(String::new());
         event.record(&mut message);
         let level = *event.metadata().level();
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
@@ -125,9 +125,9 @@ fn summarize(recent: &Mutex<Recent>) -> bool {
 }
 
 /// Extracts an event's message.
-struct Message(String);
+struct MessageVisitor(String);
 
-impl Visit for Message {
+impl Visit for MessageVisitor {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         if field.name() == "message" {
             // Writing to a string cannot fail.
@@ -144,7 +144,7 @@ mod tests {
     use tracing_subscriber::Registry;
     use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 
-    use super::{INFOS_MAX, MESSAGES_MAX, Message, Repeats};
+    use super::{INFOS_MAX, MESSAGES_MAX, MessageVisitor, Repeats};
 
     /// Records the messages that pass the filter.
     #[derive(Clone, Default)]
@@ -158,7 +158,7 @@ mod tests {
 
     impl<S: Subscriber> Layer<S> for Log {
         fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-            let mut message = Message(String::new());
+            let mut message = MessageVisitor(String::new());
             event.record(&mut message);
             self.0.lock().unwrap_or_else(PoisonError::into_inner).push(message.0);
         }

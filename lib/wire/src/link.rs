@@ -128,7 +128,7 @@ pub struct LinkSender {
 }
 
 /// The sender of a link's events, which tags them with the link's index.
-struct Events {
+struct EventSender {
     index: usize,
     sender: mpsc::Sender<(usize, LinkEvent)>,
 }
@@ -136,7 +136,7 @@ struct Events {
 /// The receiver of the events is gone.
 struct ReceiverDropped;
 
-impl Events {
+impl EventSender {
     async fn send(&self, event: LinkEvent) -> Result<(), ReceiverDropped> {
         self.sender.send((self.index, event)).await.map_err(|_| ReceiverDropped)
     }
@@ -190,7 +190,7 @@ pub fn spawn_link(
     sender: mpsc::Sender<(usize, LinkEvent)>,
 ) -> LinkSender {
     let link = LinkSender::default();
-    tokio::spawn(run(config, introduction, link.clone(), Events { index, sender }));
+    tokio::spawn(run(config, introduction, link.clone(), EventSender { index, sender }));
     link
 }
 
@@ -252,7 +252,7 @@ enum AttemptEnd {
     Stranger,
 }
 
-async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender: LinkSender, events: Events) {
+async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender: LinkSender, events: EventSender) {
     let mut keys = config.keys.iter().cycle();
     let mut key = keys.next().copied().unwrap_or_default();
     let mut backoff = Backoff::new(config.backoff, QUICK_TRIES);
@@ -325,7 +325,7 @@ async fn attempt(
     key: &[u8; 32],
     introduction: &Mutex<Introduction>,
     sender: &LinkSender,
-    events: &Events,
+    events: &EventSender,
 ) -> AttemptEnd {
     let mut stream = match timeout(config.connect, TcpStream::connect(&config.address)).await {
         Ok(Ok(stream)) => stream,
@@ -405,7 +405,7 @@ async fn read<R>(
     (queue, seal): (&Queue, &Seal),
     introduction: &Mutex<Introduction>,
     sender: &LinkSender,
-    events: &Events,
+    events: &EventSender,
 ) -> AttemptEnd
 where
     R: tokio::io::AsyncRead + Unpin,

@@ -26,7 +26,7 @@ pub enum FaultCommand {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct UnconfirmedEntry {
     command: FaultCommand,
     issued: Instant,
     /// When the command was first sent to the nodes.
@@ -37,7 +37,7 @@ struct Entry {
 /// The unconfirmed commands, oldest first.
 #[derive(Debug, Default)]
 pub struct Unconfirmed {
-    entries: VecDeque<Entry>,
+    entries: VecDeque<UnconfirmedEntry>,
     /// Whether the faults have changed since they were last sent to the nodes.
     is_unpublished: bool,
 }
@@ -48,7 +48,7 @@ impl Unconfirmed {
         if self.entries.len() == ENTRIES_MAX {
             self.entries.pop_front();
         }
-        self.entries.push_back(Entry { command, issued: now, published: None, replays: 0 });
+        self.entries.push_back(UnconfirmedEntry { command, issued: now, published: None, replays: 0 });
         self.is_unpublished = true;
     }
 

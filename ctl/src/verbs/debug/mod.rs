@@ -20,7 +20,7 @@ use flate2::write::GzEncoder;
 use raftbank_ledger::without_private;
 use serde_json::json;
 
-use self::parts::{PART_BYTES_MAX, Part};
+use self::parts::{BundleFile, PART_BYTES_MAX};
 use super::doctor::{ConfigArgs, HostView};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -63,13 +63,13 @@ async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> 
     })?;
     let view = HostView::gather(context, &args.config, context.timeout / 4).await;
     let mut parts = parts::gather(view, context.timeout / 2).await;
-    for Part { text, .. } in &mut parts {
+    for BundleFile { text, .. } in &mut parts {
         match text {
             Ok(text) => *text = truncate_part(without_private(text)),
             Err(why) => *why = without_private(why),
         }
     }
-    parts.insert(0, Part::new("MANIFEST.txt", Ok(manifest(&parts))));
+    parts.insert(0, BundleFile::new("MANIFEST.txt", Ok(manifest(&parts))));
     if let Err(error) = pack(file, &path, &parts) {
         // Leave no partial bundle.
         let _ = std::fs::remove_file(&path);
@@ -77,7 +77,7 @@ async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> 
     }
     let rows: Vec<_> = parts
         .iter()
-        .map(|Part { name, text }| {
+        .map(|BundleFile { name, text }| {
             json!({
                 "name": name, "bytes": text.as_ref().map_or(0, String::len),
                 "missing": text.as_ref().err(),
@@ -107,16 +107,16 @@ fn truncate_part(mut text: String) -> String {
     text
 }
 
-fn summary(parts: &[Part]) -> String {
+fn summary(parts: &[BundleFile]) -> String {
     let width = parts.iter().map(|part| part.name.len()).max().unwrap_or(0);
-    let line = |Part { name, text }: &Part| match text {
+    let line = |BundleFile { name, text }: &BundleFile| match text {
         Ok(text) => format!("  {name:<width$}  {} bytes", text.len()),
         Err(why) => format!("  {name:<width$}  missing: {}", why.replace('\n', " ")),
     };
     parts.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-fn manifest(parts: &[Part]) -> String {
+fn manifest(parts: &[BundleFile]) -> String {
     format!(
         "Diagnostics collected by bankctl {} at {}.\n\
          Deliberately omitted: private keys, the salt, accounts, balances, amounts, memos, environment variable\n\
@@ -129,12 +129,12 @@ fn manifest(parts: &[Part]) -> String {
 }
 
 /// Writes the archive. All files are in one directory, and private to their owner.
-fn pack(file: File, path: &Path, parts: &[Part]) -> io::Result<()> {
+fn pack(file: File, path: &Path, parts: &[BundleFile]) -> io::Result<()> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let top_dir = name.strip_suffix(".tar.gz").filter(|name| !name.is_empty()).unwrap_or("raftbank-debug");
     let mtime = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |time| time.as_secs());
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::default()));
-    for Part { name, text } in parts {
+    for BundleFile { name, text } in parts {
         let Ok(text) = text else { continue };
         let mut header = tar::Header::new_gnu();
         header.set_size(text.len() as u64);

@@ -37,21 +37,21 @@ const DEPTH_MAX: usize = 4;
 
 /// A file of the bundle.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct BundleFile {
     /// Its path in the bundle.
     pub name: String,
     /// Its text, or the reason why it is missing.
     pub text: Result<String, String>,
 }
 
-impl Part {
+impl BundleFile {
     pub fn new(name: impl Into<String>, text: Result<String, String>) -> Self {
         Self { name: name.into(), text }
     }
 }
 
 /// Collects all parts.
-pub async fn gather(view: HostView, limit: Duration) -> Vec<Part> {
+pub async fn gather(view: HostView, limit: Duration) -> Vec<BundleFile> {
     let view = Arc::new(view);
     let for_files = Arc::clone(&view);
     let units =
@@ -65,9 +65,9 @@ pub async fn gather(view: HostView, limit: Duration) -> Vec<Part> {
         of_unit(node, limit),
         of_unit(relay, limit),
     );
-    let mut parts = vec![versions, Part::new("doctor.json", pretty(&versioned(doctor::as_json(&findings))))];
+    let mut parts = vec![versions, BundleFile::new("doctor.json", pretty(&versioned(doctor::as_json(&findings))))];
     parts.extend(from_daemons);
-    parts.extend(files.unwrap_or_else(|timed_out| vec![Part::new("config", Err(timed_out))]));
+    parts.extend(files.unwrap_or_else(|timed_out| vec![BundleFile::new("config", Err(timed_out))]));
     parts.extend(node);
     parts.extend(relay);
     parts
@@ -78,7 +78,7 @@ fn pretty(value: &Value) -> Result<String, String> {
 }
 
 /// Queries the node and the relay.
-async fn from_daemons(view: &HostView, limit: Duration) -> Vec<Part> {
+async fn from_daemons(view: &HostView, limit: Duration) -> Vec<BundleFile> {
     let node = NodeClient::new(&view.paths.socket, limit);
     // The latest checkpoint holds only hashes and signatures. There may be none yet.
     let signed = node.within(limit.min(CHECKPOINT_WAIT));
@@ -96,10 +96,10 @@ async fn from_daemons(view: &HostView, limit: Duration) -> Vec<Part> {
         })
     });
     vec![
-        Part::new("node/status.json", status),
-        Part::new("node/diagnosis.json", diagnosis),
-        Part::new("node/checkpoint.txt", checkpoint.map_err(message_of)),
-        Part::new("relay/diagnosis.json", relay),
+        BundleFile::new("node/status.json", status),
+        BundleFile::new("node/diagnosis.json", diagnosis),
+        BundleFile::new("node/checkpoint.txt", checkpoint.map_err(message_of)),
+        BundleFile::new("relay/diagnosis.json", relay),
     ]
 }
 
@@ -113,7 +113,7 @@ fn shown(value: &impl Serialize, change: impl FnOnce(&mut Value)) -> Result<Stri
     pretty(&object)
 }
 
-async fn versions(limit: Duration) -> Part {
+async fn versions(limit: Duration) -> BundleFile {
     let mut text = format!("bankctl {}\n", env!("CARGO_PKG_VERSION"));
     for program in ["raftbankd", "raftbank-relayd"] {
         let line = match command::find_own(program) {
@@ -125,10 +125,10 @@ async fn versions(limit: Duration) -> Part {
         };
         let _ = writeln!(text, "{line}");
     }
-    Part::new("versions.txt", Ok(text))
+    BundleFile::new("versions.txt", Ok(text))
 }
 
-fn of_files(view: &HostView) -> Vec<Part> {
+fn of_files(view: &HostView) -> Vec<BundleFile> {
     let config = view.paths.config.as_deref().ok_or_else(|| "the configuration file's path is unknown".to_owned());
     let genesis = view.node.as_ref().map_err(ToString::to_string);
     let genesis = genesis.map(|node| node.genesis.as_path());
@@ -136,14 +136,14 @@ fn of_files(view: &HostView) -> Vec<Part> {
     let data = || view.data_dir().ok_or_else(|| "node.data_dir is unknown".to_owned());
     let text = |path: &str| files::text(Path::new(path)).map_err(|error| error.to_string());
     vec![
-        Part::new("config/node.toml", config.and_then(read).map(|table| configuration(&table))),
-        Part::new("config/relay.toml", read(&view.relay_config).map(|table| configuration(&table))),
-        Part::new("config/genesis.txt", genesis.and_then(read).map(|table| public_genesis(&table))),
-        Part::new("config/environment.txt", Ok(environment(view))),
-        Part::new("data/files.txt", data().and_then(listing)),
-        Part::new("system/kernel.txt", text("/proc/version")),
-        Part::new("system/os-release.txt", text("/etc/os-release")),
-        Part::new("system/mount.txt", data().and_then(mount)),
+        BundleFile::new("config/node.toml", config.and_then(read).map(|table| configuration(&table))),
+        BundleFile::new("config/relay.toml", read(&view.relay_config).map(|table| configuration(&table))),
+        BundleFile::new("config/genesis.txt", genesis.and_then(read).map(|table| public_genesis(&table))),
+        BundleFile::new("config/environment.txt", Ok(environment(view))),
+        BundleFile::new("data/files.txt", data().and_then(listing)),
+        BundleFile::new("system/kernel.txt", text("/proc/version")),
+        BundleFile::new("system/os-release.txt", text("/etc/os-release")),
+        BundleFile::new("system/mount.txt", data().and_then(mount)),
     ]
 }
 
@@ -257,13 +257,13 @@ fn mount(dir: &Path) -> Result<String, String> {
 }
 
 /// Returns a unit's state and the end of its journal.
-async fn of_unit(unit: &str, limit: Duration) -> [Part; 2] {
+async fn of_unit(unit: &str, limit: Duration) -> [BundleFile; 2] {
     let name = |kind: &str| format!("{kind}/{unit}.txt");
     let (state, journal) = tokio::join!(
         systemd("systemctl", ["show", "--no-pager", "--property", PROPERTIES, "--", unit], limit),
         systemd("journalctl", journal_arguments(unit), limit),
     );
-    [Part::new(name("units"), state), Part::new(name("journal"), journal.map(|text| entries(&text)))]
+    [BundleFile::new(name("units"), state), BundleFile::new(name("journal"), journal.map(|text| entries(&text)))]
 }
 
 /// Selects info and above, so that debug lines cannot crowd out the others.

@@ -17,14 +17,14 @@ use crate::args::Format;
 use crate::local::absent::Absence;
 use crate::local::files::{GenesisFile, NodeFile};
 use crate::local::paths::NodePaths;
-use crate::local::users::Caller;
+use crate::local::users::CurrentUser;
 use crate::output::Out;
 
 fn view(dir: &Path) -> HostView {
     let node = NodeFile { data_dir: Some(dir.join("data")), key: dir.join("key"), ..NodeFile::default() };
     HostView {
         limit: Duration::from_secs(60),
-        caller: Caller::now(),
+        caller: CurrentUser::now(),
         paths: NodePaths { socket: dir.join("n1.sock"), ..NodePaths::default() },
         node: Ok(node),
         genesis: None,

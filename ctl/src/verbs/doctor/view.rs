@@ -13,7 +13,7 @@ use crate::local::absent::{self, Absence};
 use crate::local::files::{self, FileError, GenesisFile, NodeFile};
 use crate::local::in_time;
 use crate::local::paths::NodePaths;
-use crate::local::users::Caller;
+use crate::local::users::CurrentUser;
 
 /// The packaged configuration of the relay.
 const RELAY_CONFIG: &str = "/etc/raftbank/relayd.toml";
@@ -34,7 +34,7 @@ pub struct ConfigArgs {
 pub struct HostView {
     /// The timeout of each check.
     pub limit: Duration,
-    pub caller: Caller,
+    pub caller: CurrentUser,
     pub paths: NodePaths,
     /// The node's configuration.
     pub node: Result<NodeFile, FileError>,
@@ -101,7 +101,13 @@ impl HostView {
         let named = relay.as_ref().ok().cloned().flatten().filter(|_| args.relay_config.is_some());
         let relay_socket = named.unwrap_or_else(|| relay_socket.to_owned());
         let relay = relay.map(|_| ());
-        Self { caller: Caller::now(), node, genesis, relay, ..Self::new(args, paths, relay_config, relay_socket, "") }
+        Self {
+            caller: CurrentUser::now(),
+            node,
+            genesis,
+            relay,
+            ..Self::new(args, paths, relay_config, relay_socket, "")
+        }
     }
 
     /// The fallback for a hung disk.
@@ -116,7 +122,7 @@ impl HostView {
         let file_error = |path: &Path| FileError::Invalid { path: path.to_owned(), what: why.to_owned() };
         Self {
             limit: Duration::ZERO,
-            caller: Caller::unnamed(),
+            caller: CurrentUser::unnamed(),
             node: Err(file_error(paths.config.as_deref().unwrap_or(&paths.socket))),
             genesis: None,
             diagnosis: Err(String::new()),

@@ -58,7 +58,7 @@ struct Watermark {
     committed: u64,
 }
 
-struct Record<'a> {
+struct OldRecord<'a> {
     term: u64,
     digest: Hash,
     /// `None` for a no-op.
@@ -131,7 +131,7 @@ impl OldDirectory {
         let (mut end, mut next) = (LogEnd::default(), 0);
         self.each_record(|index, bytes| {
             // A corrupt record at the very end is a torn write. Anywhere else, it leaves a gap that is reported below.
-            let Some(record) = Record::decode(index, bytes) else { return Ok(()) };
+            let Some(record) = OldRecord::decode(index, bytes) else { return Ok(()) };
             if index != next {
                 return Err(corrupt(&self.path, &format!("record {next} is missing or corrupt")));
             }
@@ -178,7 +178,7 @@ impl Watermark {
     }
 }
 
-impl<'a> Record<'a> {
+impl<'a> OldRecord<'a> {
     /// Term u64 ‖ kind u8 ‖ length u32 ‖ digest ‖ block.
     fn decode(index: u64, mut bytes: &'a [u8]) -> Option<Self> {
         let (head, digest) = (take::<13>(&mut bytes)?, Hash(take(&mut bytes)?));

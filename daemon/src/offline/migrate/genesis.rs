@@ -10,13 +10,18 @@ use raftbank_ledger::{
 use raftbank_service::Failure;
 
 use super::names::Renames;
-use super::survey::Survey;
+use super::survey::ChainSummary;
 use crate::config::genesis::GenesisBlock;
 
 /// A ledger with the old accounts and transfers, whose only member is this node.
 ///
 /// It starts at the first feature level, whose rules are closest to those of format 3 and never change.
-pub fn convert(old: &Survey, renames: &Renames, node: &NodeName, key: MemberKey) -> Result<GenesisBlock, Failure> {
+pub fn convert(
+    old: &ChainSummary,
+    renames: &Renames,
+    node: &NodeName,
+    key: MemberKey,
+) -> Result<GenesisBlock, Failure> {
     let entries = &old.genesis.entries;
     let requests: Vec<_> = entries[1..].iter().map(|entry| renames.apply(entry.request.clone())).collect();
     let (mut accounts, mut balances, mut transfers) = (Vec::new(), BTreeMap::new(), Vec::new());
@@ -58,7 +63,7 @@ pub fn convert(old: &Survey, renames: &Renames, node: &NodeName, key: MemberKey)
 }
 
 /// Binds the old chain into the new cluster id. The last part keeps the salt as hard to guess as the old one.
-fn salt(old: &Survey) -> String {
+fn salt(old: &ChainSummary) -> String {
     let secret = Hash::of(&[b"raftbank/migration/1\n", old.parameters.salt.as_bytes()]);
     let parts = [&old.genesis.hash().0[..], &old.log_root.0, &secret.0[..18]].map(|part| STANDARD.encode(part));
     format!("format3:{}", parts.join(":"))

@@ -25,7 +25,7 @@ use raftbank_service::{Failure, disk, output};
 
 use self::report::{MigrationReport, REPORT_NAME};
 use self::source::{Scratch, Source};
-use self::survey::Survey;
+use self::survey::ChainSummary;
 use crate::args::Args;
 use crate::config::Config;
 use crate::config::node_key;
@@ -39,7 +39,7 @@ pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
     if args.inspect {
         let scratch = Scratch::new(&std::env::temp_dir())?;
         let source = Source::open(old, &scratch)?;
-        return Ok(report::inspection(&Survey::of(&source, checkpoint.as_ref())?, args.output));
+        return Ok(report::inspection(&ChainSummary::of(&source, checkpoint.as_ref())?, args.output));
     }
     let config = Config::load(&args.config)?;
     let dir = &config.node.data_dir;
@@ -86,7 +86,7 @@ pub fn refuse_export(export: &Path) -> Result<(), Failure> {
 fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path) -> Result<MigrationReport, Failure> {
     let scratch = Scratch::beside(&config.node.data_dir)?;
     let source = Source::open(old, &scratch)?;
-    let survey = Survey::of(&source, checkpoint)?;
+    let survey = ChainSummary::of(&source, checkpoint)?;
     let comparison = peers::compare(&source, &survey, &scratch)?;
     let (key, created) = setup::credentials(config)?;
     let renames = survey.names.renames();

@@ -10,7 +10,7 @@ use raftbank_service::{Failure, output};
 
 use super::directory::{OldDirectory, OldMeta};
 use super::source::{Scratch, Source};
-use super::survey::Survey;
+use super::survey::ChainSummary;
 
 /// The evidence that a chain is complete.
 #[derive(Default)]
@@ -22,7 +22,7 @@ pub struct Comparison {
 }
 
 /// Fails if another member is still running, or has a more recent log.
-pub fn compare(source: &Source, survey: &Survey, scratch: &Scratch) -> Result<Comparison, Failure> {
+pub fn compare(source: &Source, survey: &ChainSummary, scratch: &Scratch) -> Result<Comparison, Failure> {
     let Some((meta, end)) = &survey.node else { return Ok(Comparison::default()) };
     let mut members: BTreeSet<_> = (!meta.is_rejoining).then(|| meta.node.clone()).into_iter().collect();
     let mut newest = ((end.term, end.index), None);
@@ -68,8 +68,8 @@ fn siblings(dir: &Path, meta: &OldMeta) -> BTreeSet<PathBuf> {
     paths.filter(|path| OldMeta::read(path).is_ok_and(|other| other.cluster_id == meta.cluster_id)).collect()
 }
 
-fn read(path: &Path, scratch: &Scratch) -> Result<Survey, Failure> {
+fn read(path: &Path, scratch: &Scratch) -> Result<ChainSummary, Failure> {
     let copy = Scratch::new(&scratch.0)?;
     let directory = OldDirectory::open(path, &copy.0.join("peer"))?;
-    Survey::of(&Source::Directory(Box::new(directory)), None)
+    ChainSummary::of(&Source::Directory(Box::new(directory)), None)
 }

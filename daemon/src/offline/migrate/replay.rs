@@ -14,14 +14,19 @@ use raftbank_service::Failure;
 
 use super::names::Renames;
 use super::source::Source;
-use super::survey::{ChainChecker, Survey};
+use super::survey::{ChainChecker, ChainSummary};
 use crate::offline::chain_writer::ChainWriter;
-use crate::offline::progress::Progress;
+use crate::offline::progress::ProgressLine;
 
 /// Appends every block after block 0.
-pub fn replay(source: &Source, survey: &Survey, renames: &Renames, writer: &mut ChainWriter) -> Result<(), Failure> {
+pub fn replay(
+    source: &Source,
+    survey: &ChainSummary,
+    renames: &Renames,
+    writer: &mut ChainWriter,
+) -> Result<(), Failure> {
     let (mut chain, mut holds) = (ChainChecker::default(), FinishedHolds::default());
-    let mut progress = Progress::new("migrated", Some(survey.head.height));
+    let mut progress = ProgressLine::new("migrated", Some(survey.head.height));
     source.each_block(|old| {
         chain.push(&old).map_err(|why| source.invalid(why))?;
         let Header { height, time_ms, term, ref proposer, .. } = old.header;
@@ -60,7 +65,7 @@ fn compare_outcomes(old: &Block, new: &Block) -> Result<(), String> {
 }
 
 /// Adds the new state to `tree` under its old names and in its old encoding.
-fn old_state_root(state: &State, survey: &Survey, renames: &Renames, mut tree: Smt) -> Hash {
+fn old_state_root(state: &State, survey: &ChainSummary, renames: &Renames, mut tree: Smt) -> Hash {
     let (account, key, id) = (inverse(&renames.accounts), inverse(&renames.keys), inverse(&renames.ids));
     // First, because a later put of this key replaces it.
     let mut leaves = vec![(value_key(GENESIS_KEY), Hash::of(&[&survey.parameters.bytes]))];

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::names::Renames;
 use super::peers::Comparison;
-use super::survey::Survey;
+use super::survey::ChainSummary;
 use crate::args::Output;
 use crate::config::Config;
 
@@ -29,7 +29,7 @@ pub struct MigrationReport {
     log_root: Hash,
     accounts: usize,
     open_holds: usize,
-    old: Survey,
+    old: ChainSummary,
     comparison: Comparison,
     renames: Renames,
     created: Vec<PathBuf>,
@@ -39,7 +39,7 @@ impl MigrationReport {
     pub fn new(
         config: &Config,
         state: &State,
-        old: Survey,
+        old: ChainSummary,
         comparison: Comparison,
         renames: Renames,
         created: Vec<PathBuf>,
@@ -144,7 +144,7 @@ impl MigrationReport {
 }
 
 /// The output of `--inspect`.
-pub fn inspection(survey: &Survey, output: Output) -> String {
+pub fn inspection(survey: &ChainSummary, output: Output) -> String {
     match output {
         Output::Table => table(&survey_rows(survey)),
         Output::Json => {
@@ -155,7 +155,7 @@ pub fn inspection(survey: &Survey, output: Output) -> String {
     }
 }
 
-fn survey_json(old: &Survey) -> Value {
+fn survey_json(old: &ChainSummary) -> Value {
     let mut object = json!({
         "source": old.path.display().to_string(), "cluster": old.genesis.hash().to_string(),
         "members": old.parameters.members, "height": old.head.height, "head": old.head.hash().to_string(),
@@ -171,7 +171,7 @@ fn survey_json(old: &Survey) -> Value {
     object
 }
 
-fn survey_rows(old: &Survey) -> Vec<(&'static str, String)> {
+fn survey_rows(old: &ChainSummary) -> Vec<(&'static str, String)> {
     // RFC 3339 ends with the year 9999.
     let last_block = Duration::from_millis(old.head.time_ms.min(253_402_300_799_000));
     let mut rows = vec![

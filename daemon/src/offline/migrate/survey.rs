@@ -10,10 +10,10 @@ use super::directory::{LogEnd, OldMeta};
 use super::names::Names;
 use super::parameters::Parameters;
 use super::source::Source;
-use crate::offline::progress::Progress;
+use crate::offline::progress::ProgressLine;
 
 /// A summary of an old chain.
-pub struct Survey {
+pub struct ChainSummary {
     pub path: PathBuf,
     /// Set if the source is a data directory.
     pub node: Option<(OldMeta, LogEnd)>,
@@ -27,12 +27,12 @@ pub struct Survey {
     pub checkpoint_size: Option<u64>,
 }
 
-impl Survey {
+impl ChainSummary {
     /// Fails unless the blocks form a chain that contains `checkpoint`.
     pub fn of(source: &Source, checkpoint: Option<&Head>) -> Result<Self, Failure> {
         let (mut chain, mut names, mut requests) = (ChainChecker::default(), Names::default(), 0);
         let (mut genesis, mut checkpoint_root) = (None, None);
-        let mut progress = Progress::new("verified", None);
+        let mut progress = ProgressLine::new("verified", None);
         let end = source.each_block(|block| {
             chain.push(&block).map_err(|why| source.invalid(why))?;
             if checkpoint.is_some_and(|head| head.size == chain.log.size()) {

@@ -22,7 +22,7 @@ use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
 use crate::data_dir;
 use crate::offline::chain_writer::ChainWriter;
-use crate::offline::progress::Progress;
+use crate::offline::progress::ProgressLine;
 use crate::offline::refound;
 use crate::offline::staging;
 use crate::random;
@@ -98,7 +98,7 @@ fn replay(
             backup.verify::<Option<Error>>(trusted, |block, bytes| sender.send((block, bytes)).map_err(|_| None))
         });
         let (mut writer, mut dropped) = (None::<ChainWriter>, Dropped::new(staged));
-        let mut progress = Progress::new("restored", Some(backup.last().manifest.height));
+        let mut progress = ProgressLine::new("restored", Some(backup.last().manifest.height));
         for (block, bytes) in blocks {
             progress.set(block.header.height);
             match (&mut writer, cut.is_none_or(|cut| cut.keeps(&block))) {

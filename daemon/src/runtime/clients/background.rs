@@ -21,13 +21,13 @@ const KEEPALIVE_MAX: Duration = Duration::from_secs(600);
 const REPORT_NICENESS: i32 = 10;
 
 /// The client of a background read.
-pub struct Caller {
+pub struct ClientSink {
     responder: Responder<NodeReply>,
     /// The last progress sent, and when.
     progress: Mutex<(u64, u64, Instant)>,
 }
 
-impl Sink for Caller {
+impl Sink for ClientSink {
     fn send(&self, reply: &NodeReply) {
         if let NodeReply::Progress { done, total } = reply {
             *self.progress.lock().unwrap_or_else(PoisonError::into_inner) = (*done, *total, Instant::now());
@@ -45,7 +45,7 @@ impl Sink for Caller {
     }
 }
 
-impl Caller {
+impl ClientSink {
     /// Repeats the last progress. Returns only when the client disconnects.
     async fn keep_alive(&self, sends_progress: bool) {
         while !self.is_closed() {
@@ -65,9 +65,9 @@ pub async fn run(
     responder: Responder<NodeReply>,
     sends_progress: bool,
     to_loop: mpsc::Sender<WorkerEvent>,
-    work: impl FnOnce(&Caller) -> Response + Send + 'static,
+    work: impl FnOnce(&ClientSink) -> Response + Send + 'static,
 ) {
-    let caller = Arc::new(Caller { responder, progress: Mutex::new((0, 1, Instant::now())) });
+    let caller = Arc::new(ClientSink { responder, progress: Mutex::new((0, 1, Instant::now())) });
     let _permit = tokio::select! {
         permit = permits.acquire_owned() => permit,
         () = caller.keep_alive(sends_progress) => return,

@@ -15,7 +15,7 @@ use raftbank_store::{SledReader, StoreError};
 use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::background::{self, Caller};
+use super::background::{self, ClientSink};
 use super::past_state::PastState;
 use super::response::{Response, failed};
 use crate::runtime::scrub::Scrubber;
@@ -108,10 +108,10 @@ impl Workers {
         &self,
         pool: &Pool,
         responder: Responder<NodeReply>,
-        work: impl FnOnce(&SledReader, &Caller) -> R + Send + 'static,
+        work: impl FnOnce(&SledReader, &ClientSink) -> R + Send + 'static,
     ) {
         let reader = self.reader.clone();
-        let work = move |caller: &Caller| work(&reader, caller).into();
+        let work = move |caller: &ClientSink| work(&reader, caller).into();
         tokio::spawn(background::run(Arc::clone(&pool.permits), responder, pool.is_slow, self.to_loop.clone(), work));
     }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::paxos::Fetching;
 use super::rules::{self, VoteRequest};
-use super::{NUMBER_MAX, Replica, State};
+use super::{NUMBER_MAX, Replica, RoleState};
 use crate::message::{Body, LogEnd};
 use crate::{HardState, NodeId, Term};
 
@@ -33,7 +33,7 @@ impl Replica {
 
     /// True while a leader is known to be alive: it was heard within the minimum election timeout.
     fn leader_is_alive(&self) -> bool {
-        matches!(self.state, State::Leader(_))
+        matches!(self.state, RoleState::Leader(_))
             || self.leader_heard.is_some_and(|heard| self.now - heard < u64::from(self.timers.election_ticks_min))
     }
 
@@ -41,7 +41,7 @@ impl Replica {
         if !self.may_campaign() {
             self.become_follower(self.hard.term, None);
             self.reset_election_timer();
-        } else if matches!(self.state, State::Candidate(_)) && self.hard_synced != self.hard {
+        } else if matches!(self.state, RoleState::Candidate(_)) && self.hard_synced != self.hard {
             // No request has left yet, because this node's own vote is waiting for a slow disk. Another campaign would
             // only queue behind it.
             self.reset_election_timer();
@@ -58,7 +58,7 @@ impl Replica {
     }
 
     fn ask_pre_votes(&mut self) {
-        self.state = State::PreCandidate(self.new_election(false));
+        self.state = RoleState::PreCandidate(self.new_election(false));
         self.reset_election_timer();
         for peer in self.configs.others() {
             self.request_vote(peer);
@@ -71,7 +71,7 @@ impl Replica {
             return; // only a faulty peer can raise the term this far
         }
         self.hard = HardState { term: self.hard.term + 1, vote: Some(self.id) };
-        self.state = State::Candidate(self.new_election(transfer));
+        self.state = RoleState::Candidate(self.new_election(transfer));
         self.reset_election_timer();
         for peer in self.configs.others() {
             self.request_vote(peer);
@@ -82,28 +82,28 @@ impl Replica {
     pub(super) fn request_vote(&mut self, peer: NodeId) {
         let end = self.log.end();
         match &self.state {
-            State::PreCandidate(_) => {
+            RoleState::PreCandidate(_) => {
                 let message = crate::Message { term: self.hard.term + 1, body: Body::PreVote(end) };
                 self.out.eager.push((peer, message));
             }
-            State::Candidate(election) => {
+            RoleState::Candidate(election) => {
                 let (delivery, request) = rules::vote_request(end, election.transfer);
                 self.send(peer, delivery, request);
             }
-            State::Follower(_) | State::Leader(_) => {}
+            RoleState::Follower(_) | RoleState::Leader(_) => {}
         }
     }
 
     /// Retries the peers that have not granted. A fetching candidate asks all, to keep them from campaigning.
     pub(super) fn election_tick(&mut self) {
         let again = self.now + u64::from(self.timers.heartbeat_ticks);
-        let (State::PreCandidate(election) | State::Candidate(election)) = &mut self.state else { return };
+        let (RoleState::PreCandidate(election) | RoleState::Candidate(election)) = &mut self.state else { return };
         if self.now < election.ask_again {
             return;
         }
         election.ask_again = again;
         self.fetch_again();
-        let (State::PreCandidate(election) | State::Candidate(election)) = &self.state else { return };
+        let (RoleState::PreCandidate(election) | RoleState::Candidate(election)) = &self.state else { return };
         let asks = |id: &NodeId| election.fetching.is_some() || !election.granted.contains_key(id);
         let asked: Vec<NodeId> = self.configs.others().into_iter().filter(asks).collect();
         for peer in asked {
@@ -118,7 +118,7 @@ impl Replica {
     }
 
     pub(super) fn handle_pre_vote_reply(&mut self, from: NodeId, term: Term, asked: Term, granted: bool) {
-        let State::PreCandidate(election) = &mut self.state else { return };
+        let RoleState::PreCandidate(election) = &mut self.state else { return };
         if asked != self.hard.term + 1 {
             return;
         }
@@ -161,7 +161,7 @@ impl Replica {
     }
 
     pub(super) fn handle_vote_reply(&mut self, from: NodeId, term: Term, granted: Option<LogEnd>) {
-        let State::Candidate(election) = &mut self.state else { return };
+        let RoleState::Candidate(election) = &mut self.state else { return };
         if let Some(end) = granted.filter(|end| term == self.hard.term && end.last_term < term) {
             election.granted.insert(from, end);
             self.count_votes();
@@ -171,7 +171,7 @@ impl Replica {
     /// Becomes leader with a quorum of votes. This node's own vote and log must be durable, which also means that the
     /// driver has checked any fetched records.
     pub(super) fn count_votes(&mut self) {
-        let State::Candidate(election) = &self.state else { return };
+        let RoleState::Candidate(election) = &self.state else { return };
         let is_elected = self.hard_synced == self.hard && self.configs.is_quorum(election.granted.keys(), true);
         if is_elected && !self.lacks_records() && self.log.synced() == self.log.last_index() {
             self.become_leader();

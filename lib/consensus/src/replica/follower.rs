@@ -1,7 +1,7 @@
 //! The follower: accepts records from its term's leader, and acknowledges those that are verified and durable.
 
 use super::rules::{self, Merge};
-use super::{NUMBER_MAX, Replica, State};
+use super::{NUMBER_MAX, Replica, RoleState};
 use crate::message::{Append, AppendReply, Body, Conflict};
 use crate::{Event, Index, NodeId, Term, Write};
 
@@ -77,7 +77,7 @@ impl Replica {
             (_, Some(leader)) if term == self.hard.term && leader != from => {
                 return Some(format!("to be the leader of term {term}, which already has a different leader"));
             }
-            (State::Follower(follower), Some(_)) if term == self.hard.term => follower.verified,
+            (RoleState::Follower(follower), Some(_)) if term == self.hard.term => follower.verified,
             _ => 0,
         };
         let previous = (append.prev_index, append.prev_term);
@@ -97,7 +97,7 @@ impl Replica {
     /// Merges an append that passed the consistency check into the log, and advances the commit index.
     fn accept_append(&mut self, mut append: Append) {
         self.drop_disputed(&mut append);
-        let State::Follower(follower) = &mut self.state else { unreachable!("only a follower accepts an append") };
+        let RoleState::Follower(follower) = &mut self.state else { unreachable!("only a follower accepts an append") };
         let Merge { skip, verified } = rules::merge(&self.log, follower.verified, &append);
         follower.verified = verified;
         self.splice(append.records.into_iter().skip(skip).collect());
@@ -115,10 +115,10 @@ impl Replica {
         needs_reply: bool,
         carries_records: bool,
     ) {
-        let State::Follower(Follower { verified, .. }) = self.state else { return };
+        let RoleState::Follower(Follower { verified, .. }) = self.state else { return };
         let reply = AppendReply { verified, acknowledged: verified, round, conflict, disputed: self.disputes() };
         let (delivery, reply) = rules::acknowledge(self, reply, carries_records);
-        let State::Follower(follower) = &mut self.state else { return };
+        let RoleState::Follower(follower) = &mut self.state else { return };
         let repeats = |last_reply: &AppendReply| {
             reply.acknowledged <= last_reply.acknowledged
                 && AppendReply { acknowledged: last_reply.acknowledged, ..reply.clone() } == *last_reply
@@ -147,7 +147,7 @@ impl Replica {
             return; // already committed, which the driver will notice, or truncated meanwhile
         }
         let Some(term) = self.log.term_at(index) else { return };
-        if !matches!(self.state, State::Follower(_)) {
+        if !matches!(self.state, RoleState::Follower(_)) {
             self.become_follower(self.hard.term, None); // it cannot lead with that record
         }
         if index <= self.log.synced() {
@@ -155,7 +155,7 @@ impl Replica {
             self.disputed = Some(Disputed { index, term, reported_in: 0 });
             return;
         }
-        let State::Follower(follower) = &mut self.state else { return };
+        let RoleState::Follower(follower) = &mut self.state else { return };
         follower.verified = follower.verified.min(index - 1);
         let leader = follower.leader;
         self.disputed = Some(Disputed { index, term, reported_in: self.hard.term });

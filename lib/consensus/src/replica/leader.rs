@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::progress::Progress;
 use super::reads::Read;
-use super::transfer::Transfer;
-use super::{Replica, State, rules};
+use super::transfer::LeadershipTransfer;
+use super::{Replica, RoleState, rules};
 use crate::message::{AppendReply, Conflict};
 use crate::{Entry, Event, Index, Members, NodeId, Record, Role, Term};
 
@@ -22,7 +22,7 @@ pub(super) struct Leader {
     /// The disputed records already reported to the driver.
     contradicted: BTreeSet<Index>,
     /// The leadership transfer in progress.
-    pub transfer: Option<Transfer>,
+    pub transfer: Option<LeadershipTransfer>,
 }
 
 impl Leader {
@@ -47,7 +47,7 @@ impl Leader {
 impl Replica {
     /// True for a leader whose no-op is committed, and whose commit index is therefore current.
     pub(super) fn is_serving(&self) -> bool {
-        matches!(&self.state, State::Leader(leader) if leader.first_index <= self.log.commit())
+        matches!(&self.state, RoleState::Leader(leader) if leader.first_index <= self.log.commit())
     }
 
     pub(super) fn become_leader(&mut self) {
@@ -67,7 +67,7 @@ impl Replica {
             transfer: None,
         };
         leader.new_round();
-        self.state = State::Leader(Box::new(leader));
+        self.state = RoleState::Leader(Box::new(leader));
         self.splice(vec![Record { index: first_index, term: self.hard.term, entry: None, members: None }]);
     }
 
@@ -82,7 +82,7 @@ impl Replica {
 
     pub(super) fn leader_tick(&mut self) {
         let now = self.now;
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let heard = self.configs.reached(leader, now, |peer| peer.heard);
         if rules::has_lost_quorum(now - heard, self.timers) {
             // Check-quorum (§6.2): clients should look for another leader.
@@ -109,7 +109,7 @@ impl Replica {
 
     pub(super) fn send_commit_index(&mut self, peer: NodeId) {
         let commit = self.log.commit();
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         if let Some(peer) = leader.peers.get_mut(&peer) {
             peer.needs_append |= peer.sent_commit < commit;
         }
@@ -133,7 +133,7 @@ impl Replica {
     /// Handles an append reply of the current term.
     pub(super) fn handle_append_reply(&mut self, from: NodeId, reply: &AppendReply) {
         let last_index = self.log.last_index();
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let is_valid_conflict =
             |conflict: Conflict| conflict.index <= conflict.refused && conflict.refused <= last_index;
         let is_valid = reply.verified <= last_index
@@ -152,7 +152,7 @@ impl Replica {
 
     /// Advances the commit index after a sync or an acknowledgement.
     pub(super) fn advance_commit(&mut self) {
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let on_quorum = self.configs.reached(leader, rules::own_match_index(&self.log), |peer| peer.matched);
         if let Some(index) = rules::leader_commit(&self.log, self.hard.term, on_quorum) {
             if !self.piggybacks_commit {
@@ -164,7 +164,7 @@ impl Replica {
 
     /// Reports a record that a quorum disputes, which means that this leader has diverged.
     fn count_disputes(&mut self) {
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let disputed: Vec<Index> = leader.peers.values().filter_map(|peer| peer.disputed).collect();
         for index in &disputed {
             let count = disputed.iter().filter(|other| *other == index).count();

@@ -6,7 +6,7 @@
 
 use super::leader::Leader;
 use super::progress::Progress;
-use super::{Replica, State, rules};
+use super::{Replica, RoleState, rules};
 use crate::{Index, Members, NodeId, Record, Term};
 
 /// The configurations in this node's log.
@@ -156,7 +156,7 @@ impl Replica {
     pub(super) fn members_changed(&mut self) {
         self.peers = self.configs.peers();
         let (next, now) = (self.log.last_index() + 1, self.now);
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         leader.peers.retain(|id, _| self.peers.contains(id));
         for id in &self.peers {
             leader.peers.entry(*id).or_insert_with(|| Progress::new(next, now));
@@ -182,8 +182,8 @@ impl Replica {
     pub(super) fn leave_if_removed(&mut self) {
         match self.state {
             _ if self.configs.may_lead() => {}
-            State::Leader(_) if !self.is_transferring() => self.transfer_leadership(None),
-            State::Candidate(_) => self.become_follower(self.hard.term, None),
+            RoleState::Leader(_) if !self.is_transferring() => self.transfer_leadership(None),
+            RoleState::Candidate(_) => self.become_follower(self.hard.term, None),
             _ => {}
         }
     }

@@ -79,7 +79,7 @@ pub struct Replica {
     syncing: VecDeque<Syncing>,
     next_group: Group,
 
-    state: State,
+    state: RoleState,
     /// Ticks since `open`.
     now: u64,
     /// The tick at which the election timeout fires.
@@ -97,7 +97,7 @@ pub struct Replica {
 }
 
 #[derive(Debug)]
-enum State {
+enum RoleState {
     Follower(Follower),
     /// Runs a pre-vote (§9.6), without changing its term.
     PreCandidate(Election),
@@ -159,7 +159,7 @@ impl Replica {
             log,
             syncing: VecDeque::new(),
             next_group: 1,
-            state: State::Follower(Follower::default()),
+            state: RoleState::Follower(Follower::default()),
             now: 0,
             election_due: 0,
             term_jump_due: 0,
@@ -204,7 +204,7 @@ impl Replica {
     /// This node's view of itself and its peers.
     pub fn status(&self) -> Status {
         let peers = self.peers.iter().map(|id| match &self.state {
-            State::Leader(leader) => {
+            RoleState::Leader(leader) => {
                 let peer = leader.peer(*id);
                 let active = self.now - peer.heard < u64::from(self.timers.election_ticks_max);
                 PeerStatus { id: *id, matched: peer.matched, active, disputes: peer.disputed }
@@ -229,36 +229,36 @@ impl Replica {
     pub fn quiet_ticks(&self) -> u32 {
         // The first tick that has an effect.
         let due = match &self.state {
-            State::Follower(_) => self.election_due,
-            State::PreCandidate(_) | State::Candidate(_) => return 0,
-            State::Leader(leader) => self.leader_due(leader),
+            RoleState::Follower(_) => self.election_due,
+            RoleState::PreCandidate(_) | RoleState::Candidate(_) => return 0,
+            RoleState::Leader(leader) => self.leader_due(leader),
         };
         u32::try_from(due.saturating_sub(self.now + 1)).unwrap_or(u32::MAX)
     }
 
     fn role(&self) -> Role {
         match &self.state {
-            State::Follower(_) => Role::Follower,
-            State::PreCandidate(_) | State::Candidate(_) => Role::Candidate,
-            State::Leader(_) => Role::Leader,
+            RoleState::Follower(_) => Role::Follower,
+            RoleState::PreCandidate(_) | RoleState::Candidate(_) => Role::Candidate,
+            RoleState::Leader(_) => Role::Leader,
         }
     }
 
     fn leader(&self) -> Option<NodeId> {
         match &self.state {
-            State::Follower(follower) => follower.leader,
-            State::PreCandidate(_) | State::Candidate(_) => None,
-            State::Leader(_) => Some(self.id),
+            RoleState::Follower(follower) => follower.leader,
+            RoleState::PreCandidate(_) | RoleState::Candidate(_) => None,
+            RoleState::Leader(_) => Some(self.id),
         }
     }
 
     fn tick(&mut self) {
         self.now += 1;
         match &self.state {
-            State::Leader(_) => self.leader_tick(),
+            RoleState::Leader(_) => self.leader_tick(),
             _ if self.now >= self.election_due => self.election_timeout(),
-            State::PreCandidate(_) | State::Candidate(_) => self.election_tick(),
-            State::Follower(_) => {}
+            RoleState::PreCandidate(_) | RoleState::Candidate(_) => self.election_tick(),
+            RoleState::Follower(_) => {}
         }
     }
 
@@ -325,7 +325,9 @@ impl Replica {
         if term > self.hard.term {
             self.hard = HardState { term, vote: None };
         }
-        if let State::Leader(leader) = std::mem::replace(&mut self.state, State::Follower(Follower::new(leader))) {
+        if let RoleState::Leader(leader) =
+            std::mem::replace(&mut self.state, RoleState::Follower(Follower::new(leader)))
+        {
             self.out.events.extend(leader.refuse_reads());
             self.reset_election_timer();
         }
@@ -406,9 +408,9 @@ impl Replica {
         // Truncation lowers a group's last index, possibly below that of an older group.
         self.log.set_synced(syncing.last_index.max(self.log.synced()));
         match &self.state {
-            State::Candidate(_) => self.count_votes(),
-            State::Leader(_) => self.advance_commit(),
-            State::Follower(_) | State::PreCandidate(_) => {}
+            RoleState::Candidate(_) => self.count_votes(),
+            RoleState::Leader(_) => self.advance_commit(),
+            RoleState::Follower(_) | RoleState::PreCandidate(_) => {}
         }
     }
 
@@ -445,10 +447,10 @@ impl Replica {
         assert!(log.first_cached() <= log.commit() + 1, "uncommitted records must be cached");
         assert!(log.last_term() <= self.hard.term, "the log must not be ahead of the current term");
         match &self.state {
-            State::Follower(follower) => assert!(follower.verified <= log.last_index()),
-            State::PreCandidate(_) => assert!(self.may_campaign()),
-            State::Candidate(_) => assert!(self.hard.vote == Some(self.id) && self.may_campaign()),
-            State::Leader(leader) => {
+            RoleState::Follower(follower) => assert!(follower.verified <= log.last_index()),
+            RoleState::PreCandidate(_) => assert!(self.may_campaign()),
+            RoleState::Candidate(_) => assert!(self.hard.vote == Some(self.id) && self.may_campaign()),
+            RoleState::Leader(leader) => {
                 assert!(rules::is_term_durable(self.hard, self.hard_synced) && self.hard.vote == Some(self.id));
                 assert!(self.eligible);
                 assert!(leader.first_index <= log.last_index(), "the leader's no-op must be in its log");

@@ -10,7 +10,7 @@
 //! fetched in chunks: after each, the candidate holds a log that a follower of an earlier leader could hold.
 
 use super::follower::well_formed;
-use super::{Replica, State, rules};
+use super::{Replica, RoleState, rules};
 use crate::message::{Append, Body, LogEnd};
 use crate::{Event, Index, Load, NodeId, Protocol, Record, Term};
 
@@ -29,7 +29,7 @@ impl Replica {
     /// Returns whether a voter's log is more recent than this node's, and if so starts fetching it.
     pub(super) fn lacks_records(&mut self) -> bool {
         let (own, timeout) = (self.log.end(), self.fetch_timeout());
-        let State::Candidate(election) = &mut self.state else { return false };
+        let RoleState::Candidate(election) = &mut self.state else { return false };
         let asked = election.fetching.as_ref().map(|fetching| fetching.from);
         let best = rules::log_to_adopt(&election.granted, asked);
         let better = best.filter(|(_, end)| self.protocol == Protocol::Paxos && **end > own);
@@ -50,7 +50,7 @@ impl Replica {
 
     /// Retries the request after a heartbeat interval, or gives up on the voter.
     pub(super) fn fetch_again(&mut self) {
-        let State::Candidate(election) = &mut self.state else { return };
+        let RoleState::Candidate(election) = &mut self.state else { return };
         let Some(Fetching { from, after, until }) = election.fetching else { return };
         if self.now < until {
             return self.eager(from, Body::Fetch(after));
@@ -95,7 +95,7 @@ impl Replica {
 
     /// Handles a voter's records, or its hint at where the logs may still match.
     pub(super) fn fetched(&mut self, from: NodeId, term: Term, append: Append) {
-        let State::Candidate(election) = &self.state else { return };
+        let RoleState::Candidate(election) = &self.state else { return };
         let Some(asked) = election.fetching.as_ref().filter(|fetching| fetching.from == from) else { return };
         let asked = asked.after;
         // No record of this term exists yet.
@@ -116,7 +116,7 @@ impl Replica {
     }
 
     pub(super) fn fetch(&mut self, from: NodeId, after: LogEnd) {
-        if let State::Candidate(election) = &mut self.state
+        if let RoleState::Candidate(election) = &mut self.state
             && let Some(fetching) = election.fetching.as_mut().filter(|fetching| fetching.from == from)
         {
             fetching.after = after;
@@ -139,7 +139,7 @@ impl Replica {
         }
         self.reset_election_timer();
         let until = self.now + self.fetch_timeout();
-        if let State::Candidate(election) = &mut self.state
+        if let RoleState::Candidate(election) = &mut self.state
             && let Some(fetching) = &mut election.fetching
         {
             fetching.until = until;

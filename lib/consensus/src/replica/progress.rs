@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use super::{Replica, State, rules};
+use super::{Replica, RoleState, rules};
 use crate::log::{Log, record_bytes};
 use crate::message::{AppendReply, Body};
 use crate::{Index, Load, NodeId, Record};
@@ -157,14 +157,14 @@ impl Progress {
 impl Replica {
     /// Sends each peer the records that its window allows, and an empty append to those that need one.
     pub(super) fn replicate(&mut self) {
-        if !matches!(self.state, State::Leader(_)) {
+        if !matches!(self.state, RoleState::Leader(_)) {
             return;
         }
         for peer in self.peers.clone() {
             while let Some(records) = self.next_chunk(peer) {
                 self.send_append(peer, records);
             }
-            let State::Leader(leader) = &self.state else { return };
+            let RoleState::Leader(leader) = &self.state else { return };
             if leader.peer(peer).needs_append {
                 self.send_append(peer, Vec::new());
             }
@@ -173,7 +173,7 @@ impl Replica {
 
     /// The records to send now. A probe below the cache is empty: nothing is loaded until the logs match somewhere.
     fn next_chunk(&mut self, id: NodeId) -> Option<Vec<Record>> {
-        let State::Leader(leader) = &mut self.state else { return None };
+        let RoleState::Leader(leader) = &mut self.state else { return None };
         let peer = leader.peers.get_mut(&id)?;
         // A peer rejects a record that it disputes until that commits, but it still gets heartbeats.
         let commit = self.log.commit();
@@ -199,7 +199,7 @@ impl Replica {
     }
 
     pub(super) fn send_append(&mut self, to: NodeId, records: Vec<Record>) {
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let round = leader.round;
         let Some(peer) = leader.peers.get_mut(&to) else { return };
         peer.needs_append = false;
@@ -218,7 +218,7 @@ impl Replica {
             |(record, index): &(Record, Index)| record.index == *index && self.log.term_at(*index) == Some(record.term);
         let records = records.into_iter().zip(from..=self.log.commit()).take_while(are_own).map(|(record, _)| record);
         let records: Vec<Record> = records.collect();
-        let State::Leader(leader) = &mut self.state else { return self.loaded_for_candidate(id, from, records) };
+        let RoleState::Leader(leader) = &mut self.state else { return self.loaded_for_candidate(id, from, records) };
         let Some(peer) = leader.peers.get_mut(&id) else { return };
         if peer.loading.take_if(|(wanted, _)| *wanted == from).is_none() || peer.probing || peer.next != from {
             return; // from an earlier term, or no longer needed
@@ -233,15 +233,15 @@ impl Replica {
     /// Assumes that the messages in flight to this peer are lost.
     pub(super) fn link_reset(&mut self, id: NodeId) {
         match &mut self.state {
-            State::Leader(leader) => {
+            RoleState::Leader(leader) => {
                 if let Some(peer) = leader.peers.get_mut(&id) {
                     let next = if peer.probing { peer.next } else { peer.matched + 1 };
                     peer.probe(next);
                 }
             }
             // The last reply may be lost too, so the leader's probe must get a new one.
-            State::Follower(follower) if follower.leader == Some(id) => follower.forget_last_reply(),
-            State::PreCandidate(_) | State::Candidate(_) if self.configs.others().contains(&id) => {
+            RoleState::Follower(follower) if follower.leader == Some(id) => follower.forget_last_reply(),
+            RoleState::PreCandidate(_) | RoleState::Candidate(_) if self.configs.others().contains(&id) => {
                 self.request_vote(id)
             }
             _ => {}

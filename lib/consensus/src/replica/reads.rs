@@ -3,7 +3,7 @@
 //! those moments. They are counted per term, and only a reply of that term confirms them.
 
 use super::leader::Leader;
-use super::{Replica, State, rules};
+use super::{Replica, RoleState, rules};
 use crate::{BarrierId, Event, Index};
 
 /// The maximum number of reads in flight. More are refused.
@@ -20,7 +20,7 @@ pub(super) struct Read {
 impl Replica {
     pub(super) fn read_barrier(&mut self, id: BarrierId) {
         match (rules::read_index(self, id), &mut self.state) {
-            (Some(read), State::Leader(leader)) if leader.reads.len() < READS_MAX => {
+            (Some(read), RoleState::Leader(leader)) if leader.reads.len() < READS_MAX => {
                 leader.new_round();
                 leader.reads.push_back(read);
                 self.confirm_reads();
@@ -31,7 +31,7 @@ impl Replica {
 
     /// Releases the reads whose round a quorum has confirmed.
     pub(super) fn confirm_reads(&mut self) {
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let confirmed = self.configs.reached(leader, leader.round, |peer| peer.round);
         while leader.reads.front().is_some_and(|read| read.round <= confirmed) {
             if let Some(Read { id, index, .. }) = leader.reads.pop_front() {

@@ -8,13 +8,13 @@
 //! requested target.
 
 use super::leader::Leader;
-use super::{Replica, State, rules};
+use super::{Replica, RoleState, rules};
 use crate::message::{Body, LogEnd};
 use crate::{Event, NodeId, Term};
 
 /// A transfer in progress.
 #[derive(Debug)]
-pub(super) struct Transfer {
+pub(super) struct LeadershipTransfer {
     /// When the leader gives up.
     until: u64,
     /// The only acceptable successor, if one was requested.
@@ -27,7 +27,7 @@ pub(super) struct Transfer {
     passed_over: Vec<NodeId>,
 }
 
-impl Transfer {
+impl LeadershipTransfer {
     /// A heartbeat interval has passed.
     pub fn repeat(&mut self) {
         self.resend = true;
@@ -36,7 +36,7 @@ impl Transfer {
 
 impl Replica {
     pub(super) fn is_transferring(&self) -> bool {
-        matches!(&self.state, State::Leader(leader) if leader.transfer.is_some())
+        matches!(&self.state, RoleState::Leader(leader) if leader.transfer.is_some())
     }
 
     pub(super) fn transfer_leadership(&mut self, target: Option<NodeId>) {
@@ -44,8 +44,9 @@ impl Replica {
         if self.is_transferring() {
             return;
         }
-        let State::Leader(leader) = &mut self.state else { return };
-        leader.transfer = Some(Transfer { until, target, notified: None, resend: false, passed_over: Vec::new() });
+        let RoleState::Leader(leader) = &mut self.state else { return };
+        leader.transfer =
+            Some(LeadershipTransfer { until, target, notified: None, resend: false, passed_over: Vec::new() });
         if self.successors().is_empty() {
             self.transfer_failed();
         }
@@ -53,7 +54,7 @@ impl Replica {
 
     /// The candidates for succession: voters heard from within the check-quorum window, most up to date first.
     fn successors(&self) -> Vec<NodeId> {
-        let State::Leader(leader) = &self.state else { return Vec::new() };
+        let RoleState::Leader(leader) = &self.state else { return Vec::new() };
         let target = leader.transfer.as_ref().and_then(|transfer| transfer.target);
         let (window, voters) = (u64::from(self.timers.election_ticks_max), self.configs.others());
         let mut peers: Vec<_> = leader
@@ -71,7 +72,7 @@ impl Replica {
     /// Aborts the transfer. This node stays leader, unless it is no longer a voter.
     fn transfer_failed(&mut self) {
         self.out.events.push(Event::TransferFailed);
-        if let State::Leader(leader) = &mut self.state {
+        if let RoleState::Leader(leader) = &mut self.state {
             leader.transfer = None;
         }
         if !self.configs.may_lead() {
@@ -82,7 +83,7 @@ impl Replica {
     /// Times out the transfer, or its current recipient.
     pub(super) fn transfer_tick(&mut self) {
         let (now, timeout) = (self.now, u64::from(self.timers.election_ticks_max.div_ceil(2)));
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let Some(transfer) = &mut leader.transfer else { return };
         if now >= transfer.until {
             self.transfer_failed();
@@ -101,7 +102,7 @@ impl Replica {
             return;
         }
         let (end, now, successors) = (self.log.end(), self.now, self.successors());
-        let State::Leader(leader) = &mut self.state else { return };
+        let RoleState::Leader(leader) = &mut self.state else { return };
         let Leader { peers, transfer: Some(transfer), .. } = &mut **leader else { return };
         let to = match transfer.notified {
             Some((notified, _)) if transfer.resend => notified,
@@ -121,7 +122,7 @@ impl Replica {
 
     /// TimeoutNow: the leader asks this follower to start an election immediately.
     pub(super) fn handle_timeout_now(&mut self, from: NodeId, term: Term, end: LogEnd) {
-        let is_follower = matches!(self.state, State::Follower(_));
+        let is_follower = matches!(self.state, RoleState::Follower(_));
         if is_follower && rules::obeys_timeout_now(self, from, term, end) && self.may_campaign() {
             self.campaign(true);
         }

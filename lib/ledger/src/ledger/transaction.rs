@@ -14,7 +14,7 @@ use crate::request::{Effect, Failure, Leg, Original, Refundable, Request, Step, 
 
 /// A transaction in progress.
 #[derive(Default)]
-struct Progress {
+struct RunningTransaction {
     step: u8,
     /// Payer, payee and amount of what was attempted last, to name the account in a refusal.
     attempt: Option<(Account, Account, Money)>,
@@ -31,7 +31,7 @@ pub(super) enum Undo {
     Refund(RequestId, Option<Returned>),
 }
 
-impl Progress {
+impl RunningTransaction {
     fn record(&mut self, part: u8, from: Account, to: Account, amount: Money) {
         self.effects.push(Effect { step: self.step, part, from, to, amount });
     }
@@ -40,7 +40,7 @@ impl Progress {
 impl Overlay<'_> {
     /// Leaves the result in [`Overlay::result`].
     pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
-        let mut progress = Progress::default();
+        let mut progress = RunningTransaction::default();
         for (number, step) in (0..).zip(&transaction.steps) {
             (progress.step, progress.attempt) = (number, None);
             let Err(refusal) = self.step(request, transaction, step, &mut progress) else { continue };
@@ -60,7 +60,7 @@ impl Overlay<'_> {
         request: &Request,
         transaction: &Transaction,
         step: &Step,
-        progress: &mut Progress,
+        progress: &mut RunningTransaction,
     ) -> Result<(), Refusal> {
         match step {
             Step::Transfer(Leg { from, to, amount, .. }) => {
@@ -102,7 +102,7 @@ impl Overlay<'_> {
 
     /// Reserves a hold's id, pointing at its transaction. No request has the recorded digest, so any request with that
     /// id is a reuse.
-    fn take_hold_id(&mut self, id: &RequestId, progress: &mut Progress) -> Result<(), Refusal> {
+    fn take_hold_id(&mut self, id: &RequestId, progress: &mut RunningTransaction) -> Result<(), Refusal> {
         if self.mode == Mode::Replay {
             return Ok(());
         }
@@ -119,7 +119,7 @@ impl Overlay<'_> {
         &mut self,
         id: &RequestId,
         amount: Option<Money>,
-        progress: &mut Progress,
+        progress: &mut RunningTransaction,
     ) -> Result<Pending, Refusal> {
         let hold = self.holds.find(id)?;
         self.attempt(&hold.from, &hold.to, amount.unwrap_or(hold.amount), progress);
@@ -134,7 +134,7 @@ impl Overlay<'_> {
         original: Option<&Original>,
         (number, part): (u8, Refundable<'_>),
         amount: Option<Money>,
-        progress: &mut Progress,
+        progress: &mut RunningTransaction,
     ) -> Result<(), Refusal> {
         // The total is kept under `id`: as one sum, or at `position` among the totals of its steps or legs.
         let (id, position, from, to, asset, whole) = match part {
@@ -167,7 +167,7 @@ impl Overlay<'_> {
         Ok(())
     }
 
-    fn attempt(&mut self, from: &Account, to: &Account, amount: Money, progress: &mut Progress) {
+    fn attempt(&mut self, from: &Account, to: &Account, amount: Money, progress: &mut RunningTransaction) {
         for account in [from, to] {
             let slot = self.slot(account);
             progress.undo.push(Undo::Account(slot, *self.accounts.at(slot)));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::route::{LeaderRequest, Write};
+use raftbank_api::route::{EncodedWrite, LeaderRequest};
 use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED};
 use raftbank_ledger::{Fetched, Outcome, accounts_named};
 
@@ -15,7 +15,7 @@ use crate::requests::responses::{balances, decided};
 
 impl Node {
     /// Starts a dry run, after the same checks as for the `write` itself.
-    pub(crate) fn begin_dry_run(&mut self, token: u64, write: Write, is_explained: bool) {
+    pub(crate) fn begin_dry_run(&mut self, token: u64, write: EncodedWrite, is_explained: bool) {
         let write = LeaderRequest::Write { write, balances: false, timeout_ms: 0 };
         let checked = ParsedRequest::parse(write).and_then(|ParsedRequest { kind, is_remainder, .. }| {
             let (needed, level) = (kind.level(), self.chain.state().level());

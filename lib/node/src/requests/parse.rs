@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use raftbank_api::route::{LeaderRequest, StateRead, Write};
+use raftbank_api::route::{EncodedWrite, LeaderRequest, StateRead};
 use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Remainder, Request, RequestId};
 use raftbank_proofs::is_key;
@@ -38,7 +38,7 @@ impl ParsedRequest {
             _ => (false, false),
         };
         let (kind, bytes, local, timeout_ms) = match request {
-            LeaderRequest::Write { write: Write { request: bytes, by, .. }, timeout_ms, .. } => {
+            LeaderRequest::Write { write: EncodedWrite { request: bytes, by, .. }, timeout_ms, .. } => {
                 let request = Request::decode(&bytes).map_err(decode_error)?.by(author(&by)?);
                 if let Some(why) = needs_dedicated_request(&request) {
                     return Err(usage("bad_request", &why));

@@ -31,7 +31,7 @@ struct Waypoint {
 }
 
 /// The first row of a report.
-struct Start {
+struct FirstRow {
     cursor: RowCursor,
     /// The balance before the cursor's request.
     balance: Balance,
@@ -39,7 +39,7 @@ struct Start {
 }
 
 /// The result of one pass over the span.
-struct Survey {
+struct SpanScan {
     turnover: Turnover,
     rows: u64,
     chart: Chart,
@@ -62,7 +62,7 @@ pub fn figures<S: Source>(
             let position = position.min(Position::new(bounds.end, 0)).max(Position::new(bounds.start, 0));
             let (cursor, balance) =
                 (SortKey { day: 0, position }.cursor(0), balance_before(source, account, position)?);
-            (Start { cursor, balance, left_out: 0 }, 0, Turnover::default(), Chart::default())
+            (FirstRow { cursor, balance, left_out: 0 }, 0, Turnover::default(), Chart::default())
         }
         StatementStart::After(_) => {
             return Err(Error::bad_range("a page of history is bounded by heights or times, not by value dates"));
@@ -92,7 +92,7 @@ pub fn figures<S: Source>(
     };
     // An account that is opened after the span still has an asset.
     let state = if state.is_some() { state } else { booked(source, account, bounds.head + 1)? };
-    let Start { cursor, balance, left_out } = start;
+    let FirstRow { cursor, balance, left_out } = start;
     let (asset, chart) = (state.map(|state| asset_row(state.asset)), chart.into_points());
     let figures = StatementFigures { asset, from, to, opening, closing, later, turnover, left_out, rows, chart };
     let (account, filter) = (account.to_string(), scope.filter);
@@ -106,7 +106,7 @@ fn survey_of<'a, S: Source>(
     opening: Balance,
     with_chart: bool,
     sink: &impl Sink,
-) -> Result<Survey, Error> {
+) -> Result<SpanScan, Error> {
     let mut waypoints = vec![Waypoint { key: SortKey::default(), rows: 0, balance: opening }];
     let (mut turnover, mut chart) = (Turnover::default(), Chart::default());
     let (mut rows, mut balance, mut keys) = (0, opening, 0_u64);
@@ -130,14 +130,14 @@ fn survey_of<'a, S: Source>(
         Ok(true)
     })?;
     turnover.money_out = opening + turnover.money_in - balance;
-    Ok(Survey { turnover, rows, chart, waypoints })
+    Ok(SpanScan { turnover, rows, chart, waypoints })
 }
 
 /// Walks from the last waypoint that `precedes` the target to the first request with rows that `is_target` accepts.
 /// Returns that request and its number of rows, or else the end of the span and 0.
 fn seek<S: Source>(
     scope: &Scope<'_, S>,
-    survey: &Survey,
+    survey: &SpanScan,
     precedes: impl Fn(&Waypoint) -> bool,
     is_target: impl Fn(&Waypoint, u32) -> bool,
 ) -> Result<(Waypoint, u32), Error> {
@@ -159,22 +159,22 @@ fn seek<S: Source>(
     Ok(found.unwrap_or((Waypoint { key: end, ..point }, 0)))
 }
 
-fn seek_row<S: Source>(scope: &Scope<'_, S>, survey: &Survey, row: u64) -> Result<Start, Error> {
+fn seek_row<S: Source>(scope: &Scope<'_, S>, survey: &SpanScan, row: u64) -> Result<FirstRow, Error> {
     let (point, _) = seek(scope, survey, |point| point.rows <= row, |point, rows| point.rows + u64::from(rows) > row)?;
     let skip = u32::try_from(row - point.rows).expect("a request has few rows");
-    Ok(Start { cursor: point.key.cursor(skip), balance: point.balance, left_out: row })
+    Ok(FirstRow { cursor: point.key.cursor(skip), balance: point.balance, left_out: row })
 }
 
-fn seek_cursor<S: Source>(scope: &Scope<'_, S>, survey: &Survey, cursor: RowCursor) -> Result<Start, Error> {
+fn seek_cursor<S: Source>(scope: &Scope<'_, S>, survey: &SpanScan, cursor: RowCursor) -> Result<FirstRow, Error> {
     let target = SortKey::of(cursor);
     let precedes = |point: &Waypoint| point.key <= target || point.rows == 0;
     let (point, rows) = seek(scope, survey, precedes, |point, _| point.key >= target)?;
     let skip = if point.key == target { cursor.skip.min(rows) } else { 0 };
-    Ok(Start { cursor: point.key.cursor(skip), balance: point.balance, left_out: point.rows + u64::from(skip) })
+    Ok(FirstRow { cursor: point.key.cursor(skip), balance: point.balance, left_out: point.rows + u64::from(skip) })
 }
 
 /// Finds the last `wanted` rows in chain order without a pass over the span. Also returns how many there are.
-fn newest<S: Source>(scope: &Scope<'_, S>, wanted: u64, closing: Balance) -> Result<(Start, u64), Error> {
+fn newest<S: Source>(scope: &Scope<'_, S>, wanted: u64, closing: Balance) -> Result<(FirstRow, u64), Error> {
     let (source, account, bounds) = (scope.walk.source, scope.account, scope.walk.bounds);
     let (first, last) = (Position::new(bounds.start, 0), Position::end_of(bounds.end - 1));
     let (mut position, mut lines, mut balance) = (Position(last.0 + 1), 0, closing);
@@ -191,5 +191,5 @@ fn newest<S: Source>(scope: &Scope<'_, S>, wanted: u64, closing: Balance) -> Res
     let older = if lines < wanted { 0 } else { lines_before(position)?.saturating_sub(lines_before(first)?) };
     let skip = lines.saturating_sub(wanted);
     let cursor = SortKey { day: 0, position }.cursor(u32::try_from(skip).expect("a request has few rows"));
-    Ok((Start { cursor, balance, left_out: older + skip }, lines - skip))
+    Ok((FirstRow { cursor, balance, left_out: older + skip }, lines - skip))
 }

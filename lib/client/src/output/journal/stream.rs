@@ -22,7 +22,7 @@ pub struct JournalStream {
     phase: Phase,
     /// The date of the opening balances: the day before a span of days, or else that of the first payment.
     opening_date: Option<Day>,
-    survey: Survey,
+    survey: AccountFacts,
     pub(super) payment_count: usize,
 }
 
@@ -45,7 +45,7 @@ enum Phase {
 
 /// The facts about all accounts that the first lines depend on.
 #[derive(Debug, Default)]
-struct Survey {
+struct AccountFacts {
     assets: BTreeSet<Asset>,
     first_payment: Option<Day>,
     /// The `world` accounts that opening balances come from. They need not have a balance or a payment themselves.
@@ -77,7 +77,7 @@ impl NodeClient {
             Some(When::Day(number)) => Day::of_number(number),
             _ => None,
         };
-        let (unwritten, survey) = (Vec::new().into_iter(), Survey::default());
+        let (unwritten, survey) = (Vec::new().into_iter(), AccountFacts::default());
         Ok(JournalStream { payments, unwritten, syntax, phase, opening_date, survey, payment_count: 0 })
     }
 }
@@ -178,7 +178,7 @@ impl JournalStream {
     }
 }
 
-impl Survey {
+impl AccountFacts {
     fn add(&mut self, account: &SpanAccount) {
         self.assets.insert(account.asset);
         self.first_payment = self.first_payment.into_iter().chain(account.first_payment).min();

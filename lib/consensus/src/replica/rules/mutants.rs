@@ -9,7 +9,7 @@ use super::plain::{self, Merge, VoteRequest};
 use crate::log::Log;
 use crate::message::{Append, AppendReply, Body, LogEnd};
 use crate::replica::reads::Read;
-use crate::replica::{Delivery, Replica, State};
+use crate::replica::{Delivery, Replica, RoleState};
 use crate::{BarrierId, Durable, HardState, Index, Members, NodeId, Protocol, Record, Role, Term, Timers};
 
 // Quorums and membership.
@@ -159,7 +159,7 @@ pub fn follower_commit(log: &Log, verified: Index, leader_commit: Index) -> Opti
 // Reads.
 
 pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
-    let State::Leader(leader) = &replica.state else { return None };
+    let RoleState::Leader(leader) = &replica.state else { return None };
     if planted!(ReadBeforeNoop) {
         return Some(Read { id, index: replica.log.commit(), round: leader.round + 1 });
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use crate::log::Log;
 use crate::message::{Append, AppendReply, Body, LogEnd};
 use crate::replica::reads::Read;
-use crate::replica::{Delivery, Replica, State, TERM_STEP_MAX};
+use crate::replica::{Delivery, Replica, RoleState, TERM_STEP_MAX};
 use crate::{BarrierId, Durable, HardState, Index, Members, NodeId, Protocol, Record, Term, Timers};
 
 // Quorums and membership.
@@ -201,7 +201,7 @@ pub fn follower_commit(log: &Log, verified: Index, leader_commit: Index) -> Opti
 /// ReadIndex (§6.4): a leader knows the commit index only once its no-op is committed. The read then waits for a quorum
 /// to answer the next heartbeat round, which starts after the read arrived.
 pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
-    let State::Leader(leader) = &replica.state else { return None };
+    let RoleState::Leader(leader) = &replica.state else { return None };
     replica.is_serving().then(|| Read { id, index: replica.log.commit(), round: leader.round + 1 })
 }
 
