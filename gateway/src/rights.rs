@@ -1,7 +1,7 @@
 //! Authorization: pure, and decided in one place.
 //!
 //! This file decides what a token may read, `operation` and `transaction` what it may write, and `redaction` what is
-//! removed from the responses to a `spend` token.
+//! removed from the responses to a restricted token.
 
 mod denied;
 mod limit;

@@ -43,6 +43,8 @@ struct Event {
     /// The JSON of a transaction's metadata, which belongs into `data`. Its steps share one copy.
     metadata: Option<Arc<str>>,
     accounts: Vec<Account>,
+    /// See [`EventBody::inheriting`].
+    inheriting: Vec<usize>,
     /// The prefix of an attestation. Tokens that cover it receive the event.
     prefix: Option<Box<Prefix>>,
 }
@@ -50,10 +52,11 @@ struct Event {
 impl Event {
     /// The shared JSON, or a redacted copy of it.
     fn data_for(&self, rights: &Rights) -> Cow<'_, str> {
-        if !rights.is_confined() {
+        if !rights.is_confined() && (rights.sees_all() || self.inheriting.is_empty()) {
             return Cow::Borrowed(&self.data);
         }
         let mut body: EventBody = serde_json::from_str(&self.data).expect("it was serialized from one");
+        self.inheriting.iter().for_each(|index| rights.redact_hold_memo(&mut body.movements[*index]));
         rights.redact_entry(&mut body.entry, false);
         rights.redact_legs(&mut body.movements);
         Cow::Owned(serde_json::to_string(&body).unwrap_or_default())
@@ -136,7 +139,11 @@ impl Events {
     pub fn bytes(&self) -> usize {
         let each = |event: &Event| {
             let shared = event.metadata.as_ref().map_or(0, |metadata| metadata.len() / Arc::strong_count(metadata));
-            size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts)
+            size_of::<Event>()
+                + event.data.capacity()
+                + shared
+                + size_of_val(&*event.accounts)
+                + size_of_val(&*event.inheriting)
         };
         size_of::<Self>() + self.all.iter().map(each).sum::<usize>()
     }
@@ -150,7 +157,13 @@ impl Events {
             time_ms: 0,
             hash,
             previous,
-            all: vec![Event { data: "x".repeat(bytes), metadata: None, accounts: Vec::new(), prefix: None }],
+            all: vec![Event {
+                data: "x".repeat(bytes),
+                metadata: None,
+                accounts: Vec::new(),
+                inheriting: Vec::new(),
+                prefix: None,
+            }],
         }
     }
 }
@@ -160,7 +173,8 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Eve
     let header = &block.header;
     let mut all = Vec::with_capacity(expired.len() + block.entries.len());
     let mut push = |(body, accounts): (EventBody, Vec<Account>), metadata, prefix| {
-        all.push(Event { data: serde_json::to_string(&body).unwrap_or_default(), metadata, accounts, prefix });
+        let data = serde_json::to_string(&body).unwrap_or_default();
+        all.push(Event { data, metadata, accounts, inheriting: body.inheriting, prefix });
     };
     expired.iter().for_each(|(id, hold)| push(body::of_expiry(header, id, hold), None, None));
     for entry in &block.entries {

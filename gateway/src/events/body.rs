@@ -4,6 +4,8 @@
 //! transactions deduplicate by `id` and leg, so every step needs an id of its own. A hold has one. Any other step gets
 //! `TRANSACTION/STEP`, which is no request's id.
 
+use std::collections::BTreeSet;
+
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
     Account, Entry, EntryLine, Header, HoldRef, LineKind, Metadata, Outcome, Pending, Request, RequestId, Step,
@@ -36,6 +38,9 @@ pub struct EventBody {
     /// Zero-based index of the step in that transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<usize>,
+    /// The indexes of the movements that inherit their memo from a hold, which not every subscriber may read.
+    #[serde(skip)]
+    pub(super) inheriting: Vec<usize>,
 }
 
 /// The event of a hold that expired, and the accounts that it concerns.
@@ -50,15 +55,27 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<(Ev
     let find = |id: &RequestId| holds.get(id).filter(|_| is_committed);
     let mut lines = Vec::new();
     entry.for_each_line(|id| find(id).map(HoldRef::from), |line| lines.push(line));
+    // A single line is sent only to tokens that may read its hold.
+    let mut without_memo = BTreeSet::new();
+    if lines.len() > 1 {
+        entry.for_each_line(
+            |_| None,
+            |line| without_memo.extend(line.memo.is_empty().then_some((line.step, line.refunded_step))),
+        );
+    }
+    let inherits =
+        |line: &EntryLine<'_>| !line.memo.is_empty() && without_memo.contains(&(line.step, line.refunded_step));
     let event = |entry: EntryBody, lines: &[EntryLine<'_>]| {
         let hold = lines.first().and_then(|line| {
             // As it was after this step, whatever became of it since.
             let (id, status) = line.hold.zip(line.kind.hold_status())?;
             Some(HoldBody::new(id, &Pending { status, ..find(id)?.0.clone() }))
         });
-        let movements = lines.iter().filter(|line| line.moved).map(LegBody::from).collect();
+        let moved = || lines.iter().filter(|line| line.moved);
+        let movements = moved().map(LegBody::from).collect();
+        let inheriting = moved().enumerate().filter(|(_, line)| inherits(line)).map(|(index, _)| index).collect();
         let accounts = lines.iter().flat_map(EntryLine::accounts).chain(request.operation.managed_account());
-        (EventBody { movements, hold, ..plain(header, entry) }, accounts.cloned().collect())
+        (EventBody { movements, hold, inheriting, ..plain(header, entry) }, accounts.cloned().collect())
     };
     let Some(transaction) = request.transaction().filter(|_| is_committed) else {
         return vec![event(EntryBody::from(entry), &lines)];
@@ -100,5 +117,14 @@ fn bare_entry(id: &RequestId, verb: &str) -> EntryBody {
 }
 
 fn plain(&Header { height, time_ms, .. }: &Header, entry: EntryBody) -> EventBody {
-    EventBody { entry, height, time_ms, movements: Vec::new(), hold: None, transaction: None, step: None }
+    EventBody {
+        entry,
+        height,
+        time_ms,
+        movements: Vec::new(),
+        hold: None,
+        transaction: None,
+        step: None,
+        inheriting: Vec::new(),
+    }
 }

@@ -1,8 +1,9 @@
-//! Removes from a response what a [confined](Rights::is_confined) token may not see. For other tokens, nothing changes.
+//! Removes from a response what a [confined](Rights::is_confined) token may not see. Other restricted tokens
+//! lose only what a line inherits from a hold that they may not read.
 
-use raftbank_client::Posting;
 use raftbank_client::bodies::{EntryBody, LegBody, OperationBody, PostingBody, RequestBody};
-use raftbank_client::ledger::{Entry, Metadata, Request};
+use raftbank_client::ledger::{Entry, EntryLine, Metadata, Operation, Request};
+use raftbank_client::{Moved, Posting};
 
 use super::Rights;
 
@@ -24,6 +25,29 @@ impl Rights {
             (request.by, request.metadata) = (None, Metadata::default());
         }
         redacts
+    }
+
+    /// The lines of a row. Those between other accounts have only the memo that the entry itself records, because a
+    /// line has the accounts of its hold. Their inherited metadata must not be shown either.
+    pub fn redacted_lines<'a>(&self, row: &'a Moved) -> Vec<EntryLine<'a>> {
+        let mut lines = row.lines();
+        if !lines.iter().all(|line| self.sees_line(line)) {
+            // Without its hold, a single post or void has no line.
+            let single =
+                if let Operation::Post { memo, .. } = &row.entry.request.operation { memo.as_str() } else { "" };
+            let recorded = row.entry.lines(&[]).into_iter().map(|line| line.memo).chain([single]);
+            for (line, memo) in lines.iter_mut().zip(recorded).filter(|(line, _)| !self.sees_line(line)) {
+                line.memo = memo;
+            }
+        }
+        lines
+    }
+
+    /// Removes the memo that a movement inherits from its hold, if both are between other accounts.
+    pub fn redact_hold_memo(&self, movement: &mut LegBody) {
+        if !self.sees_either(&movement.from, &movement.to) {
+            movement.memo.clear();
+        }
     }
 
     /// Redacts the lines of a history or statement.

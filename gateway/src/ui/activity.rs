@@ -16,7 +16,7 @@ const LISTED_MAX: usize = 4;
 pub fn visible_lines<'a>(visitor: &Visitor, moved: &'a Moved) -> Vec<EntryLine<'a>> {
     let token = &visitor.caller.token;
     let is_author = token.is_author(moved.entry.request.by.as_ref(), moved.time_ms);
-    let mut lines = moved.lines();
+    let mut lines = token.rights.redacted_lines(moved);
     lines.retain(|line| is_author || token.rights.sees_line(line));
     lines
 }

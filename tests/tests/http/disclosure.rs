@@ -242,6 +242,32 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
 }
 
 #[tokio::test]
+async fn foreign_lines_inherit_nothing_from_their_holds() {
+    let api = Api::upgraded(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
+    for account in ["shop", "fees"] {
+        api.commit("/v1/accounts", account, &json!({ "account": account, "asset": "EUR" }));
+    }
+    api.commit("/v1/holds", "own", &with(hold("a0", "fees", "5"), "memo", "own memo"));
+    let mut foreign = with(hold("a1", "shop", "5"), "memo", "secret memo");
+    foreign["metadata"] = json!({ "order": "secret order" });
+    api.commit("/v1/holds", "foreign", &foreign);
+    let post = |id: &str| op("post", json!({ "hold": id }));
+    let paid = steps([post("own"), post("foreign"), op("transfer", transfer("shop", "fees", "1"))]);
+    api.commit("/v1/transactions", "paid", &paid);
+    api.commit("/v1/transactions", "back", &steps([op("reverse", json!({ "request": "paid" }))]));
+
+    let narrow = api.add_token("narrow --role read --account fees");
+    let received = events(&api, &narrow, "back/0");
+    assert!(!leaks(&received) && received.contains("\"shop\""), "{received}");
+    assert_eq!(received.matches("own memo").count(), 3, "the hold, its capture and its refund: {received}");
+    assert_eq!(sweep(&api, &narrow, &[("paid", "fees"), ("back", "fees")]), [""; 0]);
+    for token in ["payer --role read --account a1", "auditor --role audit"] {
+        let received = events(&api, &api.add_token(token), "back/0");
+        assert_eq!(received.matches("secret memo").count(), 3, "{token}: {received}");
+    }
+}
+
+#[tokio::test]
 async fn spend_token_sees_only_its_own_steps() {
     let api = with_foreign_data().await;
     let ada = api.add_token("ada --role spend --account ada --ids k:");
