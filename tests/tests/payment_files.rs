@@ -113,6 +113,28 @@ fn dry_run_shows_rows_and_totals_and_an_ambiguous_file_pays_nothing() -> Result<
 }
 
 #[test]
+fn refused_rows_name_their_accounts() -> Result<()> {
+    let ledger = Ledger::start()?;
+    for command in ["open gone --asset EUR", "close gone"] {
+        ledger.run(command, "", 0)?;
+    }
+    // The last rows are in a second frame.
+    let file = "alice,nobody,1\n".repeat(1_000) + "alice,bob,1\nshop,alice,99999\nalice,gone,1\n";
+    let expected = [vec![json!("nobody"); 1_000], vec![Value::Null, json!("shop"), json!("gone")]].concat();
+    for is_rerun in [false, true] {
+        let printed = ledger.run("-o jsonl transfer --batch - --id-prefix r", &file, 3)?;
+        let rows = Vec::from_iter(printed.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
+        ensure!(rows.iter().map(|row| &row["account"]).eq(&expected), "{printed}");
+        ensure!(rows.iter().all(|row| row["duplicate"] == is_rerun), "{printed}");
+    }
+    let text = ledger.run("transfer --batch - --id-prefix t", "alice,nobody,1\n", 3)?;
+    ensure!(text.contains("     1  t:1  unknown_account: the account does not exist: nobody\n"), "{text}");
+    let csv = ledger.run("-o csv transfer --batch - --id-prefix t", "alice,nobody,1\n", 3)?;
+    ensure!(csv.contains("unknown_account") && !csv.contains("nobody"), "the columns are fixed: {csv}");
+    Ok(())
+}
+
+#[test]
 fn a_dry_run_warns_of_every_refusal_that_does_not_depend_on_balances() -> Result<()> {
     let ledger = Ledger::start()?;
     for command in ["period close 2024-11-30", "freeze shop", "open gone --asset EUR", "close gone"] {
@@ -152,6 +174,9 @@ fn a_dry_run_warns_of_every_refusal_that_does_not_depend_on_balances() -> Result
         printed.contains("there is no account ghost") && printed.contains("2.00 EUR  (already recorded"),
         "{printed}"
     );
+    for (account, code) in [("shop", "account_frozen"), ("gone", "account_closed")] {
+        ensure!(printed.contains(&format!(": {account}, so the ledger will refuse this row ({code})")), "{printed}");
+    }
     let printed = check("linked - --dry-run --id used", &rows[..7])?;
     ensure!(printed.contains("would be refused now (id_reused)"), "{printed}");
     ensure!(ledger.balance("alice")? == "99997.00");

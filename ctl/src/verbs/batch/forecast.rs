@@ -89,7 +89,7 @@ impl Forecast {
 
 async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<Prediction, ApiError> {
     let Written { outcome, duplicate, .. } =
-        match node.ask(NodeRequest::DryRun { request, by: String::new(), height_min }).await {
+        match node.ask(NodeRequest::DryRun { request: request.clone(), by: String::new(), height_min }).await {
             Ok(NodeReply::DryRun { written, .. }) => written,
             Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
             Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
@@ -102,10 +102,23 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
         WriteOutcome::Refused { code, message } if duplicate => {
             Some((code, format!("its id was refused before ({message})")))
         }
+        WriteOutcome::Refused { code, message }
+            if [Refusal::AccountClosed, Refusal::AccountFrozen].iter().any(|refusal| refusal.code() == code) =>
+        {
+            let account = refused_account(&node, request, height_min, &code).await;
+            Some((code, account.map_or_else(|| message.clone(), |account| format!("{message}: {account}"))))
+        }
         WriteOutcome::Refused { code, message } => {
             let on_balances = [Refusal::InsufficientFunds, Refusal::BalanceOverflow];
             on_balances.iter().all(|refusal| refusal.code() != code).then_some((code, message))
         }
     };
     Ok(Prediction { is_recorded: duplicate, refusal })
+}
+
+/// The account for which a request is refused with `code`. A separate query, because older nodes do not support it.
+async fn refused_account(node: &NodeClient, request: Vec<u8>, height_min: u64, code: &str) -> Option<String> {
+    let query = NodeRequest::ExplainedDryRun { request, by: String::new(), height_min, is_remainder: false };
+    let NodeReply::ExplainedDryRun { written, cause, .. } = node.ask(query).await.ok()? else { return None };
+    cause.account.filter(|_| matches!(&written.outcome, WriteOutcome::Refused { code: now, .. } if now == code))
 }

@@ -142,10 +142,16 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
         // An error for the frame applies to each of its rows.
         let results = response.unwrap_or_else(|error| vec![Err(error); sent.len()]);
         let count = sent.len();
+        // One query per frame, and none if all its rows committed.
+        let outcomes = Vec::from_iter(results.iter().flatten());
+        let mut culprits = context.node.culprits_of(&outcomes).await.into_iter();
         bar.suspend(|| {
             for ((number, id), result) in sent.iter().zip(results) {
-                let result = result.map_err(|error| submit::failed(id, error));
-                tally.row(context, *number, id, result.and_then(|written| submit::written(id, written, &[])));
+                let result = result.map_err(|error| submit::failed(id, error)).and_then(|written| {
+                    let culprit = culprits.next().unwrap_or_default();
+                    submit::written(id, written, &[]).map_err(|failure| Failure { culprit, ..failure })
+                });
+                tally.row(context, *number, id, result);
             }
         });
         bar.inc(u64::try_from(count).unwrap_or(0));

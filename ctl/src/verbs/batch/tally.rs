@@ -52,7 +52,11 @@ impl Tally {
                 context.out.result(object, || {
                     let before = failure.recorded.is_some_and(|(.., duplicate)| duplicate);
                     let again = if before { " (refused before; a new try needs a new id)" } else { "" };
-                    format!("{number:>6}  {id}  {}: {}{again}", failure.code, failure.message)
+                    format!(
+                        "{number:>6}  {id}  {}: {}{again}",
+                        failure.code,
+                        failure.culprit.describe(&failure.message)
+                    )
                 });
             }
         }

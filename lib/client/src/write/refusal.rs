@@ -68,7 +68,12 @@ impl NodeClient {
     /// [`NodeClient::culprit`] for each write of a batch.
     pub async fn culprits(&self, writes: &[Decided<'_>]) -> Vec<Culprit> {
         let outcomes: Vec<&Written> = writes.iter().map(|write| write.written).collect();
-        self.explain(&outcomes).await.into_iter().map(|cause| decode(cause).0).collect()
+        self.culprits_of(&outcomes).await
+    }
+
+    /// [`NodeClient::culprits`] for a caller that has kept only the outcomes.
+    pub async fn culprits_of(&self, outcomes: &[&Written]) -> Vec<Culprit> {
+        self.explain(outcomes).await.into_iter().map(|cause| decode(cause).0).collect()
     }
 
     pub(super) async fn explain_one(&self, written: &Written) -> (Culprit, Option<AccountAfter>) {
