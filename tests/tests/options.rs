@@ -43,7 +43,7 @@ bankctl totals a: at
 bankctl get key: local list
 bankctl get --list: local limit
 bankctl history a0: from to limit
-bankctl statement a0: from to
+bankctl statement a0: from to limit after
 bankctl find: account amount meta from to
 bankctl export: format from to
 bankctl blocks: from to

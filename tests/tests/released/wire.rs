@@ -59,7 +59,8 @@ fn round_trip<T: Serialize + DeserializeOwned>(bytes: &[u8], released: &Value) -
 fn control_round_trip(frame: &[u8], released: &Value) -> Result<()> {
     // The length and the tag come first.
     let control = Control::parse(&frame[6..]).context("it does not parse")?;
-    ensure!(format!("{control:?}") == *released, "it now means {control:?}");
+    // The fixtures have the `Debug` form, with this type's name at the time.
+    ensure!(format!("{control:?}").replace("RosterEntry", "Place") == *released, "it now means {control:?}");
     ensure!(control.frame().into_bytes() == frame, "it encodes differently");
     Ok(())
 }
@@ -130,6 +131,13 @@ fn replay(cluster: &Restored, conversation: &Value) -> Result<()> {
         if let (Ok(NodeReply::Storage(mut today)), Ok(NodeReply::Storage(then))) = (shown(&reply), shown(&released)) {
             // The size of the index depends on its layout, which may change.
             today.index_bytes = then.index_bytes;
+            ensure!(exchange["exact"] != true || today == then, "{today:?} was {then:?}");
+            continue;
+        }
+        if let (Ok(NodeReply::Searched(mut today)), Ok(NodeReply::Searched(then))) = (shown(&reply), shown(&released)) {
+            // The index now also lists the requests that inherit a pair, so a search may examine more.
+            ensure!(today.examined >= then.examined, "{today:?} was {then:?}");
+            today.examined = then.examined;
             ensure!(exchange["exact"] != true || today == then, "{today:?} was {then:?}");
             continue;
         }

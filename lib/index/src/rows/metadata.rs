@@ -12,8 +12,10 @@ use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
 
 use crate::{Error, View, keys};
 
+type KeyValue = (Vec<u8>, Vec<u8>);
+
 /// The keys and values that a block adds to `view`, which ends just before it.
-pub fn rows(view: &View, block: &Block) -> Result<Vec<(Vec<u8>, Vec<u8>)>, Error> {
+pub fn rows(view: &View, block: &Block) -> Result<Vec<KeyValue>, Error> {
     let mut rows = Vec::new();
     let prefix = |key: &str, value: &str| keys::metadata(view.salt, key, value);
     // A value is also indexed under any key.
