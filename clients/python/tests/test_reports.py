@@ -30,12 +30,12 @@ class Reports(unittest.TestCase):
         sale = bank.transaction([Post("one", 20), Transfer("shop", "fees", 2), Void("two")], id="sale",
                                 date=datetime.date(2025, 11, 5), metadata={"order": "a:b&c"})
         self.assertEqual([(effect.step, effect.amount) for effect in sale.effects], [(0, 20), (2, 30)])
-        self.assertEqual(len(bank.refund("sale", "0.50", step=1, date="2025-11-04").warnings), 1)
+        self.assertEqual(len(bank.refund("sale", "0.50", step=1, date="2025-11-04", id="fee").warnings), 1)
         shown = bank.request("sale")
         self.assertEqual((shown.date, shown.metadata, shown.steps[1].to), ("2025-11-05", {"order": "a:b&c"}, "fees"))
         self.assertEqual([part.refunded for part in shown.refundable], [0, Decimal("0.50")])
         self.assertEqual(bank.request("one").hold.posted, 20)
-        self.assertEqual([found.id for found in bank.search(metadata={"order": "a:b&c"})], ["sale"])
+        self.assertEqual([found.id for found in bank.search(metadata={"order": "a:b&c"})], ["fee", "sale"])
         event = next(each for each in bank.events(account="fees") if each.transaction == "sale")
         self.assertEqual((event.step, event.date, event.metadata), (1, "2025-11-05", shown.metadata))
 
