@@ -79,7 +79,7 @@ impl Supervisor {
         Self { started, ready: false, stopping: false, shown: None }
     }
 
-    /// Reports any change. The node is ready once a leader serves, or after [`READY_TIMEOUT`] without one.
+    /// Reports any change. The node is ready once a leader serves, or after `READY_TIMEOUT` without one.
     pub fn update(&mut self, node: &Node) {
         let status_line = &StatusLine::of(node);
         let now = Instant::now();

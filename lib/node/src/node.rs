@@ -121,7 +121,7 @@ impl Node {
         (node, actions)
     }
 
-    /// Enables [`Notice::Responded`] for each client request, and the balances in [`Notice::Committed`].
+    /// Enables `Notice::Responded` for each client request, and the balances in `Notice::Committed`.
     pub fn set_verbose(&mut self, verbose: bool) {
         self.cx.set_verbose(verbose);
     }
@@ -194,7 +194,7 @@ impl Node {
         self.checkpoints.latest()
     }
 
-    /// Returns the open group commit window, which still needs its [`Event::WindowExpired`].
+    /// Returns the open group commit window, which still needs its `Event::WindowExpired`.
     pub fn group_commit_window(&self) -> Option<u64> {
         self.batcher.open_window_id()
     }

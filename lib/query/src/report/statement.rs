@@ -16,7 +16,7 @@ use crate::source::visit;
 use crate::wire::asset_row;
 use crate::{Error, Mention, Position, Sink, Source};
 
-/// The least mentions between two waypoints of a survey, and between two checks of the connection. One can be the sum of hundreds
+/// The least mentions between two waypoints of a scan, and between two checks of the connection. One can be the sum of hundreds
 /// of requests.
 const WAYPOINT_EVERY: u64 = 256;
 /// Up to this many lines, a chart is drawn from single requests: their sums would give too few points.
@@ -72,22 +72,22 @@ pub fn figures<S: Source>(
             (start, rows, Turnover::default(), Chart::default())
         }
         start => {
-            let mut survey = survey_of(scope, Candidates::AccountSums(account), opening, with_chart, sink)?;
-            if with_chart && survey.turnover.lines <= DETAILED_CHART_LINES_MAX {
-                survey.chart = survey_of(scope, Candidates::Account(account), opening, true, sink)?.chart;
+            let mut scan = scan_span(scope, Candidates::AccountSums(account), opening, with_chart, sink)?;
+            if with_chart && scan.turnover.lines <= DETAILED_CHART_LINES_MAX {
+                scan.chart = scan_span(scope, Candidates::Account(account), opening, true, sink)?.chart;
             }
             let start = match start {
-                StatementStart::At(cursor) => seek_cursor(scope, &survey, cursor)?,
+                StatementStart::At(cursor) => seek_cursor(scope, &scan, cursor)?,
                 StatementStart::Window { until: Some(until), rows } => {
-                    seek_row(scope, &survey, until.min(survey.rows).saturating_sub(rows))?
+                    seek_row(scope, &scan, until.min(scan.rows).saturating_sub(rows))?
                 }
                 StatementStart::Window { rows, .. } | StatementStart::Newest { rows } => {
-                    seek_row(scope, &survey, survey.rows.saturating_sub(rows))?
+                    seek_row(scope, &scan, scan.rows.saturating_sub(rows))?
                 }
                 StatementStart::After(_) => unreachable!("handled above"),
             };
-            let rows = survey.rows - start.left_out;
-            (start, rows, survey.turnover, survey.chart)
+            let rows = scan.rows - start.left_out;
+            (start, rows, scan.turnover, scan.chart)
         }
     };
     // An account that is opened after the span still has an asset.
@@ -100,7 +100,7 @@ pub fn figures<S: Source>(
     Ok((ReportRows::Statement(figures), Some(ReportPart::Postings(next))))
 }
 
-fn survey_of<'a, S: Source>(
+fn scan_span<'a, S: Source>(
     scope: &Scope<'a, S>,
     candidates: Candidates<'a>,
     opening: Balance,
@@ -137,11 +137,11 @@ fn survey_of<'a, S: Source>(
 /// Returns that request and its number of rows, or else the end of the span and 0.
 fn seek<S: Source>(
     scope: &Scope<'_, S>,
-    survey: &SpanScan,
+    scan: &SpanScan,
     precedes: impl Fn(&Waypoint) -> bool,
     is_target: impl Fn(&Waypoint, u32) -> bool,
 ) -> Result<(Waypoint, u32), Error> {
-    let mut point = survey.waypoints[survey.waypoints.partition_point(precedes).saturating_sub(1)];
+    let mut point = scan.waypoints[scan.waypoints.partition_point(precedes).saturating_sub(1)];
     let mut found = None;
     scope.walk.run(point.key, |key, mention: Option<&Mention>| {
         let Some(mention) = mention else { return Ok(true) };
@@ -159,16 +159,16 @@ fn seek<S: Source>(
     Ok(found.unwrap_or((Waypoint { key: end, ..point }, 0)))
 }
 
-fn seek_row<S: Source>(scope: &Scope<'_, S>, survey: &SpanScan, row: u64) -> Result<FirstRow, Error> {
-    let (point, _) = seek(scope, survey, |point| point.rows <= row, |point, rows| point.rows + u64::from(rows) > row)?;
+fn seek_row<S: Source>(scope: &Scope<'_, S>, scan: &SpanScan, row: u64) -> Result<FirstRow, Error> {
+    let (point, _) = seek(scope, scan, |point| point.rows <= row, |point, rows| point.rows + u64::from(rows) > row)?;
     let skip = u32::try_from(row - point.rows).expect("a request has few rows");
     Ok(FirstRow { cursor: point.key.cursor(skip), balance: point.balance, left_out: row })
 }
 
-fn seek_cursor<S: Source>(scope: &Scope<'_, S>, survey: &SpanScan, cursor: RowCursor) -> Result<FirstRow, Error> {
+fn seek_cursor<S: Source>(scope: &Scope<'_, S>, scan: &SpanScan, cursor: RowCursor) -> Result<FirstRow, Error> {
     let target = SortKey::of(cursor);
     let precedes = |point: &Waypoint| point.key <= target || point.rows == 0;
-    let (point, rows) = seek(scope, survey, precedes, |point, _| point.key >= target)?;
+    let (point, rows) = seek(scope, scan, precedes, |point, _| point.key >= target)?;
     let skip = if point.key == target { cursor.skip.min(rows) } else { 0 };
     Ok(FirstRow { cursor: point.key.cursor(skip), balance: point.balance, left_out: point.rows + u64::from(skip) })
 }

@@ -29,7 +29,7 @@ pub struct Incoming<Q: Question> {
     /// Whether the client runs as root or as the daemon's own user.
     pub by_owner: bool,
     /// For a write, the sender's user name. `None` if the peer's credentials are unavailable or
-    /// [`ServerConfig::user_names`] is unset.
+    /// `ServerConfig::user_names` is unset.
     pub user: Option<Arc<str>>,
     /// Sends the response.
     pub responder: Responder<Q::Reply>,
