@@ -6,7 +6,7 @@
 use raftbank_api::{
     AccountReply, ApiError, NodeReply, NodeRequest, RefundQuery, RefundReply, RefusalCause, UNSUPPORTED,
 };
-use raftbank_ledger::Request;
+use raftbank_ledger::{Request, RequestId, Returned};
 use raftbank_query::RefundFacts;
 use tokio::time::Instant;
 
@@ -43,18 +43,30 @@ impl NodeClient {
             facts.holds = self.held_by_id(holds).await?.rows.into_iter().collect();
         }
         // The totals must not be older than the recorded attempt, nor include an attempt that was not found.
-        let quoted = [facts.single_verb_payment().request.id.clone()];
-        facts.refunded = self.refund_totals(&quoted).await?.pop().flatten();
+        let quoted = facts.single_verb_payment().request.id.clone();
+        facts.refunded = self.legacy_refund_total(&quoted).await?;
         if let Some(id) = &query.id {
             match self.look_up(&request_id(id)?).await {
                 Err(error) if error.code == "unknown_request" => {}
                 found => {
                     facts.recorded = Some(found?.entry);
-                    facts.refunded = self.refund_totals(&quoted).await?.pop().flatten();
+                    facts.refunded = self.legacy_refund_total(&quoted).await?;
                 }
             }
         }
         facts.resolve(query)
+    }
+
+    async fn legacy_refund_total(&self, payment: &RequestId) -> Result<Option<Returned>, ApiError> {
+        let ids = std::slice::from_ref(payment);
+        match self.refund_totals(ids).await {
+            // The chain of a 0.2.0 node has no refunds of single steps or legs.
+            Err(error) if error.code == UNSUPPORTED => {
+                let Some((amount, by)) = self.returned(ids).await?.pop().flatten() else { return Ok(None) };
+                Ok(Some(Returned { amount, by: request_id(&by)?, parts: Vec::new() }))
+            }
+            totals => Ok(totals?.pop().flatten()),
+        }
     }
 
     /// Stands in for `WriteRemainder`. If another refund commits first, this one is refused instead of reduced.
