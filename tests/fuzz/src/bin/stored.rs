@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use raftbank_codec::hostile::assert_one_spelling;
-use raftbank_store::fuzzing::{reencode_watermark, reencode_meta, reencode_row, row_with_checksum, with_checksum};
+use raftbank_store::fuzzing::{reencode_meta, reencode_row, reencode_watermark, row_with_checksum, with_checksum};
 
 fuzz_target!(|bytes: &[u8]| {
     let mut file = bytes.to_vec();
