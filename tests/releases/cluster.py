@@ -137,7 +137,7 @@ class Cluster:
         """Waits until the node reaches a quorum and is connected to every relay."""
 
         def serves() -> bool:
-            if self.bankctl("accounts", at=node).returncode != 0:
+            if self.bankctl("get", "--list", at=node).returncode != 0:
                 return False
             return all(relay["connected"] for relay in self.ctl("status", at=node)["relays"])
 
