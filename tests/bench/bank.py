@@ -104,6 +104,10 @@ class Bank(DevCluster):
             while "height" not in self.ctl("balance", "world", nodes=[node]):
                 time.sleep(0.01)
 
+    def delay_links(self, delay_ms):
+        """Makes the relays delay every message between nodes."""
+        subprocess.run(self.command("link", "delay", f"{delay_ms}ms"), capture_output=True, check=True)
+
     def bench(self, *words, nodes=None):
         """`bankctl bench` at the leader, where the peers' clients are too, or at these nodes."""
         self.settle()
