@@ -61,16 +61,20 @@ impl Request {
 }
 
 impl State {
-    /// What is left of the payment that a single-verb refund names, after the uncommitted `parent`. `None` also if
-    /// the refund's id is taken: it will not execute. `fetched` must cover the request.
-    pub fn remainder(&self, fetched: &Fetched, parent: Option<&Executed>, refund: &Request) -> Option<Remainder> {
+    /// What is left of the payment that a single-verb refund names, after the uncommitted `parents` (oldest first).
+    /// `None` also if the refund's id is taken: it will not execute. `fetched` must cover the request.
+    pub fn remainder(&self, fetched: &Fetched, parents: &[&Executed], refund: &Request) -> Option<Remainder> {
         let Operation::Reverse { original, .. } = &refund.operation else { return None };
-        if self.request_with(fetched, &refund.id).is_some() || parent.is_some_and(|parent| parent.includes(&refund.id))
+        if self.request_with(fetched, &refund.id).is_some() || parents.iter().any(|parent| parent.includes(&refund.id))
         {
             return None;
         }
-        let refunded = parent.and_then(|parent| parent.effects.refunds.get(&original.id));
-        let refunded = refunded.or_else(|| self.returned_with(fetched, &original.id));
-        original.remainder(self.hold_with(fetched, &original.id), refunded)
+        let newest_first = || parents.iter().rev().map(|parent| &parent.effects);
+        let refunded = newest_first().find_map(|effects| effects.refunds.get(&original.id));
+        let hold = newest_first().find_map(|effects| effects.holds.rows.get(&original.id));
+        original.remainder(
+            hold.or_else(|| self.hold_with(fetched, &original.id)),
+            refunded.or_else(|| self.returned_with(fetched, &original.id)),
+        )
     }
 }

@@ -27,39 +27,39 @@ impl State {
         batch: impl IntoIterator<Item = R>,
         time_ms: u64,
     ) -> Executed {
-        rules::execute_at(time_ms, self.tip.time_ms, |time_ms| {
-            let context = BlockContext::after(&self.tip.hash, self.tip.height + 1, time_ms, self.salt);
-            let context = BlockContext { blinding_seed: self.next_seed(&[], &self.tip.hash), ..context };
-            self.ledger.execute(context, fetched, &[], batch, None)
-        })
+        self.execute_after(fetched, &[], batch, time_ms)
     }
 
-    /// Speculative execution: [`State::execute`] on top of a `parent` block that is executed but not yet committed.
+    /// [`State::execute`] on top of a `parent` block that is executed but not yet committed.
     pub fn execute_behind<R: Borrow<Request>>(
         &self,
         parent: (&Header, &Executed),
         batch: impl IntoIterator<Item = R>,
         time_ms: u64,
     ) -> Executed {
-        self.execute_behind_with(Fetched::none(), parent, batch, time_ms)
+        self.execute_after(Fetched::none(), &[parent], batch, time_ms)
     }
 
-    /// [`State::execute_behind`] for a state that has evicted something.
+    /// [`State::execute_with`] on top of blocks that are executed but not yet committed (oldest first).
     ///
     /// # Panics
     /// Unless [`State::is_covered`].
-    pub fn execute_behind_with<R: Borrow<Request>>(
+    pub fn execute_after<R: Borrow<Request>>(
         &self,
         fetched: &Fetched,
-        (header, executed): (&Header, &Executed),
+        parents: &[(&Header, &Executed)],
         batch: impl IntoIterator<Item = R>,
         time_ms: u64,
     ) -> Executed {
-        let previous = header.hash();
-        rules::execute_at(time_ms, header.time_ms, |time_ms| {
-            let context = BlockContext::after(&previous, header.height + 1, time_ms, self.salt);
-            let context = BlockContext { blinding_seed: self.next_seed(&[executed], &previous), ..context };
-            self.ledger.execute(context, fetched, &[executed], batch, None)
+        let (previous, height, earliest_ms) = match parents.last() {
+            Some((header, _)) => (header.hash(), header.height, header.time_ms),
+            None => (self.tip.hash, self.tip.height, self.tip.time_ms),
+        };
+        let parents: Vec<&Executed> = parents.iter().map(|(_, executed)| *executed).collect();
+        rules::execute_at(time_ms, earliest_ms, |time_ms| {
+            let context = BlockContext::after(&previous, height + 1, time_ms, self.salt);
+            let context = BlockContext { blinding_seed: self.next_seed(&parents, &previous), ..context };
+            self.ledger.execute(context, fetched, &parents, batch, None)
         })
     }
 }

@@ -127,7 +127,7 @@ impl Node {
             requests
         };
         let executed = match in_flight {
-            Some((header, parent)) => state.execute_behind_with(&fetched, (header, parent), requests, time_ms),
+            Some((header, parent)) => state.execute_after(&fetched, &[(header, parent)], requests, time_ms),
             None => state.execute_with(&fetched, requests, time_ms),
         };
         if !fetched.found.is_empty() {

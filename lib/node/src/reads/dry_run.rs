@@ -44,7 +44,7 @@ impl Node {
     pub(crate) fn answer_dry_run(&self, run: DryRun, fetched: &Fetched) -> NodeReply {
         let (state, DryRun { mut kind, is_remainder, is_explained }) = (self.chain.state(), run);
         if let (true, RequestKind::Write { request, .. }) = (is_remainder, &mut kind)
-            && let Some(reduced) = state.remainder(fetched, None, request).and_then(|left| request.reduced_to(left))
+            && let Some(reduced) = state.remainder(fetched, &[], request).and_then(|left| request.reduced_to(left))
         {
             *request = reduced;
         }

@@ -49,7 +49,7 @@ impl RequestTracker {
     ) {
         for ticket in tickets {
             if let Some(refund) = self.get(ticket).and_then(|tracked| tracked.remainder.as_ref()) {
-                self.reduce(ticket, state.remainder(fetched, under, &refund.submitted));
+                self.reduce(ticket, state.remainder(fetched, under.as_slice(), &refund.submitted));
             }
         }
     }
