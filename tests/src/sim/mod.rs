@@ -20,6 +20,7 @@ mod archive;
 mod checkpoints;
 mod client;
 mod counts;
+mod dispatch;
 mod event;
 mod faults;
 mod level2;
@@ -30,10 +31,12 @@ mod observe;
 mod operator;
 mod process;
 mod queries;
+mod relays;
 mod requests;
 mod run;
 #[cfg(test)]
 mod tests;
+mod turn;
 mod upgrade;
 mod world;
 

@@ -3,22 +3,20 @@
 //! ([`raftbank_client::retry`]) applies. Now and then a client repeats an old request, or reuses an old id for another
 //! request.
 
-use raftbank_api::{
-    ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED, ValueReply, WatchEvent, WriteOutcome,
-    Written,
-};
+mod outcomes;
+mod tasks;
+
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WatchEvent};
 use raftbank_client::retry::{Heard, Next, Retry};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{AccountState, LEVEL_MIN, Request};
+use raftbank_ledger::{AccountState, Request};
 
 use super::event::Event;
-use super::level2;
 use super::many;
 use super::operator::OPERATOR;
 use super::queries::Answered;
-use super::requests;
 use super::world::World;
-use crate::history::{Attempt, Fate, Sight, View};
+use crate::history::{Fate, Sight};
 use crate::kernel::Simulation;
 use crate::rules::{Violation, violated};
 
@@ -157,75 +155,6 @@ impl World {
         let command = client.next_number;
         self.later(timeout_us, Event::Deadline { client: at, command });
         self.client_reconnects(at, command)
-    }
-
-    fn next_task(&mut self, at: usize) -> Task {
-        if self.kernel.rng.chance(300) {
-            let local = self.kernel.rng.chance(300);
-            return Task::Read { request: requests::read(&mut self.kernel.rng, local, 1_000), linearizable: !local };
-        }
-        let uses_level_2 = self.uses_level_2(at);
-        let client = &mut self.clients[at];
-        if let Some(open) = &client.open {
-            return Task::Write(open.request.clone());
-        }
-        if !client.old.is_empty() && self.kernel.rng.chance(if self.archiving.is_some() { 150 } else { 60 }) {
-            let number = self.kernel.rng.below(client.old.len() as u64) as usize;
-            let (request, fate) = client.old[number].clone();
-            if self.kernel.rng.chance(500) {
-                // With any author, it is the same request.
-                return Task::Repeat(request.by(requests::author(&mut self.kernel.rng)), fate);
-            }
-            let (prefix, old) = request.id.as_str().split_at(format!("c{at}-").len());
-            let other = requests::write(&mut self.kernel.rng, prefix, old.parse().unwrap_or(0), None);
-            if let Some(id) =
-                request.transaction().filter(|_| is_committed(&fate)).and_then(|all| all.hold_ids().next())
-            {
-                return Task::Reuse(Request { id: id.clone(), ..other });
-            }
-            if other.digest() != request.digest() {
-                return Task::Reuse(other);
-            }
-        }
-        let number = client.next_id;
-        client.next_id += 1;
-        let old = self.kernel.rng.below(client.old.len().max(1) as u64) as usize;
-        let old = client.old.get(old).map(|(old, _)| old);
-        let (rng, prefix) = (&mut self.kernel.rng, format!("c{at}-"));
-        let request = if uses_level_2 {
-            let with_refused = rng.chance(100);
-            let old = client.old.iter().filter(|(_, fate)| with_refused || is_committed(fate)).map(|(old, _)| old);
-            level2::write(rng, &prefix, number, &Vec::from_iter(old))
-        } else {
-            requests::write(rng, &prefix, number, old)
-        };
-        self.clients[at].open = Some(Unresolved {
-            request: request.clone(),
-            sent_us: self.kernel.now_us,
-            tries: 0,
-            may_be_in_flight: false,
-        });
-        Task::Write(request)
-    }
-
-    /// Half of the writes once the client's node is at level 2, and a few before. Seeds without an archive draw nothing
-    /// for this, which keeps their schedule.
-    fn uses_level_2(&mut self, at: usize) -> bool {
-        let process = self.machine(self.clients[at].home).process.as_ref();
-        let is_finalized = process.is_some_and(|process| process.node.state().level() > LEVEL_MIN);
-        self.archiving.is_some() && self.kernel.rng.chance(if is_finalized { 500 } else { 20 })
-    }
-
-    /// A node below level 2 has refused the command. The client gives up, since the level may never rise.
-    fn too_early(&mut self, at: usize, command: &Command) {
-        self.counts.too_early += 1;
-        let Task::Write(_) = command.task else { return };
-        let Some(Unresolved { request, sent_us: sent, tries, may_be_in_flight }) = self.clients[at].open.take() else {
-            return;
-        };
-        let fate = if may_be_in_flight || command.retry.is_unknown() { Fate::Unknown } else { Fate::NotExecuted };
-        let (id, known) = (request.id.to_string(), self.kernel.now_us);
-        self.history.attempts.push(Attempt { id, sent, known, tries: tries + 1, fate });
     }
 
     /// Connects and sends, or schedules a retry. If the first connection is refused, the command ends.
@@ -410,159 +339,5 @@ impl World {
             return Ok(());
         }
         self.write_ended(at, None)
-    }
-
-    /// Ends a write command, with or without a reply.
-    fn write_ended(&mut self, at: usize, reply: Option<NodeReply>) -> Result<(), Violation> {
-        let Some(command) = self.clients[at].command.take() else { return Ok(()) };
-        // After a lost response, nobody can tell the command's own copy from an earlier submission.
-        self.clients[at].is_in_doubt |= command.retry.is_unknown();
-        let fate = match reply {
-            Some(NodeReply::Written(Written { outcome, height, index, duplicate })) => {
-                let outcome = match outcome {
-                    WriteOutcome::Committed => "committed".to_owned(),
-                    WriteOutcome::Refused { code, .. } => code,
-                };
-                Fate::Acknowledged { height, index, outcome, duplicate }
-            }
-            Some(NodeReply::Failed(error))
-                if self.archiving.is_some() && [UPGRADE_REQUIRED, UNSUPPORTED].contains(&error.code.as_str()) =>
-            {
-                self.too_early(at, &command);
-                return Ok(());
-            }
-            Some(NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })) => Fate::NotExecuted,
-            Some(NodeReply::Failed(ApiError { kind: FailKind::Unknown, .. })) => Fate::Unknown,
-            Some(reply) => Fate::Surprise(format!("{reply:?}")),
-            None if command.retry.is_unknown() => Fate::Unknown,
-            None => Fate::NotExecuted,
-        };
-        match command.task {
-            Task::Write(_) => self.record_fate(at, fate),
-            Task::Repeat(request, first) => check_repeat(&request, &first, &fate),
-            Task::Reuse(request) => match fate {
-                Fate::Surprise(text) if text.contains("id_reused") => {
-                    self.counts.id_reused += 1;
-                    Ok(())
-                }
-                Fate::NotExecuted | Fate::Unknown => Ok(()),
-                other => violated!("an id was used again for {request:?}: {other:?}"),
-            },
-            Task::Read { .. } => Ok(()),
-        }
-    }
-
-    fn record_fate(&mut self, at: usize, fate: Fate) -> Result<(), Violation> {
-        let known = self.kernel.now_us;
-        let client = &mut self.clients[at];
-        let Some(open) = client.open.as_mut() else { return Ok(()) };
-        open.tries += 1;
-        let fate = match fate {
-            Fate::Unknown => {
-                open.may_be_in_flight = true;
-                self.counts.unknown += 1;
-                return Ok(());
-            }
-            // It covers only this command; an earlier one may still be in flight.
-            Fate::NotExecuted if open.may_be_in_flight => return Ok(()),
-            fate => fate,
-        };
-        let Some(open) = client.open.take() else { return Ok(()) };
-        if let Fate::Acknowledged { duplicate: true, .. } = fate
-            && !open.may_be_in_flight
-            && !client.is_in_doubt
-        {
-            violated!(
-                "client {at} sent {} for the first time, and it is reported as a duplicate: {fate:?}",
-                open.request.id
-            );
-        }
-        match &fate {
-            Fate::Acknowledged { outcome, duplicate, .. } => {
-                client.served.0 += 1;
-                self.counts.duplicates += u64::from(*duplicate);
-                *(if outcome == "committed" { &mut self.counts.committed } else { &mut self.counts.refused }) += 1;
-                if client.old.len() == 8 {
-                    client.old.remove(0);
-                }
-                client.old.push((open.request.clone(), fate.clone()));
-            }
-            _ => self.counts.not_executed += 1,
-        }
-        let id = open.request.id.as_str().to_owned();
-        self.kernel.trace.mix(&[at as u64, known, u64::from(open.tries)]);
-        self.history.attempts.push(Attempt { id, sent: open.sent_us, known, tries: open.tries, fate });
-        Ok(())
-    }
-
-    /// Records the writes whose outcome stayed unknown. Each may be in the chain at most once.
-    pub(super) fn close_open(&mut self) {
-        for client in &mut self.clients {
-            if let Some(open) = client.open.take() {
-                let id = open.request.id.as_str().to_owned();
-                let known = self.kernel.now_us;
-                self.history.attempts.push(Attempt {
-                    id,
-                    sent: open.sent_us,
-                    known,
-                    tries: open.tries,
-                    fate: Fate::Unknown,
-                });
-            }
-        }
-    }
-
-    fn read_answered(
-        &mut self,
-        at: usize,
-        node: NodeId,
-        sent_us: u64,
-        linearizable: bool,
-        reply: NodeReply,
-    ) -> Result<(), Violation> {
-        let (height, sight) = match reply {
-            NodeReply::Balance(reply) => (reply.height, Sight::try_from(reply)),
-            NodeReply::Accounts(reply) => (reply.height, Sight::try_from(reply)),
-            NodeReply::Value(ValueReply { key, value, height }) => (height, Ok(Sight::Value(key, Some(value)))),
-            NodeReply::Failed(ApiError {
-                kind: FailKind::Refused | FailKind::NotExecuted | FailKind::Unknown, ..
-            }) => {
-                return Ok(());
-            }
-            other => violated!("a read is answered with {other:?}"),
-        };
-        let sight = sight.map_err(|error| Violation(format!("{node:?} sends an undecodable reply: {error}")))?;
-        self.clients[at].served.1 += 1;
-        self.record_view(node, sent_us, linearizable, Some(height), sight);
-        Ok(())
-    }
-
-    /// Records a view, unless a balance was corrupted in memory meanwhile: until that is detected, any value may be
-    /// read.
-    fn record_view(&mut self, node: NodeId, sent_us: u64, linearizable: bool, height: Option<u64>, sight: Sight) {
-        let is_flipped = self.machines.iter().any(|machine| machine.process.as_ref().is_some_and(|p| p.flipped));
-        if is_flipped || self.flipped_us.is_some_and(|until| sent_us <= until) {
-            return;
-        }
-        *(if linearizable { &mut self.counts.reads } else { &mut self.counts.local_views }) += 1;
-        let (node, known) = (node.position(), self.kernel.now_us);
-        self.history.views.push(View { node, sent: sent_us, known, linearizable, height, sight });
-    }
-}
-
-fn is_committed(fate: &Fate) -> bool {
-    matches!(fate, Fate::Acknowledged { outcome, .. } if outcome == "committed")
-}
-
-/// A retry of an acknowledged request gets the same outcome and is a duplicate, at any node and whatever has failed.
-fn check_repeat(request: &Request, first: &Fate, now: &Fate) -> Result<(), Violation> {
-    let place = |fate: &Fate| match fate {
-        Fate::Acknowledged { height, index, outcome, .. } => Some((*height, *index, outcome.clone())),
-        _ => None,
-    };
-    match now {
-        Fate::Acknowledged { duplicate: true, .. } if place(now) == place(first) => Ok(()),
-        Fate::NotExecuted | Fate::Unknown => Ok(()),
-        other => violated!("{request:?} was {first:?}, and its repeat is {other:?}"),
     }
 }
