@@ -222,7 +222,8 @@ fn estimated_bytes(batch: &Batch) -> usize {
             }
         })
         .sum();
-    ROW_BYTES + records
+    let changes = batch.state.iter().filter_map(|write| Some(write.delta.as_ref()?.changes.bytes()));
+    ROW_BYTES + records + changes.sum::<usize>()
 }
 
 #[cfg(test)]

@@ -62,10 +62,9 @@ impl View {
             let part = part_of(height);
             let block = self.decoded_block(height)?;
             if height > 0 {
-                let (_, touched) = replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(height))?;
-                for id in &touched.finished_holds {
-                    let hold = replay.state().pendings().get(id).expect("not evicted yet").encode();
-                    holds[part] = holds[part].wrapping_add(hold_print(id, height, &hold));
+                let delta = replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(height))?;
+                for (id, hold) in delta.changes.finished_holds() {
+                    holds[part] = holds[part].wrapping_add(hold_print(id, height, &hold.encode()));
                 }
             }
             if part_of(height + 1) > part {

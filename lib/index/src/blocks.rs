@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raftbank_ledger::{Block, Entry, Hash, Header, LogNode, merkle};
+use raftbank_ledger::{Block, Entry, Hash, Header, LogNode, Outline, merkle};
 use raftbank_query::Position;
 
 use crate::chunk::{CHUNK_ENTRIES, Chunk};
@@ -12,22 +12,27 @@ use crate::{Error, View, keys};
 /// Lower nodes of the log tree are computed from the headers: storing them would double the rows of small blocks.
 const STORED_LEVEL_MIN: u8 = 4;
 
-pub fn write(memtable: &mut Memtable, height: u64, bytes: &[u8], nodes: &[LogNode]) -> Result<(), Error> {
-    let (header, entries) = Block::split(bytes).map_err(|_| Error::malformed("block"))?;
-    let mut chunks = entries.chunks(CHUNK_ENTRIES as usize);
-    let (mut raw, first) = (Vec::new(), chunks.next().unwrap_or_default());
-    for (number, chunk) in (0..).zip(std::iter::once(first).chain(chunks)) {
-        raw.clear();
-        raw.extend_from_slice(header);
-        chunk.iter().for_each(|entry| raw.extend_from_slice(entry));
-        let mut packed = lz4_flex::compress_prepend_size(&raw);
-        packed.shrink_to_fit();
-        memtable.insert(chunk_key(Position::new(height, number * CHUNK_ENTRIES)), packed);
-    }
+/// The rows that hold a block.
+pub fn compress(block: &Outline<'_>) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let ends = block.entries.chunks(CHUNK_ENTRIES as usize).map(|chunk| chunk[chunk.len() - 1].end as usize);
+    let (mut raw, mut packed, mut start) = (block.prefix.to_vec(), Vec::new(), 0);
+    // An empty block has a chunk too, for its header.
+    let chunks = (0..).zip(ends.chain(block.entries.is_empty().then_some(0))).map(|(number, end)| {
+        raw.truncate(block.prefix.len());
+        raw.extend_from_slice(&block.body[std::mem::replace(&mut start, end)..end]);
+        packed.resize(packed.len().max(lz4_flex::block::get_maximum_output_size(raw.len())), 0);
+        let length = lz4_flex::compress_into(&raw, &mut packed).expect("the buffer has the maximum size");
+        let row = [&(raw.len() as u32).to_le_bytes(), &packed[..length]].concat();
+        (chunk_key(Position::new(block.header.height, number * CHUNK_ENTRIES)), row)
+    });
+    chunks.collect()
+}
+
+/// Writes the nodes of the log tree that a block completes.
+pub fn write_nodes(memtable: &mut Memtable, nodes: &[LogNode]) {
     for node in nodes.iter().filter(|node| node.level >= STORED_LEVEL_MIN) {
         memtable.insert(keys::with(&[keys::NODE, node.level], node.index), node.hash.0.to_vec());
     }
-    Ok(())
 }
 
 fn chunk_key(first: Position) -> Vec<u8> {

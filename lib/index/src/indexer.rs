@@ -1,17 +1,18 @@
 //! Builds the index from committed blocks.
 //!
-//! The indexer replays the blocks on a ledger of its own. So the index is a function of the blocks alone, the same code
-//! serves a running node, a start and a rebuild, and snapshots cost the node's thread nothing.
+//! Rows are written from a block's bytes and its [`Changes`]. A running node hands over those of its own execution; a
+//! start and a rebuild derive the same ones from the blocks alone. The indexer applies them to a ledger of its own, so
+//! that snapshots cost the node's thread nothing.
 
 use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Arc, PoisonError};
 
-use raftbank_ledger::{Block, Fetched, Replay, State, Touched};
+use raftbank_ledger::{Block, Changes, Delta, Outline, Replay, State};
 use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress, meter};
-use crate::rows::{OpenRows, Replayed, metadata};
+use crate::rows::{OpenRows, metadata};
 use crate::segment::{Row, SegmentInfo};
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
 use crate::{Error, Index, Limits, View, blocks, digest, keys, merge, postings, value_dates};
@@ -21,7 +22,7 @@ pub struct Indexer {
     pub(crate) index: Index,
     pub(crate) limits: Limits,
     /// `None` before block 0.
-    replay: Option<Replay>,
+    pub(crate) replay: Option<Replay>,
     rows: OpenRows,
     /// The size of the memtable.
     requests: u64,
@@ -70,7 +71,7 @@ impl Indexer {
         &self.index
     }
 
-    /// Indexes the next block. A `note` is kept with it: see [`View::notes`].
+    /// Replays and indexes the next block. A `note` is kept with it: see [`View::notes`].
     ///
     /// # Errors
     /// `Chain` if it does not follow; `Io`, `Corrupt`.
@@ -91,32 +92,61 @@ impl Indexer {
         let view = self.index.view();
         let height = view.blocks;
         let block = Block::decode(bytes).map_err(|error| broken(height)(error.into()))?;
-        let (replay, fetched, (delta, touched)) = match &mut self.replay {
-            Some(replay) => {
-                let fetched = view.references(replay, &block)?;
-                let applied = replay.apply(&block, &fetched).map_err(broken(height))?;
-                (replay, fetched, applied)
-            }
-            empty @ None => {
+        let changes = match &self.replay {
+            Some(replay) => replay.derive(&block, &view.references(replay, &block)?).map_err(broken(height))?,
+            None => {
                 let (replay, delta) = Replay::new(&block, view.salt).map_err(broken(height))?;
-                (empty.insert(replay), Fetched::default(), (delta, Touched::default()))
+                self.replay = Some(replay);
+                delta.changes
             }
         };
+        drop(block);
+        let block = Outline::read(bytes).map_err(|error| broken(height)(error.into()))?;
+        self.write(view, &block, changes, note, on_progress)
+    }
+
+    /// [`Indexer::push`] without the replay, for a block that was committed with `delta`. The state that committed it
+    /// must descend from [`Indexer::state`], or from the same block 0, so that their accounts have the same numbers.
+    ///
+    /// # Errors
+    /// As `push`; also `Chain` if the delta does not fit the indexer's own ledger.
+    pub fn push_executed(&mut self, bytes: &[u8], delta: Delta, note: Option<Vec<u8>>) -> Result<(), Error> {
+        let Some(replay) = &self.replay else { return self.push(bytes, note) };
+        let view = self.index.view();
+        let block = Outline::read(bytes).map_err(|error| broken(view.blocks)(error.into()))?;
+        let changes = replay.accept(&block, delta).map_err(broken(view.blocks))?;
+        self.write(view, &block, changes, note, &mut drop)
+    }
+
+    /// Writes the rows of the block after `view`, and applies its changes.
+    fn write(
+        &mut self,
+        view: View,
+        block: &Outline<'_>,
+        changes: Arc<Changes>,
+        note: Option<Vec<u8>>,
+        on_progress: OnProgress<'_>,
+    ) -> Result<(), Error> {
+        let (height, replay) = (view.blocks, self.replay.as_mut().expect("block 0 has created it"));
         // Before the memtable is locked, because this reads it and may read the disk.
-        let metadata = metadata::rows(&view, &block)?;
+        let (metadata, chunks) = (metadata::rows(&view, block)?, blocks::compress(block));
         // A metadata pair of a few bytes becomes two rows, and a capture inherits rows.
-        self.bytes += (bytes.len() + metadata.iter().map(|(_, value)| 128 + value.len()).sum::<usize>()) as u64;
+        let metadata_bytes = metadata.iter().map(|(_, value)| 128 + value.len()).sum::<usize>();
+        self.bytes += (block.prefix.len() + block.body.len() + metadata_bytes) as u64;
         {
             let mut memtable = view.memtable.write().unwrap_or_else(PoisonError::into_inner);
-            blocks::write(&mut memtable, height, bytes, &delta.log)?;
-            self.rows.write(&mut memtable, Replayed { block: &block, replay, fetched: &fetched, touched: &touched });
-            metadata.into_iter().for_each(|(key, value)| _ = memtable.insert(key, value));
-            if let Some(note) = note {
-                memtable.insert(keys::with(&[keys::NOTE], height), note);
-            }
+            self.rows.write(&mut memtable, block, &changes, replay);
+            let nodes = match height {
+                // `Replay::new` has applied it, and the tree over one block has no stored node.
+                0 => Vec::new(),
+                _ => replay.adopt(&block.header, changes).log,
+            };
+            blocks::write_nodes(&mut memtable, &nodes);
+            let note = note.map(|note| (keys::with(&[keys::NOTE], height), note));
+            chunks.into_iter().chain(metadata).chain(note).for_each(|(key, value)| _ = memtable.insert(key, value));
         }
         self.requests += block.entries.len() as u64;
-        self.work += work_of(&block);
+        self.work += work_of(&block.header);
         let mut current = self.index.lock();
         current.view.blocks += 1;
         if current.waiting > 0 {
@@ -124,6 +154,8 @@ impl Indexer {
         }
         drop(current);
         let blocks = height - view.archived().unwrap_or(0);
+        // It would keep the memtable alive.
+        drop(view);
         if self.requests.max(8 * blocks).max(self.bytes / 128) >= self.limits.flush_requests {
             self.flush_watched(on_progress)?;
         }
@@ -152,7 +184,8 @@ impl Indexer {
         current.view.memtable = Arc::default();
         self.index.0.changed.notify_all();
         drop(current);
-        (self.rows, self.requests, self.bytes) = (OpenRows::new(view.salt), 0, 0);
+        self.rows.close();
+        (self.requests, self.bytes) = (0, 0);
         replay.evict();
         // A snapshot writes the whole ledger, so it waits until replaying would cost as much.
         if self.work - self.snapshot_work >= replay.leaves() {

@@ -3,7 +3,7 @@
 //! All numbers are varints: the distance from the previous position, the change, and the number of lines with three
 //! flags. Then come the value date, the account's terms, and for several lines their money in and number of movements.
 
-use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, EntryLine, HoldRef, Outcome, Pending, Refusal};
+use raftbank_ledger::{AccountState, Balance, BookedLine, Day};
 use raftbank_query::{Mention, Position};
 
 use crate::varint;
@@ -13,35 +13,39 @@ const HAS_DATE: u32 = 2;
 const IS_PERIOD_CLOSED: u32 = 4;
 const FLAG_BITS: u32 = 3;
 
-/// Appends the accounts that an entry names, each once, with its mention. `blank` has the position and the dates, and
-/// `hold` is the one that a single capture or void ends.
+/// Calls `each` with the slots that the lines of one entry name, each once, and their mentions. `blank` has the
+/// position, the dates and the outcome.
 #[inline]
-pub fn of_entry(entry: &Entry, hold: Option<&Pending>, blank: Mention, named: &mut Vec<(Account, Mention)>) {
-    let blank =
-        Mention { lines: 0, is_period_closed: entry.outcome == Outcome::Refused(Refusal::PeriodClosed), ..blank };
-    let mut add_line = |account: &Account, change: Balance| {
-        let at = named.iter().position(|(other, _)| other == account).unwrap_or_else(|| {
-            named.push((account.clone(), blank));
-            named.len() - 1
-        });
-        let mention = &mut named[at].1;
-        mention.change += change;
-        mention.money_in += change.max(0);
-        mention.lines += 1;
-        mention.movements += u32::from(change != 0);
+pub fn of_lines(lines: &[BookedLine], blank: Mention, mut each: impl FnMut(u32, &Mention)) {
+    let blank = Mention { lines: 0, ..blank };
+    let with_line = |mention: &Mention, change: Balance| Mention {
+        change: mention.change + change,
+        money_in: mention.money_in + change.max(0),
+        lines: mention.lines + 1,
+        movements: mention.movements + u32::from(change != 0),
+        ..*mention
     };
-    if let Some(account) = entry.request.operation.managed_account() {
-        add_line(account, 0);
+    if let [line] = lines {
+        return sides(line, |slot, change| each(slot, &with_line(&blank, change)));
     }
-    let add = |line: EntryLine<'_>| {
-        let amount = if line.moved { line.amount.into() } else { 0 };
-        if line.from == line.to {
-            return add_line(&line.from, 0);
-        }
-        add_line(&line.from, -amount);
-        add_line(&line.to, amount);
-    };
-    entry.for_each_line(|_| hold.map(HoldRef::from), add);
+    let mut named: Vec<(u32, Mention)> = Vec::with_capacity(2 * lines.len());
+    for line in lines {
+        sides(line, |slot, change| match named.iter_mut().find(|(other, _)| *other == slot) {
+            Some((_, mention)) => *mention = with_line(mention, change),
+            None => named.push((slot, with_line(&blank, change))),
+        });
+    }
+    named.iter().for_each(|(slot, mention)| each(*slot, mention));
+}
+
+/// Calls `each` with the one or two slots of a line, and their changes.
+#[inline]
+fn sides(&BookedLine { from, to, moved, .. }: &BookedLine, mut each: impl FnMut(u32, Balance)) {
+    if from == to {
+        return each(from, 0);
+    }
+    each(from, -Balance::from(moved));
+    each(to, moved.into());
 }
 
 /// Appends a mention, apart from its day, which the row knows. `terms` are the account's asset, overdraft and closure

@@ -43,8 +43,15 @@ impl Writer {
         self.row
     }
 
-    /// For `terms`, see [`mention::put`].
-    pub fn push(&mut self, memtable: &mut Memtable, account: &Account, next: &Mention, terms: Option<AccountState>) {
+    /// For `terms`, see [`mention::put`]. Only a new row needs the account's `name`.
+    #[inline]
+    pub fn push<'a>(
+        &mut self,
+        memtable: &mut Memtable,
+        name: impl FnOnce() -> &'a Account,
+        next: &Mention,
+        terms: Option<AccountState>,
+    ) {
         let position = next.position;
         let first = *self.first.get_or_insert(position);
         let row = match self.row.filter(|row| self.day == Some(next.day) && memtable.value_mut(*row).len() < ROW_BYTES)
@@ -58,7 +65,7 @@ impl Writer {
                 varint::put(&mut head, self.lines.into());
                 varint::put(&mut head, next.day.number().into());
                 (self.last, self.day) = (position, Some(next.day));
-                let key = keys::with(&keys::named(keys::POSTINGS, account.as_str()), position.0);
+                let key = keys::with(&keys::named(keys::POSTINGS, name().as_str()), position.0);
                 *self.row.insert(memtable.insert(key, head))
             }
         };

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{BufWriter, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
-use raftbank_ledger::{Block, Fetched, Replay, State, Violation};
+use raftbank_ledger::{Block, Fetched, Header, Replay, State, Violation};
 
 use crate::progress::{OnProgress, Progress};
 use crate::{Error, View, seal};
@@ -23,8 +23,8 @@ pub struct Snapshot {
 }
 
 /// The cost of replaying a block, in requests.
-pub fn work_of(block: &Block) -> u64 {
-    4 + block.entries.len() as u64
+pub fn work_of(header: &Header) -> u64 {
+    4 + u64::from(header.request_count)
 }
 
 impl Snapshot {
@@ -147,14 +147,14 @@ impl View {
         }
         let (mut replay, snapshot_work) = match found {
             Some(found) => found,
-            None => (Replay::new(&genesis, self.salt).map_err(broken(0))?.0, work_of(&genesis)),
+            None => (Replay::new(&genesis, self.salt).map_err(broken(0))?.0, work_of(&genesis.header)),
         };
         let (first, mut work) = (replay.state().tip().height + 1, snapshot_work);
         for next in first..=height {
             progress(next - first, height + 1 - first)?;
             let block = self.decoded_block(next)?;
             replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(next))?;
-            work += work_of(&block);
+            work += work_of(&block.header);
         }
         Ok(Restored { replay, work, snapshot_work })
     }

@@ -4,6 +4,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use raftbank_ledger::Delta;
+
 use crate::{Error, Index, Indexer, Limits, merge};
 
 /// Beyond this the store's thread waits, which in turn slows the node down.
@@ -14,8 +16,18 @@ const WAKE_BYTES: usize = 128 << 10;
 type Bytes = Box<dyn AsRef<[u8]> + Send>;
 
 pub(crate) enum Job {
-    Block(Bytes, Option<Vec<u8>>),
+    Block(Bytes, Delta, Option<Vec<u8>>),
     Flush,
+}
+
+impl Job {
+    /// Its share of the queue's bound.
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Block(bytes, delta, _) => (**bytes).as_ref().len() + delta.changes.bytes(),
+            Self::Flush => WAKE_BYTES,
+        }
+    }
 }
 
 /// How far the indexer is behind the committed blocks.
@@ -80,13 +92,17 @@ impl Worker {
         Ok(())
     }
 
-    /// Queues the next committed block. Waits while the queue is full.
+    /// Queues the next committed block, with the result of its execution. Waits while the queue is full.
     ///
     /// # Errors
     /// The error that stopped the index.
-    pub fn push(&self, block: impl AsRef<[u8]> + Send + 'static, note: Option<Vec<u8>>) -> Result<(), Error> {
-        let bytes = block.as_ref().len();
-        self.queue(Job::Block(Box::new(block), note), bytes)
+    pub fn push(
+        &self,
+        block: impl AsRef<[u8]> + Send + 'static,
+        delta: Delta,
+        note: Option<Vec<u8>>,
+    ) -> Result<(), Error> {
+        self.queue(Job::Block(Box::new(block), delta, note))
     }
 
     /// Requests that the queued blocks be flushed to a segment.
@@ -94,10 +110,11 @@ impl Worker {
     /// # Errors
     /// The error that stopped the index.
     pub fn flush(&self) -> Result<(), Error> {
-        self.queue(Job::Flush, WAKE_BYTES)
+        self.queue(Job::Flush)
     }
 
-    fn queue(&self, job: Job, bytes: usize) -> Result<(), Error> {
+    fn queue(&self, job: Job) -> Result<(), Error> {
+        let bytes = job.bytes();
         let mut current = self.index.lock();
         while current.queued_bytes > QUEUED_BYTES_MAX && current.failure.is_none() {
             current = self.index.wait(current);
@@ -134,13 +151,13 @@ fn index_blocks(mut indexer: Indexer) -> Result<(), Error> {
         };
         current.due_since = Some(current.due_since.map_or_else(Instant::now, |woken| woken.max(queued)));
         let was_full = current.queued_bytes > QUEUED_BYTES_MAX;
-        current.queued_bytes -= if let Job::Block(bytes, _) = &job { (**bytes).as_ref().len() } else { WAKE_BYTES };
+        current.queued_bytes -= job.bytes();
         drop(current);
         if was_full {
             index.0.changed.notify_all();
         }
         match job {
-            Job::Block(bytes, note) => indexer.push((*bytes).as_ref(), note)?,
+            Job::Block(bytes, delta, note) => indexer.push_executed((*bytes).as_ref(), delta, note)?,
             Job::Flush => indexer.flush()?,
         }
         current = index.lock();

@@ -178,6 +178,19 @@ impl Accounts {
         (row.balance, row.asset, row.overdraft) = (balance, asset, overdraft);
     }
 
+    /// Sets the balance of the account with this number, and its seed if one is given.
+    pub fn set_balance(&mut self, number: u32, balance: Balance, seed: Option<Seed>) {
+        let row = self.rows.at_mut(number);
+        let sum = self.sums.entry(row.asset).or_default();
+        *sum = sum.wrapping_add(balance.wrapping_sub(row.balance));
+        (row.balance, row.seed) = (balance, seed.or(row.seed));
+    }
+
+    /// The name of the account with this number.
+    pub fn name(&self, number: u32) -> &Account {
+        &self.rows.at(number).name
+    }
+
     /// Updates or inserts an account.
     pub fn set(&mut self, account: &Account, state: AccountState) {
         match self.find(account) {

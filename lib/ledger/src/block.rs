@@ -20,7 +20,7 @@ pub const HEADER_VERSION_BLINDED: u32 = 2;
 /// The highest header or schema version that is treated as newer rather than as corruption.
 pub const VERSION_PLAUSIBLE_MAX: u32 = 255;
 /// The maximum size of an entry: a transaction plus its prefixes. Other requests have lower field limits.
-const ENTRY_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 64;
+pub(crate) const ENTRY_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 64;
 
 /// The minimum size of an entry with its length prefixes: an `open` with the shortest id and name.
 const ENTRY_BYTES_MIN: usize = 4 + 4 + 1 + 2 + 2 + 1;
@@ -316,7 +316,7 @@ impl Block {
 }
 
 /// Reads the header and the blinding.
-fn read_prefix(reader: &mut Reader<'_>) -> Result<(Header, Option<Blinding>), DecodeError> {
+pub(crate) fn read_prefix(reader: &mut Reader<'_>) -> Result<(Header, Option<Blinding>), DecodeError> {
     let header = Header::read(reader)?;
     let blinding = header.blinding_hash.map(|_| Blinding::read(reader)).transpose()?;
     Ok((header, blinding))

@@ -24,7 +24,8 @@ pub struct Books {
 impl Books {
     /// Applies the next block.
     pub fn apply(&mut self, block: &Block) {
-        self.ledger.replay(block, Fetched::none(), 0);
+        let changes = self.ledger.replay(block, Fetched::none(), 0);
+        self.ledger.apply(&changes);
     }
 
     /// All holds.

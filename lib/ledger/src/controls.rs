@@ -50,12 +50,12 @@ impl Controls {
         }
     }
 
-    pub fn adopt(&mut self, changes: ControlChanges) {
-        for (account, is_frozen) in changes.frozen {
-            if is_frozen {
-                self.frozen.insert(account)
+    pub fn adopt(&mut self, changes: &ControlChanges) {
+        for (account, is_frozen) in &changes.frozen {
+            if *is_frozen {
+                self.frozen.insert(account.clone())
             } else {
-                self.frozen.remove(&account)
+                self.frozen.remove(account)
             };
         }
         self.closed_through = changes.closed_through.unwrap_or(self.closed_through);

@@ -297,15 +297,15 @@ impl Pendings {
     }
 
     /// Applies a block's changes.
-    pub(crate) fn adopt(&mut self, changes: HoldChanges) {
-        for (id, hold) in changes.rows {
-            self.index(&id, &hold);
-            self.rows.insert(id, hold);
+    pub(crate) fn adopt(&mut self, changes: &HoldChanges) {
+        for (id, hold) in &changes.rows {
+            self.index(id, hold);
+            self.rows.insert(id.clone(), hold.clone());
         }
-        for (account, held) in changes.held {
+        for (account, held) in &changes.held {
             match held {
-                0 => self.held.remove(&account),
-                _ => self.held.insert(account, held),
+                0 => self.held.remove(account),
+                _ => self.held.insert(account.clone(), *held),
             };
         }
     }

@@ -6,6 +6,8 @@
 
 mod accounts;
 mod blame;
+mod booking;
+mod changes;
 mod controls;
 mod dispatch;
 mod eviction;
@@ -26,9 +28,10 @@ use std::collections::BTreeMap;
 use arrayvec::ArrayVec;
 
 pub use self::blame::Blame;
+pub use self::changes::{BookedLine, Changes, NamedAccount};
 use self::eviction::Evictable;
 pub(crate) use self::executed::{BlockContext, Effects, Slot, TransactionResult};
-pub use self::executed::{Decision, Executed, Touched};
+pub use self::executed::{Decision, Executed};
 pub use self::leaves::BACKFILL_PER_BLOCK;
 pub(crate) use self::leaves::{Backfill, Seeds};
 use self::overlay::{Mode, Overlay};
@@ -136,18 +139,21 @@ impl Ledger {
             if let Some(requested) = request.attestation() {
                 attestation = Some((index, Box::new(self.attest(&requested.prefix, parents, height))));
             }
+            // A block from another node has the results already.
+            let completed = match (&request.operation, results.last(), &attestation) {
+                _ if root.is_some() => None,
+                (Operation::Transaction(transaction), Some((_, result)), _) => {
+                    Some(with_result(request, transaction, result))
+                }
+                (Operation::Attest(_), _, Some((_, attested))) => {
+                    Some(Request { operation: Operation::Attest(attested.clone()), ..request.clone() })
+                }
+                _ => None,
+            };
+            let recorded = completed.as_ref().unwrap_or(request);
+            overlay.book(index, recorded, outcome);
             if root.is_none() {
-                let begin = match (&request.operation, results.last(), &attestation) {
-                    (Operation::Transaction(transaction), Some((_, result)), _) => {
-                        put_entry(&mut body, &with_result(request, transaction, result), outcome)
-                    }
-                    (Operation::Attest(_), _, Some((_, attested))) => {
-                        let operation = Operation::Attest(attested.clone());
-                        put_entry(&mut body, &Request { operation, ..request.clone() }, outcome)
-                    }
-                    _ => put_entry(&mut body, request, outcome),
-                };
-                ranges.push(begin..body.len());
+                ranges.push(put_entry(&mut body, recorded, outcome)..body.len());
             }
             overlay.ids.push(request.id.clone(), IdRecord { height, index, digest, outcome });
             decisions.push(Decision::Included { index, outcome });
@@ -173,43 +179,40 @@ impl Ledger {
         }
     }
 
-    /// Applies an executed batch.
+    /// Applies an executed batch, and returns its changes.
     ///
     /// # Errors
     /// The batch would create or destroy money, because a balance changed since it was executed, or would overdraw an
     /// account. The ledger is then unchanged.
-    pub fn adopt(&mut self, mut executed: Executed) -> Result<(), Violation> {
+    pub fn adopt(&mut self, mut executed: Executed) -> Result<Changes, Violation> {
         self.check_sums(&executed.effects)?;
         for (id, record) in std::mem::take(&mut executed.effects.hold_ids) {
             assert!(self.ids.insert(&id, record), "hold ids are unique");
         }
-        self.apply(executed.height, executed.effects);
+        let changes = self.changes_of(executed.height, executed.effects);
+        self.apply(&changes);
         self.tree.apply(executed.tree);
         rules::record_ids(&mut self.ids, executed.ids.into_rows());
-        Ok(())
+        Ok(changes)
     }
 
-    /// Applies the requests that a block records as committed. The caller maintains the ids and the state tree, and
-    /// validates the result against the state root.
-    pub fn replay(&mut self, block: &Block, fetched: &Fetched, salt: u64) -> Touched {
+    /// Derives the next block's changes from the outcomes that it records. The caller applies them, and validates the
+    /// result against the state root.
+    pub fn replay(&self, block: &Block, fetched: &Fetched, salt: u64) -> Changes {
         let context = BlockContext::after(&block.header.previous, block.header.height, block.header.time_ms, salt);
         self.prefetch_accounts(block.entries.iter().map(|entry| &entry.request));
         let mut overlay = Overlay::new(self, fetched, &[], context, block.entries.len(), Mode::Replay);
-        for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
-            let _ = overlay.apply(&entry.request);
+        for (index, entry) in (0..).zip(&block.entries) {
+            if entry.outcome == Outcome::Committed {
+                let _ = overlay.apply(&entry.request);
+            }
+            overlay.book(index, &entry.request, entry.outcome);
         }
         let (mut effects, _) = overlay.finish();
         if let Some(blinding) = block.blinding {
             self.blind(&mut effects, &[], block.header.height, blinding);
         }
-        let before = |slot: &Slot| slot.number.map(|number| self.registry.accounts.at(number));
-        let touched = Touched {
-            accounts: effects.changed().map(|(account, slot, _)| (account.clone(), before(slot))).collect(),
-            finished_holds: effects.finished_holds().cloned().collect(),
-            refunded: effects.refunds.keys().cloned().collect(),
-        };
-        self.apply(block.header.height, effects);
-        touched
+        self.changes_of(block.header.height, effects)
     }
 
     /// Returns the attestation for the block at `height`. It describes the state before that block, so its position
@@ -218,27 +221,6 @@ impl Ledger {
     fn attest(&self, prefix: &Prefix, parents: &[&Executed], height: u64) -> Attestation {
         let totals = rules::attested_totals(&self.registry.accounts, parents, prefix);
         Attestation { prefix: prefix.clone(), as_of: height.saturating_sub(1), totals }
-    }
-
-    fn apply(&mut self, height: u64, effects: Effects) {
-        effects.finished_holds().chain(effects.refunds.keys()).for_each(|id| self.evictable.push(height, id));
-        self.adopt_seeds(&effects);
-        let registry = &mut self.registry;
-        for (account, slot, after) in effects.changed() {
-            let number = registry.number(account, slot.number);
-            let number = number.inspect(|number| registry.accounts.put(*number, after));
-            let number = number.unwrap_or_else(|| registry.accounts.open(account, after));
-            if let Some((seed, _)) = effects.blinded.filter(|_| !slot.keeps_salt) {
-                registry.accounts.set_seed(number, Some(seed));
-            }
-        }
-        registry.members = effects.members.unwrap_or(std::mem::take(&mut registry.members));
-        registry.assets = effects.assets.unwrap_or(std::mem::take(&mut registry.assets));
-        registry.level = effects.level.or(registry.level);
-        registry.controls.adopt(effects.controls);
-        registry.refunds.extend(effects.refunds);
-        registry.holds.adopt(effects.holds);
-        self.values.extend(effects.values);
     }
 
     /// Checks the double-entry invariants: the changes in each asset sum to zero, no payment exceeds an overdraft

@@ -8,10 +8,11 @@
 //! decoding all of it.
 
 use crate::blinding::LEVEL_BLINDED;
-use crate::block::{Block, Entry, first_entry};
+use crate::block::{Block, Entry, Header, first_entry};
 use crate::bytes::DecodeError;
 use crate::names::RequestId;
 use crate::outcome::Outcome;
+use crate::outline::Outline;
 use crate::request::{Metadata, Operation, Request};
 use crate::verb::Verb;
 use crate::violation::Violation;
@@ -42,14 +43,28 @@ pub(crate) fn supported(level: u32) -> Result<u32, DecodeError> {
 /// Checks that a block uses only the header version and the verbs of `level`, and raises it no further than this build
 /// can follow.
 pub(crate) fn check(block: &Block, level: u32) -> Result<(), Violation> {
-    block.entries.first().and_then(Entry::raised_level).map(supported).transpose()?;
-    if block.blinding.is_some() != (level >= LEVEL_BLINDED) {
-        return Err(Violation::Version { found: block.header.version, level });
+    check_entries(&block.header, block.blinding.is_some(), block.entries.iter(), level)
+}
+
+/// [`check`] for an outline. Plain entries are allowed at every level.
+pub(crate) fn check_outline(block: &Outline<'_>, level: u32) -> Result<(), Violation> {
+    check_entries(&block.header, block.blinding.is_some(), block.decoded.iter().map(|(_, entry)| entry), level)
+}
+
+fn check_entries<'a>(
+    header: &Header,
+    is_blinded: bool,
+    mut entries: impl Iterator<Item = &'a Entry> + Clone,
+    level: u32,
+) -> Result<(), Violation> {
+    entries.clone().next().and_then(Entry::raised_level).map(supported).transpose()?;
+    if is_blinded != (level >= LEVEL_BLINDED) {
+        return Err(Violation::Version { found: header.version, level });
     }
     if level >= LEVEL_MAX {
         return Ok(());
     }
-    match block.entries.iter().find(|entry| entry.request.level() > level) {
+    match entries.find(|entry| entry.request.level() > level) {
         Some(entry) => Err(Violation::Level { verb: entry.request.verb(), level }),
         None => Ok(()),
     }

@@ -1,8 +1,7 @@
 //! Interprets an entry: which money it moves, reserves or releases, and what that belongs to.
 //!
 //! The index, reports, events and user interfaces all format these lines, so they cannot disagree, and a new kind of
-//! step is explained here alone. A single verb is a transaction of one step. Execution and the verifiers do not use
-//! this module.
+//! step is explained here alone. A single verb is a transaction of one step. No outcome depends on this module.
 
 mod kind;
 mod related;
@@ -18,7 +17,7 @@ use crate::asset::Money;
 use crate::block::Entry;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
-use crate::request::{Effect, Leg, Line, Metadata, Operation, Original, Step, Transaction};
+use crate::request::{Effect, Leg, Line, Metadata, Operation, Original, Request, Step, Transaction};
 
 /// Money that an entry moves, reserves or releases, or would have had it not been refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,8 +93,7 @@ impl Entry {
         holds: impl Fn(&RequestId) -> Option<HoldRef<'a>>,
         each: impl FnMut(EntryLine<'a>),
     ) {
-        let is_committed = self.outcome == Outcome::Committed;
-        Interpreter { is_committed, holds }.operation(Some(&self.request.id), &self.request.operation, each);
+        of_request(&self.request, self.outcome, holds, each);
     }
 
     /// Collects the lines of [`Entry::for_each_line`].
@@ -118,6 +116,18 @@ impl Entry {
         self.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind != LineKind::Hold)));
         ids
     }
+}
+
+/// [`Entry::for_each_line`] for an entry that is not assembled yet.
+#[inline]
+pub(crate) fn of_request<'a>(
+    request: &'a Request,
+    outcome: Outcome,
+    holds: impl Fn(&RequestId) -> Option<HoldRef<'a>>,
+    each: impl FnMut(EntryLine<'a>),
+) {
+    let is_committed = outcome == Outcome::Committed;
+    Interpreter { is_committed, holds }.operation(Some(&request.id), &request.operation, each);
 }
 
 /// Calls `each` with the lines that an operation has if it commits. `hold` is the one that a single post or void ends.

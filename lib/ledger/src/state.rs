@@ -4,6 +4,7 @@
 //! without touching the state, and [`State::commit`] applies them. The state is therefore never rolled back.
 
 use std::ops::Bound;
+use std::sync::Arc;
 
 use crate::account_state::AccountState;
 use crate::amount::Balance;
@@ -15,7 +16,7 @@ use crate::genesis::{Engine, Genesis};
 use crate::hash::Hash;
 use crate::holds::Pendings;
 use crate::ids::{IdRecord, Ids};
-use crate::ledger::{BlockContext, Decision, Executed, Ledger};
+use crate::ledger::{BlockContext, Changes, Decision, Executed, Ledger};
 use crate::log_tree::{LogNode, LogTree};
 use crate::members::{MEMBERS_KEY, Members};
 use crate::names::{Account, RequestId};
@@ -56,13 +57,15 @@ impl Tip {
     }
 }
 
-/// A block's additions to the chain, for the store to persist.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A block's additions to the chain, for the store and the index.
+#[derive(Clone, Debug)]
 pub struct Delta {
     /// The log tree nodes that the block completes.
     pub log: Vec<LogNode>,
     /// The new tip.
     pub tip: Tip,
+    /// The block's lines and its changes to the ledger.
+    pub changes: Arc<Changes>,
 }
 
 /// The state after the last applied block.
@@ -94,7 +97,7 @@ impl State {
         validate::compare(genesis, &executed)?;
         let hash = genesis.hash();
         let tip = Tip { height: 0, hash, time_ms: info.time_ms, term: 0, state_root: executed.state_root };
-        ledger.adopt(executed)?;
+        let changes = Arc::new(ledger.adopt(executed)?);
         let mut tree = LogTree::default();
         let log = tree.push(hash);
         let state = Self {
@@ -107,7 +110,7 @@ impl State {
             salt: 0,
             secret: None,
         };
-        Ok((state, Delta { log, tip }))
+        Ok((state, Delta { log, tip, changes }))
     }
 
     /// Seeds the hash tables with a secret, so that clients cannot choose colliding names. Affects no result. Accounts
@@ -274,11 +277,11 @@ impl State {
         // Eviction must keep up with the rows that blocks add, and one transaction can add hundreds.
         let rows = executed.effects.holds.rows.len() + executed.effects.refunds.len();
         let evictions = fetching::EVICTIONS_PER_STEP + 2 * executed.requests().max(rows);
-        self.ledger.adopt(executed)?;
+        let changes = rules::hand_over(self.ledger.adopt(executed)?);
         self.ledger.evict_rows(evictions);
         let log = self.log.push(tip.hash);
         self.tip = tip.clone();
-        Ok(Delta { log, tip })
+        Ok(Delta { log, tip, changes })
     }
 
     /// Corrupts a balance without updating the tree, as a bit flip in memory would.

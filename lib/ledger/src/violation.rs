@@ -195,6 +195,9 @@ pub enum Violation {
     /// All balances of an asset do not add up to zero.
     #[error("the balances of an asset sum to {} instead of 0", Private(.0))]
     Sum(i128),
+    /// The changes that a node computed for a block do not fit its indexer's copy of the ledger.
+    #[error("the changes that this node computed do not fit its second copy of the ledger: {0}")]
+    Changes(&'static str),
 }
 
 impl Violation {

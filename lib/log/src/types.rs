@@ -24,7 +24,7 @@ impl Batch {
     }
 }
 
-/// An applied record. Its results are not stored, because replay reproduces them.
+/// An applied record. Its results go to the index, but not into the log, because replay reproduces them.
 #[derive(Clone, Debug)]
 pub struct StateWrite {
     /// Index of the record, the one after the last applied.

@@ -222,6 +222,8 @@ bugs! {
         "A merged segment keeps the filter of its first input, so later ids look new."
     DroppedPosting "dropped-posting"
         "A posting is left out of an account's history."
+    ChangeNotHandedOver "change-not-handed-over"
+        "A change that the node applied is dropped on its way to the index, so a payment can be refunded twice."
     SnapshotOfAnotherHeight "snapshot-of-another-height"
         "A snapshot is trusted to have the height in its file name."
     StaleLookup "stale-lookup"

@@ -44,6 +44,7 @@ pub fn suites(bug: Bug) -> &'static [TestSuite] {
         // Rare in the simulators, but a consensus script hits them directly.
         Bug::OlderTermCommit | Bug::TermUnbounded => &[CONSENSUS, ClusterSim],
         Bug::ForgottenId | Bug::StaleFilter | Bug::DroppedPosting | Bug::SnapshotOfAnotherHeight => &[INDEX],
+        Bug::ChangeNotHandedOver => &[INDEX],
         Bug::SeedReused | Bug::SeedNotBound | Bug::CursorNotChecked | Bug::BackfillSkipsLeaf => &[LEDGER],
         Bug::AttestationNets | Bug::AttestationIgnoresUncommitted | Bug::TotalsNotChecked => &[LEDGER],
         Bug::StaleLookup => &[LEDGER, ClusterSim],

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use raftbank_ledger::{Block, Entry, LineKind, Outcome, RequestId};
+use raftbank_ledger::{Entry, LineKind, Outcome, Outline, RequestId};
 use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
 
 use crate::{Error, View, keys};
@@ -15,18 +15,18 @@ use crate::{Error, View, keys};
 type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// The keys and values that a block adds to `view`, which ends just before it.
-pub fn rows(view: &View, block: &Block) -> Result<Vec<KeyValue>, Error> {
+pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
     let mut rows = Vec::new();
     let prefix = |key: &str, value: &str| keys::metadata(view.salt, key, value);
     // A value is also indexed under any key.
     let prefixes_of = |(key, value)| [prefix(key, value), prefix("", value)];
     let mut of_this_block: HashMap<&RequestId, BTreeSet<Vec<u8>>> = HashMap::new();
-    for (index, entry) in (0..).zip(&block.entries) {
+    for (index, entry) in &block.decoded {
         let request = &entry.request;
         if request.metadata.is_empty() && request.operation.steps().all(|step| step.related.is_none()) {
             continue;
         }
-        let position = Position::new(block.header.height, index);
+        let position = Position::new(block.header.height, *index);
         let mut prefixes = BTreeSet::from_iter(indexed_pairs(entry).map(|(key, value)| prefix(key, value)));
         for id in tagged_holds(entry) {
             let row = prefixes.iter().flatten().copied().collect();

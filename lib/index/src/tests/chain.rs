@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use raftbank_api::route::{Listing, Route, Routed};
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
-use raftbank_ledger::{Block, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State};
+use raftbank_ledger::{Block, Delta, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State};
 use raftbank_query::{Error as QueryError, Sink};
 use tempfile::TempDir;
 
@@ -114,6 +114,7 @@ pub const SECRET: raftbank_ledger::Seed = raftbank_ledger::Seed([1; 16]);
 pub struct IndexedChain {
     pub blocks: Vec<Block>,
     pub states: Vec<State>,
+    pub deltas: Vec<Delta>,
     pub limits: Limits,
     indexer: Option<Indexer>,
     pub dir: TempDir,
@@ -126,9 +127,10 @@ impl IndexedChain {
 
     pub fn with(genesis: &Genesis, limits: Limits) -> Self {
         let (block, dir) = (genesis.block().unwrap(), scratch());
-        let mut states = vec![State::new(&block).unwrap().0];
-        states[0].set_secret(SECRET);
-        let mut chain = Self { blocks: vec![block], states, limits, indexer: None, dir };
+        let (mut state, delta) = State::new(&block).unwrap();
+        state.set_secret(SECRET);
+        let mut chain =
+            Self { blocks: vec![block], states: vec![state], deltas: vec![delta], limits, indexer: None, dir };
         chain.reopen();
         chain
     }
@@ -145,8 +147,9 @@ impl IndexedChain {
         let mut state = self.state().clone();
         let executed = state.execute(requests, time_ms);
         let block = executed.block(executed.seal(&state, 1, node("n1")));
-        state.commit(executed, &block.header).unwrap();
-        self.indexer().push(&block.encode(), None).unwrap();
+        let delta = state.commit(executed, &block.header).unwrap();
+        self.indexer().push_executed(&block.encode(), delta.clone(), None).unwrap();
+        self.deltas.push(delta);
         self.blocks.push(block);
         self.states.push(state);
     }

@@ -8,6 +8,7 @@ mod counts;
 mod crashes;
 mod damage;
 mod golden;
+mod hand_over;
 mod model;
 mod pages;
 mod proofs;

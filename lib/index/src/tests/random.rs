@@ -20,7 +20,7 @@ pub struct Random {
     /// The first is that of most accounts. The last of three is added by a block.
     assets: Vec<Asset>,
     sent: Vec<Request>,
-    level: u32,
+    pub level: u32,
 }
 
 impl Random {

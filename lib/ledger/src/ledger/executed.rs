@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Backfill;
-use super::Blame;
+use super::{Blame, BookedLine};
 use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::asset::Assets;
@@ -76,6 +76,8 @@ pub struct Executed {
 #[derive(Clone, Debug)]
 pub(crate) struct Effects {
     pub accounts: Table<Account, Slot>,
+    /// They name accounts by their positions in `accounts`.
+    pub lines: Vec<BookedLine>,
     pub values: BTreeMap<Vec<u8>, Vec<u8>>,
     pub members: Option<Members>,
     pub assets: Option<Assets>,
@@ -92,23 +94,7 @@ pub(crate) struct Effects {
 /// See [`Transaction::effects`](crate::Transaction::effects) and [`Transaction::failure`](crate::Transaction::failure).
 pub(crate) type TransactionResult = (Vec<Effect>, Option<Failure>);
 
-/// The changes made by a replayed block.
-#[derive(Clone, Debug, Default)]
-pub struct Touched {
-    /// The accounts that changed, each with its state before the block.
-    pub accounts: Vec<(Account, Option<AccountState>)>,
-    /// The holds that were posted, voided or expired.
-    pub finished_holds: Vec<RequestId>,
-    /// The payments that were refunded.
-    pub refunded: Vec<RequestId>,
-}
-
 impl Effects {
-    /// The holds that the block posts, voids or expires.
-    pub fn finished_holds(&self) -> impl Iterator<Item = &RequestId> {
-        self.holds.rows.iter().filter(|(_, hold)| !hold.is_open()).map(|(id, _)| id)
-    }
-
     /// The accounts that change, with their new state.
     pub fn changed(&self) -> impl Iterator<Item = (&Account, &Slot, AccountState)> {
         let changed = self.accounts.rows().iter().filter(|(_, slot)| slot.is_changed);

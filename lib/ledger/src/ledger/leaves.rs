@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Effects, Executed, Ledger, Slot, rules, value_key};
+use super::{Changes, Effects, Executed, Ledger, Slot, rules, value_key};
 use crate::account_state::AccountState;
 use crate::blinding::{Blinding, Salt, Seed};
 use crate::hash::Hash;
@@ -118,11 +118,11 @@ impl Ledger {
     }
 
     /// Records the seeds of the leaves that a block changes, other than accounts.
-    pub(super) fn adopt_seeds(&mut self, effects: &Effects) {
-        let Some((seed, backfill)) = effects.blinded else { return };
+    pub(super) fn adopt_seeds(&mut self, changes: &Changes) {
+        let Some((seed, backfill)) = changes.blinded else { return };
         self.backfill = Some(backfill);
-        let (values, holds) = (effects.values.keys().map(|key| value_key(key)), effects.holds.rows.keys());
-        let keys = values.chain(holds.map(pending_key)).chain(effects.refunds.keys().map(returned_key));
+        let (values, holds) = (changes.values.keys().map(|key| value_key(key)), changes.holds.rows.keys());
+        let keys = values.chain(holds.map(pending_key)).chain(changes.refunds.keys().map(returned_key));
         self.seeds.extend(keys.map(|key| (key, seed)));
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::hold_overlay::HoldOverlay;
-use super::{BlockContext, Effects, Executed, Ledger, Slot, TransactionResult, rules};
+use super::{BlockContext, BookedLine, Effects, Executed, Ledger, Slot, TransactionResult, rules};
 use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::archive::Fetched;
@@ -33,6 +33,7 @@ pub(super) struct Overlay<'a> {
     pub height: u64,
     pub time_ms: u64,
     pub accounts: Table<Account, Slot>,
+    pub lines: Vec<BookedLine>,
     pub values: BTreeMap<Vec<u8>, Vec<u8>>,
     pub members: Option<Members>,
     pub assets: Option<Assets>,
@@ -67,6 +68,7 @@ impl<'a> Overlay<'a> {
             height,
             time_ms,
             accounts: Table::new(seed, requests.saturating_mul(2).min(ledger.registry.accounts.len() + requests)),
+            lines: Vec::with_capacity(requests),
             values: BTreeMap::new(),
             members: None,
             assets: None,
@@ -84,10 +86,12 @@ impl<'a> Overlay<'a> {
 
     /// Returns the block's effects and the ids that it uses.
     pub fn finish(self) -> (Effects, Table<RequestId, IdRecord>) {
-        let Self { accounts, values, members, assets, level, refunds, ids, holds, controls, hold_ids, .. } = self;
+        let Self { accounts, lines, values, members, assets, level, refunds, ids, holds, controls, hold_ids, .. } =
+            self;
         (
             Effects {
                 accounts,
+                lines,
                 values,
                 members,
                 assets,

@@ -130,12 +130,6 @@ impl Operation {
         Some(StepSummary { kind, related })
     }
 
-    /// Whether it can place holds. Cheaper than looking at its steps.
-    #[inline]
-    pub fn may_place_holds(&self) -> bool {
-        matches!(self, Self::Pending { .. } | Self::Transaction(_))
-    }
-
     /// The payments that it refunds, and the holds behind the captures among them. Ids may repeat.
     #[inline]
     pub fn refunded_ids(&self) -> Vec<&RequestId> {

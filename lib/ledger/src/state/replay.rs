@@ -1,16 +1,18 @@
 //! Rebuilds a state from blocks that were executed before. Outcomes are taken from the blocks, and the state root is
 //! computed and compared only once, at the end.
 
+use std::sync::Arc;
+
 use super::{Delta, State, Tip, rules};
-use crate::account_state::AccountState;
 use crate::archive::Fetched;
 use crate::blinding::Seed;
-use crate::block::Block;
+use crate::block::{Block, Header};
 use crate::holds::Pending;
 use crate::ids::IdRecord;
-use crate::ledger::{Blame, Touched};
+use crate::ledger::{Blame, Changes, NamedAccount};
 use crate::level;
-use crate::names::{Account, RequestId};
+use crate::names::RequestId;
+use crate::outline::Outline;
 use crate::refunds::Returned;
 use crate::registry::Registry;
 use crate::request::Request;
@@ -37,7 +39,7 @@ impl Replay {
     /// # Errors
     /// The block does not follow the previous one, or reuses an id.
     pub fn push(&mut self, block: &Block) -> Result<Delta, Violation> {
-        let (delta, _) = self.apply(block, Fetched::none())?;
+        let delta = self.apply(block, Fetched::none())?;
         self.remember_ids(block)?;
         Ok(delta)
     }
@@ -46,13 +48,51 @@ impl Replay {
     ///
     /// # Errors
     /// The block does not follow the previous one.
-    pub fn apply(&mut self, block: &Block, fetched: &Fetched) -> Result<(Delta, Touched), Violation> {
-        let (state, header) = (&mut self.0, &block.header);
-        state.check_follows(&state.tip, header)?;
+    pub fn apply(&mut self, block: &Block, fetched: &Fetched) -> Result<Delta, Violation> {
+        let changes = self.derive(block, fetched)?;
+        Ok(self.adopt(&block.header, changes))
+    }
+
+    /// The first half of [`Replay::apply`]: the same changes that the block's execution gave.
+    ///
+    /// # Errors
+    /// The block does not follow the previous one.
+    pub fn derive(&self, block: &Block, fetched: &Fetched) -> Result<Arc<Changes>, Violation> {
+        let Self(state) = self;
+        state.check_follows(&state.tip, &block.header)?;
         level::check(block, state.level())?;
-        let touched = state.ledger.replay(block, fetched, state.salt);
+        Ok(Arc::new(state.ledger.replay(block, fetched, state.salt)))
+    }
+
+    /// Takes the place of [`Replay::derive`] for a block that another copy of this state has committed with `delta`.
+    ///
+    /// # Errors
+    /// The block does not follow the previous one, or the delta does not fit the block or this state.
+    pub fn accept(&self, block: &Outline<'_>, delta: Delta) -> Result<Arc<Changes>, Violation> {
+        let Self(state) = self;
+        state.check_follows(&state.tip, &block.header)?;
+        level::check_outline(block, state.level())?;
+        if delta.tip != Tip::of(&block.header) {
+            return Err(Violation::Changes("they are those of another block"));
+        }
+        state.ledger.check_changes(&delta.changes)?;
+        Ok(delta.changes)
+    }
+
+    /// The second half of [`Replay::apply`].
+    pub fn adopt(&mut self, header: &Header, changes: Arc<Changes>) -> Delta {
+        let Self(state) = self;
+        state.ledger.apply(&changes);
         state.tip = Tip::of(header);
-        Ok((Delta { log: state.log.push(state.tip.hash), tip: state.tip.clone() }, touched))
+        Delta { log: state.log.push(state.tip.hash), tip: state.tip.clone(), changes }
+    }
+
+    /// The account in a slot of changes that are not adopted yet, or of those of block 0.
+    ///
+    /// # Panics
+    /// If there is no such slot.
+    pub fn named<'a>(&'a self, changes: &'a Changes, slot: u32) -> NamedAccount<'a> {
+        self.0.ledger.named(changes, slot)
     }
 
     /// Records the ids of an applied block.
@@ -77,11 +117,6 @@ impl Replay {
     /// The state so far. Its state tree is not maintained, so it can neither prove nor execute.
     pub fn state(&self) -> &State {
         &self.0
-    }
-
-    /// An account, unless it has no leaf: unlike [`State::account`], this omits a `world` that was never used.
-    pub fn account(&self, account: &Account) -> Option<AccountState> {
-        self.0.ledger.registry.accounts.get(account)
     }
 
     /// Evicts everything that can be archived up to the tip.

@@ -19,8 +19,8 @@ pub(super) fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
 pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
     let (genesis, archive) = (genesis().block().unwrap(), replayed(&blocks[..archived]).unwrap());
     let (mut replay, _) = Replay::new(&genesis, 7).unwrap();
-    let touched =
-        Vec::from_iter(blocks[..archived].iter().map(|block| replay.apply(block, Fetched::none()).unwrap().1));
+    let changes =
+        Vec::from_iter(blocks[..archived].iter().map(|block| replay.apply(block, Fetched::none()).unwrap().changes));
     replay.evict();
     let mut bytes = Vec::new();
     replay.write_snapshot(|piece| std::io::Write::write_all(&mut bytes, piece)).unwrap();
@@ -31,17 +31,18 @@ pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
     }
     let mut leaves = Vec::new();
     for (id, row) in fetch(&archive, archive.ids().sorted().into_iter().map(|(id, _)| id).collect()).found {
-        let last_to = |ids_of: fn(&Touched) -> &Vec<RequestId>| {
-            blocks.iter().zip(&touched).rfind(|(_, touched)| ids_of(touched).contains(&id)).unwrap().0
+        let last_to = |has_id: &dyn Fn(&Changes) -> bool| {
+            blocks.iter().zip(&changes).rfind(|(_, changes)| has_id(changes)).unwrap().0
         };
         if let Some(hold) = row.hold
-            && Some(last_to(|touched| &touched.finished_holds).header.height) <= replay.finished_holds_until()
+            && Some(last_to(&|changes| changes.finished_holds().any(|(other, _)| *other == id)).header.height)
+                <= replay.finished_holds_until()
         {
             leaves.extend(replay.hold_leaf(&id, &hold));
         }
-        leaves.extend(
-            row.refund.map(|total| replay.refund_leaf(&id, &total, last_to(|touched| &touched.refunded).seed())),
-        );
+        leaves.extend(row.refund.map(|total| {
+            replay.refund_leaf(&id, &total, last_to(&|changes| changes.refunds.contains_key(&id)).seed())
+        }));
     }
     replay.finish_with(leaves).unwrap()
 }

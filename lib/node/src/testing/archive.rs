@@ -49,15 +49,14 @@ impl Archive {
     /// # Errors
     /// It does not extend the chain, or reuses an id.
     pub fn push(&mut self, block: &Block) -> Result<(), Violation> {
-        let (_, touched) = self.replay.apply(block, &self.references(&self.replay, block))?;
+        let changes = self.replay.apply(block, &self.references(&self.replay, block))?.changes;
         self.add_ids(block)?;
-        let state = self.replay.state();
-        for id in &touched.finished_holds {
-            self.rows.get_mut(id).expect("a request placed the hold").hold = state.pendings().get(id).cloned();
+        for (id, hold) in changes.finished_holds() {
+            self.rows.get_mut(id).expect("a request placed the hold").hold = Some(hold.clone());
             self.finished.insert(id.clone(), block.header.height);
         }
-        for id in &touched.refunded {
-            self.rows.get_mut(id).expect("a request made the payment").refund = state.returned(id).cloned();
+        for (id, total) in changes.refunds() {
+            self.rows.get_mut(id).expect("a request made the payment").refund = Some(total.clone());
             self.seeds.insert(id.clone(), block.seed());
         }
         self.replay.evict();

@@ -99,11 +99,14 @@ impl SledStore {
             let Record { index, entry, members, .. } = record.expect("an applied record is in the log");
             self.recent.pop_front();
             contents.changes.extend(members.map(|members| (index, *members)));
-            blocks.extend(entry.filter(|_| write.delta.is_some()).map(|entry| (entry, note)));
+            blocks.extend(entry.zip(write.delta.clone()).map(|(entry, delta)| (entry, delta, note)));
         }
         // Pushing to the index may block, and readers must not be blocked with it.
         drop(contents);
-        blocks.into_iter().try_for_each(|(entry, note)| self.worker.push(entry, note)).map_err(of_index)?;
+        blocks
+            .into_iter()
+            .try_for_each(|(entry, delta, note)| self.worker.push(entry, delta, note))
+            .map_err(of_index)?;
         // Seal right after a commit, when no client is waiting for this thread, at least at low load.
         if batch.state.is_empty() { Ok(()) } else { self.seal_if_full() }
     }

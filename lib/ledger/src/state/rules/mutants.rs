@@ -1,6 +1,7 @@
 //! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use raftbank_planted::planted;
 
@@ -10,7 +11,7 @@ use crate::block::{Block, Header};
 use crate::controls::Controls;
 use crate::hash::Hash;
 use crate::ids::Ids;
-use crate::ledger::{Executed, Ledger};
+use crate::ledger::{Changes, Executed, Ledger};
 use crate::request::Request;
 use crate::smt::Leaf;
 use crate::totals::Attestation;
@@ -53,6 +54,15 @@ pub fn blinding_matches(block: &Block, executed: &Executed) -> bool {
 
 pub fn totals_match(recorded: &Request, computed: &Attestation) -> bool {
     plain::totals_match(recorded, computed) || planted!(TotalsNotChecked)
+}
+
+// Committing a block.
+
+pub fn hand_over(mut changes: Changes) -> Arc<Changes> {
+    if planted!(ChangeNotHandedOver) {
+        changes.refunds.pop_first();
+    }
+    plain::hand_over(changes)
 }
 
 // Restoring a state.

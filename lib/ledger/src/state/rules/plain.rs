@@ -1,12 +1,13 @@
 //! The rules that make the blocks a chain.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::blinding::{Blinding, Seed};
 use crate::block::{Block, Header};
 use crate::controls::Controls;
 use crate::hash::Hash;
-use crate::ledger::{Executed, Ledger};
+use crate::ledger::{Changes, Executed, Ledger};
 use crate::pow;
 use crate::request::Request;
 use crate::smt::Leaf;
@@ -54,6 +55,13 @@ pub fn blinding_matches(block: &Block, executed: &Executed) -> bool {
 /// The state root does not cover attested totals, so they are compared directly.
 pub fn totals_match(recorded: &Request, computed: &Attestation) -> bool {
     recorded.attestation() == Some(computed)
+}
+
+// Committing a block.
+
+/// The index gets every change that the node has applied.
+pub fn hand_over(changes: Changes) -> Arc<Changes> {
+    Arc::new(changes)
 }
 
 // Restoring a state.
