@@ -131,12 +131,14 @@ impl Asset {
     /// Formats a balance or an amount with all decimals.
     pub fn show(&self, units: Balance) -> String {
         let decimals = usize::from(self.decimals);
-        let sign = if units < 0 { "-" } else { "" };
-        let digits = format!("{:0>width$}", units.unsigned_abs(), width = decimals + 1);
-        match digits.split_at(digits.len() - decimals) {
-            (whole, "") => format!("{sign}{whole}"),
-            (whole, part) => format!("{sign}{whole}.{part}"),
+        let mut text = String::with_capacity(24);
+        // The width includes the sign.
+        let width = usize::from(units < 0) + decimals + 1;
+        fmt::Write::write_fmt(&mut text, format_args!("{units:0width$}")).expect("writing to a String cannot fail");
+        if decimals > 0 {
+            text.insert(text.len() - decimals, '.');
         }
+        text
     }
 
     /// [`Asset::show`], followed by the code.

@@ -129,7 +129,8 @@ impl Request {
         out
     }
 
-    pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
+    /// Appends the bytes of [`Request::encode`].
+    pub fn encode_into(&self, out: &mut Vec<u8>) {
         out.push(self.operation.first_byte(&self.metadata));
         put_text8(out, self.id.as_str());
         put_text8(out, self.by.as_ref().map_or("", Author::as_str));
