@@ -76,9 +76,13 @@ impl EventLoop {
             self.runtime.paths.send_copies(Instant::now());
             self.log_notices().await;
             self.runtime.supervisor.update(&self.runtime.node);
-            let wakeup = if self.driver.is_idle() { self.wait().await } else { Wakeup::Due };
+            let open = self.runtime.node.open_window();
+            self.runtime.window_deadline.take_if(|(window, _)| Some(*window) != open);
+            // The timer would round even an empty window up to a millisecond.
+            let is_due = self.runtime.window_deadline.is_some_and(|(_, at)| at <= Instant::now());
+            let wakeup = if self.driver.is_idle() && !is_due { self.wait().await } else { Wakeup::Due };
             self.drain(wakeup)?;
-            self.end_group_commit().await?;
+            self.end_window().await?;
             if swept.elapsed() >= SWEEP_EVERY {
                 swept = Instant::now();
                 self.runtime.notices.log_summary(false);
@@ -168,11 +172,10 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Ends a group commit window that is due, after taking in all requests that have arrived.
-    async fn end_group_commit(&mut self) -> Result<(), Failure> {
-        let now = Instant::now();
-        if let Some((window, _)) = self.runtime.window_deadline.take_if(|(_, at)| *at <= now) {
-            // Let the socket tasks read first.
+    /// Ends a window that is due, after taking in all requests that have arrived.
+    async fn end_window(&mut self) -> Result<(), Failure> {
+        if let Some((window, _)) = self.runtime.window_deadline.take_if(|(_, at)| *at <= Instant::now()) {
+            // Let the socket tasks write the last block and read first.
             tokio::task::yield_now().await;
             self.drain(Wakeup::Due)?;
             self.driver.push(Event::WindowExpired { window });

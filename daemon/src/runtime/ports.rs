@@ -1,13 +1,13 @@
 //! Performs the node's actions: sends frames, persists batches, reads old records, mines and responds to clients.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
 use raftbank_node::driver::{Load, Ports};
-use raftbank_node::{Event, GROUP_COMMIT_WINDOW, Lookup, Node, Notice};
+use raftbank_node::{Event, Lookup, Node, Notice};
 use raftbank_service::watchdog::Watchdog;
 use raftbank_store::{Batch, SledReader};
 use raftbank_wire::link::LinkEvent;
@@ -45,7 +45,7 @@ pub struct Runtime {
     pub lookups: Lookups,
     /// Proof of work.
     pub miner: Miner,
-    /// The open group commit window: its number and its deadline.
+    /// The window for which the next block waits: its number and its deadline.
     pub window_deadline: Option<(u64, Instant)>,
     /// The links to the relays.
     pub paths: Paths,
@@ -152,8 +152,8 @@ impl Ports for Runtime {
         self.miner.cancel(job);
     }
 
-    fn open_window(&mut self, window: u64) {
-        self.window_deadline = Some((window, Instant::now() + GROUP_COMMIT_WINDOW));
+    fn open_window(&mut self, window: u64, length: Duration) {
+        self.window_deadline = Some((window, Instant::now() + length));
     }
 
     fn notice(&mut self, notice: Notice) {

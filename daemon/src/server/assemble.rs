@@ -6,7 +6,10 @@ use std::time::{Duration, Instant};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, LEVEL_MAX, Members, Seed};
 use raftbank_node::driver::{Driver, NodeExit};
-use raftbank_node::{GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, Node, NodeConfig, SPECULATION_REQUESTS_MIN};
+use raftbank_node::{
+    BLOCKS_IN_FLIGHT_MAX, BYTES_IN_FLIGHT_MAX, FULL_BLOCK_REQUESTS, GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, Node,
+    NodeConfig,
+};
 use raftbank_proofs::SignerKey;
 use raftbank_service::Failure;
 use raftbank_service::watchdog::Watchdog;
@@ -155,7 +158,9 @@ fn node_config(
         batch_bytes_max: config.batch.bytes_max,
         incarnation: meta.incarnation,
         nonces_inline: NONCES_INLINE,
-        speculation_requests_min: SPECULATION_REQUESTS_MIN,
+        full_block_requests: FULL_BLOCK_REQUESTS,
+        blocks_in_flight_max: BLOCKS_IN_FLIGHT_MAX,
+        bytes_in_flight_max: BYTES_IN_FLIGHT_MAX,
         group_commit_requests_min: GROUP_COMMIT_REQUESTS_MIN,
         signers,
         checkpoint_ms: config.checkpoints.interval_ms,

@@ -1,5 +1,7 @@
 //! The outputs of a [`Node`](crate::Node).
 
+use std::time::Duration;
+
 use raftbank_api::NodeReply;
 use raftbank_consensus::{NodeId, Role, Term};
 use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, RequestId};
@@ -24,12 +26,13 @@ pub enum Action {
         /// The writes.
         batch: Batch,
     },
-    /// Report `Event::WindowExpired` after [`GROUP_COMMIT_WINDOW`](crate::GROUP_COMMIT_WINDOW). The timer may be
-    /// dropped once another window opens, or [`Node::group_commit_window`](crate::Node::group_commit_window) returns
-    /// `None`.
+    /// Report `Event::WindowExpired` after `length`, and after the earlier actions have taken effect. The timer may be
+    /// dropped once [`Node::open_window`](crate::Node::open_window) no longer returns this window.
     OpenWindow {
         /// The window's number.
         window: u64,
+        /// How long the next block waits for more requests. May be zero.
+        length: Duration,
     },
     /// Read records from the store and report `Event::Loaded`.
     Load {

@@ -7,9 +7,15 @@ use raftbank_proofs::SignerKey;
 /// The default for [`NodeConfig::nonces_inline`]: enough for difficulties up to about 10 bits.
 pub const NONCES_INLINE: u64 = 4_096;
 
-/// The default for [`NodeConfig::speculation_requests_min`]: a few milliseconds of execution. Single requests from many
+/// The default for [`NodeConfig::full_block_requests`]: a few milliseconds of execution. Single requests from many
 /// clients stay far below it, and so share one fsync.
-pub const SPECULATION_REQUESTS_MIN: usize = 1_024;
+pub const FULL_BLOCK_REQUESTS: usize = 1_024;
+
+/// The default for [`NodeConfig::blocks_in_flight_max`]: twice what the leader spreads over a round trip.
+pub const BLOCKS_IN_FLIGHT_MAX: usize = 32;
+
+/// The default for [`NodeConfig::bytes_in_flight_max`]: what consensus sends to a follower without an acknowledgement.
+pub const BYTES_IN_FLIGHT_MAX: usize = 4 << 20;
 
 /// The default for [`NodeConfig::group_commit_requests_min`]: a lone client has nothing to share a block with.
 pub const GROUP_COMMIT_REQUESTS_MIN: usize = 2;
@@ -39,9 +45,12 @@ pub struct NodeConfig {
     pub incarnation: u64,
     /// How many nonces to try inline before resorting to [`Action::Mine`](crate::Action::Mine).
     pub nonces_inline: u64,
-    /// With at least this many requests queued, the leader executes the next block while the previous one replicates.
-    /// With fewer, waiting for more is better.
-    pub speculation_requests_min: usize,
+    /// With at least this many writes queued, the next block does not wait for more.
+    pub full_block_requests: usize,
+    /// The most uncommitted blocks of a leader, from feature level 3 on.
+    pub blocks_in_flight_max: usize,
+    /// A leader proposes no further block while its uncommitted ones have at least this many encoded bytes.
+    pub bytes_in_flight_max: usize,
     /// A group commit window opens only if the clients just served and the queued requests add up to at least this.
     pub group_commit_requests_min: usize,
     /// This node's signing keys: the one in the member list and, during a rotation, earlier or later ones.

@@ -7,6 +7,7 @@
 //! frame, whose overhead would otherwise exceed their size.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use raftbank_api::NodeReply;
 use raftbank_channel::{Channels, Identity, Rejected};
@@ -59,9 +60,8 @@ pub trait Ports {
     fn mine(&mut self, job: u64, header: Header) -> Option<Event>;
     /// Abandons a search for a nonce.
     fn cancel_mine(&mut self, job: u64);
-    /// Starts the timer of a group commit window, which ends in [`Event::WindowExpired`] unless the window closes
-    /// first.
-    fn open_window(&mut self, window: u64);
+    /// Starts the timer of a window, which ends in [`Event::WindowExpired`] unless the window closes first.
+    fn open_window(&mut self, window: u64, length: Duration);
     /// Logs a notice.
     fn notice(&mut self, notice: Notice);
 }
@@ -223,7 +223,7 @@ impl Driver {
                 Action::Lookup(lookup) => self.events.extend(ports.lookup(lookup)),
                 Action::Mine { job, header } => self.events.extend(ports.mine(job, header)),
                 Action::CancelMine { job } => ports.cancel_mine(job),
-                Action::OpenWindow { window } => ports.open_window(window),
+                Action::OpenWindow { window, length } => ports.open_window(window, length),
                 Action::Notice(notice) => ports.notice(notice),
                 Action::Stop { exit_code, reason } => {
                     ended = Some(NodeExit { exit_code, reason });

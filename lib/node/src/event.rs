@@ -97,7 +97,7 @@ pub enum Event {
         /// The window's number.
         window: u64,
     },
-    /// Shut down gracefully: finish the block in flight, transfer leadership and respond to this node's clients.
+    /// Shut down gracefully: finish the blocks in flight, transfer leadership and respond to this node's clients.
     /// `Action::Stop` with exit code 0 follows within two seconds.
     Shutdown,
 }

@@ -7,7 +7,7 @@
 //! # The path of a transfer
 //!
 //! 1. `requests/routing.rs` parses and tracks the request. A follower forwards it to the leader, which queues it.
-//! 2. `blocks/propose.rs` executes everything that is queued and proposes it to consensus as one block.
+//! 2. `blocks/propose.rs` executes what is queued on top of the blocks in flight, and proposes it as the next block.
 //! 3. On every node, `step.rs` takes the new log record from consensus, `blocks/chain.rs` validates it, and
 //!    `blocks/log_writer.rs` requests the fsync that must precede its acknowledgement.
 //! 4. Once a quorum has synced it, `blocks/commit.rs` applies the block and responds to its requests.
@@ -62,8 +62,10 @@ mod tests;
 pub mod ticker;
 
 pub use self::action::{Action, Lookup, Notice};
-pub use self::blocks::group_commit::GROUP_COMMIT_WINDOW;
-pub use self::config::{GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, NodeConfig, SPECULATION_REQUESTS_MIN};
+pub use self::config::{
+    BLOCKS_IN_FLIGHT_MAX, BYTES_IN_FLIGHT_MAX, FULL_BLOCK_REQUESTS, GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE,
+    NodeConfig,
+};
 pub use self::event::{Event, LinkChange, Now};
 pub use self::membership::roster::roster;
 pub use self::node::{Node, protocol};

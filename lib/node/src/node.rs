@@ -194,9 +194,14 @@ impl Node {
         self.checkpoints.latest()
     }
 
-    /// Returns the open group commit window, which still needs its `Event::WindowExpired`.
-    pub fn group_commit_window(&self) -> Option<u64> {
-        self.batcher.open_window_id()
+    /// Returns the window for which the next block waits, and which still needs its `Event::WindowExpired`.
+    pub fn open_window(&self) -> Option<u64> {
+        self.batcher.open_window()
+    }
+
+    /// Returns how many of this node's proposals are undecided.
+    pub fn blocks_in_flight(&self) -> usize {
+        self.batcher.pipeline.len()
     }
 
     /// Returns the status of consensus, for tests.

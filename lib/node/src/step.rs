@@ -18,8 +18,8 @@ impl Node {
         self.step_batched(now, event, false)
     }
 
-    /// Like [`Node::step`]. `more` promises another event before the actions are performed, so reads can wait to share
-    /// one barrier.
+    /// Like [`Node::step`]. `more` promises another event before the actions are performed, so writes can wait to share
+    /// one block, and reads one barrier.
     pub fn step_batched(&mut self, now: Now, event: Event, more: bool) -> Vec<Action> {
         let mut next = self.lookups.admit(event);
         while let Some(event) = next.filter(|_| !self.cx.has_stopped()) {
@@ -121,7 +121,6 @@ impl Node {
             self.chain.end_step();
             self.writer.write_state(&mut self.cx);
         }
-        self.batcher.end_step();
         self.checkpoints.adopt_reached(self.chain.state().members(), &mut self.cx);
         self.stop_if_done();
     }
@@ -142,8 +141,9 @@ impl Node {
             None => self.writer.write_log(&mut self.cx),
         }
         if self.inputs.is_empty() {
-            self.build_block();
+            // Requests that arrive together share a block, and reads a barrier.
             if self.leadership.is_serving() && !self.cx.more_follows() {
+                self.build_block();
                 self.inputs.extend(self.reads.next_barrier());
             }
             if self.leadership.is_stopping() {
@@ -219,7 +219,7 @@ impl Node {
         self.watchers.broadcast(&self.role_event(), &mut self.cx);
         self.reroute();
         if was_deposed {
-            // Queued requests go to the next leader. A block that was proposed waits until its log index is decided.
+            // Queued requests go to the next leader. Blocks that were proposed wait until the log decides them.
             let transfers = self.transfer.take().map_or_else(Vec::new, |transfer| transfer.tickets);
             let rekeys = self.key_checks.drain(..).map(|check| check.ticket).collect();
             let tickets =

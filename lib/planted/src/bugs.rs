@@ -229,6 +229,18 @@ bugs! {
     StaleLookup "stale-lookup"
         "A batch is executed with a lookup that is older than the last eviction, so the evicted ids look new."
 
+    // Pipelining.
+    AnswerFromUncommitted "answer-from-uncommitted"
+        "A request is reported as a duplicate, or its id as reused, because of a block that is still in flight."
+    LaterTimeNotChecked "later-time-not-checked"
+        "A follower checks the time of only the first uncommitted block in a message."
+    OrphanKept "orphan-kept"
+        "A deposed leader keeps a block in flight after its parent was replaced."
+    PipelinesTooEarly "pipelines-too-early"
+        "A leader has several blocks in flight at a feature level whose binaries check the time of only one."
+    PipelinesAcrossChange "pipelines-across-change"
+        "A membership change or a level record is in flight together with other blocks."
+
     // Upgrades.
     FinalizeTooEarly "finalize-too-early"
         "The feature level is raised while a member still runs an older binary."

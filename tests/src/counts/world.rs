@@ -9,7 +9,7 @@ use raftbank_consensus::{NodeId, Role};
 use raftbank_ledger::{Genesis, Seed};
 use raftbank_node::driver::Load;
 use raftbank_node::testing::{Effect, Host};
-use raftbank_node::{Event as NodeEvent, LinkChange, NONCES_INLINE, NodeConfig, Notice, Now, SPECULATION_REQUESTS_MIN};
+use raftbank_node::{Event as NodeEvent, FULL_BLOCK_REQUESTS, LinkChange, NONCES_INLINE, NodeConfig, Notice, Now};
 use raftbank_store::{Expected, Meta, SledReader, SledStore, Store};
 
 use super::tally::{Meter, Part, Tally};
@@ -62,7 +62,7 @@ impl World {
             genesis: genesis.block()?,
             batch_requests_max: 8_192,
             nonces_inline: NONCES_INLINE,
-            speculation_requests_min: SPECULATION_REQUESTS_MIN,
+            full_block_requests: FULL_BLOCK_REQUESTS,
             // The workload determines the size of a block.
             group_commit_requests_min: usize::MAX,
             checkpoint_ms: 100,
@@ -215,9 +215,10 @@ impl World {
                 }
                 Effect::Reply { reply, .. } => self.answered += committed(reply)?,
                 Effect::Load(load) => self.later(SYNC_US, at, Event::Loaded(load)),
+                Effect::OpenWindow(window) => self.members[at].host.driver.push(NodeEvent::WindowExpired { window }),
                 Effect::Notice(Notice::Warning(text)) => bail!("node {at}: {text}"),
                 Effect::Notice(_) | Effect::CancelMine(_) => {}
-                // Nothing is evicted, nonces are found inline, and group commit is off.
+                // Nothing is evicted, and nonces are found inline.
                 effect => bail!("node {at}: unexpected {effect:?}"),
             }
         }

@@ -96,6 +96,11 @@ pub fn suites(bug: Bug) -> &'static [TestSuite] {
         Bug::DurableBeforeSync | Bug::CutTailVerifies => &[DAEMON],
         Bug::StaleTimeoutNow | Bug::TwoVotersInABlock => &[CONSENSUS],
         Bug::FinalizeTooEarly | Bug::LevelNotAnnounced => &[NODE, ClusterSim],
+        Bug::AnswerFromUncommitted
+        | Bug::LaterTimeNotChecked
+        | Bug::OrphanKept
+        | Bug::PipelinesTooEarly
+        | Bug::PipelinesAcrossChange => &[NODE],
         Bug::FrameTakenTwice => &[CHANNEL],
         Bug::TypoHeals | Bug::PartitionLeaks => &[RELAY],
     }

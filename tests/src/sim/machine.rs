@@ -29,7 +29,7 @@ pub struct ClusterSpec {
     /// As in [`NodeConfig`].
     pub nonces_inline: u64,
     /// As in [`NodeConfig`].
-    pub speculation_requests_min: usize,
+    pub full_block_requests: usize,
     /// As in [`NodeConfig`].
     pub group_commit_requests_min: usize,
     /// As in [`NodeConfig`].
@@ -56,7 +56,9 @@ impl ClusterSpec {
             batch_bytes_max: 1 << 20,
             incarnation,
             nonces_inline: self.nonces_inline,
-            speculation_requests_min: self.speculation_requests_min,
+            full_block_requests: self.full_block_requests,
+            blocks_in_flight_max: raftbank_node::BLOCKS_IN_FLIGHT_MAX,
+            bytes_in_flight_max: raftbank_node::BYTES_IN_FLIGHT_MAX,
             group_commit_requests_min: self.group_commit_requests_min,
             signers: vec![signer(id.0.into())],
             checkpoint_ms: self.checkpoint_ms,

@@ -67,7 +67,7 @@ impl World {
             level: genesis.level,
             batch_requests_max: rng.pick(&[1, 2, 100]),
             nonces_inline: rng.pick(&[0, 1, 4_096, 4_096]),
-            speculation_requests_min: rng.pick(&[1, 3, usize::MAX]),
+            full_block_requests: rng.pick(&[1, 3, usize::MAX]),
             group_commit_requests_min: rng.pick(&[1, 2, usize::MAX]),
             checkpoint_ms: rng.pick(&[0, 50, 100, 100, 1_000]),
         };

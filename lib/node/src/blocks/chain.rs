@@ -138,6 +138,11 @@ impl Chain {
         self.validated.iter().filter_map(|validated| validated.block.as_ref())
     }
 
+    /// Returns the blocks on top of which the next one executes.
+    pub fn parents(&self) -> Vec<(&Header, &Executed)> {
+        self.uncommitted().map(|(header, executed)| (header, executed)).collect()
+    }
+
     fn uncommitted_before(&self, index: Index) -> impl DoubleEndedIterator<Item = &ExecutedBlock> {
         let count = usize::try_from(index.saturating_sub(self.applied + 1)).unwrap_or(usize::MAX);
         self.validated.iter().take(count).filter_map(|validated| validated.block.as_ref())
@@ -203,18 +208,21 @@ impl Chain {
         Ok(block)
     }
 
-    /// Returns the index and timestamp of the leader's uncommitted block, if it advances ledger time. There is at most
-    /// one, because a leader has one block in flight.
+    /// Returns the index and timestamp of the leader's uncommitted block that advances ledger time the furthest, if
+    /// any of them advances it.
     pub fn time_advance(&self, records: &[Record], term: Term, commit: Index) -> Option<(Index, u64)> {
-        let time_of = |record: &Record| Some(Header::of_block(record.entry.as_ref()?).ok()?.time_ms);
-        let at =
-            records.iter().position(|record| record.term == term && record.index > commit && record.entry.is_some())?;
-        let (before, time_ms) = (records[..at].iter().rev().find_map(time_of), time_of(&records[at])?);
-        let index = records[at].index;
-        (time_ms > before.unwrap_or_else(|| self.time_before(index))).then_some((index, time_ms))
+        let mut latest_ms = self.time_before(records.first()?.index);
+        let blocks = records.iter().filter(|record| record.index > self.applied);
+        let times = blocks.filter_map(|record| Some((record, Header::of_block(record.entry.as_ref()?).ok()?.time_ms)));
+        let uncommitted = times.filter_map(|(record, time_ms)| {
+            let advances = time_ms > latest_ms;
+            latest_ms = latest_ms.max(time_ms);
+            (record.term == term && record.index > commit).then_some(advances.then_some((record.index, time_ms)))
+        });
+        uncommitted.take(rules::blocks_with_checked_time()).flatten().last()
     }
 
-    /// Caches the result of a block that this node built on the applied state, so that it is not executed twice.
+    /// Caches the result of a block that this node built on the end of its log, so that it is not executed twice.
     pub fn proposed(&mut self, entry: Entry, header: Header, executed: Executed) {
         self.cached.push_back((entry, CachedBlock::Proposed(header, executed)));
     }
@@ -300,8 +308,7 @@ impl Chain {
             None => self.read_block(entry, record.term, None)?,
         };
         let fetched = std::mem::take(&mut self.fetched);
-        let parents: Vec<(&Header, &Executed)> =
-            self.uncommitted().map(|(header, executed)| (header, executed)).collect();
+        let parents = self.parents();
         let executed = self.state.check_with(&fetched, &parents, &block)?;
         let before = parents.iter().rev().find_map(|(_, executed)| executed.members());
         check_members(record, &block, &executed, before.unwrap_or(self.state.members()), cx)?;

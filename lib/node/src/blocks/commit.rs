@@ -1,16 +1,17 @@
 //! Applies committed blocks and responds to their requests.
 
 use raftbank_consensus::{Index, Input, NodeId, Record, Term};
-use raftbank_ledger::Violation;
+use raftbank_ledger::{Decision, Violation};
 
-use crate::blocks::batcher::Waiters;
+use crate::blocks::pipeline::Waiters;
 use crate::node::Node;
-use crate::requests::tracked::Origin;
+use crate::requests::tracked::{Origin, Ticket};
 use crate::rules;
 
 impl Node {
     /// Applies committed records in order, and responds to the requests that waited for them.
     pub(crate) fn apply_committed(&mut self, records: &[Record]) {
+        let (had_proposals, mut responded) = (!self.batcher.pipeline.is_empty(), 0);
         for record in records {
             let version = self.chain.state().members().version();
             let want_balances = self.cx.is_verbose() || self.watchers.wants_balances();
@@ -36,10 +37,13 @@ impl Node {
             if self.chain.state().members().version() != version {
                 self.members_changed();
             }
-            self.resolve_proposal(record.index, record.term);
+            responded += self.resolve_proposals(record.index, record.term);
             self.tracker.confirm_decided(self.chain.state(), &mut self.cx);
             self.tracker.serve_accounts(self.chain.state(), &mut self.cx);
             self.serve_reads();
+        }
+        if had_proposals && self.batcher.pipeline.is_empty() {
+            self.batcher.drained(if self.leadership.may_propose() { responded } else { 0 }, &mut self.cx);
         }
     }
 
@@ -55,30 +59,36 @@ impl Node {
         );
     }
 
-    /// Settles this node's proposal at a newly committed index, if there is one.
-    fn resolve_proposal(&mut self, index: Index, term: Term) {
-        let Some(proposal) = self.batcher.decided(index) else { return };
-        if !rules::is_own_proposal(proposal.term, term) {
-            // Another record has taken the index for good, so the block's requests can safely be retried.
-            return self.route_again(&proposal.waiters);
+    /// Settles the proposals and the requests that a newly committed record decides. Returns how many of this node's
+    /// own clients have got their outcome.
+    fn resolve_proposals(&mut self, index: Index, term: Term) -> usize {
+        let mut responded = 0;
+        while let Some(proposal) = self.batcher.pipeline.take_decided(index, term) {
+            if proposal.index == index && rules::is_own_proposal(proposal.term, term) {
+                responded += self.respond_to_block(proposal.height, &proposal.waiters);
+            } else {
+                // The block can never commit, so its requests can safely be retried.
+                self.route_again(&proposal.waiters);
+            }
         }
-        let responded = self.respond_to_block(proposal.height, &proposal.waiters);
-        if self.leadership.may_propose() {
-            self.batcher.open_window(responded, &self.tracker, &mut self.cx);
+        while let Some(ticket) = self.batcher.unpark(index) {
+            self.route(ticket);
         }
+        responded
     }
 
     /// Responds to the requests of a block. Returns how many came from this node's own clients.
     pub(crate) fn respond_to_block(&mut self, height: u64, waiters: &Waiters) -> usize {
-        let mut clients = 0;
-        for (ticket, decisions) in waiters.each() {
-            match self.tracker.decide(ticket, height, decisions, &mut self.cx) {
-                Some(Origin::Client { .. }) => clients += 1,
-                Some(Origin::Peer { peer, .. }) => self.announce_commit(peer),
-                Some(Origin::Internal) | None => {}
-            }
+        waiters.each().filter(|(ticket, decisions)| self.respond_to_write(*ticket, height, decisions)).count()
+    }
+
+    /// Responds to one request of a block. Returns whether it came from a client of this node.
+    pub(crate) fn respond_to_write(&mut self, ticket: Ticket, height: u64, decisions: &[Decision]) -> bool {
+        let origin = self.tracker.decide(ticket, height, decisions, &mut self.cx);
+        if let Some(Origin::Peer { peer, .. }) = origin {
+            self.announce_commit(peer);
         }
-        clients
+        matches!(origin, Some(Origin::Client { .. }))
     }
 
     /// Sends the commit index to a peer, which responds to its client only after applying the block itself.

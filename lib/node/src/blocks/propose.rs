@@ -1,50 +1,32 @@
 //! The leader's side: executes the queued requests, finds a nonce and proposes the block.
 
 use raftbank_consensus::{Entry, Input};
-use raftbank_ledger::{Executed, Hash, Request, RequestId, pow};
+use raftbank_ledger::{Executed, Fetched, Request, RequestId, pow};
 
 use crate::archive::lookups::LookupPurpose;
-use crate::blocks::batcher::{BuiltBlock, Draft, Proposal, Waiters};
+use crate::blocks::batcher::BuiltBlock;
+use crate::blocks::pipeline::{Proposal, Waiters};
+use crate::blocks::queue::Draft;
 use crate::membership::roster::roster;
 use crate::node::Node;
-use crate::requests::tracked::Ticket;
 use crate::rules;
 
 impl Node {
-    /// Builds the next block, if this node is the leader, requests are queued and no block is in flight.
+    /// Builds the next block, if this node is the leader and one is due. All its earlier blocks must be in its chain.
     pub(crate) fn build_block(&mut self) {
+        if !self.leadership.may_propose() {
+            return;
+        }
         self.queue_attestation();
-        while self.leadership.may_propose() && !self.batcher.is_mining() {
-            if self.batcher.has_block_in_flight() {
-                return self.build_speculatively();
-            }
-            if let Some(speculative) = self.batcher.take_speculative() {
-                let is_next = speculative.header.previous == self.chain.state().tip().hash;
-                if is_next && speculative.header.term == self.leadership.term() {
-                    self.mine(speculative);
-                } else {
-                    self.route_again(&speculative.waiters);
-                }
-                continue;
-            }
-            if self.batcher.is_fetching() || !self.batcher.is_ready(&self.tracker, &self.cx) {
-                return;
-            }
-            let Some((executed, tickets)) = self.execute_next(false) else { return };
-            let is_empty = executed.requests() == 0;
-            let built = self.seal(self.chain.state().tip().hash, executed, tickets);
-            if is_empty {
-                // Duplicates of recorded requests need no block.
-                self.respond_to_block(built.header.height, &built.waiters);
-            } else {
-                self.mine(built);
+        while self.batcher.is_due(self.writer.is_idle(), &mut self.cx) {
+            if let Some(built) = self.execute_next() {
+                return self.mine(built);
             }
         }
-        if !self.leadership.may_propose()
-            && let Some(speculative) = self.batcher.take_speculative()
-        {
-            // This node will never propose it.
-            self.route_again(&speculative.waiters);
+        if self.chain.state().archived().is_some() && self.batcher.should_prefetch(&self.cx) {
+            let Draft { requests, places, .. } = self.batcher.draft(&self.tracker, &self.cx);
+            let ids = self.chain.state().lookup(requests.into_iter());
+            self.prefetch(ids, places);
         }
     }
 
@@ -54,7 +36,7 @@ impl Node {
         if let Some(ticket) =
             self.batcher.attestations.next(now_ms, accounts, |ticket| self.tracker.get(ticket).is_some())
         {
-            self.batcher.queue(ticket);
+            self.batcher.queue(ticket, &self.tracker);
         }
     }
 
@@ -75,79 +57,71 @@ impl Node {
         }
         let executed = state.execute(None::<&Request>, time_ms);
         if !executed.is_empty() {
-            let built = self.seal(self.chain.state().tip().hash, executed, Vec::new());
+            let built = self.seal(executed, Waiters::default(), false);
             self.mine(built);
         }
     }
 
-    /// Executes the next block on top of the one in flight, if enough is queued. It is proposed only after that one
-    /// commits, and discarded if that one is lost.
-    fn build_speculatively(&mut self) {
-        if self.chain.uncommitted().next().is_none() {
-            return;
-        }
-        if self.chain.state().archived().is_some() && self.batcher.should_prefetch(&self.tracker, &self.cx) {
-            let Draft { tickets, requests, .. } = self.batcher.take(&self.tracker, &self.cx);
-            let ids = self.chain.state().lookup(requests.into_iter());
-            return self.prefetch(ids, &tickets);
-        }
-        if self.batcher.is_fetching() || !self.batcher.begin_speculation(&self.tracker, &self.cx) {
-            return;
-        }
-        let Some((executed, tickets)) = self.execute_next(true) else { return };
-        if executed.requests() == 0 {
-            // These are duplicates of requests in flight, so they wait for that commit.
-            return self.batcher.requeue(&tickets);
-        }
-        let (parent, _) = self.chain.uncommitted().next().expect("the block in flight");
-        let speculative = self.seal(parent.hash(), executed, tickets);
-        self.batcher.set_speculative(speculative);
-    }
-
-    /// Executes the front of the queue, on top of the block in flight if `is_speculative`. Returns `None` if the ids
-    /// must be looked up first.
-    fn execute_next(&mut self, is_speculative: bool) -> Option<(Executed, Vec<(Ticket, usize)>)> {
-        let Draft { tickets, requests, fetched } = self.batcher.take(&self.tracker, &self.cx);
-        let state = self.chain.state();
+    /// Executes the front of the queue on top of the blocks in flight. Returns `None` if the ids must be looked up
+    /// first, or if the requests need no block.
+    fn execute_next(&mut self) -> Option<BuiltBlock> {
+        let Draft { tickets, mut requests, is_exclusive, places } = self.batcher.draft(&self.tracker, &self.cx);
+        let (state, fetched) = (self.chain.state(), self.batcher.take_fetched());
         if !state.is_covered(&fetched, requests.iter().copied()) {
             let ids = state.lookup(requests.into_iter());
-            self.prefetch(ids, &tickets);
+            self.prefetch(ids, places);
             return None;
         }
-        let time_ms = self.peers.block_time_ms(&self.cx);
-        let in_flight = self.chain.uncommitted().next().filter(|_| is_speculative);
-        let requests = if self.tracker.has_remainders() {
+        self.batcher.dequeue(places);
+        let parents = self.chain.parents();
+        if self.tracker.has_remainders() {
             let selected = || tickets.iter().map(|(ticket, _)| *ticket);
-            self.tracker.reduce_remainders(selected(), state, &fetched, in_flight.map(|(_, parent)| parent));
-            selected()
-                .filter_map(|ticket| self.tracker.get(ticket))
-                .flat_map(|tracked| tracked.kind.requests())
-                .collect()
-        } else {
-            requests
-        };
-        let executed = match in_flight {
-            Some((header, parent)) => state.execute_after(&fetched, &[(header, parent)], requests, time_ms),
-            None => state.execute_with(&fetched, requests, time_ms),
-        };
+            let parents = Vec::from_iter(parents.iter().map(|(_, executed)| *executed));
+            self.tracker.reduce_remainders(selected(), state, &fetched, &parents);
+            let reduced = selected().filter_map(|ticket| self.tracker.get(ticket));
+            requests = reduced.flat_map(|tracked| tracked.kind.requests()).collect();
+        }
+        let mut executed = state.execute_after(&fetched, &parents, requests, self.peers.block_time_ms(&self.cx));
         if !fetched.found.is_empty() {
             self.tracker.capture_balances(state, Some(&fetched));
         }
-        Some((executed, tickets))
-    }
-
-    fn prefetch(&mut self, ids: Vec<RequestId>, tickets: &[(Ticket, usize)]) {
-        let job = self.look_up(LookupPurpose::Propose, ids);
-        self.batcher.prefetch(job, tickets);
-    }
-
-    /// Builds the header on top of `previous`, and marks the requests as being in a block.
-    fn seal(&mut self, previous: Hash, mut executed: Executed, tickets: Vec<(Ticket, usize)>) -> BuiltBlock {
-        let proposer = self.cx.config().name.clone();
-        let header = executed.seal_behind(previous, self.chain.state(), self.leadership.term(), proposer);
         let waiters = Waiters { tickets, decisions: std::mem::take(&mut executed.decisions) };
+        if executed.requests() == 0 {
+            self.settle_repeats(&waiters, &fetched);
+            return None;
+        }
+        Some(self.seal(executed, waiters, is_exclusive))
+    }
+
+    fn prefetch(&mut self, ids: Vec<RequestId>, places: usize) {
+        let job = self.look_up(LookupPurpose::Propose, ids);
+        self.batcher.prefetch(job, places);
+    }
+
+    /// Handles requests whose ids are all taken, and which so need no block. Those that a block in flight decides are
+    /// set aside, and routed again once that is committed or this node is deposed.
+    fn settle_repeats(&mut self, waiters: &Waiters, fetched: &Fetched) {
+        let newest = self.batcher.pipeline.newest().map(|proposal| proposal.index);
+        for (ticket, decisions) in waiters.each() {
+            let is_recorded = |request: &Request| self.chain.state().request_with(fetched, &request.id).is_some();
+            let is_final = || {
+                let requests = self.tracker.get(ticket).map(|tracked| tracked.kind.requests());
+                rules::is_final(requests.unwrap_or_default().iter().all(is_recorded))
+            };
+            match newest.filter(|_| !is_final()) {
+                Some(index) => self.batcher.park(ticket, index),
+                None => _ = self.respond_to_write(ticket, self.chain.height(), decisions),
+            }
+        }
+    }
+
+    /// Builds the header on top of the blocks in flight, and marks the requests as being in a block.
+    fn seal(&mut self, executed: Executed, waiters: Waiters, is_exclusive: bool) -> BuiltBlock {
+        let (state, proposer) = (self.chain.state(), self.cx.config().name.clone());
+        let previous = self.chain.uncommitted().next_back().map_or(state.tip().hash, |(header, _)| header.hash());
+        let header = executed.seal_behind(previous, state, self.leadership.term(), proposer);
         waiters.tickets().for_each(|ticket| self.tracker.mark_in_block(ticket));
-        BuiltBlock { header, executed, waiters }
+        BuiltBlock { header, executed, waiters, is_exclusive }
     }
 
     /// Proposes the block if a nonce is found inline, and hands it to the runtime's miner otherwise.
@@ -174,29 +148,31 @@ impl Node {
         }
     }
 
-    fn propose(&mut self, BuiltBlock { header, executed, waiters }: BuiltBlock) {
+    fn propose(&mut self, BuiltBlock { header, executed, waiters, is_exclusive }: BuiltBlock) {
         assert!(self.leadership.is_serving(), "mining is abandoned when leadership is lost");
-        let (applied, term, height) = (self.chain.applied(), self.leadership.term(), header.height);
+        let last_index = self.batcher.pipeline.newest().map_or(self.chain.applied(), |parent| parent.index);
+        let (term, height) = (self.leadership.term(), header.height);
         let entry = Entry::from(executed.block_bytes(&header));
         let members = executed.members().map(|members| Box::new(roster(members)));
         self.chain.proposed(entry.clone(), header, executed);
         if rules::responds_before_commit() {
             self.respond_to_block(height, &waiters);
         }
-        let proposal = Proposal { index: applied + 1, term, height, waiters };
+        let (index, bytes, proposed_ms) = (last_index + 1, entry.len(), self.cx.now_ms());
+        let proposal = Proposal { index, term, height, bytes, proposed_ms, is_exclusive, waiters };
         self.tracker.announce_proposal(&proposal, &self.peers, &mut self.cx);
-        self.batcher.propose(proposal);
-        self.inputs.push_back(Input::Propose { term, last_index: applied, entry, members });
+        self.batcher.pipeline.push(proposal);
+        self.inputs.push_back(Input::Propose { term, last_index, entry, members });
     }
 
     /// Handles a block that consensus has refused because this node was deposed after building it. It is in no log.
     pub(crate) fn proposal_refused(&mut self) {
         if self.leadership.is_serving() {
-            // A serving leader has the latest term and nothing in flight, so this is a bug. Avoid retrying in a loop.
+            // A serving leader has the latest term and log, so it would be refused again. Avoid retrying in a loop.
             self.cx.warn("consensus refused a block of the serving leader".to_owned());
             self.leadership.stop_serving();
         }
-        if let Some(proposal) = self.batcher.refused() {
+        if let Some(proposal) = self.batcher.pipeline.take_refused() {
             self.route_again(&proposal.waiters);
         }
     }

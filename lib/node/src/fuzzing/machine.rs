@@ -75,7 +75,7 @@ impl Machine {
             batch_requests_max: 5,
             batch_bytes_max: 70_000,
             nonces_inline: self.nonces_inline,
-            speculation_requests_min: 2,
+            full_block_requests: 2,
             checkpoint_ms: 50,
             ..config(self.id, &self.cluster, self.incarnation)
         };

@@ -1,6 +1,6 @@
 //! Graceful shutdown.
 //!
-//! A leader proposes nothing new, finishes its block in flight and transfers leadership (Raft thesis §3.10). Its
+//! A leader proposes nothing new, finishes its blocks in flight and transfers leadership (Raft thesis §3.10). Its
 //! remaining requests are forwarded to the new leader as usual. Without a successor it steps down, and the others hold
 //! an election.
 

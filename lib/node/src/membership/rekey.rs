@@ -70,7 +70,7 @@ impl Node {
             let timeout_ms =
                 key_check_timeout_ms(&self.cx).min(tracked.deadline_ms.saturating_sub(tracked.received_ms) * 2 / 3);
             match self.verdict(&check, timeout_ms) {
-                Some(Ok(())) => self.batcher.queue(check.ticket),
+                Some(Ok(())) => self.batcher.queue(check.ticket, &self.tracker),
                 Some(Err(error)) => _ = self.tracker.finish(check.ticket, error.into(), &mut self.cx),
                 None => {
                     self.challenge(&mut check);

@@ -4,7 +4,7 @@ use raftbank_api::MemberPart;
 use raftbank_consensus::{self as consensus, NodeId};
 use raftbank_ledger::{Member, MemberRole, Members};
 
-/// A member within this many records of the leader has caught up. Under load, some are always in flight.
+/// A member has caught up if it is at most this many round trips behind the leader.
 const BEHIND_MAX: u64 = 16;
 
 /// Returns the member list for consensus. A removed voter stays a learner until the change is signed, because its
@@ -21,8 +21,9 @@ pub fn roster(members: &Members) -> consensus::Members {
 }
 
 pub(crate) fn is_caught_up(peer: &consensus::PeerStatus, leader: &consensus::Status) -> bool {
+    let records_per_round_trip = (leader.last_index - leader.committed).max(1);
     // In a short log, a member that has never connected would otherwise be close enough.
-    peer.matched > 0 && peer.matched + BEHIND_MAX >= leader.last_index
+    peer.matched > 0 && peer.matched + BEHIND_MAX * records_per_round_trip >= leader.last_index
 }
 
 pub(crate) fn member_part(member: &Member) -> MemberPart {

@@ -83,7 +83,7 @@ impl Node {
         };
         match finalize_refusal(status, kind.level(), *force) {
             Some(error) => drop(self.tracker.finish(ticket, error.into(), &mut self.cx)),
-            None => self.batcher.queue(ticket),
+            None => self.batcher.queue(ticket, &self.tracker),
         }
     }
 

@@ -11,7 +11,7 @@ use raftbank_api::{NodeReply, Written};
 use raftbank_consensus::{Index, NodeId, Term};
 use raftbank_ledger::Decision;
 
-use crate::blocks::batcher::Proposal;
+use crate::blocks::pipeline::Proposal;
 use crate::context::Context;
 use crate::message::{Body, CallId, Inclusion};
 use crate::peers::table::Peers;

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 
 use raftbank_consensus::{Index, NodeId, Term};
 
+use crate::config::BLOCKS_IN_FLIGHT_MAX;
 use crate::message::{CallId, Inclusion};
 
-/// The most inclusions that are remembered. It matches the limit on tracked requests.
-const COMMITTED_MAX: usize = 65_536;
-/// The most announcements that await their commit. A leader has one block in flight, with one for each follower.
-const ANNOUNCED_MAX: usize = 64;
+/// The most inclusions that are remembered, before and after their commit. It matches the limit on tracked requests.
+const INCLUSIONS_MAX: usize = 65_536;
+/// The most announcements that await their commit: one for each block in flight and each of up to 40 members.
+const ANNOUNCED_MAX: usize = 40 * BLOCKS_IN_FLIGHT_MAX;
 
 /// The requests of one follower in a proposed block.
 #[derive(Debug)]
@@ -30,10 +31,11 @@ pub(super) struct Inclusions {
 
 impl Inclusions {
     pub fn announce(&mut self, announcement: Announcement) {
-        if self.announced.len() == ANNOUNCED_MAX {
-            self.announced.pop_front();
-        }
         self.announced.push_back(announcement);
+        let mut total: usize = self.announced.iter().map(|announcement| announcement.inclusions.len()).sum();
+        while self.announced.len() > ANNOUNCED_MAX || total > INCLUSIONS_MAX {
+            total -= self.announced.pop_front().map_or(0, |oldest| oldest.inclusions.len());
+        }
     }
 
     /// Keeps the announcements of a committed record, and drops the others up to its index.
@@ -48,7 +50,7 @@ impl Inclusions {
         });
         block.sort_unstable_by_key(|(.., inclusion)| inclusion.first);
         committed.extend(block);
-        committed.drain(..committed.len().saturating_sub(COMMITTED_MAX));
+        committed.drain(..committed.len().saturating_sub(INCLUSIONS_MAX));
     }
 
     /// Returns the follower and the request that an entry was executed for.

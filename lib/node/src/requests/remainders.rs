@@ -39,17 +39,17 @@ impl RequestTracker {
         self.remainders > 0
     }
 
-    /// Reduces the refunds among `tickets` to what is left after the uncommitted block `under`.
+    /// Reduces the refunds among `tickets` to what is left after the uncommitted `parents`.
     pub fn reduce_remainders(
         &mut self,
         tickets: impl Iterator<Item = Ticket>,
         state: &State,
         fetched: &Fetched,
-        under: Option<&Executed>,
+        parents: &[&Executed],
     ) {
         for ticket in tickets {
             if let Some(refund) = self.get(ticket).and_then(|tracked| tracked.remainder.as_ref()) {
-                self.reduce(ticket, state.remainder(fetched, under.as_slice(), &refund.submitted));
+                self.reduce(ticket, state.remainder(fetched, parents, &refund.submitted));
             }
         }
     }

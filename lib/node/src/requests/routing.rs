@@ -130,7 +130,7 @@ impl Node {
                     self.batcher.attestations.add(ticket);
                     self.queue_attestation();
                 }
-                (None, None) => self.batcher.queue(ticket),
+                (None, None) => self.batcher.queue(ticket, &self.tracker),
                 // A retry of a recorded request gets its original outcome instead of a refusal.
                 _ if self.waits_for_archive(ticket) => {}
                 (Some(check), _) => self.begin_key_check(check),

@@ -39,7 +39,7 @@ pub(crate) enum Stage {
     Waiting,
     /// Sent to a peer: first at `since_ms`, most recently at `at_ms`.
     Forwarded { to: NodeId, at_ms: u64, since_ms: u64 },
-    /// On the leader, waiting for the next block or read barrier.
+    /// On the leader, waiting for the next block or read barrier, or for the commit of a block that has its id.
     Queued,
     /// In a block. Once that is proposed, only the record committed at its index decides the outcome.
     InBlock,

@@ -74,14 +74,6 @@ impl RequestTracker {
         self.all.len()
     }
 
-    pub fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    pub fn has_batches(&self) -> bool {
-        !self.batches.is_empty()
-    }
-
     /// Returns whether a client of this node is waiting. Clients sort first among the origins.
     pub fn has_clients(&self) -> bool {
         matches!(self.by_origin.first_key_value(), Some((Origin::Client { .. }, _)))

@@ -30,6 +30,10 @@ pub fn is_own_proposal(proposed: Term, committed: Term) -> bool {
     plain::is_own_proposal(proposed, committed) || planted!(AnyCommitAnswers)
 }
 
+pub fn is_final(is_recorded: bool) -> bool {
+    plain::is_final(is_recorded) || planted!(AnswerFromUncommitted)
+}
+
 pub fn pending_to_release(request: &Request) -> Option<&Request> {
     plain::pending_to_release(request).filter(|_| !planted!(PendingStays))
 }
@@ -87,7 +91,25 @@ pub fn applied_or_fatal<T>(applied: Result<Option<T>, Violation>) -> Result<Opti
     if planted!(WrongResultIgnored) { applied.or(Ok(None)) } else { plain::applied_or_fatal(applied) }
 }
 
+// Pipelining.
+
+pub fn pipelines_at(applied_level: u32) -> bool {
+    plain::pipelines_at(applied_level) || planted!(PipelinesTooEarly)
+}
+
+pub fn drains_pipeline(kind: &RequestKind) -> bool {
+    plain::drains_pipeline(kind) && !planted!(PipelinesAcrossChange)
+}
+
+pub fn is_superseded(proposed: Term, committed: Term) -> bool {
+    plain::is_superseded(proposed, committed) && !planted!(OrphanKept)
+}
+
 // Time.
+
+pub fn blocks_with_checked_time() -> usize {
+    if planted!(LaterTimeNotChecked) { 1 } else { plain::blocks_with_checked_time() }
+}
 
 pub fn block_time_ms(own_ms: u64, quorum_ms: Option<u64>, skew_ms: u64) -> u64 {
     if planted!(ClockNotCompared) { own_ms } else { plain::block_time_ms(own_ms, quorum_ms, skew_ms) }

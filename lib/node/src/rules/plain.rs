@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raftbank_api::{MemberVersion, NodeRequest};
 use raftbank_consensus::{Index, Message, Record, Term};
-use raftbank_ledger::{AccountState, Hash, Header, LEVEL_MIN, Request, RequestId, Violation};
+use raftbank_ledger::{AccountState, Hash, Header, LEVEL_BLINDED, LEVEL_MIN, Request, RequestId, Violation};
 
 use crate::message::CallId;
 use crate::requests::kind::RequestKind;
@@ -29,6 +29,12 @@ pub fn responds_before_commit() -> bool {
 /// A proposal has committed if the record committed at its index has its term (Log Matching, Raft thesis §3.5).
 pub fn is_own_proposal(proposed: Term, committed: Term) -> bool {
     proposed == committed
+}
+
+/// A duplicate or a reused id is reported without a block only if the id is in the committed chain. A block in flight
+/// may still be lost, and the request would then be new.
+pub fn is_final(is_recorded: bool) -> bool {
+    is_recorded
 }
 
 /// A request counts towards its accounts' pending amounts only while it is tracked.
@@ -93,7 +99,30 @@ pub fn applied_or_fatal<T>(applied: Result<Option<T>, Violation>) -> Result<Opti
     applied
 }
 
+// Pipelining.
+
+/// Binaries that support less than level 3 check the time of only one uncommitted block.
+pub fn pipelines_at(applied_level: u32) -> bool {
+    applied_level >= LEVEL_BLINDED
+}
+
+/// A block that changes the quorum or the rules is the only one in flight.
+pub fn drains_pipeline(kind: &RequestKind) -> bool {
+    kind.changes_members() || kind.raises_level().is_some()
+}
+
+/// Terms never decrease along a log, so an undecided proposal is lost once a record of a later term commits. Its own
+/// index may not be reached for a long time.
+pub fn is_superseded(proposed: Term, committed: Term) -> bool {
+    proposed < committed
+}
+
 // Time.
+
+/// A follower checks the timestamps of all uncommitted blocks in a message.
+pub fn blocks_with_checked_time() -> usize {
+    usize::MAX
+}
 
 /// A block is stamped with the leader's clock, clamped to within `skew_ms` of the time that a quorum's clocks have
 /// reached. Without a quorum of clocks, ledger time does not advance.

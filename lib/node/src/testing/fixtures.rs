@@ -8,7 +8,10 @@ use raftbank_ledger::{Block, Engine, Genesis, Hash, MemberKey, NodeName};
 use raftbank_log::{MemoryDisk, Meta};
 use raftbank_proofs::{KeyKind, SignerKey, node_key_name};
 
-use crate::config::{GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, NodeConfig, SPECULATION_REQUESTS_MIN};
+use crate::config::{
+    BLOCKS_IN_FLIGHT_MAX, BYTES_IN_FLIGHT_MAX, FULL_BLOCK_REQUESTS, GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE,
+    NodeConfig,
+};
 use crate::event::LinkChange;
 
 /// The length of a tick.
@@ -52,7 +55,9 @@ pub fn config(id: u8, cluster: &Hash, incarnation: u64) -> NodeConfig {
         batch_bytes_max: 1 << 20,
         incarnation,
         nonces_inline: NONCES_INLINE,
-        speculation_requests_min: SPECULATION_REQUESTS_MIN,
+        full_block_requests: FULL_BLOCK_REQUESTS,
+        blocks_in_flight_max: BLOCKS_IN_FLIGHT_MAX,
+        bytes_in_flight_max: BYTES_IN_FLIGHT_MAX,
         group_commit_requests_min: GROUP_COMMIT_REQUESTS_MIN,
         signers: vec![signer(id, cluster)],
         checkpoint_ms: 100,

@@ -114,8 +114,8 @@ impl<S: Store, R: Reader> Host<S, R> {
         Ok(())
     }
 
-    /// Completes a load, lookup, mining job or group commit window at once, and queues its result. Other effects have
-    /// none, and are dropped.
+    /// Completes a load, lookup, mining job or window at once, and queues its result. Other effects have none,
+    /// and are dropped.
     pub fn complete(&mut self, effect: Effect, archive: Option<&Archive>) {
         match effect {
             Effect::Load(load) => self.load(load).expect("the log is readable"),

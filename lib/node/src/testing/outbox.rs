@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use std::time::Duration;
+
 use raftbank_api::NodeReply;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
@@ -37,7 +39,7 @@ pub enum Effect {
     Mine(u64, Header),
     /// The end of a mining job.
     CancelMine(u64),
-    /// The timer of a group commit window.
+    /// The timer of a window, for which the next block waits.
     OpenWindow(u64),
     /// A line for the log.
     Notice(Notice),
@@ -106,7 +108,7 @@ impl Ports for Outbox {
         self.effects.push(Effect::CancelMine(job));
     }
 
-    fn open_window(&mut self, window: u64) {
+    fn open_window(&mut self, window: u64, _length: Duration) {
         self.effects.push(Effect::OpenWindow(window));
     }
 

@@ -3,11 +3,9 @@
 use raftbank_api::{
     ApiError, BalanceReply, FailKind, Many, NodeReply, NodeRequest, WriteOutcome, WriteResult, Written,
 };
-use raftbank_consensus::Role;
 use raftbank_ledger::{Hash, MemberChange, Operation};
 
-use super::cluster::{Cluster, account, balance, balance_of, credit, money, open, request, transfer};
-use crate::SPECULATION_REQUESTS_MIN;
+use super::cluster::{Cluster, balance, balance_of, credit, open, request, transfer};
 
 pub(super) fn pack(requests: &[(&str, Operation)]) -> NodeRequest {
     pack_within(3_000, requests)
@@ -192,57 +190,4 @@ fn deposed_leader_forwards_its_batches() {
     );
     cluster.assert_same_tips();
     assert_eq!(cluster.balance_at(leader, "alice"), Some(6));
-}
-
-#[test]
-fn long_queue_is_executed_speculatively() {
-    let (mut cluster, leader) = Cluster::with_leader(3);
-    cluster.stall_syncs(0..3);
-    let first = cluster.write(leader, "first", credit("alice", 7));
-    let ids: Vec<String> = (0..SPECULATION_REQUESTS_MIN).map(|number| format!("r{number}")).collect();
-    let mut requests: Vec<(&str, Operation)> = ids.iter().map(|id| (id.as_str(), credit("alice", 1))).collect();
-    // A duplicate of the request in flight, and a debit that depends on it.
-    requests.push(("first", credit("alice", 7)));
-    let debit = Operation::Debit { account: account("alice"), amount: money(1_031), memo: String::new() };
-    requests.push(("spend", debit));
-    let second = cluster.send(leader, pack(&requests));
-    assert!(cluster.node(leader).batcher.unproposed().next().is_some(), "executed while the first block is in flight");
-    let third = cluster.write(leader, "third", credit("alice", 1));
-    (0..20).for_each(|_| cluster.sync());
-    assert!(matches!(&cluster.replies[leader][&first], NodeReply::Written(Written { height: 2, .. })));
-    let Some(NodeReply::WrittenMany { results }) = cluster.replies[leader].get(&second) else { panic!() };
-    let [.., duplicate, spend] = &results[..] else { panic!("{results:?}") };
-    assert_eq!(duplicate, &at(WriteOutcome::Committed, 2, 0, true));
-    assert_eq!(spend, &at(WriteOutcome::Committed, 3, SPECULATION_REQUESTS_MIN as u32, false));
-    assert!(matches!(&cluster.replies[leader][&third], NodeReply::Written(Written { height: 4, .. })));
-    // The followers learn of the last commit at the next tick.
-    cluster.resume_syncs(0..3);
-    cluster.run_ms(200);
-    cluster.assert_same_tips();
-    assert_eq!(cluster.balance_at(leader, "alice"), Some(1));
-}
-
-#[test]
-fn speculative_block_on_a_lost_parent_goes_to_the_next_leader() {
-    let (mut cluster, leader) = Cluster::with_leader(3);
-    cluster.isolate(leader);
-    let first = cluster.send(leader, pack_within(30_000, &[("first", credit("alice", 7))]));
-    let ids: Vec<String> = (0..SPECULATION_REQUESTS_MIN).map(|number| format!("r{number}")).collect();
-    let requests: Vec<(&str, Operation)> = ids.iter().map(|id| (id.as_str(), credit("alice", 1))).collect();
-    let second = cluster.send(leader, pack_within(30_000, &requests));
-    assert!(cluster.node(leader).batcher.unproposed().next().is_some(), "executed on top of a block that will be lost");
-    cluster.run_ms(3_000);
-    // The others have elected a leader by now, whose block replaces this node's.
-    let others = (0..3).find(|node| *node != leader && cluster.node(*node).role().0 == Role::Leader).unwrap();
-    cluster.execute(others, "other", credit("alice", 100));
-    cluster.blocked.clear();
-    cluster.run_ms(6_000);
-    for token in [first, second] {
-        let reply = &cluster.replies[leader][&token];
-        let NodeReply::WrittenMany { results } = reply else { panic!("{reply:?}") };
-        assert!(results.iter().all(|result| code(result) == "committed"));
-    }
-    cluster.assert_same_tips();
-    let sum = 107 + SPECULATION_REQUESTS_MIN as i128;
-    assert_eq!(cluster.balance_at(leader, "alice"), Some(sum));
 }

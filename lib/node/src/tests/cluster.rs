@@ -40,12 +40,14 @@ pub struct Cluster {
     pub written: Vec<Vec<Block>>,
     /// The index of each node's last written record.
     log_ends: Vec<u64>,
-    /// The group commit windows that were opened. With `None`, they expire at once.
+    /// The windows that were opened. With `None`, they expire at once.
     pub windows: Option<Vec<(usize, u64)>>,
     /// The archives of the nodes that have evicted something.
     archives: BTreeMap<usize, Archive>,
     /// The nodes whose lookups wait, with the results as of each lookup's start. All others are instant.
     pub slow_lookups: BTreeMap<usize, Vec<Event>>,
+    /// The mining jobs that wait. With `None`, they finish at once.
+    pub slow_mining: Option<Vec<Effect>>,
     pub mono_ms: u64,
     pub next_token: u64,
 }
@@ -91,6 +93,7 @@ impl Cluster {
             windows: None,
             archives: BTreeMap::new(),
             slow_lookups: BTreeMap::new(),
+            slow_mining: None,
             mono_ms: 0,
             next_token: 0,
         };
@@ -108,6 +111,32 @@ impl Cluster {
         let leader = cluster.leader();
         assert!(is_committed(&cluster.execute(leader, "open", open("alice"))));
         (cluster, leader)
+    }
+
+    /// Like [`Self::with_leader`], at feature level 3, where the leader pipelines blocks.
+    pub fn pipelined(members: usize) -> (Self, usize) {
+        let (mut cluster, leader) = Self::with_leader(members);
+        cluster.finalize(leader, 3);
+        (cluster, leader)
+    }
+
+    /// Raises the feature level, and runs until the backfill is done.
+    pub fn finalize(&mut self, leader: usize, level: u32) {
+        let id = format!("level-{level}");
+        let token = self.send(leader, NodeRequest::Finalize { id, level, force: false, timeout_ms: 3_000 });
+        self.run_ms(200);
+        assert!(is_committed(&self.replies[leader][&token]));
+    }
+
+    /// Makes the fsyncs of all other nodes wait, so that the leader's blocks stay in flight.
+    pub fn stall_followers(&mut self, leader: usize) {
+        self.stall_syncs((0..self.hosts.len()).filter(|id| *id != leader));
+    }
+
+    /// Completes all fsyncs, and runs until the followers know of the commits.
+    pub fn resume_all(&mut self) {
+        self.resume_syncs(self.stalled.clone());
+        self.run_ms(100);
     }
 
     pub fn connect(&mut self, id: usize) {
@@ -218,6 +247,7 @@ impl Cluster {
             }
             (Effect::Notice(Notice::Warning(text)), ..) => self.warnings[id].push(text),
             (Effect::Notice(Notice::TransferringLeadership { to }), ..) => self.successors[id].push(to),
+            (job @ Effect::Mine(..), ..) if self.slow_mining.is_some() => self.slow_mining.as_mut().unwrap().push(job),
             (effect, ..) => self.hosts[id].complete(effect, self.archives.get(&id)),
         }
     }

@@ -43,10 +43,10 @@ fn window_waits_for_returning_clients_until_it_expires() {
     // Only two return. After a second expired window, the next block goes without one.
     cluster.write(leader, "fourth-0", credit("alice", 1));
     cluster.write(leader, "fourth-1", credit("alice", 1));
-    let window = cluster.node(leader).group_commit_window().unwrap();
+    let window = cluster.node(leader).open_window().unwrap();
     cluster.event(leader, Event::WindowExpired { window });
     release(&mut cluster);
-    assert_eq!((height(&cluster), cluster.node(leader).group_commit_window()), (6, None));
+    assert_eq!((height(&cluster), cluster.node(leader).open_window()), (6, None));
     let token = cluster.write(leader, "fifth", credit("alice", 1));
     release(&mut cluster);
     assert!(is_committed(&cluster.replies[leader][&token]));
@@ -65,7 +65,7 @@ fn full_block_closes_the_window() {
     release(&mut cluster);
     cluster.write(leader, "second-0", credit("alice", 1));
     release(&mut cluster);
-    assert!(cluster.node(leader).group_commit_window().is_some());
+    assert!(cluster.node(leader).open_window().is_some());
     // Twenty return with more than a block of bytes. The block is built at once.
     let tokens: Vec<u64> = (0..20)
         .map(|number| {

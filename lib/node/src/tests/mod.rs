@@ -20,6 +20,8 @@ mod holds;
 mod idle;
 mod leader_transfer;
 mod members;
+mod pipeline;
+mod pipeline_failover;
 mod properties;
 mod queue;
 mod reads;
