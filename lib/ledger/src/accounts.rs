@@ -40,6 +40,7 @@ fn word(name_prefix: [u8; NAME_PREFIX_BYTES]) -> u128 {
 }
 
 impl AccountRow {
+    #[inline]
     fn state(&self) -> AccountState {
         AccountState { balance: self.balance, asset: self.asset, overdraft: self.overdraft }
     }
@@ -57,10 +58,12 @@ impl Rows {
         self.0.last().map_or(0, |last| (self.0.len() - 1) * CHUNK + last.len())
     }
 
+    #[inline]
     fn at(&self, number: u32) -> &AccountRow {
         &self.0[number as usize / CHUNK][number as usize % CHUNK]
     }
 
+    #[inline]
     fn at_mut(&mut self, number: u32) -> &mut AccountRow {
         &mut Arc::make_mut(&mut self.0[number as usize / CHUNK])[number as usize % CHUNK]
     }
@@ -147,21 +150,30 @@ impl Accounts {
         self.rows.len()
     }
 
+    #[inline]
     pub fn hash(&self, account: &Account) -> ShortHash {
-        self.index.hash(account.as_str())
+        self.index.hasher().hash(account.as_str().as_bytes())
     }
 
     /// Returns the number of some account with this hash, without comparing names.
+    #[inline]
     pub fn number(&self, hash: ShortHash) -> Option<u32> {
         self.index.find(hash, |_| true)
     }
 
     /// An account's number.
     pub fn find(&self, account: &Account) -> Option<u32> {
-        self.index.find(self.hash(account), |number| self.rows.at(number).name == *account)
+        self.find_hashed(self.hash(account), account)
+    }
+
+    /// [`Accounts::find`] for a name that is already hashed.
+    #[inline]
+    pub fn find_hashed(&self, hash: ShortHash, account: &Account) -> Option<u32> {
+        self.index.find(hash, |number| self.rows.at(number).name == *account)
     }
 
     /// The account with this number.
+    #[inline]
     pub fn at(&self, number: u32) -> AccountState {
         self.rows.at(number).state()
     }
@@ -187,6 +199,7 @@ impl Accounts {
     }
 
     /// The name of the account with this number.
+    #[inline]
     pub fn name(&self, number: u32) -> &Account {
         &self.rows.at(number).name
     }
@@ -252,7 +265,7 @@ impl Accounts {
     pub fn salt(&mut self, salt: u64) {
         self.index = HashIndex::seeded(salt);
         for number in (0..).take(self.rows.len()) {
-            let hash = self.index.hash(self.rows.at(number).name.as_str());
+            let hash = self.hash(&self.rows.at(number).name);
             self.index.insert(hash, number);
         }
     }

@@ -6,9 +6,11 @@
 //! seed.
 
 use std::fmt;
+use std::ops::Range;
 
 use crate::bytes::{DecodeError, Reader};
 use crate::hash::Hash;
+use crate::smt::{LEAVES_PER_PASS, Leaf, LeafKind};
 
 /// The feature level from which blocks are blinded.
 pub const LEVEL_BLINDED: u32 = 3;
@@ -46,12 +48,38 @@ impl Seed {
 
     /// The salts of a block's entries, in order.
     pub fn entry_salts(self, count: usize) -> Vec<Salt> {
-        let pairs: Vec<[u8; 4]> = (0_u32..).take(count.div_ceil(2)).map(u32::to_be_bytes).collect();
-        let mut hashes = Vec::with_capacity(pairs.len());
-        Hash::of_each(pairs.iter().map(|pair| [ENTRY_TAG, &self.0, pair]), &mut hashes);
-        let mut salts = Vec::with_capacity(2 * hashes.len());
-        salts.extend(hashes.into_iter().flat_map(halves).map(Salt).take(count));
-        salts
+        let mut hashes = Vec::new();
+        self.entry_salts_in(0..count, &mut hashes).map(|salt| Salt(*salt)).collect()
+    }
+
+    /// The salts of a range of entries, which starts at an even position. Each hash yields two. Overwrites `hashes`.
+    pub(crate) fn entry_salts_in(
+        self,
+        entries: Range<usize>,
+        hashes: &mut Vec<Hash>,
+    ) -> impl Iterator<Item = &[u8; 16]> {
+        let number = |pair| u32::try_from(pair).expect("blocks are bounded").to_be_bytes();
+        let pairs: Vec<[u8; 4]> = (entries.start / 2..entries.end.div_ceil(2)).map(number).collect();
+        hashes.clear();
+        hashes.reserve(pairs.len());
+        Hash::of_each(pairs.iter().map(|pair| [ENTRY_TAG, &self.0, pair]), hashes);
+        let hashes = &*hashes;
+        (0..entries.len()).map(|at| &hashes[at / 2].0.as_chunks().0[at % 2])
+    }
+
+    /// Blinds the values of these leaves, each as by [`Seed::leaf_salt`] and [`Salt::blind`].
+    pub(crate) fn blind_leaves(self, leaves: &mut [Leaf]) {
+        let capacity = leaves.len().min(LEAVES_PER_PASS);
+        let (mut salts, mut values) = (Vec::with_capacity(capacity), Vec::with_capacity(capacity));
+        for leaves in leaves.chunks_mut(LEAVES_PER_PASS) {
+            salts.clear();
+            Hash::of_each(leaves.iter().map(|leaf| [STATE_TAG, &self.0, &leaf.key.0]), &mut salts);
+            let salted = salts.iter().zip(&*leaves);
+            Hash::of_each(salted.map(|(salt, leaf)| [BLINDED_TAG, &salt.0[..16], &leaf.value.0]), &mut values);
+            for (leaf, value) in leaves.iter_mut().zip(values.drain(..)) {
+                (leaf.value, leaf.kind) = (value, LeafKind::Blinded);
+            }
+        }
     }
 
     /// The salt of the state leaf with this key.

@@ -25,6 +25,9 @@ pub(crate) const ENTRY_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 64;
 /// The minimum size of an entry with its length prefixes: an `open` with the shortest id and name.
 const ENTRY_BYTES_MIN: usize = 4 + 4 + 1 + 2 + 2 + 1;
 
+/// The transaction tree is hashed in subtrees of this size, which fit the CPU's cache. It must be a power of two.
+const SUBTREE_ENTRIES: usize = 1 << 10;
+
 const BLOCK_DOMAIN: &[u8] = b"raftbank/block/1\n";
 
 /// A block's header. It is public: every receipt and proof contains one.
@@ -226,7 +229,7 @@ impl Block {
     /// # Errors
     /// Anything that [`Block::encode`] would not have written, or that exceeds the bounds.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        Self::read(bytes, |_| ())
+        Self::read(bytes).map(|(block, _)| block)
     }
 
     /// [`Block::decode`] that also computes the transaction root from the received bytes.
@@ -234,19 +237,18 @@ impl Block {
     /// # Errors
     /// As [`Block::decode`].
     pub(crate) fn decode_hashed(bytes: &[u8]) -> Result<(Self, Hash), DecodeError> {
-        let mut entries = Vec::new();
-        let block = Self::read(bytes, |entry| entries.push(entry))?;
-        let root = merkle::root(&entry_leaves(block.seed(), entries.into_iter()));
+        let (block, body) = Self::read(bytes)?;
+        let root = root_of_body(block.seed(), body)?;
         Ok((block, root))
     }
 
     /// The header of an encoded block, if it commits to the rest of the bytes. The entries are not decoded.
     pub fn header_if_intact(bytes: &[u8]) -> Option<Header> {
-        let (prefix, entries) = Self::split(bytes).ok()?;
-        let (header, blinding) = read_prefix(&mut Reader(prefix)).ok()?;
-        let leaves = entry_leaves(blinding.map(|blinding| blinding.seed), entries.iter().map(|entry| &entry[4..]));
+        let mut reader = Reader(bytes);
+        let (header, blinding) = read_prefix(&mut reader).ok()?;
+        let root = root_of_body(blinding.map(|blinding| blinding.seed), reader.0).ok()?;
         let is_bound = header.blinding_hash == blinding.as_ref().map(Blinding::hash);
-        (is_bound && merkle::root(&leaves) == header.transaction_root).then_some(header)
+        (is_bound && root == header.transaction_root).then_some(header)
     }
 
     /// Splits an encoded block into its header with the blinding, and its entries with their length prefixes.
@@ -265,7 +267,8 @@ impl Block {
         Ok((header, entries))
     }
 
-    fn read<'a>(bytes: &'a [u8], mut each: impl FnMut(&'a [u8])) -> Result<Self, DecodeError> {
+    /// Returns the block, and the bytes of its entries.
+    fn read(bytes: &[u8]) -> Result<(Self, &[u8]), DecodeError> {
         if bytes.len() > BLOCK_BYTES_MAX {
             let reason = format!("{} bytes; at most {BLOCK_BYTES_MAX} are allowed", bytes.len());
             return Err(DecodeError::field("block", reason));
@@ -277,14 +280,13 @@ impl Block {
             let reason = format!("{count}; at most {BLOCK_REQUESTS_MAX} are allowed");
             return Err(DecodeError::field("request count", reason));
         }
-        let mut entries = Vec::with_capacity(count.min(reader.0.len() / ENTRY_BYTES_MIN));
+        let body = reader.0;
+        let mut entries = Vec::with_capacity(count.min(body.len() / ENTRY_BYTES_MIN));
         for _ in 0..count {
-            let entry = reader.bytes32(ENTRY_BYTES_MAX, "entry")?;
-            entries.push(Entry::decode(entry)?);
-            each(entry);
+            entries.push(Entry::decode(reader.bytes32(ENTRY_BYTES_MAX, "entry")?)?);
         }
         reader.end()?;
-        Ok(Self { header, blinding, entries })
+        Ok((Self { header, blinding, entries }, body))
     }
 
     /// The block's hash, which is its header's.
@@ -327,27 +329,40 @@ pub fn entry_leaf(salt: Option<&Salt>, entry: &[u8]) -> Hash {
     Hash::of(&[&[0], salt.map_or(&[], |salt| &salt.0), entry])
 }
 
-/// [`entry_leaf`] for all entries of a block, hashed as a batch.
-pub(crate) fn entry_leaves<'a>(seed: Option<Seed>, entries: impl ExactSizeIterator<Item = &'a [u8]>) -> Vec<Hash> {
-    let mut leaves = Vec::with_capacity(entries.len());
-    match seed {
-        Some(seed) => {
-            let salts = seed.entry_salts(entries.len());
-            Hash::of_each(salts.iter().zip(entries).map(|(salt, entry)| [&[0][..], &salt.0, entry]), &mut leaves);
+/// The transaction root of a block's length-prefixed entries.
+///
+/// # Errors
+/// The bytes are not a sequence of such entries.
+pub(crate) fn root_of_body(seed: Option<Seed>, body: &[u8]) -> Result<Hash, DecodeError> {
+    let capacity = (body.len() / ENTRY_BYTES_MIN).min(SUBTREE_ENTRIES);
+    let (mut entries, mut leaves, mut spare) = (Vec::with_capacity(capacity), Vec::new(), Vec::new());
+    let (mut reader, mut subtrees) = (Reader(body), Vec::new());
+    while !reader.0.is_empty() {
+        entries.clear();
+        while entries.len() < SUBTREE_ENTRIES && !reader.0.is_empty() {
+            entries.push(reader.bytes32(usize::MAX, "entry")?);
         }
-        None => merkle::leaf_hashes(entries, &mut leaves),
+        leaves.clear();
+        leaves.reserve(entries.len());
+        let first = subtrees.len() * SUBTREE_ENTRIES;
+        match seed {
+            Some(seed) => {
+                let salted = seed.entry_salts_in(first..first + entries.len(), &mut spare).zip(&entries);
+                Hash::of_each(salted.map(|(salt, entry)| [&[0][..], salt, entry]), &mut leaves);
+            }
+            None => Hash::of_each(entries.iter().map(|entry| [&[0][..], entry]), &mut leaves),
+        }
+        subtrees.push(merkle::reduce(&mut leaves, &mut spare));
     }
-    leaves
+    Ok(merkle::root(&subtrees))
 }
 
-/// Appends a length-prefixed entry, and returns the offset after the prefix.
-pub(crate) fn put_entry(out: &mut Vec<u8>, request: &Request, outcome: Outcome) -> usize {
-    let start = out.len() + 4;
+/// Appends a length-prefixed entry.
+pub(crate) fn put_entry(out: &mut Vec<u8>, request: &Request, outcome: Outcome) {
     put_prefixed32(out, |out| {
         put_prefixed32(out, |out| request.encode_into(out));
         out.push(outcome.byte());
     });
-    start
 }
 
 /// Decodes a sequence of length-prefixed entries.

@@ -24,7 +24,7 @@ pub struct Books {
 impl Books {
     /// Applies the next block.
     pub fn apply(&mut self, block: &Block) {
-        let changes = self.ledger.replay(block, Fetched::none(), 0);
+        let changes = self.ledger.replay(block, Fetched::none());
         self.ledger.apply(&changes);
     }
 

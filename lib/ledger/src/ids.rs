@@ -2,7 +2,7 @@
 //! its record, and about ten bytes of index.
 
 use crate::hash::Hash;
-use crate::index::{HashIndex, ShortHash};
+use crate::index::{HashIndex, KeyHasher, ShortHash};
 use crate::names::RequestId;
 use crate::outcome::Outcome;
 use crate::slab::Slab;
@@ -39,72 +39,18 @@ struct IdRow {
     record: IdRecord,
 }
 
-/// The request ids that are in memory.
+/// Ids with their records, numbered from 0.
 #[derive(Clone, Debug, Default)]
-pub struct Ids {
+struct Rows {
+    count: u32,
     rows: Slab<IdRow>,
     texts: Vec<Vec<u8>>,
-    index: HashIndex,
 }
 
-impl Ids {
-    /// The salt of the index; 0 until [`Ids::salt`].
-    pub(crate) fn current_salt(&self) -> u64 {
-        self.index.seed()
-    }
-
-    /// The number of ids.
-    pub fn len(&self) -> usize {
-        self.rows.len()
-    }
-
-    /// True if there are no ids.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    /// Looks up an id.
-    pub fn get(&self, id: &RequestId) -> Option<&IdRecord> {
-        self.record(id.as_str().as_bytes())
-    }
-
-    pub(crate) fn hash(&self, id: &RequestId) -> ShortHash {
-        self.index.hash(id.as_str().as_bytes())
-    }
-
-    /// True if some id has this hash.
-    pub(crate) fn contains_hash(&self, hash: ShortHash) -> bool {
-        self.index.find(hash, |_| true).is_some()
-    }
-
-    fn record(&self, text: &[u8]) -> Option<&IdRecord> {
-        let number = self.index.find(self.index.hash(text), |number| self.text(number) == text)?;
-        Some(&self.rows.at(number).record)
-    }
-
-    /// Adds an id. Returns false, and changes nothing, if it exists.
-    pub fn insert(&mut self, id: &RequestId, record: IdRecord) -> bool {
-        self.insert_text(id.as_str().as_bytes(), record)
-    }
-
-    /// Drops the ids of the blocks up to `height`, in time linear in those that remain.
-    pub(crate) fn retain_above(&mut self, height: u64) {
-        let mut kept = Self { index: HashIndex::seeded(self.index.seed()), ..Self::default() };
-        let count = u32::try_from(self.rows.len()).expect("fewer than 2^32 ids fit in memory");
-        // Rows are in the order of the chain.
-        let first = (0..count).rev().take_while(|number| self.rows.at(*number).record.height > height).last();
-        for number in first.unwrap_or(count)..count {
-            kept.insert_text(self.text(number), self.rows.at(number).record.clone());
-        }
-        *self = kept;
-    }
-
-    fn insert_text(&mut self, text: &[u8], record: IdRecord) -> bool {
-        let hash = self.index.hash(text);
-        if self.index.find(hash, |number| self.text(number) == text).is_some() {
-            return false;
-        }
-        let number = u32::try_from(self.rows.len()).expect("fewer than 2^32 ids fit in memory");
+impl Rows {
+    #[inline]
+    fn push(&mut self, text: &[u8], record: IdRecord) {
+        self.count = self.count.checked_add(1).expect("fewer than 2^32 ids fit in memory");
         if self.texts.last().is_none_or(|last| last.len() + text.len() > CHUNK) {
             // The first chunk grows on demand, because most tests have few ids.
             self.texts.push(Vec::with_capacity(if self.texts.is_empty() { 0 } else { CHUNK }));
@@ -115,30 +61,14 @@ impl Ids {
         last.extend_from_slice(text);
         let length = u8::try_from(text.len()).expect("at most 64 bytes");
         self.rows.push(IdRow { chunk, offset, length, record });
-        self.index.insert(hash, number);
-        true
     }
 
-    /// Copies and sorts all ids.
-    pub fn sorted(&self) -> Vec<(RequestId, IdRecord)> {
-        let mut numbers: Vec<u32> = (0..).take(self.rows.len()).collect();
-        numbers.sort_unstable_by_key(|number| self.text(*number));
-        let row = |number| {
-            let text = std::str::from_utf8(self.text(number)).expect("ids are UTF-8");
-            (RequestId::parse(text).expect("stored ids are valid"), self.rows.at(number).record.clone())
-        };
-        numbers.into_iter().map(row).collect()
+    #[inline]
+    fn record(&self, number: u32) -> &IdRecord {
+        &self.rows.at(number).record
     }
 
-    /// Rebuilds the index with a secret seed.
-    pub(crate) fn salt(&mut self, salt: u64) {
-        self.index = HashIndex::seeded(salt);
-        for number in (0..).take(self.rows.len()) {
-            let hash = self.index.hash(self.text(number));
-            self.index.insert(hash, number);
-        }
-    }
-
+    #[inline]
     fn text(&self, number: u32) -> &[u8] {
         let row = self.rows.at(number);
         let from = usize::from(row.offset);
@@ -146,11 +76,117 @@ impl Ids {
     }
 }
 
+/// The request ids that are in memory.
+#[derive(Clone, Debug, Default)]
+pub struct Ids {
+    rows: Rows,
+    index: HashIndex,
+}
+
+impl Ids {
+    /// Its seed is 0 until [`Ids::salt`].
+    #[inline]
+    pub(crate) fn hasher(&self) -> KeyHasher {
+        self.index.hasher()
+    }
+
+    /// The number of ids.
+    pub fn len(&self) -> usize {
+        self.rows.count as usize
+    }
+
+    /// True if there are no ids.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Looks up an id.
+    pub fn get(&self, id: &RequestId) -> Option<&IdRecord> {
+        self.get_hashed(self.hash(id), id)
+    }
+
+    #[inline]
+    pub(crate) fn hash(&self, id: &RequestId) -> ShortHash {
+        self.hasher().hash(id.as_str().as_bytes())
+    }
+
+    /// True if some id has this hash.
+    #[inline]
+    pub(crate) fn contains_hash(&self, hash: ShortHash) -> bool {
+        self.index.find(hash, |_| true).is_some()
+    }
+
+    /// [`Ids::get`] for an id that is already hashed.
+    #[inline]
+    pub(crate) fn get_hashed(&self, hash: ShortHash, id: &RequestId) -> Option<&IdRecord> {
+        self.record(hash, id.as_str().as_bytes())
+    }
+
+    #[inline]
+    fn record(&self, hash: ShortHash, text: &[u8]) -> Option<&IdRecord> {
+        let number = self.index.find(hash, |number| self.rows.text(number) == text)?;
+        Some(self.rows.record(number))
+    }
+
+    /// Adds an id. Returns false, and changes nothing, if it exists.
+    pub fn insert(&mut self, id: &RequestId, record: IdRecord) -> bool {
+        self.insert_hashed(self.hash(id), id, record)
+    }
+
+    /// [`Ids::insert`] for an id that is already hashed.
+    #[inline]
+    pub(crate) fn insert_hashed(&mut self, hash: ShortHash, id: &RequestId, record: IdRecord) -> bool {
+        let text = id.as_str().as_bytes();
+        let is_new = self.index.try_insert(hash, self.rows.count, |number| self.rows.text(number) == text);
+        if is_new {
+            self.rows.push(text, record);
+        }
+        is_new
+    }
+
+    /// Drops the ids of the blocks up to `height`, in time linear in those that remain.
+    pub(crate) fn retain_above(&mut self, height: u64) {
+        let old = std::mem::take(&mut self.rows);
+        // Rows are in the order of the chain.
+        let first = (0..old.count).rev().take_while(|number| old.record(*number).height > height).last();
+        for number in first.unwrap_or(old.count)..old.count {
+            self.rows.push(old.text(number), old.record(number).clone());
+        }
+        self.index.clear();
+        self.index_all();
+    }
+
+    fn index_all(&mut self) {
+        for number in 0..self.rows.count {
+            self.index.insert(self.hasher().hash(self.rows.text(number)), number);
+        }
+    }
+
+    /// Copies and sorts all ids.
+    pub fn sorted(&self) -> Vec<(RequestId, IdRecord)> {
+        let mut numbers: Vec<u32> = (0..self.rows.count).collect();
+        numbers.sort_unstable_by_key(|number| self.rows.text(*number));
+        let row = |number| {
+            let text = std::str::from_utf8(self.rows.text(number)).expect("ids are UTF-8");
+            (RequestId::parse(text).expect("stored ids are valid"), self.rows.record(number).clone())
+        };
+        numbers.into_iter().map(row).collect()
+    }
+
+    /// Rebuilds the index with a secret seed.
+    pub(crate) fn salt(&mut self, salt: u64) {
+        self.index = HashIndex::seeded(salt);
+        self.index_all();
+    }
+}
+
 impl PartialEq for Ids {
     fn eq(&self, other: &Self) -> bool {
-        let mut numbers = (0..).take(self.len());
         self.len() == other.len()
-            && numbers.all(|number| other.record(self.text(number)) == Some(&self.rows.at(number).record))
+            && (0..self.rows.count).all(|number| {
+                let text = self.rows.text(number);
+                other.record(other.hasher().hash(text), text) == Some(self.rows.record(number))
+            })
     }
 }
 
@@ -210,7 +246,7 @@ mod tests {
         let name = |number: usize| RequestId::parse(&format!("{number:0>61}")).expect("valid");
         let count = 3 * CHUNK / 61;
         let mut ids: Ids = (0..count).map(|number| (name(number), record(number as u64))).collect();
-        assert!(ids.texts.len() > 3);
+        assert!(ids.rows.texts.len() > 3);
         ids.salt(5);
         assert!((0..count).all(|number| ids.get(&name(number)) == Some(&record(number as u64))));
         assert!(!ids.insert(&name(0), record(9)) && ids.insert(&name(count), record(9)));

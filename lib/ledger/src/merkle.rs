@@ -21,28 +21,29 @@ pub fn root(leaves: &[Hash]) -> Hash {
         [] => Hash::of(&[]),
         [leaf] => *leaf,
         _ => {
-            // Bottom-up. An unpaired node moves up unchanged, because the left subtree is always complete.
-            let (mut level, mut above) = (Vec::new(), Vec::with_capacity(leaves.len().div_ceil(2)));
-            put_level(leaves, &mut above);
-            while above.len() > 1 {
-                std::mem::swap(&mut level, &mut above);
-                above.clear();
-                put_level(&level, &mut above);
-            }
-            above[0]
+            let mut level = Vec::with_capacity(leaves.len().div_ceil(2));
+            put_level(leaves, &mut level);
+            reduce(&mut level, &mut Vec::new())
         }
     }
 }
 
-fn put_level(below: &[Hash], above: &mut Vec<Hash>) {
-    let (pairs, alone) = below.as_chunks();
-    Hash::of_each(pairs.iter().map(|[left, right]| [&[1_u8][..], &left.0, &right.0]), above);
-    above.extend(alone);
+/// Returns the root over the hashes in `level`, of which there is at least one. Overwrites both vectors.
+pub(crate) fn reduce<'a>(mut level: &'a mut Vec<Hash>, mut above: &'a mut Vec<Hash>) -> Hash {
+    while level.len() > 1 {
+        above.clear();
+        put_level(level, above);
+        std::mem::swap(&mut level, &mut above);
+    }
+    level[0]
 }
 
-/// Appends the hashes of leaves (see [`leaf_hash`]).
-pub(crate) fn leaf_hashes<'a>(leaves: impl IntoIterator<Item = &'a [u8]>, hashes: &mut Vec<Hash>) {
-    Hash::of_each(leaves.into_iter().map(|leaf| [&[0_u8][..], leaf]), hashes);
+/// An unpaired node moves up unchanged, because the left subtree is always complete.
+fn put_level(below: &[Hash], above: &mut Vec<Hash>) {
+    let (pairs, alone) = below.as_chunks();
+    above.reserve(below.len().div_ceil(2));
+    Hash::of_each(pairs.iter().map(|[left, right]| [&[1_u8][..], &left.0, &right.0]), above);
+    above.extend(alone);
 }
 
 /// The inclusion proof of RFC 6962 §2.1.1 for leaf `index` of `size`, the leaf's sibling first. `read` gives the hash

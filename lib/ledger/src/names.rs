@@ -67,6 +67,7 @@ macro_rules! name {
             }
 
             /// The name as text.
+            #[inline]
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -140,11 +141,13 @@ impl Account {
     }
 
     /// True for `world` and all names that start with `world:`. None of these can be opened.
+    #[inline]
     pub fn is_world(&self) -> bool {
         self.world_code().is_some()
     }
 
     /// The asset code of a `world` account; empty for whole units.
+    #[inline]
     pub(crate) fn world_code(&self) -> Option<&str> {
         match self.as_str().strip_prefix(Self::WORLD)? {
             "" => Some(""),

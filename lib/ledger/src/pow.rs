@@ -17,7 +17,7 @@ pub fn mine(header: &Header, start: u64, count: u64) -> Option<u64> {
         return (count > 0).then_some(start);
     }
     // The nonce comes last, so everything before it is hashed once.
-    let midstate = Midstate::new(&header.hashed_prefix());
+    let mut midstate = Midstate::new(&header.hashed_prefix());
     (0..count).step_by(LANES).find_map(|step| {
         let nonces: [u64; LANES] = std::array::from_fn(|at| start.wrapping_add(step).wrapping_add(at as u64));
         let hashes = midstate.hashes_with(nonces.map(u64::to_be_bytes));

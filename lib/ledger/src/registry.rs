@@ -16,7 +16,13 @@ const ACCOUNT_DOMAIN: &[u8] = b"raftbank/account/1\n";
 
 /// An account's key in the state tree.
 pub fn account_key(account: &Account) -> Hash {
-    Hash::of(&[ACCOUNT_DOMAIN, account.as_str().as_bytes()])
+    Hash::of(&account_key_parts(account))
+}
+
+/// The bytes that [`account_key`] hashes.
+#[inline]
+pub(crate) fn account_key_parts(account: &Account) -> [&[u8]; 2] {
+    [ACCOUNT_DOMAIN, account.as_str().as_bytes()]
 }
 
 /// Assets, members, level and controls are decoded copies of state values.
@@ -35,6 +41,7 @@ pub(crate) struct Registry {
 impl Registry {
     /// Returns an account's row number. `known` is the number at execution time, which is `None` if the account was
     /// opened by a block that was uncommitted then.
+    #[inline]
     pub fn number(&self, account: &Account, known: Option<u32>) -> Option<u32> {
         known.or_else(|| self.accounts.find(account))
     }

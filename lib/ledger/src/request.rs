@@ -16,12 +16,14 @@ pub use self::transaction::{Effect, Failure, Line, Refundable, STEPS_MAX, Step, 
 use self::encoding::{metadata, request_id, verb};
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::day::Day;
-use crate::hash::Hash;
+use crate::hash::{Hash, Messages};
 use crate::names::{Author, RequestId};
 use crate::totals::{Attestation, Totals};
 use crate::verb::METADATA_LEVEL;
 
-const DIGEST_DOMAIN: &[u8] = b"raftbank/request/1\n";
+const DIGEST_DOMAIN: &[u8; 19] = b"raftbank/request/1\n";
+/// Enough for the digested bytes of most transfers.
+const CONTENT_BYTES_USUAL: usize = 96;
 
 /// A write, permanently identified by its id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -162,15 +164,12 @@ impl Request {
 
     /// The digests of these requests, in their order.
     pub(crate) fn digests<'a>(requests: impl Iterator<Item = &'a Self>) -> Vec<Hash> {
-        let (mut content, mut ends) = (Vec::new(), Vec::with_capacity(requests.size_hint().0));
+        let count = requests.size_hint().0;
+        let (mut contents, mut digests) = (Messages::with_capacity(count, CONTENT_BYTES_USUAL), Vec::with_capacity(count));
         for request in requests {
-            request.operation.put_content(request.date, &request.metadata, &mut content);
-            ends.push(content.len());
+            contents.push(|out| request.operation.put_content(request.date, &request.metadata, out));
         }
-        let mut digests = Vec::with_capacity(ends.len());
-        let mut begin = 0;
-        let messages = ends.into_iter().map(|end| [DIGEST_DOMAIN, &content[std::mem::replace(&mut begin, end)..end]]);
-        Hash::of_each(messages, &mut digests);
+        contents.hash_all(DIGEST_DOMAIN, &mut digests);
         digests
     }
 

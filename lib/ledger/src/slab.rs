@@ -39,6 +39,7 @@ impl<T> Slab<T> {
     }
 
     /// Appends a row.
+    #[inline]
     pub fn push(&mut self, row: T) {
         match self.chunks.last_mut() {
             Some(last) if last.len() < CHUNK => last.push(row),
@@ -56,6 +57,7 @@ impl<T> Slab<T> {
     ///
     /// # Panics
     /// If the number is beyond the next one.
+    #[inline]
     pub fn put(&mut self, number: u32, row: T) {
         if number as usize == self.len() {
             self.push(row);

@@ -6,12 +6,18 @@
 //!
 //! An update touches only the paths of the keys that it changes.
 
+mod order;
 mod plan;
 mod tree;
+mod update;
 
-pub use tree::{Smt, TreeUpdate};
+pub use tree::Smt;
+pub use update::TreeUpdate;
 
 use crate::hash::Hash;
+
+/// Leaves are hashed this many at a time, so that the intermediate results stay in the CPU's first-level cache.
+pub(crate) const LEAVES_PER_PASS: usize = 128;
 
 /// A leaf, or a change of one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,14 +128,17 @@ fn branch_hash(left: &Hash, right: &Hash) -> Hash {
     Hash::of(&branch_parts(left, right))
 }
 
+#[inline]
 fn leaf_parts<'a>(key: &'a Hash, value: &'a Hash) -> [&'a [u8]; 3] {
     [&[0], &key.0, &value.0]
 }
 
+#[inline]
 fn branch_parts<'a>(left: &'a Hash, right: &'a Hash) -> [&'a [u8]; 3] {
     [&[1], &left.0, &right.0]
 }
 
+#[inline]
 fn bit(key: &Hash, depth: usize) -> bool {
     key.0[depth / 8] & (0x80 >> (depth % 8)) != 0
 }
@@ -263,6 +272,28 @@ mod tests {
                 prop_assert_ne!(proof.root(&queried), Ok(tree.root()));
             }
         }
+    }
+
+    #[test]
+    fn deep_pipelines_with_removals_agree_with_applying_each_update() {
+        let key = |number: u32| Hash::of(&[&(number % 300).to_be_bytes()]);
+        let (mut pipelined, mut direct) = (Smt::default(), Smt::default());
+        let mut waiting: Vec<TreeUpdate> = Vec::new();
+        for round in 0..600_u32 {
+            let change = |at: u32| match Hash::of(&[&round.to_be_bytes(), &at.to_be_bytes()]) {
+                Hash([a, b, 0..100, ..]) => Leaf::removed(key(u16::from_be_bytes([a, b]).into())),
+                value @ Hash([a, b, ..]) => (key(u16::from_be_bytes([a, b]).into()), value).into(),
+            };
+            let changes: Vec<Leaf> = (0..round % 23).map(change).collect();
+            direct.set(changes.clone());
+            waiting.push(pipelined.plan(&Vec::from_iter(&waiting), changes));
+            assert_eq!(waiting.last().map(TreeUpdate::root), Some(direct.root()), "round {round}");
+            // Draining the pipeline restarts the generations, while free lists still name the old ones.
+            let depth = if round % 37 == 0 { 0 } else { 16 };
+            waiting.drain(..waiting.len().saturating_sub(depth)).for_each(|update| pipelined.apply(update));
+        }
+        let all = |tree: &Smt, waiting: &[&TreeUpdate]| tree.leaves_from(waiting, &Hash::ZERO, usize::MAX);
+        assert_eq!(all(&pipelined, &Vec::from_iter(&waiting)), all(&direct, &[]));
     }
 
     #[test]

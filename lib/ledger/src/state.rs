@@ -16,6 +16,7 @@ use crate::genesis::{Engine, Genesis};
 use crate::hash::Hash;
 use crate::holds::Pendings;
 use crate::ids::{IdRecord, Ids};
+use crate::index::KeyHasher;
 use crate::ledger::{BlockContext, Changes, Decision, Executed, Ledger};
 use crate::log_tree::{LogNode, LogTree};
 use crate::members::{MEMBERS_KEY, Members};
@@ -77,8 +78,6 @@ pub struct State {
     cluster_id: Hash,
     difficulty: u8,
     engine: Engine,
-    /// Mixed into the seeds of hash tables. Affects no result.
-    salt: u64,
     /// See [`State::set_secret`].
     secret: Option<Seed>,
 }
@@ -91,7 +90,7 @@ impl State {
     pub fn new(genesis: &Block) -> Result<(Self, Delta), Violation> {
         let info = Genesis::from_block(genesis)?;
         let mut ledger = Ledger::default();
-        let context = BlockContext { height: 0, time_ms: info.time_ms, seed: 0, blinding_seed: None };
+        let context = BlockContext { height: 0, time_ms: info.time_ms, blinding_seed: None };
         let requests = genesis.entries.iter().map(|entry| &entry.request);
         let executed = ledger.execute(context, Fetched::none(), &[], requests, Some(genesis.header.transaction_root));
         validate::compare(genesis, &executed)?;
@@ -107,17 +106,15 @@ impl State {
             cluster_id: hash,
             difficulty: info.difficulty,
             engine: info.engine,
-            salt: 0,
             secret: None,
         };
         Ok((state, Delta { log, tip, changes }))
     }
 
-    /// Seeds the hash tables with a secret, so that clients cannot choose colliding names. Affects no result. Accounts
-    /// and ids that are already salted keep their salt.
+    /// Seeds the hash tables with a secret, so that clients cannot choose colliding names. Affects no result. A state
+    /// that is already salted keeps its salt. No executed block may be waiting for its commit.
     pub fn salt_tables(&mut self, salt: u64) {
-        self.salt = salt;
-        if self.ledger.ids.current_salt() == 0 {
+        if self.ledger.ids.hasher() == KeyHasher(0) {
             self.ledger.registry.accounts.salt(salt);
             self.ledger.ids.salt(salt);
         }

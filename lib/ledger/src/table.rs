@@ -1,68 +1,80 @@
 //! An insertion-ordered hash map for the duration of one block.
 //!
-//! Hashes never determine an order, so execution stays deterministic. They are seeded with the previous block's hash
-//! and a secret of this process, so clients cannot choose colliding names.
+//! The caller supplies the hashes, from the ledger's [index](crate::index) of the same keys. A key is thus hashed once
+//! for the block, its uncommitted parents and the ledger.
 
-use std::hash::{BuildHasher, Hash};
-
-use foldhash::fast::FixedState;
 use hashbrown::HashTable;
+
+use crate::index::ShortHash;
 
 /// Holds at most 2^32 rows.
 #[derive(Clone)]
 pub(crate) struct Table<K, V> {
     rows: Vec<(K, V)>,
+    /// The hash of each row's key.
+    hashes: Vec<ShortHash>,
     positions: HashTable<u32>,
-    hasher: FixedState,
 }
 
-impl<K: Hash + Eq, V> Table<K, V> {
-    pub fn new(seed: u64, capacity: usize) -> Self {
+impl<K: Eq, V> Table<K, V> {
+    pub fn with_capacity(capacity: usize) -> Self {
         Self {
             rows: Vec::with_capacity(capacity),
+            hashes: Vec::with_capacity(capacity),
             positions: HashTable::with_capacity(capacity),
-            hasher: FixedState::with_seed(seed),
         }
     }
 
     /// Returns the position of the key's row.
-    pub fn position(&self, key: &K) -> Option<usize> {
-        self.positions
-            .find(self.hasher.hash_one(key), |position| self.rows[*position as usize].0 == *key)
-            .map(|p| *p as usize)
+    #[inline]
+    pub fn position(&self, hash: ShortHash, key: &K) -> Option<usize> {
+        let found = self.positions.find(hash.spread(), |position| self.rows[*position as usize].0 == *key);
+        found.map(|position| *position as usize)
     }
 
-    pub fn get(&self, key: &K) -> Option<&V> {
-        self.position(key).map(|position| &self.rows[position].1)
+    #[inline]
+    pub fn get(&self, hash: ShortHash, key: &K) -> Option<&V> {
+        self.position(hash, key).map(|position| &self.rows[position].1)
     }
 
+    #[inline]
     pub fn at(&self, position: usize) -> &V {
         &self.rows[position].1
     }
 
+    #[inline]
     pub fn at_mut(&mut self, position: usize) -> &mut V {
         &mut self.rows[position].1
     }
 
     /// Appends a row for a new key, and returns its position.
-    pub fn push(&mut self, key: K, value: V) -> usize {
-        let position = self.rows.len();
-        let hash = self.hasher.hash_one(&key);
+    #[inline]
+    pub fn push(&mut self, hash: ShortHash, key: K, value: V) -> usize {
+        let Self { rows, hashes, positions } = self;
+        let position = rows.len();
+        rows.push((key, value));
+        hashes.push(hash);
         let number = u32::try_from(position).expect("blocks are bounded");
-        self.rows.push((key, value));
-        let Self { rows, positions, hasher } = self;
-        positions.insert_unique(hash, number, |position| hasher.hash_one(&rows[*position as usize].0));
+        positions.insert_unique(hash.spread(), number, |position| hashes[*position as usize].spread());
         position
     }
 
     /// All rows in insertion order.
+    #[inline]
     pub fn rows(&self) -> &[(K, V)] {
         &self.rows
     }
 
-    /// All rows in insertion order.
-    pub fn into_rows(self) -> Vec<(K, V)> {
-        self.rows
+    /// The hashes of [`Table::rows`].
+    #[inline]
+    pub fn hashes(&self) -> &[ShortHash] {
+        &self.hashes
+    }
+
+    /// The rows from the position `first` on, with their hashes.
+    #[inline]
+    pub fn rows_mut(&mut self, first: usize) -> impl Iterator<Item = (ShortHash, &K, &mut V)> {
+        self.hashes[first..].iter().zip(&mut self.rows[first..]).map(|(hash, (key, value))| (*hash, &*key, value))
     }
 }
 
@@ -79,17 +91,20 @@ mod tests {
     use proptest::prelude::*;
 
     use super::Table;
+    use crate::index::KeyHasher;
 
     proptest! {
         #[test]
         fn matches_btree_map_for_any_seed(seed in any::<u64>(), keys in prop::collection::vec(0_u16..300, 0..400)) {
-            let (mut table, mut map) = (Table::new(seed, 0), BTreeMap::new());
+            let (mut table, mut map) = (Table::with_capacity(0), BTreeMap::new());
             for (number, key) in keys.iter().enumerate() {
-                prop_assert_eq!(table.get(key), map.get(key));
-                match table.position(key) {
+                // Pairs of keys collide.
+                let hash = KeyHasher(seed).hash(&(key / 2).to_be_bytes());
+                prop_assert_eq!(table.get(hash, key), map.get(key));
+                match table.position(hash, key) {
                     Some(position) => *table.at_mut(position) = number,
                     None => {
-                        let position = table.push(*key, number);
+                        let position = table.push(hash, *key, number);
                         prop_assert_eq!((position, *table.at(position)), (table.rows().len() - 1, number));
                     }
                 }
@@ -98,7 +113,7 @@ mod tests {
             let mut first = Vec::new();
             keys.iter().for_each(|key| if !first.contains(key) { first.push(*key); });
             prop_assert_eq!(table.rows().iter().map(|row| row.0).collect::<Vec<_>>(), first);
-            prop_assert_eq!(table.into_rows().into_iter().collect::<BTreeMap<_, _>>(), map);
+            prop_assert_eq!(table.rows().iter().copied().collect::<BTreeMap<_, _>>(), map);
         }
     }
 }

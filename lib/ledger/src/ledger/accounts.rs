@@ -45,7 +45,9 @@ impl Overlay<'_> {
         self.assets = Some(assets);
         // An earlier request of this block may have cached the asset's `world` account as missing.
         let world = self.slot(&Account::world(asset));
-        self.accounts.at_mut(world).now.get_or_insert(AccountState::new(asset, 0));
+        if self.at(world).is_none() {
+            self.accounts.at_mut(world).put(AccountState::new(asset, 0));
+        }
         Ok(())
     }
 

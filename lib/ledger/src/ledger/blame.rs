@@ -108,13 +108,13 @@ impl Overlay<'_> {
 
 impl Ledger {
     /// Replays the next block, and returns the cause of each of its refusals with the entry's index.
-    pub fn blames(&self, block: &Block, fetched: &Fetched, salt: u64) -> Vec<(u32, Blame)> {
-        let context = BlockContext::after(&block.header.previous, block.header.height, block.header.time_ms, salt);
+    pub fn blames(&self, block: &Block, fetched: &Fetched) -> Vec<(u32, Blame)> {
+        let context = BlockContext::of(block);
         let mut overlay = Overlay::new(self, fetched, &[], context, block.entries.len(), Mode::Replay);
         let mut blames = Vec::new();
         for (index, entry) in (0..).zip(&block.entries) {
             match entry.outcome {
-                Outcome::Committed => _ = overlay.apply(&entry.request),
+                Outcome::Committed => _ = overlay.apply(&entry.request, None),
                 Outcome::Refused(refusal) => {
                     // A replay does not check funds.
                     overlay.mode = Mode::Execute;

@@ -149,13 +149,13 @@ impl Ledger {
             effects;
         let (mut details, mut opens_accounts) = (Vec::new(), false);
         let accounts = Vec::from_iter(accounts.rows().iter().enumerate().map(|(position, (name, slot))| {
-            let number = slot.now.and_then(|_| self.registry.number(name, slot.number));
+            let number = slot.now().and_then(|_| self.registry.number(name, slot.number()));
             if number.is_none() || slot.has_new_terms {
-                let (existed, after) = (number.is_some(), slot.now.filter(|_| slot.is_changed));
+                let (existed, after) = (number.is_some(), slot.now().filter(|_| slot.is_changed));
                 details.push(Detail { slot: position as u32, name: name.clone(), existed, after });
                 opens_accounts |= !existed && slot.is_changed;
             }
-            let balance = slot.now.map_or(0, |now| now.balance);
+            let balance = slot.now().map_or(0, |now| now.balance);
             AccountChange { balance, number, is_changed: slot.is_changed, keeps_salt: slot.keeps_salt }
         }));
         let opened = Vec::new();

@@ -1,6 +1,6 @@
 //! Routes a request to the code for its operation. Execution and replay both enter here, so they cannot disagree.
 
-use super::{Overlay, rules};
+use super::{Overlay, Parties, rules};
 use crate::asset::{ASSETS_KEY, Assets};
 use crate::day::Day;
 use crate::holds::Pending;
@@ -14,8 +14,9 @@ const DATE_AHEAD_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1_000;
 const RESERVED: &[u8] = b"raftbank/";
 
 impl Overlay<'_> {
-    /// Executes one request. A refused request changes nothing.
-    pub(super) fn apply(&mut self, request: &Request) -> Result<(), Refusal> {
+    /// Executes one request. A refused request changes nothing. `resolved` is from [`Overlay::resolve`].
+    #[inline]
+    pub(super) fn apply(&mut self, request: &Request, resolved: Option<Parties>) -> Result<(), Refusal> {
         if let Some(date) = request.date {
             // A mistyped year would hide the payment from all reports until then.
             if date > Day::of(self.time_ms.saturating_add(DATE_AHEAD_MS_MAX)) {
@@ -25,6 +26,13 @@ impl Overlay<'_> {
                 return Err(Refusal::PeriodClosed);
             }
         }
+        match (&request.operation, resolved) {
+            (Operation::Transfer { amount, .. }, Some(parties)) => self.transfer_between(parties, *amount),
+            _ => self.apply_by_name(request),
+        }
+    }
+
+    fn apply_by_name(&mut self, request: &Request) -> Result<(), Refusal> {
         match &request.operation {
             Operation::Open { account, asset, overdraft } => self.open(account, *asset, *overdraft),
             Operation::Overdraft { account, asset, overdraft } => self.set_overdraft(account, *asset, *overdraft),

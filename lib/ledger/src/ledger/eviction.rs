@@ -55,12 +55,23 @@ impl Ledger {
 
     /// True if memory and `fetched` together hold everything that these requests read.
     pub fn is_covered<'a>(&self, fetched: &Fetched, requests: impl Iterator<Item = &'a Request>) -> bool {
+        self.is_covered_by(fetched, &mut fetched.asked.iter(), requests)
+    }
+
+    /// [`Ledger::is_covered`] for the next requests of a batch. `asked` is the part of the lookup after the earlier ones.
+    pub(super) fn is_covered_by<'a>(
+        &self,
+        fetched: &Fetched,
+        asked: &mut std::slice::Iter<'_, RequestId>,
+        mut requests: impl Iterator<Item = &'a Request>,
+    ) -> bool {
         let Some(archived) = self.archived else { return true };
-        // Requests may have been dropped from the batch since the lookup, but not reordered.
-        let mut looked_up = fetched.asked.iter();
-        let (is_current, mut is_covered) = (rules::is_lookup_current(fetched, archived), true);
-        self.needed(requests, |id| is_covered = is_covered && is_current && looked_up.any(|other| other == id));
-        is_covered
+        let mut is_covered = rules::is_lookup_current(fetched, archived);
+        requests.all(|request| {
+            // Requests may have been dropped from the batch since the lookup, but not reordered.
+            self.needed(std::iter::once(request), |id| is_covered = is_covered && asked.any(|other| other == id));
+            is_covered
+        })
     }
 
     /// Records that the archive holds the blocks up to `height`, and drops their ids.

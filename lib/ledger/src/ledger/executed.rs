@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Backfill;
-use super::{Blame, BookedLine};
+use super::{Backfill, Blame, BookedLine, Slot};
 use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::asset::Assets;
@@ -13,6 +12,7 @@ use crate::controls::ControlChanges;
 use crate::hash::Hash;
 use crate::holds::HoldChanges;
 use crate::ids::IdRecord;
+use crate::index::KeyHasher;
 use crate::members::Members;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
@@ -63,6 +63,8 @@ pub struct Executed {
     /// Canonical bytes of the block's entries, each after its length. Empty if another node proposed the block.
     pub(super) body: Vec<u8>,
     pub(super) ids: Table<RequestId, IdRecord>,
+    /// Made the hashes in `ids` and in the table of accounts.
+    pub(super) hasher: KeyHasher,
     pub(super) tree: TreeUpdate,
     /// The result of each transaction, by its position in the block.
     pub(crate) results: Vec<(u32, TransactionResult)>,
@@ -98,25 +100,8 @@ impl Effects {
     /// The accounts that change, with their new state.
     pub fn changed(&self) -> impl Iterator<Item = (&Account, &Slot, AccountState)> {
         let changed = self.accounts.rows().iter().filter(|(_, slot)| slot.is_changed);
-        changed.filter_map(|(account, slot)| Some((account, slot, slot.now?)))
+        changed.filter_map(|(account, slot)| Some((account, slot, slot.now()?)))
     }
-}
-
-/// An account's entry in the overlay.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Slot {
-    /// The account's row number; `None` if it does not exist, or was opened by an uncommitted block.
-    pub number: Option<u32>,
-    /// The balance before the block; `None` if the account did not exist.
-    pub before: Option<Balance>,
-    /// The current state.
-    pub now: Option<AccountState>,
-    /// The block wrote to the account.
-    pub is_changed: bool,
-    /// The block changed the overdraft limit, so earlier debt may exceed it.
-    pub has_new_terms: bool,
-    /// The block is blinded and has no net effect on the account.
-    pub keeps_salt: bool,
 }
 
 /// The inputs to execution other than the batch and the state.
@@ -124,25 +109,21 @@ pub(crate) struct Slot {
 pub(crate) struct BlockContext {
     pub height: u64,
     pub time_ms: u64,
-    /// Seeds the overlay's hash tables. Clients cannot predict it.
-    pub seed: u64,
     /// Set for a blinded block.
     pub blinding_seed: Option<Seed>,
 }
 
 impl BlockContext {
-    /// Returns the context of the block that follows the one with this hash.
-    pub fn after(hash: &Hash, height: u64, time_ms: u64, salt: u64) -> Self {
-        // Uses the last bytes, because the proof of work zeroes the first.
-        let [.., a, b, c, d, e, f, g, h] = hash.0;
-        Self { height, time_ms, seed: u64::from_le_bytes([a, b, c, d, e, f, g, h]) ^ salt, blinding_seed: None }
+    /// The context in which a block was executed.
+    pub fn of(block: &Block) -> Self {
+        Self { height: block.header.height, time_ms: block.header.time_ms, blinding_seed: block.seed() }
     }
 }
 
 impl Executed {
     /// The accounts that change, with the balance before and the account after. In no particular order.
     pub fn accounts_changed(&self) -> impl Iterator<Item = (&Account, Option<Balance>, AccountState)> {
-        self.effects.changed().map(|(account, slot, after)| (account, slot.before, after))
+        self.effects.changed().map(|(account, slot, after)| (account, slot.before(), after))
     }
 
     /// Returns an account's held amount after the block, if the block changes it.
@@ -177,7 +158,7 @@ impl Executed {
 
     /// True if the block has the request with this id.
     pub fn includes(&self, id: &RequestId) -> bool {
-        self.ids.get(id).is_some()
+        self.ids.get(self.hasher.hash(id.as_str().as_bytes()), id).is_some()
     }
 
     /// Canonical bytes of the block with this header.
@@ -188,6 +169,7 @@ impl Executed {
         assert!(self.requests() == 0 || !self.body.is_empty(), "only the proposer has the encoded entries");
         let mut bytes = header.encode();
         self.blinding().iter().for_each(|blinding| blinding.encode_into(&mut bytes));
+        bytes.reserve_exact(self.body.len());
         bytes.extend_from_slice(&self.body);
         bytes
     }

@@ -22,7 +22,8 @@ pub(super) struct HoldUndo {
 pub(super) struct HoldOverlay<'a> {
     base: &'a Pendings,
     fetched: &'a Fetched,
-    parents: &'a [&'a Executed],
+    /// Only of the parents that change holds.
+    parents: Vec<&'a HoldChanges>,
     time_ms: u64,
     pub changes: HoldChanges,
 }
@@ -30,6 +31,8 @@ pub(super) struct HoldOverlay<'a> {
 impl<'a> HoldOverlay<'a> {
     /// Starts a block at `time_ms` by expiring the holds that are due.
     pub fn new(base: &'a Pendings, fetched: &'a Fetched, parents: &'a [&'a Executed], time_ms: u64) -> Self {
+        let parents = parents.iter().map(|parent| &parent.effects.holds);
+        let parents = parents.filter(|holds| !holds.rows.is_empty() || !holds.held.is_empty()).collect();
         let mut run = Self { base, fetched, parents, time_ms, changes: HoldChanges::default() };
         for (_, id) in run.due() {
             run.close(&id, PendingStatus::Expired, 0, None);
@@ -39,16 +42,17 @@ impl<'a> HoldOverlay<'a> {
 
     /// Returns up to [`EXPIRED_PER_BLOCK`] open holds whose deadline has passed, ordered by deadline and id.
     fn due(&self) -> Vec<(u64, RequestId)> {
-        // The newest version of each hold that an uncommitted block changed. An open one was also placed there.
-        let mut changed: BTreeMap<&RequestId, &Pending> = BTreeMap::new();
-        for executed in self.parents {
-            changed.extend(&executed.effects.holds.rows);
-        }
         let time = self.time_ms;
+        let is_changed_from =
+            |first: usize, id| self.parents[first..].iter().any(|parent| parent.rows.contains_key(id));
         let committed = self.base.deadlines().take_while(|(expires_ms, _)| *expires_ms <= time);
-        let committed = committed.filter(|(_, id)| !changed.contains_key(id)).take(EXPIRED_PER_BLOCK).cloned();
-        let uncommitted = changed.iter().filter(|(_, hold)| hold.is_open() && hold.expires_ms <= time);
-        let mut due: Vec<_> = committed.chain(uncommitted.map(|(id, hold)| (hold.expires_ms, (*id).clone()))).collect();
+        let mut due: Vec<_> =
+            committed.filter(|(_, id)| !is_changed_from(0, id)).take(EXPIRED_PER_BLOCK).cloned().collect();
+        for (position, parent) in self.parents.iter().enumerate() {
+            let placed = parent.rows.iter().filter(|(_, hold)| hold.is_open() && hold.expires_ms <= time);
+            let still_open = placed.filter(|(id, _)| !is_changed_from(position + 1, id));
+            due.extend(still_open.map(|(id, hold)| (hold.expires_ms, id.clone())));
+        }
         due.sort_unstable();
         due.truncate(EXPIRED_PER_BLOCK);
         due
@@ -56,7 +60,7 @@ impl<'a> HoldOverlay<'a> {
 
     /// A hold in any status.
     pub fn get(&self, id: &RequestId) -> Option<&Pending> {
-        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.holds.rows.get(id));
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.rows.get(id));
         let archived = || self.fetched.found.get(id)?.hold.as_ref();
         self.changes.rows.get(id).or_else(uncommitted).or_else(|| self.base.get(id)).or_else(archived)
     }
@@ -83,8 +87,9 @@ impl<'a> HoldOverlay<'a> {
     }
 
     /// Returns the sum of an account's open holds.
+    #[inline]
     pub fn held(&self, account: &Account) -> Balance {
-        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.effects.holds.held.get(account));
+        let uncommitted = || self.parents.iter().rev().find_map(|parent| parent.held.get(account));
         self.changes.held.get(account).or_else(uncommitted).copied().unwrap_or_else(|| self.base.held(account))
     }
 

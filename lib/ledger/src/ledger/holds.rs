@@ -1,7 +1,6 @@
 //! Places, posts and voids holds.
 
 use super::{Overlay, rules};
-use crate::amount::Balance;
 use crate::asset::Money;
 use crate::holds::{Pending, PendingStatus};
 use crate::names::RequestId;
@@ -21,7 +20,8 @@ impl Overlay<'_> {
         if four_eyes && not_by.is_none() {
             return Err(Refusal::SameAuthor);
         }
-        rules::check_transfer(self, &hold.from, &hold.to, hold.amount)?;
+        let parties = self.parties(&hold.from, &hold.to);
+        rules::check_transfer(self, parties, hold.amount)?;
         self.holds.open(id, Pending { not_by, ..hold });
         Ok(())
     }
@@ -40,12 +40,11 @@ impl Overlay<'_> {
             return Err(Refusal::ExceedsPending);
         }
         // An account with a hold cannot be closed, but the payee may have been.
-        let (from, to) = (self.slot(&hold.from), self.slot(&hold.to));
-        let payee = self.at(to).ok_or(Refusal::UnknownAccount)?;
+        let parties = self.parties(&hold.from, &hold.to);
+        let payee = self.at(parties.to).ok_or(Refusal::UnknownAccount)?;
         rules::check_capture(payee, self.is_frozen(&hold.from), amount)?;
         self.holds.close(id, PendingStatus::Posted, amount.amount.get(), Some(&by.id));
-        self.add(from, -Balance::from(amount));
-        self.add(to, amount.into());
+        self.pay(parties, amount);
         Ok(())
     }
 

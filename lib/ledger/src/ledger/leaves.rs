@@ -9,15 +9,16 @@
 
 use std::collections::BTreeMap;
 
+use super::resolve::uncommitted_state;
 use super::{Changes, Effects, Executed, Ledger, Slot, rules, value_key};
 use crate::account_state::AccountState;
 use crate::blinding::{Blinding, Salt, Seed};
-use crate::hash::Hash;
+use crate::hash::{Hash, Messages};
 use crate::holds::{Pending, pending_key};
 use crate::names::{Account, RequestId};
 use crate::refunds::{Returned, returned_key};
-use crate::registry::account_key;
-use crate::smt::{Leaf, LeafKind, Smt, TreeUpdate};
+use crate::registry::{account_key, account_key_parts};
+use crate::smt::{LEAVES_PER_PASS, Leaf, LeafKind, Smt, TreeUpdate};
 
 /// The number of state tree leaves that the backfill visits per block.
 pub const BACKFILL_PER_BLOCK: usize = 1_024;
@@ -63,14 +64,10 @@ impl Ledger {
             let uncommitted = parents.iter().rev().find_map(|parent| parent.effects.values.get(key));
             uncommitted.or_else(|| self.values.get(key)) != Some(value)
         });
-        for position in 0..effects.accounts.rows().len() {
-            let (account, slot) = &effects.accounts.rows()[position];
-            if slot.is_changed && slot.now.map(|now| now.balance) == slot.before {
-                let uncommitted = parents.iter().rev().find_map(|parent| {
-                    parent.effects.accounts.get(account).filter(|slot| slot.is_changed).and_then(|slot| slot.now)
-                });
-                effects.accounts.at_mut(position).keeps_salt =
-                    uncommitted.or_else(|| self.registry.accounts.get(account)) == slot.now;
+        for (hash, account, slot) in effects.accounts.rows_mut(0) {
+            if slot.is_changed && slot.now().map(|now| now.balance) == slot.before() {
+                let committed = || slot.number().map(|number| self.registry.accounts.at(number));
+                slot.keeps_salt = uncommitted_state(parents, hash, account).or_else(committed) == slot.now();
             }
         }
     }
@@ -101,19 +98,18 @@ impl Ledger {
             self.blind(effects, parents, height, Blinding { seed, cursor });
         }
         // The last change to a key wins, so these override the backfill.
-        let mut bytes = Vec::with_capacity(AccountState::BYTES_MAX);
-        changes.extend(effects.rewritten().map(|(account, _, after)| {
-            bytes.clear();
-            after.encode_into(&mut bytes);
-            leaf(account_key(account), Hash::of(&[&bytes]), seed)
-        }));
-        changes.extend(effects.values.iter().map(|(key, value)| leaf(value_key(key), Hash::of(&[value]), seed)));
-        changes.extend(effects.holds.rows.iter().map(|(id, hold)| match seed {
-            Some(_) if !hold.is_open() => Leaf::removed(pending_key(id)),
-            _ => hold_leaf(pending_key(id), hold, seed),
-        }));
-        let refunds = effects.refunds.iter();
-        changes.extend(refunds.map(|(id, total)| leaf(returned_key(id), Hash::of(&[&total.encode()]), seed)));
+        let (first, Effects { accounts, values, holds, refunds, .. }) = (changes.len(), &*effects);
+        changes.reserve_exact(accounts.rows().len() + values.len() + holds.rows.len() + refunds.len());
+        put_account_leaves(accounts.rows(), &mut changes);
+        changes.extend(values.iter().map(|(key, value)| leaf(value_key(key), Hash::of(&[value]), None)));
+        changes.extend(refunds.iter().map(|(id, total)| leaf(returned_key(id), Hash::of(&[&total.encode()]), None)));
+        let with_leaf = holds.rows.iter().filter(|(_, hold)| seed.is_none() || hold.is_open());
+        changes.extend(with_leaf.map(|(id, hold)| hold_leaf(pending_key(id), hold, None)));
+        if let Some(seed) = seed {
+            seed.blind_leaves(&mut changes[first..]);
+            let finished = holds.rows.iter().filter(|(_, hold)| !hold.is_open());
+            changes.extend(finished.map(|(id, _)| Leaf::removed(pending_key(id))));
+        }
         self.tree.plan(&uncommitted, changes)
     }
 
@@ -184,10 +180,19 @@ impl Ledger {
     }
 }
 
-impl Effects {
-    /// The accounts whose leaves the block replaces.
-    fn rewritten(&self) -> impl Iterator<Item = (&Account, &Slot, AccountState)> {
-        self.changed().filter(|(_, slot, _)| !slot.keeps_salt)
+/// Appends the unblinded leaves of the accounts whose leaves a block replaces.
+fn put_account_leaves(accounts: &[(Account, Slot)], leaves: &mut Vec<Leaf>) {
+    let capacity = accounts.len().min(LEAVES_PER_PASS);
+    let (mut keys, mut values) = (Vec::with_capacity(capacity), Vec::with_capacity(capacity));
+    let mut states = Messages::with_capacity(capacity, AccountState::BYTES_MAX);
+    for accounts in accounts.chunks(LEAVES_PER_PASS) {
+        let rewritten = || accounts.iter().filter(|(_, slot)| slot.is_changed && !slot.keeps_salt);
+        Hash::of_each(rewritten().map(|(account, _)| account_key_parts(account)), &mut keys);
+        for (_, slot) in rewritten() {
+            states.push(|out| slot.now().expect("an account that changed exists").encode_into(out));
+        }
+        states.hash_all(b"", &mut values);
+        leaves.extend(keys.drain(..).zip(values.drain(..)).map(Leaf::from));
     }
 }
 

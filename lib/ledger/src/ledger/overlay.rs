@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 
 use super::hold_overlay::HoldOverlay;
-use super::{BlockContext, BookedLine, Effects, Executed, Ledger, Slot, TransactionResult, rules};
+use super::{BlockContext, BookedLine, Effects, Executed, Ledger, Parties, Slot, TransactionResult, rules};
 use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::archive::Fetched;
-use crate::asset::Assets;
+use crate::asset::{Assets, Money};
 use crate::controls::ControlChanges;
 use crate::ids::IdRecord;
+use crate::index::ShortHash;
 use crate::members::Members;
 use crate::names::{Account, RequestId};
 use crate::refunds::Returned;
@@ -59,7 +60,11 @@ impl<'a> Overlay<'a> {
         requests: usize,
         mode: Mode,
     ) -> Self {
-        let BlockContext { height, time_ms, seed, .. } = context;
+        let BlockContext { height, time_ms, .. } = context;
+        let hasher = ledger.ids.hasher();
+        assert!(parents.iter().all(|parent| parent.hasher == hasher), "the parents were executed on this state");
+        // Enough for transfers between existing accounts, or for opening accounts.
+        let slots = (2 * requests).min(ledger.registry.accounts.len().max(requests));
         Self {
             ledger,
             fetched,
@@ -67,14 +72,14 @@ impl<'a> Overlay<'a> {
             mode,
             height,
             time_ms,
-            accounts: Table::new(seed, requests.saturating_mul(2).min(ledger.registry.accounts.len() + requests)),
+            accounts: Table::with_capacity(slots),
             lines: Vec::with_capacity(requests),
             values: BTreeMap::new(),
             members: None,
             assets: None,
             level: None,
             refunds: BTreeMap::new(),
-            ids: Table::new(seed, if mode == Mode::Execute { requests } else { 0 }),
+            ids: Table::with_capacity(if mode == Mode::Execute { requests } else { 0 }),
             holds: HoldOverlay::new(&ledger.registry.holds, fetched, parents, time_ms),
             hold_ids: BTreeMap::new(),
             controls: ControlChanges::default(),
@@ -107,52 +112,44 @@ impl<'a> Overlay<'a> {
     }
 }
 
-impl Overlay<'_> {
+impl<'a> Overlay<'a> {
     /// Looks up a request id in this block, the uncommitted blocks and the ledger.
     pub(super) fn record(&self, id: &RequestId) -> Option<&IdRecord> {
-        let uncommitted = || {
-            self.parents.iter().rev().find_map(|parent| parent.ids.get(id).or_else(|| parent.effects.hold_ids.get(id)))
-        };
-        rules::find_id(self.ids.get(id), || {
-            self.hold_ids.get(id).or_else(uncommitted).or_else(|| self.ledger.record(self.fetched, id))
+        self.record_hashed(self.ledger.ids.hash(id), id)
+    }
+
+    /// [`Overlay::record`] for an id that is already hashed.
+    #[inline]
+    pub(super) fn record_hashed(&self, hash: ShortHash, id: &RequestId) -> Option<&IdRecord> {
+        let in_parent = |parent: &&'a Executed| parent.ids.get(hash, id).or_else(|| parent.effects.hold_ids.get(id));
+        let uncommitted = || self.parents.iter().rev().find_map(in_parent);
+        rules::find_id(self.ids.get(hash, id), || {
+            self.hold_ids.get(id).or_else(uncommitted).or_else(|| self.ledger.record_hashed(self.fetched, hash, id))
         })
     }
 
-    /// Returns the account's slot, loading it from the layers below on first use.
-    pub(super) fn slot(&mut self, account: &Account) -> usize {
-        if let Some(position) = self.accounts.position(account) {
-            return position;
-        }
-        let uncommitted = self.parents.iter().rev().find_map(|parent| {
-            let slot = parent.effects.accounts.get(account)?;
-            slot.now.filter(|_| slot.is_changed)
-        });
-        let registry = &self.ledger.registry;
-        let number = registry.accounts.find(account);
-        let committed = || number.map(|number| registry.accounts.at(number));
-        let now = uncommitted.or_else(committed).or_else(|| registry.unused_world(account, self.assets()));
-        let before = now.map(|state| state.balance);
-        self.accounts.push(
-            account.clone(),
-            Slot { number, before, now, is_changed: false, has_new_terms: false, keeps_salt: false },
-        )
+    /// The name of the account in a slot.
+    #[inline]
+    pub(super) fn name(&self, slot: usize) -> &Account {
+        &self.accounts.rows()[slot].0
     }
 
+    #[inline]
     pub(super) fn at(&self, slot: usize) -> Option<AccountState> {
-        self.accounts.at(slot).now
+        self.accounts.at(slot).now()
     }
 
     pub(super) fn set(&mut self, slot: usize, state: AccountState) {
         let slot = self.accounts.at_mut(slot);
-        (slot.now, slot.is_changed) = (Some(state), true);
+        slot.put(state);
+        slot.is_changed = true;
     }
 
-    /// Adds `change` to a balance.
-    pub(super) fn add(&mut self, slot: usize, change: Balance) {
-        let slot = self.accounts.at_mut(slot);
-        let state = slot.now.as_mut().expect("the account was checked to exist");
-        state.balance += change;
-        slot.is_changed = true;
+    /// Moves money between two accounts that exist, without any check.
+    #[inline]
+    pub(super) fn pay(&mut self, Parties { from, to }: Parties, amount: Money) {
+        self.accounts.at_mut(from).add(-Balance::from(amount));
+        self.accounts.at_mut(to).add(amount.into());
     }
 
     /// Returns the assets, including those added by this block.

@@ -1,7 +1,6 @@
 //! Executes transfers, credits, debits and linked transfers.
 
-use super::{Overlay, rules};
-use crate::amount::Balance;
+use super::{Overlay, Parties, rules};
 use crate::asset::Money;
 use crate::names::Account;
 use crate::outcome::Refusal;
@@ -9,9 +8,14 @@ use crate::request::Leg;
 
 impl Overlay<'_> {
     pub(super) fn transfer(&mut self, from: &Account, to: &Account, amount: Money) -> Result<(), Refusal> {
-        let (from, to) = rules::check_transfer(self, from, to, amount)?;
-        self.add(from, -Balance::from(amount));
-        self.add(to, amount.into());
+        let parties = self.parties(from, to);
+        self.transfer_between(parties, amount)
+    }
+
+    #[inline]
+    pub(super) fn transfer_between(&mut self, parties: Parties, amount: Money) -> Result<(), Refusal> {
+        rules::check_transfer(self, parties, amount)?;
+        self.pay(parties, amount);
         Ok(())
     }
 
@@ -21,8 +25,9 @@ impl Overlay<'_> {
         if self.at(slot).is_some_and(|state| state.asset != amount.asset) {
             return Err(Refusal::AssetMismatch);
         }
-        let world = Account::world(amount.asset);
-        if is_credit { self.transfer(&world, account, amount) } else { self.transfer(account, &world, amount) }
+        let world = self.slot(&Account::world(amount.asset));
+        let (from, to) = if is_credit { (world, slot) } else { (slot, world) };
+        self.transfer_between(Parties { from, to }, amount)
     }
 
     /// Executes the legs in order, atomically.
@@ -36,11 +41,9 @@ impl Overlay<'_> {
     ) -> Result<(), Refusal> {
         let mut before = Vec::new();
         for (from, to, amount) in transfers {
-            for account in [from, to] {
-                let slot = self.slot(account);
-                before.push((slot, *self.accounts.at(slot)));
-            }
-            let Err(refusal) = self.transfer(from, to, amount) else { continue };
+            let parties = self.parties(from, to);
+            before.extend([parties.from, parties.to].map(|slot| (slot, *self.accounts.at(slot))));
+            let Err(refusal) = self.transfer_between(parties, amount) else { continue };
             rules::roll_back_legs(&mut self.accounts, &before);
             return Err(refusal);
         }

@@ -1,89 +1,97 @@
 //! Computes an update of the state tree without changing it.
 //!
 //! With many keys, nearly every node that an update reads is a cache miss. So it reads breadth-first: the loads at one
-//! depth are independent, and the CPU overlaps them.
+//! depth are independent, and the CPU overlaps them. So are the hashes, which are computed as a batch.
 
 use std::ops::Range;
-use std::sync::OnceLock;
 
-use super::tree::{Branch, EMPTY, Node, NodeRef, Space, Subtree, TreeUpdate, View};
-use super::{Leaf, LeafKind, bit, branch_hash, branch_parts, leaf_parts};
+use super::order::{ChangeRef, count_left, sorted_unique};
+use super::tree::{Branch, EMPTY, Node, NodeRef, Subtree};
+use super::update::{Child, NOT_WRITTEN, Origin, PlannedBranch, Space, TreeUpdate, View};
+use super::{LEAVES_PER_PASS, Leaf, LeafKind, bit, branch_hash, branch_parts, leaf_parts};
 use crate::hash::Hash;
 
 /// The usual depth of a tree of a hundred million keys.
 const DEPTHS: usize = 32;
+const NO_CHILD: Child = Child { subtree: EMPTY, origin: Origin::APPLIED };
 
-/// `changes` are sorted by key, with each key once.
-pub(super) fn plan(view: View<'_>, changes: &[Leaf]) -> TreeUpdate {
+/// The last change to a key wins.
+pub(super) fn plan(view: View<'_>, changes: Vec<Leaf>) -> TreeUpdate {
     let (mut plan, before) = (Plan::new(view, changes), view.root());
     let root = plan.run(before);
     plan.link_freed();
-    let Plan { branches, leaves, branch_space, leaf_space, .. } = plan;
+    let Plan { generation, branches, changes, leaf_numbers, branch_space, leaf_space, .. } = plan;
     TreeUpdate {
-        before: before.hash,
+        generation,
+        before: before.subtree.hash,
         root,
         branches,
-        leaves,
+        leaves: changes,
+        leaf_numbers,
         space: [branch_space, leaf_space],
-        positions: OnceLock::new(),
     }
 }
 
-/// A branch above changed keys.
-struct Item {
-    /// The range of changes below it.
-    changes: Range<usize>,
-    /// The parent item, and the side of it. Unused for the root.
-    parent: usize,
-    side: usize,
+/// A place in the tree with changed keys below it.
+#[derive(Clone, Copy)]
+struct Place {
+    /// Those changes, as a range of [`Plan::order`].
+    start: u32,
+    end: u32,
+    /// The position of its parent in [`Plan::branches`], and the side of it. Unused for the root.
+    parent: u32,
+    side: u8,
+    depth: u16,
 }
 
-/// A leaf or empty subtree at which the paths of changed keys end.
-struct Terminal {
-    old: Subtree,
-    changes: Range<usize>,
-    parent: usize,
-    side: usize,
-    depth: usize,
+impl Place {
+    fn changes(&self) -> Range<usize> {
+        self.start as usize..self.end as usize
+    }
 }
 
 /// An existing leaf.
 #[derive(Clone, Copy)]
-struct OldLeaf {
+struct OldLeaf<'a> {
     number: u32,
-    key: Hash,
-    hash: Hash,
+    key: &'a Hash,
+    child: Child,
 }
 
 /// An update that is being planned.
 struct Plan<'a> {
     view: View<'a>,
-    /// Sorted by key, each key once.
-    changes: &'a [Leaf],
+    generation: u32,
+    changes: Vec<Leaf>,
     /// The leaf hash of each change.
     hashes: Vec<Hash>,
-    branches: Vec<(u32, Branch)>,
-    leaves: Vec<(u32, Leaf)>,
+    /// The node number of each change.
+    leaf_numbers: Vec<u32>,
+    order: Vec<ChangeRef>,
+    branches: Vec<PlannedBranch>,
     branch_space: Space,
     leaf_space: Space,
     /// Positions in `branches` of the branches that collapse.
     freed_branches: Vec<usize>,
-    /// Numbers of the removed leaves.
-    freed_leaves: Vec<u32>,
+    /// Positions in `changes` of the removals of existing leaves.
+    freed_leaves: Vec<usize>,
 }
 
 impl<'a> Plan<'a> {
-    fn new(view: View<'a>, changes: &'a [Leaf]) -> Self {
+    fn new(view: View<'a>, changes: Vec<Leaf>) -> Self {
         let [branch_space, leaf_space] = view.space();
-        let leaves = Vec::with_capacity(changes.len());
         let mut hashes = Vec::with_capacity(changes.len());
         Hash::of_each(changes.iter().map(|leaf| leaf_parts(&leaf.key, &leaf.value)), &mut hashes);
+        // The paths of random keys part at the depth log2(changes), and end just below log2(leaves).
+        let own_branches = 2 + (leaf_space.length as usize / changes.len().max(1)).max(1).ilog2() as usize;
         Self {
             view,
-            changes,
+            generation: view.next_generation(),
             hashes,
-            branches: Vec::new(),
-            leaves,
+            leaf_numbers: vec![NOT_WRITTEN; changes.len()],
+            order: sorted_unique(&changes),
+            branches: Vec::with_capacity(((changes.len() + 1) * own_branches).min(branch_space.length as usize)),
+            changes,
             branch_space,
             leaf_space,
             freed_branches: Vec::new(),
@@ -92,167 +100,207 @@ impl<'a> Plan<'a> {
     }
 
     /// Returns the new root.
-    fn run(&mut self, root: Subtree) -> Subtree {
-        if self.changes.is_empty() {
+    fn run(&mut self, root: Child) -> Child {
+        if self.order.is_empty() {
             return root;
         }
-        let Node::Branch(number) = root.node_ref.node() else {
-            return self.grow(self.old(root), 0..self.changes.len(), 0);
+        let Node::Branch(number) = root.subtree.node_ref.node() else {
+            return self.grow(self.old(root), 0..self.order.len(), 0);
         };
-        self.branches.push((number, self.view.branch(number)));
-        let mut items = vec![Item { changes: 0..self.changes.len(), parent: 0, side: 0 }];
+        self.branches.push(self.view.branch(number, root.origin));
+        let mut places = Vec::with_capacity(self.branches.capacity());
+        places.push(Place { start: 0, end: self.order.len() as u32, parent: 0, side: 0, depth: 0 });
         let mut depths = Vec::with_capacity(DEPTHS);
-        let ends = self.descend(&mut items, &mut depths);
-        // Loads all leaves first, to overlap the cache misses.
-        let olds: Vec<Option<OldLeaf>> = ends.iter().map(|end| self.old(end.old)).collect();
-        for (Terminal { changes, parent, side, depth, .. }, old) in ends.into_iter().zip(olds) {
-            self.branches[parent].1[side] = self.grow(old, changes, depth);
+        let mut ends = self.descend(&mut places, &mut depths);
+        // This short loop also loads the leaves that the next one needs, with overlapping cache misses.
+        ends.retain(|end| !self.try_replace(end));
+        for end in ends {
+            let grown = self.grow(self.old(self.child_at(&end)), end.changes(), end.depth.into());
+            self.set_child_at(&end, grown);
         }
-        // Hashes bottom-up, one depth at a time.
-        let mut hashes = Vec::with_capacity(self.changes.len());
-        for Range { start, end } in depths.into_iter().skip(1).rev() {
-            hashes.clear();
-            let branches = self.branches[start..end].iter();
-            Hash::of_each(branches.map(|(_, [left, right])| branch_parts(&left.hash, &right.hash)), &mut hashes);
-            for (at, hash) in (start..end).zip(&hashes) {
-                let Item { parent, side, .. } = items[at];
-                self.branches[parent].1[side] = self.subtree(at, *hash);
+        let mut hashes = Vec::with_capacity(self.order.len().min(LEAVES_PER_PASS));
+        for depth in depths.into_iter().skip(1).rev() {
+            for start in depth.clone().step_by(LEAVES_PER_PASS) {
+                let branches = &self.branches[start..depth.end.min(start + LEAVES_PER_PASS)];
+                let sides = branches.iter().map(|branch| &branch.sides);
+                Hash::of_each(sides.map(|[left, right]| branch_parts(&left.hash, &right.hash)), &mut hashes);
+                for (at, hash) in (start..).zip(hashes.drain(..)) {
+                    let child = self.rehashed(at, hash);
+                    self.set_child_at(&places[at], child);
+                }
             }
         }
-        self.subtree(0, hash_of(&self.branches[0].1))
+        self.rehashed(0, hash_of(&self.branches[0].sides))
     }
 
-    /// Returns the subtree that replaces the existing branch at this position, given its new hash.
-    fn subtree(&mut self, at: usize, hash: Hash) -> Subtree {
-        let (number, branch) = &self.branches[at];
-        let collapsed = collapsed(branch).inspect(|_| self.freed_branches.push(at));
-        collapsed.unwrap_or_else(|| Subtree { hash, node_ref: NodeRef::branch(*number) })
-    }
-
-    /// Puts the freed nodes on the free lists. This comes last, so that an update writes no node twice.
-    fn link_freed(&mut self) {
-        for at in self.freed_branches.drain(..) {
-            let (number, [left, _]) = &mut self.branches[at];
-            left.hash = link(self.branch_space.free.replace(*number));
-        }
-        for number in self.freed_leaves.drain(..) {
-            self.leaves.push((number, Leaf::removed(link(self.leaf_space.free.replace(number)))));
-        }
-    }
-
-    /// Appends all branches above changed keys, breadth-first: `branches[n]` belongs to `items[n]`. Records the items
-    /// of each depth in `depths`, and returns where the paths end.
-    fn descend(&mut self, items: &mut Vec<Item>, depths: &mut Vec<Range<usize>>) -> Vec<Terminal> {
-        let mut ends = Vec::with_capacity(self.changes.len());
-        let mut numbers = Vec::new();
-        let (mut begin, mut depth) = (0, 0);
-        while begin < items.len() {
-            let end = items.len();
-            depths.push(begin..end);
-            for parent in begin..end {
-                let Range { start, end } = items[parent].changes;
-                let split = start + self.changes[start..end].partition_point(|leaf| !bit(&leaf.key, depth));
-                for (side, changes) in [start..split, split..end].into_iter().enumerate() {
-                    let old = self.branches[parent].1[side];
-                    match old.node_ref.node() {
-                        _ if changes.is_empty() => {}
-                        Node::Branch(number) => {
-                            numbers.push(number);
-                            items.push(Item { changes, parent, side });
-                        }
-                        Node::Leaf(_) | Node::Empty => {
-                            ends.push(Terminal { old, changes, parent, side, depth: depth + 1 })
-                        }
+    /// Appends all branches above changed keys, breadth-first: `branches[n]` is at `places[n]`. Records the range of
+    /// each depth in `depths`, and returns the leaves and empty subtrees at which the paths end.
+    fn descend(&mut self, places: &mut Vec<Place>, depths: &mut Vec<Range<usize>>) -> Vec<Place> {
+        let mut ends = Vec::with_capacity(self.order.len());
+        let mut level = 0..1;
+        while !level.is_empty() {
+            depths.push(level.clone());
+            for parent in level.clone() {
+                let place @ Place { start, end, depth, .. } = places[parent];
+                let split = start + count_left(&self.order[place.changes()], &self.changes, depth.into()) as u32;
+                for (side, start, end) in [(0, start, split), (1, split, end)] {
+                    if start < end {
+                        let is_branch = self.branches[parent].sides[usize::from(side)].node_ref.is_branch();
+                        let list = if is_branch { &mut *places } else { &mut ends };
+                        list.push(Place { start, end, parent: parent as u32, side, depth: depth + 1 });
                     }
                 }
             }
-            let view = self.view;
-            self.branches.extend(numbers.drain(..).map(|number| (number, view.branch(number))));
-            (begin, depth) = (end, depth + 1);
+            level = level.end..places.len();
+            for place in &places[level.clone()] {
+                let Child { subtree, origin } = self.child_at(place);
+                if let Node::Branch(number) = subtree.node_ref.node() {
+                    self.branches.push(self.view.branch(number, origin));
+                }
+            }
         }
         ends
     }
 
-    fn old(&self, subtree: Subtree) -> Option<OldLeaf> {
-        match subtree.node_ref.node() {
-            Node::Leaf(number) => Some(OldLeaf { number, key: self.view.leaf(number).key, hash: subtree.hash }),
+    #[inline]
+    fn child_at(&self, place: &Place) -> Child {
+        self.branches[place.parent as usize].child(place.side.into())
+    }
+
+    #[inline]
+    fn set_child_at(&mut self, place: &Place, child: Child) {
+        self.branches[place.parent as usize].set_child(place.side.into(), child);
+    }
+
+    /// Handles the common case of [`Plan::grow`]: the only change at this place is a new value for its leaf.
+    #[inline]
+    fn try_replace(&mut self, end: &Place) -> bool {
+        let (Some(old), [change]) = (self.old(self.child_at(end)), &self.order[end.changes()]) else { return false };
+        let at = change.position();
+        let is_replaced = self.changes[at].key == *old.key && self.changes[at].kind != LeafKind::Removed;
+        if is_replaced {
+            let leaf = self.leaf(old.number, at);
+            self.set_child_at(end, leaf);
+        }
+        is_replaced
+    }
+
+    /// Returns what replaces the existing branch at this position, given its new hash.
+    #[inline]
+    fn rehashed(&mut self, at: usize, hash: Hash) -> Child {
+        let branch = &self.branches[at];
+        if !self.freed_leaves.is_empty()
+            && let Some(side) = collapsed(&branch.sides)
+        {
+            self.freed_branches.push(at);
+            return branch.child(side);
+        }
+        Child { subtree: Subtree { hash, node_ref: NodeRef::branch(branch.number) }, origin: self.origin(at) }
+    }
+
+    /// Puts the freed nodes on the free lists. This comes last, so that an update writes no node twice.
+    fn link_freed(&mut self) {
+        for at in std::mem::take(&mut self.freed_branches) {
+            let freed = (self.branches[at].number, self.origin(at));
+            self.branches[at].sides[0].hash = link(self.branch_space.free.replace(freed));
+        }
+        for at in std::mem::take(&mut self.freed_leaves) {
+            let freed = (self.leaf_numbers[at], self.origin(at));
+            self.changes[at].key = link(self.leaf_space.free.replace(freed));
+        }
+    }
+
+    #[inline]
+    fn old(&self, child: Child) -> Option<OldLeaf<'a>> {
+        match child.subtree.node_ref.node() {
+            Node::Leaf(number) => Some(OldLeaf { number, key: &self.view.leaf(number, child.origin).key, child }),
             Node::Empty | Node::Branch(_) => None,
         }
     }
 
-    /// Builds the subtree at this depth from at most one existing leaf and these changes.
-    fn grow(&mut self, old: Option<OldLeaf>, changes: Range<usize>, depth: usize) -> Subtree {
-        match (old, changes.len()) {
-            (None, 0) => EMPTY,
-            (Some(old), 0) => Subtree { hash: old.hash, node_ref: NodeRef::leaf(old.number) },
-            (Some(old), 1) if old.key == self.changes[changes.start].key => {
-                if self.changes[changes.start].kind == LeafKind::Removed {
-                    self.freed_leaves.push(old.number);
-                    return EMPTY;
+    /// Builds the subtree at this depth from at most one existing leaf and this range of `order`.
+    fn grow(&mut self, old: Option<OldLeaf<'_>>, changes: Range<usize>, depth: usize) -> Child {
+        match (old, &self.order[changes.clone()]) {
+            (None, []) => NO_CHILD,
+            (Some(old), []) => old.child,
+            (Some(old), &[change]) if *old.key == self.changes[change.position()].key => {
+                let leaf = self.leaf(old.number, change.position());
+                if self.changes[change.position()].kind != LeafKind::Removed {
+                    return leaf;
                 }
-                self.leaf(old.number, changes.start)
+                self.freed_leaves.push(change.position());
+                NO_CHILD
             }
-            (None, 1) if self.changes[changes.start].kind == LeafKind::Removed => EMPTY,
-            (None, 1) => {
-                let number = self.leaf_space.take(|free| linked(self.view.leaf(free).key));
-                self.leaf(number, changes.start)
+            (None, [change]) if self.changes[change.position()].kind == LeafKind::Removed => NO_CHILD,
+            (None, &[change]) => {
+                let number = self.leaf_space.take(|free, origin| self.view.leaf(free, origin).key);
+                self.leaf(number, change.position())
             }
-            _ => {
+            (_, order) => {
                 let (old_left, old_right) = match old {
-                    Some(old) if bit(&old.key, depth) => (None, Some(old)),
+                    Some(old) if bit(old.key, depth) => (None, Some(old)),
                     left => (left, None),
                 };
-                let Range { start, end } = changes;
-                let split = start + self.changes[start..end].partition_point(|leaf| !bit(&leaf.key, depth));
-                let left = self.grow(old_left, start..split, depth + 1);
-                let right = self.grow(old_right, split..end, depth + 1);
-                let branch = [left, right];
-                if let Some(subtree) = collapsed(&branch) {
-                    return subtree;
+                let split = changes.start + count_left(order, &self.changes, depth);
+                let left = self.grow(old_left, changes.start..split, depth + 1);
+                let right = self.grow(old_right, split..changes.end, depth + 1);
+                let sides = [left.subtree, right.subtree];
+                if let Some(side) = collapsed(&sides) {
+                    return [left, right][side];
                 }
-                let number = self.branch_space.take(|free| linked(self.view.branch(free)[0].hash));
-                self.branches.push((number, branch));
-                Subtree { hash: hash_of(&branch), node_ref: NodeRef::branch(number) }
+                let number = self.branch_space.take(|free, origin| self.view.branch(free, origin).sides[0].hash);
+                let origin = self.origin(self.branches.len());
+                self.branches.push(PlannedBranch { number, sides, origins: [left.origin, right.origin] });
+                Child { subtree: Subtree { hash: hash_of(&sides), node_ref: NodeRef::branch(number) }, origin }
             }
         }
     }
 
-    fn leaf(&mut self, number: u32, change: usize) -> Subtree {
-        self.leaves.push((number, self.changes[change]));
-        Subtree { hash: self.hashes[change], node_ref: NodeRef::leaf(number) }
+    /// Writes the change at this position to the leaf with this number.
+    #[inline]
+    fn leaf(&mut self, number: u32, at: usize) -> Child {
+        self.leaf_numbers[at] = number;
+        Child { subtree: Subtree { hash: self.hashes[at], node_ref: NodeRef::leaf(number) }, origin: self.origin(at) }
+    }
+
+    #[inline]
+    fn origin(&self, position: usize) -> Origin {
+        Origin { generation: self.generation, position: position as u32 }
     }
 }
 
-/// Returns the replacement for a branch with fewer than two keys below it.
-fn collapsed([left, right]: &Branch) -> Option<Subtree> {
+/// Returns the side that replaces a branch with fewer than two keys below it.
+fn collapsed([left, right]: &Branch) -> Option<usize> {
     match (left.node_ref.node(), right.node_ref.node()) {
-        (Node::Empty, Node::Empty | Node::Leaf(_)) => Some(*right),
-        (Node::Leaf(_), Node::Empty) => Some(*left),
+        (Node::Empty, Node::Empty | Node::Leaf(_)) => Some(1),
+        (Node::Leaf(_), Node::Empty) => Some(0),
         _ => None,
     }
 }
 
 impl Space {
-    /// Allocates a node number. `next_free` reads the link in a free node.
-    fn take(&mut self, next_free: impl FnOnce(u32) -> Option<u32>) -> u32 {
-        let Some(number) = self.free else {
+    /// Allocates a node number. `link_in` reads the [`link`] in a free node.
+    fn take(&mut self, link_in: impl FnOnce(u32, Origin) -> Hash) -> u32 {
+        let Some((number, origin)) = self.free else {
             self.length += 1;
             return self.length - 1;
         };
-        self.free = next_free(number);
+        self.free = linked(link_in(number, origin));
         number
     }
 }
 
 /// A link of a free list, kept in a hash of the free node.
-fn link(next: Option<u32>) -> Hash {
+fn link(next: Option<(u32, Origin)>) -> Hash {
+    let (number, Origin { generation, position }) = next.unwrap_or((u32::MAX, Origin::APPLIED));
     let mut hash = Hash::ZERO;
-    hash.0[..4].copy_from_slice(&next.unwrap_or(u32::MAX).to_be_bytes());
+    hash.0[..12].copy_from_slice([number, generation, position].map(u32::to_be_bytes).as_flattened());
     hash
 }
 
-fn linked(Hash([a, b, c, d, ..]): Hash) -> Option<u32> {
-    Some(u32::from_be_bytes([a, b, c, d])).filter(|next| *next != u32::MAX)
+fn linked(hash: Hash) -> Option<(u32, Origin)> {
+    let [number, generation, position] = std::array::from_fn(|at| u32::from_be_bytes(hash.0.as_chunks().0[at]));
+    (number != u32::MAX).then_some((number, Origin { generation, position }))
 }
 
 fn hash_of([left, right]: &Branch) -> Hash {

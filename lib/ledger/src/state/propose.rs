@@ -57,8 +57,8 @@ impl State {
         };
         let parents: Vec<&Executed> = parents.iter().map(|(_, executed)| *executed).collect();
         rules::execute_at(time_ms, earliest_ms, |time_ms| {
-            let context = BlockContext::after(&previous, height + 1, time_ms, self.salt);
-            let context = BlockContext { blinding_seed: self.next_seed(&parents, &previous), ..context };
+            let blinding_seed = self.next_seed(&parents, &previous);
+            let context = BlockContext { height: height + 1, time_ms, blinding_seed };
             self.ledger.execute(context, fetched, &parents, batch, None)
         })
     }

@@ -61,7 +61,7 @@ impl Replay {
         let Self(state) = self;
         state.check_follows(&state.tip, &block.header)?;
         level::check(block, state.level())?;
-        Ok(Arc::new(state.ledger.replay(block, fetched, state.salt)))
+        Ok(Arc::new(state.ledger.replay(block, fetched)))
     }
 
     /// Takes the place of [`Replay::derive`] for a block that another copy of this state has committed with `delta`.
@@ -178,6 +178,6 @@ impl State {
     /// The causes of the refusals in the block that follows this state, as in [`Executed::blames`](crate::Executed).
     /// `fetched` holds the block's [`State::references`].
     pub fn blames(&self, block: &Block, fetched: &Fetched) -> Vec<(u32, Blame)> {
-        self.ledger.blames(block, fetched, self.salt)
+        self.ledger.blames(block, fetched)
     }
 }

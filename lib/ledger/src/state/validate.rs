@@ -67,8 +67,7 @@ impl State {
         if block.entries.iter().filter(|entry| entry.request.attestation().is_some()).count() > 1 {
             return Err(Violation::Attestations);
         }
-        let context = BlockContext::after(&tip.hash, tip.height + 1, header.time_ms, self.salt);
-        let context = BlockContext { blinding_seed: block.seed(), ..context };
+        let context = BlockContext::of(block);
         let requests = block.entries.iter().map(|entry| &entry.request);
         let executed = self.ledger.execute(context, fetched, &parents, requests, Some(header.transaction_root));
         compare(block, &executed)?;

@@ -13,7 +13,7 @@ use crate::holds::Pending;
 use crate::ids::{IdRecord, Ids};
 use crate::ledger::hold_overlay::HoldOverlay;
 use crate::ledger::transaction::Undo;
-use crate::ledger::{Decision, Executed, Overlay, Slot};
+use crate::ledger::{Decision, Executed, Overlay, Parties, Slot};
 use crate::names::{Account, Author, RequestId};
 use crate::outcome::{Outcome, Refusal};
 use crate::refunds::Returned;
@@ -23,20 +23,14 @@ use crate::totals::{Prefix, Totals};
 
 // Transfers.
 
-pub fn check_transfer(
-    overlay: &mut Overlay<'_>,
-    from: &Account,
-    to: &Account,
-    amount: Money,
-) -> Result<(usize, usize), Refusal> {
-    if planted!(RefusalByChance) && from != to {
-        let slot = overlay.slot(from);
-        let is_short = |payer: AccountState| payer.balance < amount.into() && !from.is_world();
-        if overlay.at(slot).is_some_and(|payer| planted!(RefusalByChance, flips) && is_short(payer)) {
+pub fn check_transfer(overlay: &Overlay<'_>, parties: Parties, amount: Money) -> Result<(), Refusal> {
+    if planted!(RefusalByChance) && parties.from != parties.to {
+        let is_short = |payer: AccountState| payer.balance < amount.into() && !overlay.name(parties.from).is_world();
+        if overlay.at(parties.from).is_some_and(|payer| planted!(RefusalByChance, flips) && is_short(payer)) {
             return Err(Refusal::InsufficientFunds);
         }
     }
-    plain::check_transfer(overlay, from, to, amount)
+    plain::check_transfer(overlay, parties, amount)
 }
 
 pub fn has_funds(overlay: &Overlay<'_>, from: &Account, mut payer: AccountState, amount: Money) -> bool {
@@ -113,11 +107,11 @@ pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
     plain::decide_repeat(&IdRecord { outcome, ..*record }, digest)
 }
 
-pub fn record_ids(ids: &mut Ids, used: Vec<(RequestId, IdRecord)>) {
-    let height = used.first().map_or(0, |(_, record)| record.height);
+pub fn record_ids(ids: &mut Ids, used: &Table<RequestId, IdRecord>) {
     plain::record_ids(ids, used);
+    let expired = used.rows().first().and_then(|(_, record)| record.height.checked_sub(8));
     if planted!(IdExpires) {
-        *ids = ids.sorted().into_iter().filter(|(_, record)| record.height + 8 > height).collect();
+        expired.into_iter().for_each(|height| ids.retain_above(height));
     }
 }
 

@@ -14,7 +14,7 @@ use crate::holds::{Pending, PendingStatus};
 use crate::ids::{IdRecord, Ids};
 use crate::ledger::hold_overlay::HoldOverlay;
 use crate::ledger::transaction::Undo;
-use crate::ledger::{BACKFILL_PER_BLOCK, Decision, Executed, Mode, Overlay, Slot};
+use crate::ledger::{BACKFILL_PER_BLOCK, Decision, Executed, Mode, Overlay, Parties, Slot};
 use crate::names::{Account, Author, RequestId};
 use crate::outcome::Refusal;
 use crate::refunds::Returned;
@@ -24,42 +24,35 @@ use crate::totals::{Prefix, Totals};
 
 // Transfers.
 
-/// Checks that `amount` can move between two accounts, and returns the slots of the payer and the payee.
+/// Checks that `amount` can move between two accounts.
 #[inline]
-pub fn check_transfer(
-    overlay: &mut Overlay<'_>,
-    from: &Account,
-    to: &Account,
-    amount: Money,
-) -> Result<(usize, usize), Refusal> {
+pub fn check_transfer(overlay: &Overlay<'_>, Parties { from, to }: Parties, amount: Money) -> Result<(), Refusal> {
     if from == to {
         return Err(Refusal::SameAccount);
     }
-    let from_slot = overlay.slot(from);
-    let payer = overlay.at(from_slot).ok_or(Refusal::UnknownAccount)?;
-    let to_slot = overlay.slot(to);
-    let payee = overlay.at(to_slot).ok_or(Refusal::UnknownAccount)?;
+    let payer = overlay.at(from).ok_or(Refusal::UnknownAccount)?;
+    let payee = overlay.at(to).ok_or(Refusal::UnknownAccount)?;
     if payer.is_closed() || payee.is_closed() {
         return Err(Refusal::AccountClosed);
     }
     if payer.asset != amount.asset || payee.asset != amount.asset {
         return Err(Refusal::AssetMismatch);
     }
-    if overlay.is_frozen(from) {
+    if overlay.is_frozen(overlay.name(from)) {
         return Err(Refusal::AccountFrozen);
     }
     // `bankctl diff` replays blocks that a node with a corrupt balance accepted.
     if overlay.mode == Mode::Replay {
-        return Ok((from_slot, to_slot));
+        return Ok(());
     }
     #[allow(unused_qualifications, reason = "the parent module selects the plain rule or its mutant")]
-    if !super::has_funds(overlay, from, payer, amount) {
+    if !super::has_funds(overlay, overlay.name(from), payer, amount) {
         return Err(Refusal::InsufficientFunds);
     }
     if payee.balance + Balance::from(amount) > BALANCE_MAX {
         return Err(Refusal::BalanceOverflow);
     }
-    Ok((from_slot, to_slot))
+    Ok(())
 }
 
 /// An account can spend its current balance plus its overdraft limit, less its open holds. `world` has no limit.
@@ -154,9 +147,9 @@ pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
 }
 
 /// The ids of a committed block never expire.
-pub fn record_ids(ids: &mut Ids, used: Vec<(RequestId, IdRecord)>) {
-    for (id, record) in used {
-        assert!(ids.insert(&id, record), "request ids are unique");
+pub fn record_ids(ids: &mut Ids, used: &Table<RequestId, IdRecord>) {
+    for (hash, (id, record)) in used.hashes().iter().zip(used.rows()) {
+        assert!(ids.insert_hashed(*hash, id, record.clone()), "request ids are unique");
     }
 }
 

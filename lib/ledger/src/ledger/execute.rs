@@ -1,0 +1,165 @@
+//! Executes a batch: decides each request, and collects the block's entries and roots.
+
+use std::borrow::Borrow;
+
+use super::{
+    Blame, BlockContext, Decision, Executed, Ledger, Mode, Overlay, Parties, REQUESTS_PER_PASS, TransactionResult,
+    rules,
+};
+use crate::archive::Fetched;
+use crate::block::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, put_entry, root_of_body};
+use crate::hash::Hash;
+use crate::ids::IdRecord;
+use crate::index::ShortHash;
+use crate::outcome::Outcome;
+use crate::request::{Operation, Request, Transaction};
+use crate::totals::{Attestation, Prefix};
+
+/// Enough for the entry of most transfers.
+const ENTRY_BYTES_USUAL: usize = 128;
+
+/// A batch that is being executed. The fields are those of [`Executed`].
+struct Execution<'a> {
+    overlay: Overlay<'a>,
+    /// `None` if another node proposed the block.
+    body: Option<Vec<u8>>,
+    blames: Vec<(u32, Blame)>,
+    results: Vec<(u32, TransactionResult)>,
+    attestation: Option<(u32, Box<Attestation>)>,
+}
+
+impl Ledger {
+    /// Executes a batch as the next block, on top of the uncommitted `parents` (oldest first). `root` is the
+    /// transaction root of a block that another node proposed; without it, the entries are encoded and hashed here.
+    pub fn execute<R: Borrow<Request>>(
+        &self,
+        context: BlockContext,
+        fetched: &Fetched,
+        parents: &[&Executed],
+        batch: impl IntoIterator<Item = R>,
+        root: Option<Hash>,
+    ) -> Executed {
+        let batch: Vec<R> = batch.into_iter().collect();
+        // The rest is not generic, so that it is compiled once, and in this crate.
+        self.execute_all(context, fetched, parents, &Vec::from_iter(batch.iter().map(Borrow::borrow)), root)
+    }
+
+    fn execute_all(
+        &self,
+        context: BlockContext,
+        fetched: &Fetched,
+        parents: &[&Executed],
+        batch: &[&Request],
+        root: Option<Hash>,
+    ) -> Executed {
+        let BlockContext { height, time_ms, blinding_seed, .. } = context;
+        let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
+        let mut execution = Execution {
+            overlay: Overlay::new(self, fetched, parents, context, capacity, Mode::Execute),
+            body: root.is_none().then(|| Vec::with_capacity(capacity.min(REQUESTS_PER_PASS) * ENTRY_BYTES_USUAL)),
+            blames: Vec::new(),
+            results: Vec::new(),
+            attestation: None,
+        };
+        let (mut decisions, mut asked) = (Vec::with_capacity(capacity), fetched.asked.iter());
+        let (mut hashes, mut resolved) = (Vec::new(), Vec::new());
+        for pass in batch.chunks(REQUESTS_PER_PASS) {
+            let requests = || pass.iter().copied();
+            hashes.clear();
+            hashes.extend(requests().map(|request| self.ids.hash(&request.id)));
+            // Loads the index for all of these ids at once, so that the cache misses overlap.
+            std::hint::black_box(hashes.iter().filter(|hash| self.ids.contains_hash(**hash)).count());
+            assert!(self.is_covered_by(fetched, &mut asked, requests()), "the batch was looked up first");
+            let digests = Request::digests(requests());
+            execution.overlay.resolve(requests(), &mut resolved);
+            for (at, request) in requests().enumerate() {
+                decisions.push(execution.decide(request, hashes[at], &digests[at], resolved[at]));
+            }
+            if let Some(body) = execution.body.as_mut().filter(|_| decisions.len() == REQUESTS_PER_PASS) {
+                // The requests of a batch tend to be alike.
+                body.reserve_exact((body.len() * (batch.len() / REQUESTS_PER_PASS) * 9 / 8).min(BLOCK_BYTES_MAX));
+            }
+        }
+        let Execution { overlay, body, blames, results, attestation } = execution;
+        let (body, (mut effects, ids)) = (body.unwrap_or_default(), overlay.finish());
+        let own_root = || root_of_body(blinding_seed, &body).expect("execution encoded these entries");
+        let backfills = blinding_seed.is_some() && self.backfill(parents).is_none_or(|before| before.cursor.is_some());
+        let tree = self.plan_tree(&mut effects, parents, height, blinding_seed);
+        Executed {
+            transaction_root: root.unwrap_or_else(own_root),
+            state_root: tree.root(),
+            body,
+            decisions,
+            blames,
+            height,
+            time_ms,
+            effects,
+            ids,
+            hasher: self.ids.hasher(),
+            tree,
+            results,
+            attestation,
+            backfills,
+        }
+    }
+}
+
+impl Execution<'_> {
+    /// Executes a request and adds it to the block, unless its id is taken. `hash` is that of the id.
+    #[inline]
+    fn decide(&mut self, request: &Request, hash: ShortHash, digest: &Hash, resolved: Option<Parties>) -> Decision {
+        if let Some(record) = self.overlay.record_hashed(hash, &request.id) {
+            return rules::decide_repeat(record, *digest);
+        }
+        let index = u32::try_from(self.overlay.ids.rows().len()).expect("batches are bounded");
+        let outcome = match self.overlay.apply(request, resolved) {
+            Ok(()) => Outcome::Committed,
+            Err(refusal) => {
+                self.blames.extend(self.overlay.blame(&request.operation, refusal).map(|blame| (index, blame)));
+                Outcome::Refused(refusal)
+            }
+        };
+        let completed = match &request.operation {
+            Operation::Transaction(transaction) => self.complete_transaction(index, request, transaction),
+            Operation::Attest(requested) => self.complete_attestation(index, request, &requested.prefix),
+            _ => None,
+        };
+        let recorded = completed.as_deref().unwrap_or(request);
+        self.overlay.book(index, recorded, outcome, resolved);
+        if let Some(body) = &mut self.body {
+            put_entry(body, recorded, outcome);
+        }
+        let record = IdRecord { height: self.overlay.height, index, digest: *digest, outcome };
+        self.overlay.ids.push(hash, request.id.clone(), record);
+        Decision::Included { index, outcome }
+    }
+
+    /// Keeps the result of the transaction that was just executed, and returns the request with it, as the block records
+    /// it. A block from another node has its results already.
+    #[cold]
+    fn complete_transaction(&mut self, index: u32, request: &Request, steps: &Transaction) -> Option<Box<Request>> {
+        let result = std::mem::take(&mut self.overlay.result);
+        let completed = self.body.is_some().then(|| {
+            let (effects, failure) = result.clone();
+            with_operation(request, Operation::Transaction(Box::new(Transaction { effects, failure, ..steps.clone() })))
+        });
+        self.results.push((index, result));
+        completed
+    }
+
+    /// Likewise for an attestation. It describes the state before the block, so its position within the block does not
+    /// matter.
+    #[cold]
+    fn complete_attestation(&mut self, index: u32, request: &Request, prefix: &Prefix) -> Option<Box<Request>> {
+        let Overlay { ledger, parents, height, .. } = self.overlay;
+        let totals = rules::attested_totals(&ledger.registry.accounts, parents, prefix);
+        let attestation = Box::new(Attestation { prefix: prefix.clone(), as_of: height.saturating_sub(1), totals });
+        let completed = self.body.is_some().then(|| with_operation(request, Operation::Attest(attestation.clone())));
+        self.attestation = Some((index, attestation));
+        completed
+    }
+}
+
+fn with_operation(request: &Request, operation: Operation) -> Box<Request> {
+    Box::new(Request { operation, ..request.clone() })
+}
