@@ -7,6 +7,9 @@ use raftbank_consensus::{NodeId, Role, Term};
 use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, RequestId};
 use raftbank_log::Batch;
 
+/// A list of actions keeps room for this many between steps. A burst does not hold its memory for good.
+pub(crate) const ACTIONS_KEPT: usize = 256;
+
 /// An effect for the runtime to perform. Actions must be performed in order.
 #[derive(Debug)]
 pub enum Action {
@@ -14,6 +17,8 @@ pub enum Action {
     Send {
         /// The peer.
         to: NodeId,
+        /// Further peers that get the same message.
+        also: Vec<NodeId>,
         /// An encoded [`Envelope`](crate::message::Envelope).
         payload: Vec<u8>,
         /// Whether this is a retransmission, for which another relay may be better.

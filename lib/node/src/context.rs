@@ -8,7 +8,7 @@ use raftbank_consensus::{Message, NodeId};
 use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberKey, MemberRole, Members, level_raised_by};
 use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 
-use crate::action::{Action, Notice};
+use crate::action::{ACTIONS_KEPT, Action, Notice};
 use crate::config::NodeConfig;
 use crate::event::Now;
 use crate::message::{Body, CallId, Envelope};
@@ -123,9 +123,12 @@ impl Context {
         self.more_follows
     }
 
-    pub fn take_actions(&mut self) -> Vec<Action> {
-        self.actions.append(&mut self.peer_responses);
-        std::mem::take(&mut self.actions)
+    /// Moves the actions of this step to the end of `actions`.
+    pub fn take_actions(&mut self, actions: &mut Vec<Action>) {
+        for taken in [&mut self.actions, &mut self.peer_responses] {
+            actions.append(taken);
+            taken.shrink_to(ACTIONS_KEPT);
+        }
     }
 
     pub fn config(&self) -> &NodeConfig {
@@ -232,18 +235,18 @@ impl Context {
         self.actions.push(action);
     }
 
-    fn frame(&mut self, to: NodeId, body: Body, again: bool) -> Action {
-        if self.is_tracing {
+    fn frame(&mut self, to: NodeId, also: Vec<NodeId>, body: Body, again: bool) -> Action {
+        for to in [&to].into_iter().chain(&also).filter(|_| self.is_tracing) {
             self.trace.push(WatchEvent::Message {
                 from: self.name(self.id()).to_owned(),
-                to: self.name(to).to_owned(),
+                to: self.name(*to).to_owned(),
                 time_ms: self.now.wall_ms,
                 kind: body.kind().to_owned(),
                 says: body.to_string(),
             });
         }
         let (incarnation, wall_ms) = (self.config.incarnation, self.now.wall_ms);
-        Action::Send { to, payload: Envelope { incarnation, wall_ms, body }.encode(), again }
+        Action::Send { to, also, payload: Envelope { incarnation, wall_ms, body }.encode(), again }
     }
 
     pub fn set_tracing(&mut self, enabled: bool) {
@@ -260,22 +263,34 @@ impl Context {
 
     /// `again` marks a retransmission.
     pub fn transmit(&mut self, to: NodeId, body: Body, again: bool) {
-        let frame = self.frame(to, body, again);
+        let frame = self.frame(to, Vec::new(), body, again);
         self.actions.push(frame);
     }
 
-    /// Sends a consensus message, tagged with the feature level needed to read it.
-    pub fn send_consensus(&mut self, to: NodeId, message: Message) {
-        let last = message.records().last().map_or(0, |record| record.index);
-        let newest = self.records_sent.entry(to).or_default();
-        let again = last > 0 && last <= *newest;
-        *newest = last.max(*newest);
-        // A level record that is not committed yet may be truncated, so it affects only the messages that carry it.
-        let raised = message.records().iter().filter_map(|record| level_raised_by(record.entry.as_ref()?));
-        let level = raised.fold(self.level, u32::max);
-        let body =
-            if rules::announces_level(level) { Body::ConsensusAt { level, message } } else { Body::Consensus(message) };
-        self.transmit(to, body, again);
+    /// Sends consensus messages, tagged with the feature level needed to read them. Records that go to several peers
+    /// are encoded once.
+    pub fn send_consensus(&mut self, messages: Vec<(NodeId, Message)>) {
+        let mut messages = messages.into_iter().peekable();
+        while let Some((to, message)) = messages.next() {
+            let last = message.records().last().map_or(0, |record| record.index);
+            let is_again = |peer: &NodeId| last > 0 && self.records_sent.get(peer).is_some_and(|sent| last <= *sent);
+            let again = is_again(&to);
+            let is_same = |(peer, next): &(NodeId, Message)| last > 0 && is_again(peer) == again && *next == message;
+            let also = Vec::from_iter(std::iter::from_fn(|| messages.next_if(is_same)).map(|(peer, _)| peer));
+            if last > 0 && !again {
+                self.records_sent.extend([&to].into_iter().chain(&also).map(|peer| (*peer, last)));
+            }
+            // A level record that is not committed yet may be truncated, so it affects only the messages that carry it.
+            let raised = message.records().iter().filter_map(|record| level_raised_by(record.entry.as_ref()?));
+            let level = raised.fold(self.level, u32::max);
+            let body = if rules::announces_level(level) {
+                Body::ConsensusAt { level, message }
+            } else {
+                Body::Consensus(message)
+            };
+            let frame = self.frame(to, also, body, again);
+            self.actions.push(frame);
+        }
     }
 
     pub fn send_beacon(&mut self, to: NodeId, height: u64) {
@@ -286,12 +301,12 @@ impl Context {
 
     /// Responds to a forwarded request. `None` means that this node is not the leader and did not execute this attempt.
     pub fn respond_to_peer(&mut self, to: NodeId, call: CallId, reply: Option<NodeReply>) {
-        let mut frame = self.frame(to, Body::Answer { call, reply }, false);
+        let mut frame = self.frame(to, Vec::new(), Body::Answer { call, reply }, false);
         if matches!(&frame, Action::Send { payload, .. } if payload.len() > RESPONSE_BYTES_MAX) {
             let message =
                 format!("the response exceeds {RESPONSE_BYTES_MAX} bytes; upgrade the client to read it in pages");
             let reply = Some(failed(FailKind::Internal, "reply_too_long", &message));
-            frame = self.frame(to, Body::Answer { call, reply }, false);
+            frame = self.frame(to, Vec::new(), Body::Answer { call, reply }, false);
         }
         self.peer_responses.push(frame);
     }

@@ -16,7 +16,7 @@ use raftbank_ledger::Header;
 use raftbank_log::Batch;
 use raftbank_proofs::encryption_key;
 
-use crate::action::{Action, Lookup, Notice};
+use crate::action::{ACTIONS_KEPT, Action, Lookup, Notice};
 use crate::event::{Event, LinkChange, Now};
 use crate::node::Node;
 
@@ -182,7 +182,7 @@ impl Driver {
     pub fn step(&mut self, node: &mut Node, mut now: impl FnMut() -> Now) {
         while let Some(event) = self.events.pop_front() {
             let more = !self.events.is_empty();
-            self.actions.extend(node.step_batched(now(), event, more));
+            node.step(now(), event, more, &mut self.actions);
         }
         self.update_peers(node, now());
     }
@@ -194,19 +194,22 @@ impl Driver {
         }
         let mut ended = None;
         let mut shared: BTreeMap<NodeId, Vec<Vec<u8>>> = BTreeMap::new();
-        for action in std::mem::take(&mut self.actions) {
+        let mut actions = std::mem::take(&mut self.actions);
+        for action in actions.drain(..) {
             match action {
-                Action::Send { to, payload, again } => {
-                    let pending = shared.entry(to).or_default();
-                    let bytes: usize = pending.iter().map(Vec::len).sum();
-                    if bytes + payload.len() > SHARED_BYTES_MAX {
-                        let before = std::mem::take(pending);
-                        self.send(to, before, false, ports);
+                Action::Send { to, also, payload, again } => {
+                    for to in [&to].into_iter().chain(&also) {
+                        let pending = shared.entry(*to).or_default();
+                        if pending.iter().map(Vec::len).sum::<usize>() + payload.len() > SHARED_BYTES_MAX {
+                            self.send_shared(*to, std::mem::take(pending), ports);
+                        }
                     }
                     if payload.len() > SHARED_BYTES_MAX {
-                        self.send(to, vec![payload], again, ports);
+                        let packed = pack(vec![payload]);
+                        [to].into_iter().chain(also).for_each(|to| self.send(to, &packed, again, ports));
                     } else {
-                        pending.push(payload);
+                        also.into_iter().for_each(|to| shared.entry(to).or_default().push(payload.clone()));
+                        shared.entry(to).or_default().push(payload);
                     }
                 }
                 Action::Persist { group, batch } => ports.persist(group, batch),
@@ -231,18 +234,22 @@ impl Driver {
                 }
             }
         }
-        shared.into_iter().for_each(|(to, messages)| self.send(to, messages, false, ports));
+        shared.into_iter().for_each(|(to, messages)| self.send_shared(to, messages, ports));
+        actions.shrink_to(ACTIONS_KEPT);
+        self.actions = actions;
         ended
     }
 
-    /// Sends messages in one frame.
-    fn send(&mut self, to: NodeId, messages: Vec<Vec<u8>>, again: bool, ports: &mut impl Ports) {
-        if messages.is_empty() {
-            return;
+    /// Sends small messages in one frame.
+    fn send_shared(&mut self, to: NodeId, messages: Vec<Vec<u8>>, ports: &mut impl Ports) {
+        if !messages.is_empty() {
+            self.send(to, &pack(messages), false, ports);
         }
-        let packed = pack(messages);
-        let sealed = self.channels.seal(to.0, &packed);
-        parts(&packed).into_iter().flatten().for_each(|message| ports.trace(to, message, sealed.as_deref()));
+    }
+
+    fn send(&mut self, to: NodeId, packed: &[u8], again: bool, ports: &mut impl Ports) {
+        let sealed = self.channels.seal(to.0, packed);
+        parts(packed).into_iter().flatten().for_each(|message| ports.trace(to, message, sealed.as_deref()));
         match sealed {
             Some(sealed) if again => ports.send_again(to, sealed),
             Some(sealed) => ports.send(to, sealed),
@@ -261,6 +268,8 @@ fn pack(messages: Vec<Vec<u8>>) -> Vec<u8> {
         lengths.extend_from_slice(&u16::try_from(message.len()).expect("it is small").to_be_bytes());
     }
     let more = u8::try_from(lengths.len() / 2).expect("they are few");
+    // Doubling the capacity would copy a whole block.
+    packed.reserve_exact(lengths.len() + 1);
     packed.append(&mut lengths);
     packed.push(more);
     packed

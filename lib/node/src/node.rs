@@ -117,7 +117,8 @@ impl Node {
         };
         node.handle_output(output);
         node.run_consensus();
-        let actions = node.cx.take_actions();
+        let mut actions = Vec::new();
+        node.cx.take_actions(&mut actions);
         (node, actions)
     }
 

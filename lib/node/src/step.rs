@@ -13,21 +13,16 @@ use crate::node::Node;
 use crate::rules;
 
 impl Node {
-    /// Handles one event and returns the resulting actions, in order.
-    pub fn step(&mut self, now: Now, event: Event) -> Vec<Action> {
-        self.step_batched(now, event, false)
-    }
-
-    /// Like [`Node::step`]. `more` promises another event before the actions are performed, so writes can wait to share
-    /// one block, and reads one barrier.
-    pub fn step_batched(&mut self, now: Now, event: Event, more: bool) -> Vec<Action> {
+    /// Handles one event and appends the resulting actions, in order. `more` promises another event before they are
+    /// performed, so writes can wait to share one block, and reads one barrier.
+    pub fn step(&mut self, now: Now, event: Event, more: bool, actions: &mut Vec<Action>) {
         let mut next = self.lookups.admit(event);
         while let Some(event) = next.filter(|_| !self.cx.has_stopped()) {
             self.cx.begin(now, more || self.lookups.has_deferred());
             self.handle_event(event);
             next = self.lookups.resume();
         }
-        self.cx.take_actions()
+        self.cx.take_actions(actions);
     }
 
     /// Returns whether the node is deferring all events until a lookup completes. The driver should then hold back what
@@ -158,9 +153,7 @@ impl Node {
     /// state.
     pub(crate) fn handle_output(&mut self, output: Output) {
         let Output { group, writes, eager, gated, loads, events } = output;
-        for (to, message) in eager {
-            self.cx.send_consensus(to, message);
-        }
+        self.cx.send_consensus(eager);
         for event in events {
             if self.cx.has_stopped() {
                 return;
@@ -262,9 +255,7 @@ impl Node {
     fn synced(&mut self, group: u64) {
         match self.writer.synced(group) {
             Some(SyncWaiter::Engine { group, gated }) => {
-                for (to, message) in gated {
-                    self.cx.send_consensus(to, message);
-                }
+                self.cx.send_consensus(gated);
                 self.inputs.push_back(Input::Synced(group));
             }
             Some(SyncWaiter::Peer { peer, incarnation }) => self.peers.incarnation_stored(peer, incarnation, &self.cx),

@@ -165,13 +165,13 @@ impl Node {
         self.inputs.push_back(Input::Propose { term, last_index, entry, members });
     }
 
-    /// Handles a block that consensus has refused because this node was deposed after building it. It is in no log.
+    /// Handles a block that consensus has refused because this node was deposed or removed. It is in no log.
     pub(crate) fn proposal_refused(&mut self) {
-        if self.leadership.is_serving() {
-            // A serving leader has the latest term and log, so it would be refused again. Avoid retrying in a loop.
+        if self.leadership.is_serving() && self.cx.is_voter(self.cx.id()) {
             self.cx.warn("consensus refused a block of the serving leader".to_owned());
-            self.leadership.stop_serving();
         }
+        // The next block would be refused too.
+        self.leadership.stop_serving();
         if let Some(proposal) = self.batcher.pipeline.take_refused() {
             self.route_again(&proposal.waiters);
         }

@@ -120,8 +120,9 @@ impl RequestTracker {
             return;
         };
         // The leader sees the writes of all nodes, but a later block may contain those that it counted as pending.
-        let pending = if leaders.height == height { leaders.pending } else { self.pending(account) };
-        let reply = account_details(state, account, pending, false);
+        let (account, pending) = (account.clone(), (leaders.height == height).then_some(leaders.pending));
+        let pending = pending.unwrap_or_else(|| self.pending(&account));
+        let reply = account_details(state, &account, pending, false);
         self.finish(ticket, reply, cx);
     }
 

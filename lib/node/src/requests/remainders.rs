@@ -73,7 +73,7 @@ impl RequestTracker {
         refund.reduced_to = remainder.filter(|_| reduced.is_some());
         let current = reduced.unwrap_or_else(|| refund.submitted.clone());
         let previous = std::mem::replace(request, current.clone());
-        self.add_pending(&previous, -1);
-        self.add_pending(&current, 1);
+        self.adjust_pending(ticket, &previous, -1);
+        self.adjust_pending(ticket, &current, 1);
     }
 }

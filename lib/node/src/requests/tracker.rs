@@ -55,8 +55,10 @@ pub(crate) struct RequestTracker {
     pub(super) remainders: usize,
     /// Unapplied writes whose clients want the resulting balances.
     awaiting_balances: BTreeSet<Ticket>,
-    /// The net effect of the single writes on each balance, where it is not zero.
+    /// The net effect of the single writes up to `counted` on each balance, where it is not zero. Later ones are added
+    /// when a balance is read, so writes cost nothing here while nobody reads.
     pending: BTreeMap<Account, Balance>,
+    counted: Ticket,
     last: Ticket,
     pub(super) retried_ms: u64,
 }
@@ -93,10 +95,8 @@ impl RequestTracker {
         self.remainders += usize::from(remainder.is_some());
         self.last += 1;
         let ticket = self.last;
-        match &kind {
-            RequestKind::Write { request, .. } => self.add_pending(request, 1),
-            RequestKind::Batch(_) => _ = self.batches.insert(ticket),
-            RequestKind::Read(_) => {}
+        if let RequestKind::Batch(_) = kind {
+            self.batches.insert(ticket);
         }
         let deadline_ms = cx.now_ms().saturating_add(u64::from(timeout_ms).min(TIMEOUT_MS_MAX));
         self.bytes += bytes;
@@ -286,7 +286,7 @@ impl RequestTracker {
         match &tracked.kind {
             RequestKind::Write { request, .. } => {
                 if let Some(request) = rules::pending_to_release(request) {
-                    self.add_pending(request, -1);
+                    self.adjust_pending(ticket, request, -1);
                 }
             }
             RequestKind::Batch(_) => _ = self.batches.remove(&ticket),
@@ -295,23 +295,36 @@ impl RequestTracker {
         Some(tracked)
     }
 
-    pub(super) fn add_pending(&mut self, request: &Request, sign: Balance) {
-        // A capture is not counted: its accounts are certain only once it has executed.
-        postings(&request.operation, None, |account, change| {
-            let entry = self.pending.entry(account.clone()).or_insert(0);
-            *entry += change * sign;
-            if *entry == 0 {
-                self.pending.remove(account);
-            }
-        });
+    /// Adds or subtracts the effect of a write, if its ticket is counted already.
+    pub(super) fn adjust_pending(&mut self, ticket: Ticket, request: &Request, sign: Balance) {
+        if ticket <= self.counted {
+            add_postings(&mut self.pending, request, sign);
+        }
     }
 
     /// Returns the net effect on a balance of the writes in flight at this node.
-    pub fn pending(&self, account: &Account) -> Balance {
+    pub fn pending(&mut self, account: &Account) -> Balance {
+        for (_, tracked) in self.all.range(self.counted + 1..) {
+            if let RequestKind::Write { request, .. } = &tracked.kind {
+                add_postings(&mut self.pending, request, 1);
+            }
+        }
+        self.counted = self.last;
         let in_batches = self.batches.iter().filter_map(|ticket| match &self.all.get(ticket)?.kind {
             RequestKind::Batch(batch) => Some(batch.pending(account)),
             RequestKind::Write { .. } | RequestKind::Read(_) => None,
         });
         in_batches.sum::<Balance>() + self.pending.get(account).copied().unwrap_or(0)
     }
+}
+
+fn add_postings(pending: &mut BTreeMap<Account, Balance>, request: &Request, sign: Balance) {
+    // A capture is not counted: its accounts are certain only once it has executed.
+    postings(&request.operation, None, |account, change| {
+        let entry = pending.entry(account.clone()).or_insert(0);
+        *entry += change * sign;
+        if *entry == 0 {
+            pending.remove(account);
+        }
+    });
 }

@@ -247,3 +247,22 @@ fn block_is_mined_while_its_parents_commit() {
     assert!(tokens.iter().all(|token| is_committed(&cluster.replies[leader][token])));
     cluster.assert_same_tips();
 }
+
+#[test]
+fn pending_amount_covers_the_writes_that_are_in_flight_at_each_read() {
+    let (mut cluster, leader) = Cluster::pipelined(3);
+    let pending = |cluster: &mut Cluster| {
+        let token = cluster.send(leader, NodeRequest::Balance { account: "alice".into(), local: true, timeout_ms: 10 });
+        let NodeReply::Balance(balance) = &cluster.replies[leader][&token] else { panic!("a balance") };
+        balance.pending
+    };
+    cluster.stall_followers(leader);
+    credits(&mut cluster, leader, 0..2);
+    assert_eq!([pending(&mut cluster), pending(&mut cluster)], [2, 2]);
+    credits(&mut cluster, leader, 2..3);
+    cluster.sync();
+    credits(&mut cluster, leader, 3..7);
+    assert_eq!(pending(&mut cluster), 4);
+    cluster.resume_all();
+    assert_eq!(pending(&mut cluster), 0);
+}

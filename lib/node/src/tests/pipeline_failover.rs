@@ -1,7 +1,7 @@
 //! Leaders that are deposed, leave or go wrong with several blocks in flight.
 
 use raftbank_consensus::{Entry, Record};
-use raftbank_ledger::{Header, pow};
+use raftbank_ledger::{Header, MemberChange, pow};
 
 use super::cluster::request;
 use super::pipeline::{credits, is_waiting, written};
@@ -104,6 +104,23 @@ fn transfer_and_shutdown_wait_for_all_blocks_in_flight() {
         assert_eq!((cluster.successors[old].len(), cluster.exits[old].is_some()), (1, shuts_down));
         assert_executed_once(&cluster, old, &tokens);
     }
+}
+
+#[test]
+fn block_that_consensus_refuses_goes_to_the_next_leader_with_those_queued_behind_it() {
+    // Once its removal commits, the leader hands over and accepts no proposal.
+    let (mut cluster, old) = Cluster::pipelined(3);
+    let at = (old + 1) % 3;
+    cluster.stall_followers(old);
+    let name = cluster.node(old).cx.config().name.clone();
+    let request = request("leave", Operation::Member(MemberChange::Remove { name })).encode();
+    cluster.send(old, NodeRequest::ChangeMembers { request, by: String::new(), force: false, timeout_ms: 3_000 });
+    let tokens = credits(&mut cluster, at, 0..150);
+    cluster.resume_all();
+    cluster.run_ms(1_000);
+    assert!(tokens.iter().all(|token| is_committed(&cluster.replies[at][token])));
+    assert_eq!((cluster.balance_at(at, "alice"), cluster.node(old).blocks_in_flight()), (Some(150), 0));
+    assert!(!cluster.warnings[old].iter().any(|text| text.contains("refused a block")), "that is expected here");
 }
 
 #[test]
