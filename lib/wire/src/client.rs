@@ -3,6 +3,8 @@
 //! Every failure tells whether the request can have had an effect: [`ClientError::not_sent`] is true only if no byte of
 //! it was, or ever will be, written to the socket.
 
+mod writer;
+
 use std::collections::HashMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -369,14 +371,15 @@ fn explain(error: &io::Error) -> String {
 
 /// The connection's task.
 async fn run_connection<R: Reply>(stream: UnixStream, shared: Arc<Shared<R>>) {
-    let (reader, mut writer) = match quiet::split(stream) {
+    let (reader, mut socket) = match quiet::split(stream) {
         Ok(halves) => halves,
         Err(error) => return shared.end(&error.to_string()),
     };
     let mut reader = BufReader::with_capacity(READ_BYTES, reader);
+    let is_shared = || shared.waiting().waiters.len() > 1;
     let reason = tokio::select! {
         reason = read(&mut reader, &shared) => reason,
-        written = shared.queue.write_to(&mut writer, STALL) => match written {
+        written = writer::write(&shared.queue, &mut socket, is_shared) => match written {
             Ok(()) => "the connection was closed".to_owned(),
             // The server may have sent a reason before closing the connection.
             Err(error) => match tokio::time::timeout(Duration::from_millis(100), read(&mut reader, &shared)).await {
