@@ -84,6 +84,9 @@ pub fn check_asset(stated: Option<&str>, asset: Asset) -> Result<(), ApiError> {
 /// # Errors
 /// `wrong_asset`.
 pub fn check_assets(stated: Option<&str>, operation: &Operation, hold: Option<&Pending>) -> Result<(), ApiError> {
+    if stated.is_none() {
+        return Ok(());
+    }
     if let Operation::Pending { amount, .. } = operation {
         return check_asset(stated, amount.asset);
     }

@@ -195,7 +195,11 @@ impl<Q: Question> Client<Q> {
 
     /// Returns the open connection, or a new one to the first daemon that responds.
     async fn connection(&self, limit: Duration) -> Result<Connection<Q>, ClientError> {
-        let connection = self.connected(limit).await?;
+        let connection = match self.endpoints.try_lock().ok().and_then(|endpoints| endpoints.open()) {
+            Some(connection) => connection,
+            // Boxed, so that connecting does not enlarge the future of every request.
+            None => Box::pin(self.connected(limit)).await?,
+        };
         if let Some(pace) = &self.pace {
             let patience = connection.patience().min(SUGGESTED_TIMEOUT_MAX);
             pace.store(u64::try_from(patience.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
@@ -208,8 +212,8 @@ impl<Q: Question> Client<Q> {
         let Ok(mut endpoints) = timeout_at(deadline, self.endpoints.lock()).await else {
             return Err(ClientError::NotSent(format!("no response within {limit:?}")));
         };
-        if let Some(connection) = endpoints.connection.as_ref().filter(|connection| !connection.is_closed()) {
-            return Ok(connection.clone());
+        if let Some(connection) = endpoints.open() {
+            return Ok(connection);
         }
         // Requests that wait for the connection share one attempt.
         if let Some((at, error)) = &endpoints.failed
@@ -245,14 +249,15 @@ impl<Q: Question> Client<Q> {
         let left = || self.timeout().saturating_sub(begun.elapsed());
         let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
         let (mut patient, mut failed) = (self.patient, None);
-        while !left().is_zero() {
-            match self.connection(left()).await {
+        while let Some(limit) = Some(left()).filter(|left| !left.is_zero()) {
+            match self.connection(limit).await {
                 Ok(connection) => {
                     patient = true;
-                    let share = left().min(self.timeout() / tries);
+                    let (left, timeout) = (left(), self.timeout());
+                    let share = left.min(timeout / tries);
                     request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
                     // The grace period lets a late "not executed" arrive; silence would leave the outcome unknown.
-                    let limit = left().min(share + self.timeout() / 10);
+                    let limit = left.min(share + timeout / 10);
                     match connection.call(&request, limit).await {
                         Ok(reply) => {
                             if retry.heard(Heard::of(&reply)) == Next::Done {
@@ -324,6 +329,10 @@ impl<Q: Question> Client<Q> {
 impl<Q: Question> Endpoints<Q> {
     fn shared(sockets: Vec<PathBuf>) -> Arc<Mutex<Self>> {
         Arc::new(Mutex::new(Self { sockets, connection: None, failed: None }))
+    }
+
+    fn open(&self) -> Option<Connection<Q>> {
+        self.connection.as_ref().filter(|connection| !connection.is_closed()).cloned()
     }
 
     /// Connects to the first daemon that responds. If none does, returns the first one's error, or else that one

@@ -12,7 +12,7 @@ use crate::{AccountAfter, NodeClient};
 impl NodeClient {
     /// Executes a request at most once per id, and returns its outcome.
     pub async fn write(&self, request: &Request) -> WriteResult {
-        self.write_encoded(request.encode()).await
+        self.write_encoded(encode(request)).await
     }
 
     /// [`NodeClient::write`] for a request that is already encoded.
@@ -24,7 +24,7 @@ impl NodeClient {
     /// Like [`NodeClient::write`], and also returns the accounts involved as of the block in which it committed. For a
     /// request that the chain already had, their current state.
     pub async fn write_with_balances(&self, request: &Request) -> Result<(Written, Vec<AccountAfter>), ApiError> {
-        let request = NodeRequest::WriteWithBalances { request: request.encode(), by: String::new(), timeout_ms: 0 };
+        let request = NodeRequest::WriteWithBalances { request: encode(request), by: String::new(), timeout_ms: 0 };
         with_balances(self.ask(request).await?)
     }
 
@@ -56,6 +56,13 @@ impl NodeClient {
         let reply = self.ask_until_settled(request, &mut retry).await.map_err(|error| retry.objection(error))?;
         answer!(reply, NodeReply::Written(written) => written)
     }
+}
+
+/// Allocates once for a typical request.
+fn encode(request: &Request) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(256);
+    request.encode_into(&mut bytes);
+    bytes
 }
 
 pub(super) fn with_balances(reply: NodeReply) -> Result<(Written, Vec<AccountAfter>), ApiError> {
