@@ -42,7 +42,18 @@ impl KnownAssets {
         if self.whole_units.load(Ordering::Relaxed) {
             return Ok(AssetsOf(None));
         }
-        let (mut found, mut unknown) = self.cached(pairs);
+        match self.cached(pairs) {
+            (found, unknown) if unknown.is_empty() => Ok(AssetsOf(Some(found))),
+            // Boxed, so that the rare path does not enlarge the future of every payment.
+            (found, unknown) => Box::pin(self.fetch(found, unknown)).await,
+        }
+    }
+
+    async fn fetch(
+        &self,
+        mut found: HashMap<Account, Asset>,
+        mut unknown: Vec<[Account; 2]>,
+    ) -> Result<AssetsOf, ApiError> {
         for is_second_try in [false, true] {
             if unknown.is_empty() {
                 break;

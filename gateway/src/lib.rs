@@ -3,7 +3,7 @@
 //! Modules depend only on their own layer and those below it:
 //!
 //! 1. Process: [`program`] starts and stops the gateway, and [`listen`] accepts connections.
-//! 2. [`router`] mounts the handlers and adds middleware.
+//! 2. [`router`] mounts the handlers, and measures their responses.
 //! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests, and
 //!    [`streaming`] sends their long responses.
 //! 4. Shared state: [`app`] holds [`tokens`], [`tokens_file`], [`limits`], [`assets`], [`events`] and [`metrics`];

@@ -1,17 +1,19 @@
 //! Accepts connections, with or without TLS, within the connection limits and timeouts.
 
+mod repoll;
+
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::Body;
+use futures_util::FutureExt;
+use hyper::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rustix::net::sockopt::{set_socket_linger, set_tcp_user_timeout};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -20,10 +22,9 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tower_service::Service;
 
 use crate::app::App;
-use crate::caller::Peer;
+use crate::router::Routes;
 
 /// The timeout of a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,7 +43,8 @@ pub type Tls = watch::Receiver<Option<Arc<ServerConfig>>>;
 
 /// Accepts and serves connections until it is dropped. Open connections close once `app.stopping` is set and their
 /// current response is sent.
-pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, router: Router) {
+pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, routes: Routes) {
+    let routes = Arc::new(routes);
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -57,10 +59,10 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, router: Route
             tracing::warn!(peer = %peer.ip(), "connection rejected: too many open connections");
             continue;
         };
-        let (router, tls, stopping) = (router.clone(), tls.borrow().clone(), app.stopping.subscribe());
+        let (routes, tls, stopping) = (Arc::clone(&routes), tls.borrow().clone(), app.stopping.subscribe());
         tokio::spawn(async move {
             let _permit = permit;
-            serve_connection(stream, peer, tls, router, stopping).await;
+            serve_connection(stream, peer, tls, &routes, stopping).await;
         });
     }
 }
@@ -69,7 +71,7 @@ async fn serve_connection(
     mut stream: TcpStream,
     peer: SocketAddr,
     tls: Option<Arc<ServerConfig>>,
-    router: Router,
+    routes: &Routes,
     stopping: watch::Receiver<bool>,
 ) {
     // Responses are written whole or in large chunks, so there is nothing to coalesce.
@@ -80,9 +82,9 @@ async fn serve_connection(
     // reset tells that it was cut off, so that is the default: it also holds if this process is killed.
     let _ = set_socket_linger(&stream, Some(Duration::ZERO));
     let ended = match tls {
-        None => serve_http(&mut stream, peer, router, stopping).await,
+        None => serve_http(&mut stream, peer, routes, stopping).await,
         Some(config) => match timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(config).accept(&mut stream)).await {
-            Ok(Ok(stream)) => serve_http(stream, peer, router, stopping).await,
+            Ok(Ok(stream)) => serve_http(stream, peer, routes, stopping).await,
             Ok(Err(error)) => {
                 tracing::debug!(%peer, "TLS handshake failed: {error}");
                 Ok(())
@@ -106,13 +108,11 @@ async fn serve_connection(
 async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     peer: SocketAddr,
-    router: Router,
+    routes: &Routes,
     mut stopping: watch::Receiver<bool>,
 ) -> hyper::Result<()> {
     let service = service_fn(move |request: Request<Incoming>| {
-        let (mut router, mut request) = (router.clone(), request.map(Body::new));
-        request.extensions_mut().insert(Peer(peer.ip()));
-        async move { Ok::<Response<Body>, Infallible>(router.call(request).await.unwrap_or_else(|never| match never {})) }
+        routes.respond(request.map(Body::new), peer.ip()).map(Ok::<_, Infallible>)
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -122,7 +122,7 @@ async fn serve_http(
     let mut connection = pin!(connection);
     let shutdown = async { _ = stopping.wait_for(|stopping| *stopping).await };
     tokio::select! {
-        ended = &mut connection => ended,
+        ended = repoll::run(connection.as_mut()) => ended,
         () = shutdown => {
             connection.as_mut().graceful_shutdown();
             connection.await

@@ -17,7 +17,7 @@ use crate::args::{Args, Command, TokenCommand};
 use crate::config::{self, Config};
 use crate::leader;
 use crate::listen::{self, Tls};
-use crate::router::router;
+use crate::router::Routes;
 use crate::tls::Identity;
 use crate::tokens::{self, Tokens};
 use crate::witness::{self, Setup};
@@ -137,7 +137,7 @@ impl Gateway {
         notify::ready(&format!("serving {scheme}://{address}"));
         tokio::select! {
             () = self.until_stopped(&mut signals) => {}
-            () = listen::serve(Arc::clone(&self.app), listener, tls, router(&self.app)) => {}
+            () = listen::serve(Arc::clone(&self.app), listener, tls, Routes::new(&self.app)) => {}
             () = self.poll_tokens() => {}
             () = self.app.events.follow() => {}
             () = self.app.witnesses.submit(&self.app.client, &self.app.metrics.witnesses) => {}

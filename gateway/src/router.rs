@@ -1,49 +1,67 @@
-//! Mounts the API, the web UI and the monitoring endpoints, and wraps them in middleware.
+//! Mounts the API, the web UI and the monitoring endpoints, and does what all their requests have in common.
 
+use std::net::IpAddr;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::Router;
+use axum::extract::Request;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderValue, StatusCode};
-use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use tower_http::catch_panic::CatchPanicLayer;
-use tower_http::set_header::SetResponseHeaderLayer;
+use futures_util::FutureExt;
+use tower_service::Service;
 
 use crate::app::App;
+use crate::caller::Peer;
 use crate::monitoring::OperationIds;
 use crate::problem::Problem;
 use crate::{api, monitoring, ui};
 
 /// Every route that the gateway serves.
-pub fn router(app: &Arc<App>) -> Router {
-    let (routes, description) = api::routes().split_for_parts();
-    let operation_ids = OperationIds::of(&description);
-    let document: Arc<str> = api::openapi_json().into();
-    let no_store = SetResponseHeaderLayer::if_not_present(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    let no_sniff = SetResponseHeaderLayer::if_not_present(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    routes
-        .route("/openapi.json", get(async move || ([(CONTENT_TYPE, "application/json")], document.to_string())))
-        .merge(monitoring::router())
-        .merge(ui::router())
-        .fallback(async || Problem::new(StatusCode::NOT_FOUND, "not_found", "no such route; see /openapi.json"))
-        .method_not_allowed_fallback(async || {
-            let why = "this route does not support that HTTP method; see /openapi.json";
-            Problem::new(StatusCode::METHOD_NOT_ALLOWED, "wrong_method", why)
-        })
-        // Outermost first. Separate `layer` calls would cost every request one allocation each.
-        .layer((
-            from_fn_with_state((Arc::clone(app), operation_ids), monitoring::measure),
-            CatchPanicLayer::custom(panicked),
-            no_sniff,
-            no_store,
-        ))
-        .with_state(Arc::clone(app))
+#[derive(Debug)]
+pub struct Routes {
+    app: Arc<App>,
+    router: Router,
+    operation_ids: OperationIds,
+}
+
+impl Routes {
+    /// Mounts the routes.
+    pub fn new(app: &Arc<App>) -> Self {
+        let (routes, description) = api::routes().split_for_parts();
+        let document: Arc<str> = api::openapi_json().into();
+        let router = routes
+            .route("/openapi.json", get(async move || ([(CONTENT_TYPE, "application/json")], document.to_string())))
+            .merge(monitoring::router())
+            .merge(ui::router())
+            .fallback(async || Problem::new(StatusCode::NOT_FOUND, "not_found", "no such route; see /openapi.json"))
+            .method_not_allowed_fallback(async || {
+                let why = "this route does not support that HTTP method; see /openapi.json";
+                Problem::new(StatusCode::METHOD_NOT_ALLOWED, "wrong_method", why)
+            })
+            .with_state(Arc::clone(app));
+        Self { app: Arc::clone(app), router, operation_ids: OperationIds::of(&description) }
+    }
+
+    /// Runs a request's handler, adds the default headers, and counts and times the response. As layers of the router,
+    /// these steps would box and clone the handler for each request.
+    pub async fn respond(&self, mut request: Request, peer: IpAddr) -> Response {
+        let (start, verb) = (Instant::now(), self.operation_ids.find(request.method(), request.uri().path()));
+        request.extensions_mut().insert(Peer(peer));
+        let handling = AssertUnwindSafe(self.router.clone().call(request)).catch_unwind();
+        let Ok(mut response) = handling.await.unwrap_or_else(|_| Ok(panicked()));
+        response.headers_mut().entry(CACHE_CONTROL).or_insert(const { HeaderValue::from_static("no-store") });
+        response.headers_mut().entry(X_CONTENT_TYPE_OPTIONS).or_insert(const { HeaderValue::from_static("nosniff") });
+        self.app.metrics.response(verb.cloned(), response.status().as_u16(), start.elapsed());
+        response
+    }
 }
 
 /// A panic fails its own request and no other.
-fn panicked(_: Box<dyn std::any::Any + Send>) -> Response {
+fn panicked() -> Response {
     tracing::error!("a request handler panicked; this is a bug, and the preceding lines show where");
     Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", "internal error in the gateway; see its log")
         .into_response()
@@ -52,16 +70,12 @@ fn panicked(_: Box<dyn std::any::Any + Send>) -> Response {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use std::net::IpAddr;
     use std::path::Path;
 
     use axum::body::{Body, to_bytes};
-    use axum::extract::Request;
     use raftbank_service::config::Settings;
-    use tower_service::Service;
 
     use super::*;
-    use crate::caller::Peer;
     use crate::config::Config;
     use crate::tokens::Tokens;
 
@@ -72,9 +86,8 @@ mod tests {
     }
 
     async fn fetch(app: &Arc<App>, path: &str, peer: &str) -> (StatusCode, String) {
-        let mut request = Request::get(path).body(Body::empty()).unwrap();
-        request.extensions_mut().insert(Peer(peer.parse::<IpAddr>().unwrap()));
-        let response = router(app).call(request).await.unwrap();
+        let request = Request::get(path).body(Body::empty()).unwrap();
+        let response = Routes::new(app).respond(request, peer.parse().unwrap()).await;
         let status = response.status();
         (status, String::from_utf8(to_bytes(response.into_body(), 1 << 20).await.unwrap().to_vec()).unwrap())
     }
@@ -87,6 +100,25 @@ mod tests {
             assert_eq!(status.is_success(), allowed, "{peer}: {text}");
             assert_eq!(text.contains("raftbank_node_up{socket=\"/nowhere/n1.sock\"} 0.0\n"), allowed, "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn panic_fails_its_request_and_default_headers_do_not_override() {
+        async fn buggy() -> Response {
+            panic!("a bug")
+        }
+        let app = app();
+        let cached = get(async || ([(CACHE_CONTROL, "max-age=1")], ""));
+        let router = Router::new().route("/bug", get(buggy)).route("/cached", cached);
+        let routes = Routes { router, ..Routes::new(&app) };
+        for (path, status, cache) in [("/bug", 500, "no-store"), ("/cached", 200, "max-age=1")] {
+            let response = routes.respond(Request::get(path).body(Body::empty()).unwrap(), [10, 0, 0, 1].into()).await;
+            assert_eq!(response.status(), status);
+            assert_eq!(response.headers()[CACHE_CONTROL], cache);
+            assert_eq!(response.headers()[X_CONTENT_TYPE_OPTIONS], "nosniff");
+        }
+        let (_, text) = fetch(&app, "/metrics", "127.0.0.1").await;
+        assert!(text.contains("raftbank_http_answers_total{outcome=\"failed\"} 1\n"), "{text}");
     }
 
     #[tokio::test]

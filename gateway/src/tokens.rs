@@ -149,7 +149,9 @@ impl Tokens {
 
     /// Whether this token is still valid, with the same rights.
     pub fn have(&self, token: &Token) -> bool {
-        !token.has_expired() && self.by_sha256.get(&token.sha256).is_some_and(|now| **now == *token)
+        // The address spares each row of a batch a comparison of all scopes.
+        let is_same = |now: &Arc<Token>| std::ptr::eq(&**now, token) || **now == *token;
+        !token.has_expired() && self.by_sha256.get(&token.sha256).is_some_and(is_same)
     }
 
     /// Checks that the token may use this id now.

@@ -1,21 +1,22 @@
 //! Batches: independent transfers, each with its own id and outcome.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::extract::{self, FromRequest, State};
+use axum::extract::{self, State};
 use axum::response::Response;
-use raftbank_client::api::{FailKind, Many, WriteOutcome, WriteResult, Written};
+use raftbank_client::api::{FailKind, Many, WriteOutcome, WriteResult};
 use raftbank_client::bodies::{NewMetadata, WrittenBody, null_as_default};
 use raftbank_client::ledger::{Leg, Operation, Request, STEPS_MAX, Step, Transaction};
-use raftbank_client::{ApiError, Culprit, Decided, request_id};
+use raftbank_client::{ApiError, Culprit, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Body, BodyLimit, day};
-use super::json::json;
+use super::input::{Amount, Whole, day};
+use super::json::{self, json};
 use super::query::Mode;
 use super::responses::{DryRunParam, Problems};
 use super::write::{self, Write};
@@ -28,6 +29,8 @@ use crate::problem::Problem;
 const BATCH_MAX: usize = 8_192;
 /// The maximum size of a batch's body, in bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
+/// The size of a typical result as JSON, in bytes.
+const RESULT_BYTES: usize = 128;
 
 /// The route of batches.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -37,16 +40,19 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 /// One transfer of a batch.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Row {
+pub struct Row<'a> {
     /// The transfer's idempotency key.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
-    pub id: String,
+    #[serde(borrow)]
+    pub id: Cow<'a, str>,
     /// The account to debit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
-    pub from: String,
+    #[serde(borrow)]
+    pub from: Cow<'a, str>,
     /// The account to credit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
-    pub to: String,
+    #[serde(borrow)]
+    pub to: Cow<'a, str>,
     /// The amount.
     pub amount: Amount,
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
@@ -66,10 +72,11 @@ pub struct Row {
 /// Independent transfers, each with its own outcome.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Batch {
+pub struct Batch<'a> {
     /// The transfers, in execution order.
     #[schema(min_items = 1, max_items = 8192)]
-    pub transfers: Vec<Row>,
+    #[serde(borrow)]
+    pub transfers: Vec<Row<'a>>,
 }
 
 /// The outcomes of a batch.
@@ -93,60 +100,75 @@ pub enum RowResult {
 ///
 /// Each transfer has its own idempotency key and outcome. A 503 or 504 applies to the whole batch: resend it unchanged.
 /// A dry run takes up to 128 transfers, and needs feature level 2.
-#[utoipa::path(post, path = "/v1/transfers/batch", tag = "payments", request_body = Batch, params(DryRunParam),
+#[utoipa::path(post, path = "/v1/transfers/batch", tag = "payments", request_body = Batch<'_>, params(DryRunParam),
     responses((status = 200, description = "The outcome of each transfer.", body = Results), Problems))]
 async fn batch(
     State(app): State<Arc<App>>,
     caller: Caller,
     mode: Mode,
-    mut body: extract::Request,
+    request: extract::Request,
 ) -> Result<Response, Problem> {
     // Acquire the permit before buffering the body.
     let permit = caller.large()?;
-    body.extensions_mut().insert(BodyLimit(BATCH_BYTES_MAX));
-    let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
+    let body = Whole::read(request.into_body(), BATCH_BYTES_MAX).await?;
+    let Batch { transfers: rows } = body.json()?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
         let why = format!("a batch must have 1 to {BATCH_MAX} transfers, but this one has {}", rows.len());
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
     let assets = app.assets.of(rows.iter().map(|row| [&*row.from, &*row.to])).await?;
-    let requests: Vec<_> = rows.iter().map(|row| row.request(&assets, &caller)).collect();
     if mode == Mode::DryRun {
+        let requests = rows.iter().map(|row| row.request(&assets, &caller)).collect();
         let results = Box::pin(dry_run(&caller, &rows, requests)).await?;
         return Ok(json(&Results { results }, Some(permit)));
     }
-    let mut parts = vec![Many::default()];
-    for request in requests.iter().flatten().map(Request::encode) {
-        if !parts.last_mut().is_some_and(|part| part.push(&request)) {
+    let (parts, rejections) = encode(&rows, &assets, &caller);
+    // One result for each row that was not rejected.
+    let sent = send(&caller, parts).await?;
+    let refused = Vec::from_iter(sent.iter().flatten().filter(|written| written.outcome != WriteOutcome::Committed));
+    let mut culprits = caller.client().culprits_of(&refused).await.into_iter();
+    let mut sent = sent.into_iter();
+    let mut outcome = |row: &Row<'_>| -> Result<WrittenBody, Problem> {
+        let written = sent.next().unwrap_or_else(|| Err(missing()))?;
+        Problem::unless_committed(&written).map_err(|problem| problem.blaming(&culprits.next().unwrap_or_default()))?;
+        Ok(WrittenBody::new(&row.id, &written, &[]))
+    };
+    // `Results`, serialised row by row: a list of them would be three times the size of the JSON.
+    let (mut bytes, mut statuses) = (Vec::with_capacity(rows.len() * RESULT_BYTES), Vec::with_capacity(rows.len()));
+    bytes.extend_from_slice(br#"{"results":["#);
+    for (row, rejection) in rows.iter().zip(rejections) {
+        let outcome = rejection.map_or_else(|| outcome(row), |problem| Err(*problem));
+        let result = outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done);
+        if !statuses.is_empty() {
+            bytes.push(b',');
+        }
+        json::append(&mut bytes, &result);
+        statuses.push(result.status());
+    }
+    bytes.extend_from_slice(b"]}");
+    app.metrics.batch(statuses);
+    Ok(json::response(bytes, Some(permit)))
+}
+
+/// Checks and encodes each row. Returns the requests for the node, and for each row why it is not among them.
+fn encode(rows: &[Row<'_>], assets: &AssetsOf, caller: &Caller) -> (Vec<Many>, Vec<Option<Box<Problem>>>) {
+    let (mut parts, mut bytes) = (vec![Many::default()], Vec::new());
+    let mut push = |request: &Request| {
+        bytes.clear();
+        request.encode_into(&mut bytes);
+        if !parts.last_mut().is_some_and(|part| part.push(&bytes)) {
             // A node's limit on a request is lower than the gateway's.
             let mut part = Many::default();
-            part.push(&request);
+            part.push(&bytes);
             parts.push(part);
         }
+    };
+    let mut rejections = Vec::with_capacity(rows.len());
+    for row in rows {
+        rejections.push(row.request(assets, caller).inspect(&mut push).err().map(Box::new));
     }
-    // One result for each request that was sent.
-    let sent = send(&caller, parts).await?;
-    let mut refused = Vec::new();
-    for (request, result) in requests.iter().flatten().zip(&sent) {
-        if let Ok(written @ Written { outcome: WriteOutcome::Refused { .. }, .. }) = result {
-            refused.push(Decided { operation: &request.operation, hold: None, written });
-        }
-    }
-    let mut culprits = caller.client().culprits(&refused).await.into_iter();
-    let mut sent = sent.into_iter();
-    let mut results = Vec::with_capacity(rows.len());
-    for (row, request) in rows.iter().zip(requests) {
-        let outcome = request.and_then(|_| {
-            let written = sent.next().unwrap_or_else(|| Err(missing()))?;
-            Problem::unless_committed(&written)
-                .map_err(|problem| problem.blaming(&culprits.next().unwrap_or_default()))?;
-            Ok(WrittenBody::new(&row.id, &written, &[]))
-        });
-        results.push(outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done));
-    }
-    app.metrics.batch(results.iter().map(RowResult::status));
-    Ok(json(&Results { results }, Some(permit)))
+    (parts, rejections)
 }
 
 /// Sends the parts of a batch in sequence, and stops at the first that fails.
@@ -183,7 +205,7 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
 /// then tried as the steps of a transaction, leaving out the refused step until none is refused.
 async fn dry_run(
     caller: &Caller,
-    rows: &[Row],
+    rows: &[Row<'_>],
     requests: Vec<Result<Request, Problem>>,
 ) -> Result<Vec<RowResult>, Problem> {
     if rows.len() > STEPS_MAX || BTreeSet::from_iter(rows.iter().map(|row| &row.id)).len() < rows.len() {
@@ -223,7 +245,7 @@ async fn dry_run(
         let Some(step) = run.culprit.step.filter(|step| *step < steps.len()) else { return Err(problem.of_dry_run()) };
         results[steps.remove(step).0] = Err(problem.blaming(&Culprit { step: None, ..run.culprit }));
     }
-    let result = |(row, result): (&Row, Result<WrittenBody, Problem>)| {
+    let result = |(row, result): (&Row<'_>, Result<WrittenBody, Problem>)| {
         result.map_or_else(|problem| RowResult::Problem(problem.of(&row.id).of_dry_run()), RowResult::Done)
     };
     Ok(rows.iter().zip(results).map(result).collect())
@@ -249,7 +271,7 @@ fn missing() -> ApiError {
     ApiError::new(FailKind::Unknown, "outcome_unknown", "the node returned no result for this transfer")
 }
 
-impl Row {
+impl Row<'_> {
     fn request(&self, assets: &AssetsOf, caller: &Caller) -> Result<Request, Problem> {
         let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
         caller.may_name_payer(&self.from, &self.to)?;
@@ -257,5 +279,19 @@ impl Row {
         let operation = Operation::Transfer { from, to, amount, memo: self.memo.clone() };
         write::check_asset(caller, &id, self.asset.as_deref(), &operation, None)?;
         Ok(Write::new(caller, id, date, operation, None)?.with_metadata(self.metadata.clone())?.request)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_borrowed_from_the_body_unless_they_have_escapes() {
+        let body = Whole(br#"{"transfers":[{"id":"a\u003ab","from":"x","to":"\u0079","amount":1}]}"#.to_vec());
+        let Batch { transfers } = body.json().unwrap();
+        assert!(matches!(transfers[0].from, Cow::Borrowed("x")));
+        assert_eq!((&*transfers[0].id, &*transfers[0].to), ("a:b", "y"));
     }
 }

@@ -3,10 +3,11 @@
 use std::fmt;
 use std::time::Duration;
 
-use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, Path, Request};
+use axum::body::HttpBody;
+use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
+use futures_util::StreamExt;
 use raftbank_client::api::When;
 pub use raftbank_client::bodies::Amount;
 use raftbank_client::bodies::NewMetadata;
@@ -14,13 +15,15 @@ use raftbank_client::ledger::{Day, RequestId};
 use raftbank_client::{Span, request_id, when};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use utoipa::ToSchema;
 
 use crate::problem::Problem;
 
 /// The maximum body size of a route without a [`BodyLimit`], in bytes. It fits a linked transfer with long memos.
 const BODY_BYTES_MAX: usize = 256 << 10;
+/// The most memory that is reserved for a body before it arrives.
+const RESERVED_BYTES_MAX: usize = 1 << 20;
 /// The timeout for reading a body.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 /// The header with the idempotency key.
@@ -31,28 +34,57 @@ pub const KEY: &str = "idempotency-key";
 pub struct BodyLimit(pub usize);
 
 /// A body that was received within the size limit and the timeout.
-pub struct Whole(pub Bytes);
+pub struct Whole(pub Vec<u8>);
 
 impl<S: Send + Sync> FromRequest<S> for Whole {
     type Rejection = Problem;
 
-    async fn from_request(mut request: Request, state: &S) -> Result<Self, Problem> {
+    async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
         let limit = request.extensions().get::<BodyLimit>().map_or(BODY_BYTES_MAX, |limit| limit.0);
-        DefaultBodyLimit::max(limit).apply(&mut request);
-        let Ok(bytes) = timeout(BODY_TIME_MAX, Bytes::from_request(request, state)).await else {
-            let why = format!("the request body was not received within {} seconds", BODY_TIME_MAX.as_secs());
-            return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "slow_body", why));
-        };
-        bytes.map(Self).map_err(|error| {
-            let why = match error.status() {
-                StatusCode::PAYLOAD_TOO_LARGE => {
-                    format!("the body exceeds this route's limit of {limit} bytes ({} KiB)", limit >> 10)
-                }
-                _ => error.body_text(),
-            };
-            Problem::new(error.status(), "bad_body", why)
+        Self::read(request.into_body(), limit).await
+    }
+}
+
+impl Whole {
+    /// Receives a body of up to `limit` bytes.
+    ///
+    /// # Errors
+    /// It is too long, too slow or cut off.
+    pub async fn read(body: axum::body::Body, limit: usize) -> Result<Self, Problem> {
+        let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+        let mut bytes = Vec::with_capacity(announced.min(limit).min(RESERVED_BYTES_MAX));
+        let (mut chunks, deadline) = (body.into_data_stream(), Instant::now() + BODY_TIME_MAX);
+        while let Some(chunk) = timeout_at(deadline, chunks.next()).await.map_err(|_| slow_body())? {
+            let chunk = chunk
+                .map_err(|error| Problem::usage("bad_body", format!("Failed to buffer the request body: {error}")))?;
+            if bytes.len() + chunk.len() > limit {
+                let why = format!("the body exceeds this route's limit of {limit} bytes ({} KiB)", limit >> 10);
+                return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "bad_body", why));
+            }
+            bytes.extend_from_slice(&chunk);
+        }
+        Ok(Self(bytes))
+    }
+
+    /// Parses it as JSON.
+    ///
+    /// # Errors
+    /// `bad_json`.
+    pub fn json<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Problem> {
+        // A verb whose members may all be left out needs no body.
+        let bytes: &[u8] = if self.0.is_empty() { b"{}" } else { &self.0 };
+        // Validating UTF-8 once is faster than in each string, but only `from_slice` tells where it is invalid.
+        let parsed = str::from_utf8(bytes).map_or_else(|_| serde_json::from_slice(bytes), serde_json::from_str);
+        parsed.map_err(|error| {
+            let what = if error.is_data() { "invalid request body" } else { "the body is not valid JSON" };
+            Problem::usage("bad_json", format!("{what}: {error}"))
         })
     }
+}
+
+fn slow_body() -> Problem {
+    let why = format!("the request body was not received within {} seconds", BODY_TIME_MAX.as_secs());
+    Problem::new(StatusCode::REQUEST_TIMEOUT, "slow_body", why)
 }
 
 /// A JSON body, whatever its content type says.
@@ -62,14 +94,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
-        let Whole(bytes) = Whole::from_request(request, state).await?;
-        // A verb whose members may all be left out needs no body.
-        let bytes = if bytes.is_empty() { b"{}" } else { &*bytes };
-        let body = serde_json::from_slice(bytes);
-        body.map(Self).map_err(|error| {
-            let what = if error.is_data() { "invalid request body" } else { "the body is not valid JSON" };
-            Problem::usage("bad_json", format!("{what}: {error}"))
-        })
+        Whole::from_request(request, state).await?.json().map(Self)
     }
 }
 
@@ -165,6 +190,23 @@ pub fn span(from: Option<&str>, to: Option<&str>) -> Result<Span, Problem> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn body_is_joined_from_its_chunks_within_the_limit() {
+        let read = async |last: Result<&'static str, &'static str>| {
+            let body = axum::body::Body::from_stream(futures_util::stream::iter([Ok("ab"), Ok(""), last]));
+            Whole::read(body, 4).await.map(|whole| whole.0).map_err(|problem| (problem.status, problem.code))
+        };
+        assert_eq!(read(Ok("cd")).await, Ok(b"abcd".to_vec()));
+        assert_eq!(read(Ok("cde")).await, Err((413, "bad_body".to_owned())));
+        assert_eq!(read(Err("reset")).await, Err((400, "bad_body".to_owned())));
+    }
+
+    #[test]
+    fn invalid_utf8_is_reported_with_its_position() {
+        let problem = Whole(b"\n\"a\xff\"".to_vec()).json::<String>().unwrap_err();
+        assert!(problem.code == "bad_json" && problem.detail.contains("line 2"), "{problem:?}");
+    }
 
     #[test]
     fn amount_is_never_rounded() {

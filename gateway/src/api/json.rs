@@ -10,11 +10,23 @@ use crate::limits::Permit;
 
 /// Like `axum::Json`, but faster. A large response counts against its token's limit (`permit`) until it has been sent.
 pub fn json(body: &impl Serialize, permit: Option<Permit<Author>>) -> Response {
-    let bytes = serde_json::to_vec(body).expect("responses serialise to JSON");
+    // Enough for the outcome of a payment.
+    let mut bytes = Vec::with_capacity(256);
+    append(&mut bytes, body);
+    response(bytes, permit)
+}
+
+/// Appends a value as JSON.
+pub fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
+    serde_json::to_writer(bytes, value).expect("responses serialise to JSON");
+}
+
+/// [`json`] for a body that is already serialised.
+pub fn response(bytes: Vec<u8>, permit: Option<Permit<Author>>) -> Response {
     let mut response = Response::new(match permit {
         Some(permit) => permit.until_sent(bytes).into(),
         None => bytes.into(),
     });
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response.headers_mut().insert(CONTENT_TYPE, const { HeaderValue::from_static("application/json") });
     response
 }

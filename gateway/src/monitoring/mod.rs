@@ -1,22 +1,20 @@
-//! Endpoints for Prometheus and load balancers: `/metrics`, `/healthz` and `/readyz`, and the middleware that measures
-//! every request.
+//! Endpoints for Prometheus and load balancers: `/metrics`, `/healthz` and `/readyz`.
 
 mod cluster;
+mod operations;
 
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{Method, StatusCode};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
-use utoipa::openapi::{OpenApi, PathItem};
 
+pub use self::operations::OperationIds;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
 use crate::problem::Problem;
@@ -54,34 +52,4 @@ async fn ready(State(app): State<Arc<App>>) -> Response {
         Ok(height) => format!("ready at height {height}\n").into_response(),
         Err(error) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, &error.code, error.message).into_response(),
     }
-}
-
-/// The operation ids by path and method. They are the values of the `verb` label.
-#[derive(Clone, Debug)]
-pub struct OperationIds(Arc<HashMap<String, ByMethod>>);
-
-type ByMethod = Vec<(Method, Arc<str>)>;
-
-impl OperationIds {
-    /// Reads them from the OpenAPI document.
-    pub fn of(description: &OpenApi) -> Self {
-        let named = |item: &PathItem| {
-            let verbs = [(Method::GET, &item.get), (Method::POST, &item.post)].into_iter();
-            verbs.filter_map(|(method, verb)| Some((method, verb.as_ref()?.operation_id.as_deref()?.into()))).collect()
-        };
-        Self(Arc::new(description.paths.paths.iter().map(|(path, item)| (path.clone(), named(item))).collect()))
-    }
-
-    fn find(&self, request: &Request) -> Option<Arc<str>> {
-        let verbs = self.0.get(request.extensions().get::<MatchedPath>()?.as_str())?;
-        verbs.iter().find(|(method, _)| method == request.method()).map(|(_, verb)| Arc::clone(verb))
-    }
-}
-
-/// Middleware that counts and times every response.
-pub async fn measure(State((app, ids)): State<(Arc<App>, OperationIds)>, request: Request, next: Next) -> Response {
-    let (start, verb) = (Instant::now(), ids.find(&request));
-    let response = next.run(request).await;
-    app.metrics.response(verb, response.status().as_u16(), start.elapsed());
-    response
 }
