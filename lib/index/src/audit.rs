@@ -12,7 +12,7 @@ impl Index {
     /// result is then `None`. Otherwise it is the number of corrupt snapshots, which are removed: older ones serve instead.
     ///
     /// # Errors
-    /// `Corrupt` if a segment is; the next start rebuilds it. `Io`.
+    /// `Corrupt` if a segment or a filter is; the next start rebuilds it. `Io`.
     pub fn scrub(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Option<u64>, Error> {
         let (mut next, mut removed) = (0, 0);
         // One segment at a time, so that a slow scrub does not keep merged ones on the disk.
@@ -22,6 +22,12 @@ impl Index {
                 return Ok(None);
             }
             next = segment.span.last + 1;
+        }
+        let groups = self.view().group_filters();
+        for group in groups {
+            if !group.scrub(pace)? {
+                return Ok(None);
+            }
         }
         let dir = self.view().tables.dir.clone();
         // The newest one may be being written.
@@ -74,7 +80,7 @@ impl View {
                 (0..).zip(&block.entries).flat_map(|(index, entry)| entry.ids().map(move |id| (index, id)))
             {
                 let hash = self.hash(id);
-                if self.segments.get(part).is_some_and(|segment| !segment.filter.contains_hash(hash)) {
+                if self.segments.get(part).is_some_and(|segment| !segment.may_contain(hash)) {
                     return Err(self.corrupt(height, "has a filter that lacks a request id"));
                 }
                 sums[part] = sums[part].wrapping_add(fingerprint(hash, Position::new(height, index).0));

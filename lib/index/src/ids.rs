@@ -2,20 +2,26 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use raftbank_ledger::{Archived, Entry, Fetched, IdRecord, Leaf, Operation, Pending, Replay, RequestId, Returned};
 use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress};
+use crate::segment::Segment;
 use crate::view::Scan;
 use crate::{Error, View, keys};
 
 impl View {
     /// False if the segments certainly hold none of these ids. Reads only memory.
     pub fn may_contain(&self, ids: &[RequestId]) -> bool {
-        ids.iter()
-            .map(|id| self.hash(id))
-            .any(|hash| self.segments.iter().any(|segment| segment.filter.contains_hash(hash)))
+        ids.iter().any(|id| self.segments_with(self.hash(id)).next().is_some())
+    }
+
+    /// The segments whose filters pass this hash, the oldest first.
+    fn segments_with(&self, hash: u64) -> impl DoubleEndedIterator<Item = &Arc<Segment>> {
+        let groups = self.groups().filter(move |(group, _)| group.is_none_or(|group| group.contains(hash)));
+        groups.flat_map(|(_, members)| members).filter(move |segment| segment.filter.contains_hash(hash))
     }
 
     pub(crate) fn hash(&self, id: &RequestId) -> u64 {
@@ -32,13 +38,17 @@ impl View {
         }
         let hashes: Vec<u64> = ids.iter().map(|id| self.hash(id)).collect();
         let mut found = BTreeMap::new();
-        // One filter at a time and without a branch, so that the processor overlaps the cache misses.
-        for segment in self.segments.iter().take_while(|segment| segment.span.first <= as_of) {
-            let hits: Vec<bool> = hashes.iter().map(|hash| segment.filter.contains_hash(*hash)).collect();
-            for (id, _) in ids.iter().zip(hits).filter(|(_, is_hit)| *is_hit) {
-                let request = self.find_between(id, segment.span.first, segment.span.last.min(as_of))?;
-                if let Some((position, _, entry)) = request {
-                    found.insert(id.clone(), self.archived_row(id, position, &entry, as_of)?);
+        for (group, members) in self.groups() {
+            let passed = group.map_or_else(|| vec![true; ids.len()], |group| group.contains_each(&hashes));
+            let passed = Vec::from_iter((0..ids.len()).filter(|at| passed[*at]));
+            for segment in members.iter().take_while(|segment| segment.span.first <= as_of) {
+                // One filter at a time and without a branch, so that the processor overlaps the cache misses.
+                let hits = Vec::from_iter(passed.iter().map(|at| segment.filter.contains_hash(hashes[*at])));
+                for id in passed.iter().zip(hits).filter(|(_, is_hit)| *is_hit).map(|(at, _)| &ids[*at]) {
+                    let request = self.find_between(id, segment.span.first, segment.span.last.min(as_of))?;
+                    if let Some((position, _, entry)) = request {
+                        found.insert(id.clone(), self.archived_row(id, position, &entry, as_of)?);
+                    }
                 }
             }
         }
@@ -95,8 +105,7 @@ impl View {
         {
             return Ok(Some((position, time_ms, entry)));
         }
-        let hash = self.hash(id);
-        for segment in self.segments.iter().rev().filter(|segment| segment.filter.contains_hash(hash)) {
+        for segment in self.segments_with(self.hash(id)).rev() {
             if let Some(found) = self.find_between(id, segment.span.first, segment.span.last)? {
                 return Ok(Some(found));
             }

@@ -177,7 +177,8 @@ impl Indexer {
         let span = SegmentInfo { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
         let memtable = view.memtable();
         let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).map(finish_row);
-        let segment = Arc::new(view.tables.write(span, rows, &mut meter("writing an index segment", on_progress))?);
+        let segment =
+            Arc::new(view.tables.write(span, None, rows, &mut meter("writing an index segment", on_progress))?);
         drop(memtable);
         let mut current = self.index.lock();
         current.view.segments = current.view.segments.iter().cloned().chain([segment]).collect();

@@ -14,6 +14,7 @@ mod blocks;
 mod chunk;
 mod digest;
 mod error;
+mod group_filter;
 mod ids;
 mod indexer;
 mod keys;

@@ -25,7 +25,7 @@ pub fn due(view: &View, limits: Limits) -> Option<&[Arc<Segment>]> {
 pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Result<bool, Error> {
     let view = index.view();
     let Some(inputs) = due(&view, limits).map(<[_]>::to_vec) else { return Ok(false) };
-    let tables = Arc::clone(&view.tables);
+    let (tables, others) = (Arc::clone(&view.tables), Arc::clone(&view.segments));
     // It would keep the memtable alive.
     drop(view);
     let (oldest, last) = (inputs[0].span, inputs[inputs.len() - 1].span.last);
@@ -39,7 +39,14 @@ pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Resul
     let rows = union(sources)?.enumerate().map(|(count, row)| {
         if count % ROWS_PER_CHECK == 0 && index.lock().is_closing { Err(Error::Behind(last)) } else { row }
     });
-    let merged = match tables.write(span, rows, &mut progress::meter("merging index segments", on_progress)) {
+    // A group cannot drop a member's hashes, so it takes only segments that are unlikely to be merged again.
+    let is_final = span.requests * limits.merge_segments as u64 > limits.merged_requests_max();
+    let merged = match tables.write(
+        span,
+        is_final.then_some(&others[..]),
+        rows,
+        &mut progress::meter("merging index segments", on_progress),
+    ) {
         Err(Error::Behind(_)) => return Ok(false),
         merged => Arc::new(merged?),
     };

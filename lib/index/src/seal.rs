@@ -120,7 +120,7 @@ pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-fn unreadable(path: &Path, error: io::Error) -> Error {
+pub(crate) fn unreadable(path: &Path, error: io::Error) -> Error {
     match error.kind() {
         ErrorKind::NotFound | ErrorKind::NotADirectory | ErrorKind::IsADirectory => {
             Error::Corrupt(format!("{} is missing", path.display()))
@@ -169,7 +169,15 @@ fn sync_and_sum(
     sync_dir(dir)
 }
 
-pub(crate) fn checksum(mut file: impl Read, pace: &mut dyn FnMut(u64) -> bool) -> io::Result<Option<u32>> {
+/// Whether a file ends with the CRC-32 of the rest. `None` if `pace` aborted.
+pub(crate) fn ends_with_checksum(path: &Path, pace: &mut dyn FnMut(u64) -> bool) -> io::Result<Option<bool>> {
+    let mut file = File::open(path)?;
+    let (Some(length), mut stored) = (file.metadata()?.len().checked_sub(4), [0; 4]) else { return Ok(Some(false)) };
+    let Some(crc) = checksum((&file).take(length), pace)? else { return Ok(None) };
+    file.read_exact(&mut stored).map(|()| Some(stored == crc.to_be_bytes()))
+}
+
+fn checksum(mut file: impl Read, pace: &mut dyn FnMut(u64) -> bool) -> io::Result<Option<u32>> {
     let (mut hasher, mut buffer) = (crc32fast::Hasher::new(), vec![0; BUFFER_BYTES]);
     loop {
         match file.read(&mut buffer) {

@@ -16,6 +16,7 @@ use lsm_tree::config::{FilterPolicy, PinningPolicy};
 use lsm_tree::{AbstractTree, AnyTree, Cache, Config, DescriptorTable, Guard, SeqNo, SequenceNumberCounter, Slice};
 use sbbf_rs_safe::Filter;
 
+use crate::group_filter::{self, GroupFilter};
 use crate::seal::{self, Seal};
 use crate::{Error, keys, os_error};
 
@@ -56,6 +57,8 @@ pub struct Segment {
     pub span: SegmentInfo,
     pub seal: Seal,
     pub filter: Filter,
+    /// The filter that it shares with other large segments. Its own is then too small to be used alone.
+    pub group: Option<Arc<GroupFilter>>,
     tree: AnyTree,
     files: Arc<DescriptorTable>,
     is_merged: AtomicBool,
@@ -82,22 +85,25 @@ impl Tables {
     }
 
     /// Writes sorted rows as a new segment, durably. A crash leaves it without a seal. `meter` receives the bytes written.
+    /// If it is given the `others` of its index, it joins their newest group or starts one.
     pub fn write(
         &self,
         span: SegmentInfo,
+        others: Option<&[Arc<Segment>]>,
         rows: impl Iterator<Item = Result<Row, Error>>,
         meter: &mut dyn FnMut(u64),
     ) -> Result<Segment, Error> {
         let dir = self.dir.join(format!("{:012}-{:012}", span.first, span.last));
         fs::create_dir(&dir).map_err(Error::io("creating", &dir))?;
         // An unfinished merge may be what has filled the disk, and a start needs room before it gets to the index.
-        self.fill(&dir, span, rows, meter).inspect_err(|_| _ = fs::remove_dir_all(&dir))
+        self.fill(&dir, span, others, rows, meter).inspect_err(|_| _ = fs::remove_dir_all(&dir))
     }
 
     fn fill(
         &self,
         dir: &Path,
         span: SegmentInfo,
+        others: Option<&[Arc<Segment>]>,
         rows: impl Iterator<Item = Result<Row, Error>>,
         meter: &mut dyn FnMut(u64),
     ) -> Result<Segment, Error> {
@@ -128,31 +134,45 @@ impl Tables {
         // Opening removes old version files, so the tree is sealed as it is after that.
         drop(tree);
         let tree = self.tree(dir).map_err(failed)?;
-        let mut filter = Filter::new(FILTER_BITS_PER_KEY, hashes.len());
+        let group = others.map(|others| GroupFilter::with_room(&self.dir, others, hashes.len(), first, salt));
+        let bits_per_key = if group.is_some() { group_filter::BITS_PER_KEY } else { FILTER_BITS_PER_KEY };
+        let mut filter = Filter::new(bits_per_key, hashes.len());
         if planted!(StaleFilter) && level > 0 {
             hashes.truncate(hashes.len() / 2);
         }
-        hashes.into_iter().for_each(|hash| _ = filter.insert_hash(hash));
+        hashes.iter().for_each(|hash| _ = filter.insert_hash(*hash));
         fs::write(dir.join(FILTER), filter.as_bytes()).map_err(Error::io("writing the filter of", dir))?;
-        let fields = vec![VERSION, self.owner, first, last, level, requests, salt, table_ends(dir)?];
+        let mut fields = vec![VERSION, self.owner, first, last, level, requests, salt, table_ends(dir)?];
+        if let Some(group) = &group {
+            group.add(&mut hashes, meter)?;
+            fields.extend([group.id, group.keys()]);
+        }
         let seal = Seal::write(dir, fields, meter)?;
         seal::sync_dir(&self.dir).map_err(Error::io("syncing", &self.dir))?;
-        Ok(self.segment(span, seal, filter, tree))
+        Ok(self.segment(span, seal, filter, group, tree))
     }
 
-    fn segment(&self, span: SegmentInfo, seal: Seal, filter: Filter, tree: AnyTree) -> Segment {
-        Segment { span, seal, filter, tree, files: Arc::clone(&self.files), is_merged: AtomicBool::new(false) }
+    fn segment(
+        &self,
+        span: SegmentInfo,
+        seal: Seal,
+        filter: Filter,
+        group: Option<Arc<GroupFilter>>,
+        tree: AnyTree,
+    ) -> Segment {
+        Segment { span, seal, filter, group, tree, files: Arc::clone(&self.files), is_merged: AtomicBool::new(false) }
     }
 
-    /// Opens a sealed segment.
-    pub fn open(&self, dir: &Path) -> Result<Segment, Error> {
+    /// Opens a sealed segment. It shares its group's filter with the `others` that have it.
+    pub fn open(&self, dir: &Path, others: &[Arc<Segment>]) -> Result<Segment, Error> {
         let seal = Seal::read(dir)?;
-        let (span, ends) = match seal.fields[..] {
-            [VERSION, owner, first, last, level, requests, salt, ends] if owner == self.owner => {
-                (SegmentInfo { first, last, level, requests, salt }, ends)
+        let (span, ends, group) = match seal.fields[..] {
+            [VERSION, owner, first, last, level, requests, salt, ends, ref group @ ..] if owner == self.owner => {
+                (SegmentInfo { first, last, level, requests, salt }, ends, <[u64; 2]>::try_from(group).ok())
             }
             _ => return Err(Error::Corrupt(format!("{} belongs to another version or node", dir.display()))),
         };
+        let group = group.map(|[id, keys]| self.group(id, keys, span.salt, others)).transpose()?;
         let mut filter = Filter::new(1, 0);
         for (name, length) in seal.files() {
             if name == FILTER {
@@ -173,11 +193,28 @@ impl Tables {
         let opened = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.tree(dir)));
         let opened = opened.map(|tree| tree.map_err(|error| classify(dir, error)));
         let tree = opened.unwrap_or_else(|_| Err(Error::Corrupt(format!("{} cannot be opened", dir.display()))))?;
-        Ok(self.segment(span, seal, filter, tree))
+        Ok(self.segment(span, seal, filter, group, tree))
+    }
+
+    /// The filter of a group, which must have at least this many keys.
+    fn group(&self, id: u64, keys: u64, salt: u64, others: &[Arc<Segment>]) -> Result<Arc<GroupFilter>, Error> {
+        let group = match others.iter().filter_map(|other| other.group.as_ref()).find(|group| group.id == id) {
+            Some(group) => Arc::clone(group),
+            None => Arc::new(GroupFilter::open(&self.dir, id, salt)?),
+        };
+        if group.keys() < keys {
+            return Err(Error::Corrupt(format!("{} is older than a segment that it covers", group.path.display())));
+        }
+        Ok(group)
     }
 }
 
 impl Segment {
+    /// False if it certainly has no id or subject with this hash.
+    pub fn may_contain(&self, hash: u64) -> bool {
+        self.group.as_ref().is_none_or(|group| group.contains(hash)) && self.filter.contains_hash(hash)
+    }
+
     pub fn range(&self, keys: RangeInclusive<&[u8]>) -> impl DoubleEndedIterator<Item = Result<Row, Error>> + use<'_> {
         let rows = self.tree.range::<&[u8], _>(keys, SeqNo::MAX, None);
         rows.map(|row| row.into_inner().map_err(|error| self.condemn(classify(&self.seal.dir, error))))

@@ -47,7 +47,7 @@ pub(crate) struct Current {
 pub struct Usage {
     /// How many segments there are.
     pub segments: u64,
-    /// Disk space of segments and snapshots.
+    /// Disk space of segments, filters and snapshots.
     pub bytes: u64,
     /// The height of the newest snapshot.
     pub snapshot: Option<u64>,
@@ -83,7 +83,7 @@ impl Index {
             };
             let done = segments.len() as u64 + 1;
             on_progress(Progress::Reading { what: "index segments", done, total: None });
-            match tables.open(&path) {
+            match tables.open(&path, &segments) {
                 Ok(segment) if is_same(&segment) => segments.push(Arc::new(segment)),
                 Ok(_) => notes.push(format!("discarding {}: it is misnamed or from another index", path.display())),
                 Err(error @ Error::Corrupt(_)) => notes.push(format!(
@@ -111,6 +111,7 @@ impl Index {
         };
         for path in list(dir)? {
             let is_used = segments.iter().any(|segment| segment.seal.dir == path)
+                || view.group_filters().iter().any(|group| group.path == path)
                 || Snapshot::named(path.clone()).is_some_and(|snapshot| snapshot.height < view.blocks);
             if !is_used {
                 let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
@@ -182,7 +183,8 @@ impl Index {
         let view = self.view();
         let snapshots = Snapshot::list(&view.tables.dir)?;
         let sizes = snapshots.iter().filter_map(|snapshot| fs::metadata(&snapshot.path).ok()).map(|file| file.len());
-        let bytes = sizes.chain(view.segments.iter().map(|segment| segment.seal.bytes())).sum();
+        let groups = view.group_filters().into_iter().map(|group| group.bytes() as u64);
+        let bytes = sizes.chain(groups).chain(view.segments.iter().map(|segment| segment.seal.bytes())).sum();
         Ok(Usage { segments: view.segments.len() as u64, bytes, snapshot: snapshots.last().map(|last| last.height) })
     }
 }

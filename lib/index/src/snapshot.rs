@@ -3,7 +3,7 @@
 //! WORK is the cost of replaying the chain up to that block. It spaces the snapshots that are kept.
 
 use std::fs::{self, File};
-use std::io::{BufWriter, ErrorKind, Read, Write};
+use std::io::{BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, Fetched, Header, Replay, State, Violation};
@@ -100,15 +100,7 @@ impl Snapshot {
 
     /// Reads the file and compares its checksum. `None`: `pace` aborted, or the file was removed meanwhile.
     pub fn is_intact(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Option<bool>, Error> {
-        let mut read = || {
-            let mut file = File::open(&self.path)?;
-            let (Some(length), mut stored) = (file.metadata()?.len().checked_sub(4), [0; 4]) else {
-                return Ok(Some(false));
-            };
-            let Some(crc) = seal::checksum((&file).take(length), pace)? else { return Ok(None) };
-            file.read_exact(&mut stored).map(|()| Some(stored == crc.to_be_bytes()))
-        };
-        match read() {
+        match seal::ends_with_checksum(&self.path, pace) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             read => read.map_err(Error::io("reading", &self.path)),
         }

@@ -6,6 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use lsm_tree::Slice;
 
 use crate::chunk::ChunkCache;
+use crate::group_filter::GroupFilter;
 use crate::memtable::Memtable;
 use crate::segment::{Row, Segment, Tables};
 use crate::{Error, keys};
@@ -54,6 +55,20 @@ impl View {
         self.memtable.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// All segments, in runs that have the same group filter or none.
+    pub(crate) fn groups(&self) -> impl DoubleEndedIterator<Item = (Option<&GroupFilter>, &[Arc<Segment>])> {
+        let id = |segment: &Segment| segment.group.as_ref().map(|group| group.id);
+        self.segments.chunk_by(move |one, next| id(one) == id(next)).map(|run| (run[0].group.as_deref(), run))
+    }
+
+    /// The filters of the groups, each once.
+    pub(crate) fn group_filters(&self) -> Vec<Arc<GroupFilter>> {
+        let mut all = Vec::from_iter(self.segments.iter().filter_map(|segment| segment.group.clone()));
+        all.sort_by_key(|group| group.id);
+        all.dedup_by_key(|group| group.id);
+        all
+    }
+
     fn segment_at(&self, height: u64) -> Option<&Segment> {
         self.segments.get(self.segments.partition_point(|segment| segment.span.last < height)).map(|segment| &**segment)
     }
@@ -86,7 +101,7 @@ impl View {
         let is_wanted = |segment: &&Arc<Segment>| {
             segment.span.first <= *scan.heights.end()
                 && segment.span.last >= *scan.heights.start()
-                && hash.is_none_or(|hash| segment.filter.contains_hash(hash))
+                && hash.is_none_or(|hash| segment.may_contain(hash))
         };
         let mut parts: Vec<Part<'_>> = self.segments.iter().filter(is_wanted).map(|segment| Some(&**segment)).collect();
         if Some(*scan.heights.end()) > self.archived() {

@@ -8,6 +8,7 @@ mod counts;
 mod crashes;
 mod damage;
 mod golden;
+mod group_filter;
 mod hand_over;
 mod model;
 mod pages;

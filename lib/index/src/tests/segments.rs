@@ -26,7 +26,7 @@ fn segment_that_cannot_be_finished_is_removed() {
     let dir = scratch();
     let span = SegmentInfo { first: 0, last: 0, level: 0, requests: 1, salt: 1 };
     let rows = [Err(Error::Behind(0))].into_iter();
-    assert!(Tables::new(dir.path().to_owned(), 1).write(span, rows, &mut drop).is_err());
+    assert!(Tables::new(dir.path().to_owned(), 1).write(span, None, rows, &mut drop).is_err());
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
 }
 
