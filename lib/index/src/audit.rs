@@ -91,7 +91,7 @@ impl View {
             Ok(())
         })?;
         // In slices of the buckets, so that memory stays small however many ids there are.
-        let step = 32;
+        let step = keys::STRIPE_BUCKETS;
         for first in (0..keys::BUCKETS).step_by(step) {
             if !should_continue() {
                 return Ok(false);

@@ -113,9 +113,11 @@ impl View {
         self.find_between(id, self.archived().map_or(0, |last| last + 1), self.height())
     }
 
+    /// The blocks must be those of one segment, or of the memtable.
     fn find_between(&self, id: &RequestId, first: u64, last: u64) -> Result<Option<(Position, u64, Entry)>, Error> {
         let hash = self.hash(id);
-        let (bucket, mut found) = (keys::bucket(keys::bucket_of(hash)), None);
+        let bucket = if Some(first) > self.archived() { keys::stripe_of(hash) } else { keys::bucket_of(hash) };
+        let (bucket, mut found) = (keys::bucket(bucket), None);
         let end = keys::with(&bucket, u64::MAX);
         self.scan(&Scan { keys: &bucket[..]..=&end[..], heights: first..=last, is_reverse: false }, |(_, row)| {
             for position in

@@ -12,7 +12,7 @@ use raftbank_ledger::{Block, Changes, Delta, Outline, Replay, State};
 use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress, meter};
-use crate::rows::{OpenRows, metadata};
+use crate::rows::{OpenRows, ids, metadata};
 use crate::segment::{Row, SegmentInfo};
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
 use crate::{Error, Index, Limits, View, blocks, digest, keys, merge, postings, value_dates};
@@ -128,6 +128,12 @@ impl Indexer {
         on_progress: OnProgress<'_>,
     ) -> Result<(), Error> {
         let (height, replay) = (view.blocks, self.replay.as_mut().expect("block 0 has created it"));
+        self.rows.prepare(&changes, replay);
+        let nodes = match height {
+            // `Replay::new` has applied it, and the tree over one block has no stored node.
+            0 => Vec::new(),
+            _ => replay.adopt(&block.header, Arc::clone(&changes)).log,
+        };
         // Before the memtable is locked, because this reads it and may read the disk.
         let (metadata, chunks) = (metadata::rows(&view, block)?, blocks::compress(block));
         // A metadata pair of a few bytes becomes two rows, and a capture inherits rows.
@@ -136,14 +142,9 @@ impl Indexer {
         {
             let mut memtable = view.memtable.write().unwrap_or_else(PoisonError::into_inner);
             self.rows.write(&mut memtable, block, &changes, replay);
-            let nodes = match height {
-                // `Replay::new` has applied it, and the tree over one block has no stored node.
-                0 => Vec::new(),
-                _ => replay.adopt(&block.header, changes).log,
-            };
             blocks::write_nodes(&mut memtable, &nodes);
             let note = note.map(|note| (keys::with(&[keys::NOTE], height), note));
-            chunks.into_iter().chain(metadata).chain(note).for_each(|(key, value)| _ = memtable.insert(key, value));
+            chunks.into_iter().chain(metadata).chain(note).for_each(|(key, value)| memtable.insert(key, value));
         }
         self.requests += block.entries.len() as u64;
         self.work += work_of(&block.header);
@@ -176,7 +177,11 @@ impl Indexer {
         let Some(replay) = self.replay.as_mut().filter(|_| first < view.blocks) else { return Ok(()) };
         let span = SegmentInfo { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
         let memtable = view.memtable();
-        let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).map(finish_row);
+        let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).flat_map(|row| {
+            let (whole, buckets) =
+                if row.0[0] == keys::IDS { (None, ids::split(&row.1)) } else { (Some(row), Vec::new()) };
+            whole.map(finish_row).into_iter().chain(buckets.into_iter().map(Ok))
+        });
         let segment =
             Arc::new(view.tables.write(span, None, rows, &mut meter("writing an index segment", on_progress))?);
         drop(memtable);
@@ -185,8 +190,7 @@ impl Indexer {
         current.view.memtable = Arc::default();
         self.index.0.changed.notify_all();
         drop(current);
-        self.rows.close();
-        (self.requests, self.bytes) = (0, 0);
+        (self.rows, self.requests, self.bytes) = (OpenRows::new(view.salt), 0, 0);
         replay.evict();
         // A snapshot writes the whole ledger, so it waits until replaying would cost as much.
         if self.work - self.snapshot_work >= replay.leaves() {

@@ -39,6 +39,8 @@ pub const REFUND: u8 = b'u';
 
 /// Ids share rows, because the cost of a flush or a merge is per row.
 pub const BUCKETS: usize = 1 << 13;
+/// The buckets that share a row in the memtable: see [`crate::rows::ids`].
+pub const STRIPE_BUCKETS: usize = 32;
 
 /// The prefix of the rows about one account or request.
 pub fn named(kind: u8, name: &str) -> Vec<u8> {
@@ -68,6 +70,7 @@ pub fn subject(key: &[u8]) -> Option<&[u8]> {
 }
 
 /// The salt is random, so that clients cannot choose ids that collide.
+#[inline]
 pub fn hash(salt: u64, bytes: &[u8]) -> u64 {
     xxh3_64_with_seed(bytes, salt)
 }
@@ -75,6 +78,11 @@ pub fn hash(salt: u64, bytes: &[u8]) -> u64 {
 pub fn bucket_of(hash: u64) -> usize {
     // The filter uses the highest and the lowest bits.
     (hash >> 28) as usize % BUCKETS
+}
+
+/// The first bucket of the hash's stripe.
+pub fn stripe_of(hash: u64) -> usize {
+    bucket_of(hash) / STRIPE_BUCKETS * STRIPE_BUCKETS
 }
 
 pub fn bucket(number: usize) -> [u8; 3] {

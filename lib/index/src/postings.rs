@@ -17,30 +17,35 @@ use crate::{Error, View, digest, keys, mention, varint};
 /// A longer row is continued in a new one, so that a busy account's newest postings are read alone.
 pub const ROW_BYTES: usize = 2_048;
 
-/// Appends the postings of one account to the memtable.
+/// Appends the postings of one account to the memtable. It fills one cache line.
 #[derive(Debug)]
+#[repr(align(64))]
 pub struct Writer {
-    state: Option<AccountState>,
-    row: Option<Handle>,
-    /// The day of the open row.
-    day: Option<Day>,
-    first: Option<Position>,
+    balance: Balance,
+    /// The account's state apart from its balance, which only a new row needs.
+    terms: Option<Box<AccountState>>,
+    /// The open row, and its day.
+    row: Option<(Handle, Day)>,
+    first: Position,
     last: Position,
     lines: u64,
 }
 
 impl Writer {
     pub fn new(state: Option<AccountState>) -> Self {
-        Self { state, row: None, day: None, first: None, last: Position(0), lines: 0 }
+        let (balance, terms) = (state.map_or(0, |state| state.balance), state.map(Box::new));
+        Self { balance, terms, row: None, first: Position(0), last: Position(0), lines: 0 }
     }
 
+    #[inline]
     pub fn exists(&self) -> bool {
-        self.state.is_some()
+        self.terms.is_some()
     }
 
     /// The open row.
+    #[inline]
     pub fn row(&self) -> Option<Handle> {
-        self.row
+        self.row.map(|(row, _)| row)
     }
 
     /// For `terms`, see [`mention::put`]. Only a new row needs the account's `name`.
@@ -51,37 +56,42 @@ impl Writer {
         name: impl FnOnce() -> &'a Account,
         next: &Mention,
         terms: Option<AccountState>,
+        scratch: &mut Vec<u8>,
     ) {
-        let position = next.position;
-        let first = *self.first.get_or_insert(position);
-        let row = match self.row.filter(|row| self.day == Some(next.day) && memtable.value_mut(*row).len() < ROW_BYTES)
-        {
-            Some(row) => row,
-            None => {
-                let mut head = Vec::with_capacity(64);
-                head.push(digest::NONE);
-                mention::put_state(&mut head, self.state);
-                varint::put(&mut head, (position.0 - first.0).into());
-                varint::put(&mut head, self.lines.into());
-                varint::put(&mut head, next.day.number().into());
-                (self.last, self.day) = (position, Some(next.day));
-                let key = keys::with(&keys::named(keys::POSTINGS, name().as_str()), position.0);
-                *self.row.insert(memtable.insert(key, head))
-            }
+        let row = match self.row {
+            Some((row, day)) if day == next.day && memtable.length(row) < ROW_BYTES => row,
+            _ => self.open_row(memtable, name(), next),
         };
-        self.state = after(self.state, next.change, terms);
-        if planted!(DroppedPosting) && position.0 % 7 == 3 {
+        self.balance = self.balance.wrapping_add(next.change);
+        if let Some(terms) = terms {
+            self.terms = Some(Box::new(terms));
+        }
+        if planted!(DroppedPosting) && next.position.0 % 7 == 3 {
             return;
         }
-        mention::put(memtable.value_mut(row), self.last, next, terms);
-        self.last = position;
+        scratch.clear();
+        mention::put(scratch, self.last, next, terms);
+        memtable.append(row, scratch);
+        self.last = next.position;
         self.lines += u64::from(next.lines);
     }
-}
 
-fn after(state: Option<AccountState>, change: Balance, terms: Option<AccountState>) -> Option<AccountState> {
-    let balance = state.map_or(0, |state| state.balance).wrapping_add(change);
-    terms.or(state).map(|state| state.with_balance(balance))
+    #[cold]
+    fn open_row(&mut self, memtable: &mut Memtable, account: &Account, next: &Mention) -> Handle {
+        let position = next.position;
+        if self.row.is_none() {
+            self.first = position;
+        }
+        let mut head = Vec::with_capacity(48);
+        head.push(digest::NONE);
+        mention::put_state(&mut head, self.terms.as_ref().map(|terms| terms.with_balance(self.balance)));
+        varint::put(&mut head, (position.0 - self.first.0).into());
+        varint::put(&mut head, self.lines.into());
+        varint::put(&mut head, next.day.number().into());
+        let row = memtable.open(keys::with(&keys::named(keys::POSTINGS, account.as_str()), position.0), head);
+        (self.row, self.last) = (Some((row, next.day)), position);
+        row
+    }
 }
 
 /// A row whose mentions are still encoded.

@@ -1,5 +1,6 @@
 //! Turns a block and its changes into rows of the memtable.
 
+pub mod ids;
 pub mod metadata;
 mod writers;
 
@@ -11,37 +12,30 @@ use raftbank_ledger::{
 use raftbank_query::{Mention, Position};
 
 use self::writers::Writers;
-use crate::memtable::{Handle, Memtable};
+use crate::memtable::Memtable;
 use crate::{keys, mention, value_dates};
-
-/// Ids or lines whose rows are prefetched together. Their cache lines must all fit the first-level cache.
-const PREFETCHED: usize = 48;
 
 /// The rows of the current memtable that later blocks append to.
 pub struct OpenRows {
-    salt: u64,
-    buckets: Vec<Option<Handle>>,
+    ids: ids::Writer,
     accounts: Writers,
     dates: value_dates::Writer,
 }
 
 impl OpenRows {
     pub fn new(salt: u64) -> Self {
-        let (accounts, dates) = Default::default();
-        Self { salt, buckets: vec![None; keys::BUCKETS], accounts, dates }
+        Self { ids: ids::Writer::new(salt), accounts: Writers::default(), dates: value_dates::Writer::default() }
     }
 
-    /// Forgets all rows, because the memtable was flushed.
-    pub fn close(&mut self) {
-        self.buckets.fill(None);
-        self.accounts.clear();
-        self.dates = value_dates::Writer::default();
+    /// Finds the writers of the next block's accounts. `replay` has not adopted its changes yet.
+    pub fn prepare(&mut self, changes: &Changes, replay: &Replay) {
+        self.accounts.resolve(changes, replay);
     }
 
-    /// `replay` has not adopted the changes yet.
+    /// Writes the block that was prepared. `replay` has adopted its changes now.
     pub fn write(&mut self, memtable: &mut Memtable, block: &Outline<'_>, changes: &Changes, replay: &Replay) {
         let height = block.header.height;
-        self.write_ids(memtable, block);
+        self.ids.write(memtable, block);
         self.write_postings(memtable, block, changes, replay);
         for (index, entry) in block.decoded.iter().filter(|(_, entry)| entry.outcome == Outcome::Committed) {
             write_refunds(memtable, entry, Position::new(height, *index));
@@ -50,46 +44,16 @@ impl OpenRows {
             }
         }
         write_finished(memtable, block, changes);
-        write_closed_period(memtable, block, changes.closed_through().unwrap_or(replay.state().closed_through()));
-    }
-
-    fn write_ids(&mut self, memtable: &mut Memtable, block: &Outline<'_>) {
-        let mut ids = Vec::with_capacity(block.entries.len());
-        let mut decoded = block.decoded.iter().peekable();
-        for (index, entry) in (0..).zip(&block.entries) {
-            ids.push((keys::hash(self.salt, entry.id), index));
-            if let Some((_, entry)) = decoded.next_if(|(at, _)| *at == index) {
-                ids.extend(entry.hold_ids().map(|id| (keys::hash(self.salt, id.as_str().as_bytes()), index)));
-            }
-        }
-        for ids in ids.chunks(PREFETCHED) {
-            // The processor overlaps cache misses only within short loops such as this.
-            ids.iter().filter_map(|(hash, _)| self.buckets[keys::bucket_of(*hash)]).for_each(|row| memtable.touch(row));
-            for (hash, index) in ids {
-                self.write_id(memtable, *hash, Position::new(block.header.height, *index));
-            }
-        }
-    }
-
-    fn write_id(&mut self, memtable: &mut Memtable, hash: u64, position: Position) {
-        if planted!(ForgottenId) && position.0 % 11 == 5 {
-            return;
-        }
-        let bucket = keys::bucket_of(hash);
-        let new = || memtable.insert(keys::with(&keys::bucket(bucket), position.0), Vec::new());
-        let row = *self.buckets[bucket].get_or_insert_with(new);
-        memtable.value_mut(row).extend_from_slice([hash.to_be_bytes(), position.0.to_be_bytes()].as_flattened());
+        write_closed_period(memtable, block, replay.state().closed_through());
     }
 
     fn write_postings(&mut self, memtable: &mut Memtable, block: &Outline<'_>, changes: &Changes, replay: &Replay) {
         let (height, day) = (block.header.height, Day::of(block.header.time_ms));
-        let (writers, lines) = (self.accounts.resolve(changes, replay), changes.lines());
+        let (lines, mut scratch) = (changes.lines(), Vec::new());
         let (mut next, mut prefetched) = (0, 0);
         for (index, entry) in (0..).zip(&block.entries) {
             if next >= prefetched {
-                prefetched = lines.len().min(next + PREFETCHED);
-                let slots = lines[next..prefetched].iter().flat_map(|line| [line.from, line.to]);
-                slots.for_each(|slot| self.accounts.touch(writers[slot as usize], memtable));
+                prefetched = next + self.accounts.prefetch(&lines[next..], memtable);
             }
             let position = Position::new(height, index);
             let date = entry.date.filter(|date| *date != day);
@@ -108,9 +72,9 @@ impl OpenRows {
                     if let Some(date) = date {
                         self.dates.push(memtable, Some(account().name), date, mention);
                     }
-                    let writer = self.accounts.get_mut(writers[slot as usize]);
+                    let writer = self.accounts.get_mut(slot);
                     let terms = if sets_terms || !writer.exists() { account().after } else { None };
-                    writer.push(memtable, || account().name, mention, terms);
+                    writer.push(memtable, || account().name, mention, terms, &mut scratch);
                 },
             );
         }

@@ -20,6 +20,7 @@ pub struct Writer {
     lists: HashMap<Vec<u8>, OpenList>,
     /// The open rows of corrections, by prefix.
     corrections: HashMap<Vec<u8>, Handle>,
+    scratch: Vec<u8>,
 }
 
 struct OpenList {
@@ -36,7 +37,7 @@ impl Writer {
     pub fn push(&mut self, memtable: &mut Memtable, account: Option<&Account>, date: Day, next: &Mention) {
         let (position, is_ahead) = (next.position, date > next.day);
         let mut open = |prefix: &[u8]| {
-            let row = memtable.insert(keys::with(prefix, position.0), vec![digest::NONE]);
+            let row = memtable.open(keys::with(prefix, position.0), vec![digest::NONE]);
             OpenList { row, last: position, is_ahead, is_full: false }
         };
         let prefix = keys::with(&dated_prefix(account), date.number().into());
@@ -47,15 +48,19 @@ impl Writer {
             }
             list => list.or_insert_with_key(|prefix| open(prefix)),
         };
-        let row = memtable.value_mut(list.row);
+        let bytes = &mut self.scratch;
+        bytes.clear();
         // The key has the date.
-        mention::put(row, list.last, &Mention { date: None, ..*next }, None);
-        (list.last, list.is_full) = (position, row.len() >= ROW_BYTES);
+        mention::put(bytes, list.last, &Mention { date: None, ..*next }, None);
+        memtable.append(list.row, bytes);
+        (list.last, list.is_full) = (position, memtable.length(list.row) >= ROW_BYTES);
         if let Some(account) = account {
             let row = self.corrections.entry(keys::named(keys::CORRECTIONS, account.as_str()));
-            let row = *row.or_insert_with_key(|prefix| memtable.insert(keys::with(prefix, position.0), Vec::new()));
-            put_correction(memtable.value_mut(row), position.height(), date.number(), next.change);
-            put_correction(memtable.value_mut(row), position.height(), next.day.number(), -next.change);
+            let row = *row.or_insert_with_key(|prefix| memtable.open(keys::with(prefix, position.0), Vec::new()));
+            bytes.clear();
+            put_correction(bytes, position.height(), date.number(), next.change);
+            put_correction(bytes, position.height(), next.day.number(), -next.change);
+            memtable.append(row, bytes);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! LEB128 for the 128-bit amounts in rows.
 
+#[inline]
 pub fn put(out: &mut Vec<u8>, mut value: u128) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -9,6 +10,7 @@ pub fn put(out: &mut Vec<u8>, mut value: u128) {
 }
 
 /// Zigzag, so that small negative amounts are short too.
+#[inline]
 pub fn put_signed(out: &mut Vec<u8>, value: i128) {
     put(out, ((value << 1) ^ (value >> 127)) as u128);
 }
