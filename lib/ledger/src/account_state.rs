@@ -65,6 +65,7 @@ impl AccountState {
         out
     }
 
+    #[inline]
     pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.balance.to_be_bytes());
         self.asset.encode_into(out);

@@ -9,13 +9,16 @@ use crate::asset::Asset;
 use crate::blinding::Seed;
 use crate::index::{HashIndex, ShortHash};
 use crate::names::Account;
+use crate::prefetch;
 use crate::totals::{Prefix, Totals};
 
 /// An account's name and state. Flattening the state saves a quarter of the memory.
 #[derive(Clone, Debug)]
+// In this order, for `Accounts::prefetch`.
+#[repr(C)]
 struct AccountRow {
-    name: Account,
     balance: Balance,
+    name: Account,
     asset: Asset,
     overdraft: u64,
     /// The seed of the last block that changed the account, if that block was blinded.
@@ -155,6 +158,12 @@ impl Accounts {
         self.index.hasher().hash(account.as_str().as_bytes())
     }
 
+    /// [Prefetches](prefetch) the index for these hashes.
+    #[inline]
+    pub fn prefetch_index(&self, hashes: impl Iterator<Item = ShortHash>) {
+        self.index.prefetch(hashes);
+    }
+
     /// Returns the number of some account with this hash, without comparing names.
     #[inline]
     pub fn number(&self, hash: ShortHash) -> Option<u32> {
@@ -170,6 +179,12 @@ impl Accounts {
     #[inline]
     pub fn find_hashed(&self, hash: ShortHash, account: &Account) -> Option<u32> {
         self.index.find(hash, |number| self.rows.at(number).name == *account)
+    }
+
+    /// [Prefetches](prefetch) these rows, each of which spans two cache lines.
+    #[inline]
+    pub fn prefetch(&self, numbers: impl Iterator<Item = u32>) {
+        prefetch::load(numbers.map(|number| self.rows.at(number)).map(|row| row.balance as u8 ^ row.name_prefix[0]));
     }
 
     /// The account with this number.
@@ -191,11 +206,15 @@ impl Accounts {
     }
 
     /// Sets the balance of the account with this number, and its seed if one is given.
+    #[inline]
     pub fn set_balance(&mut self, number: u32, balance: Balance, seed: Option<Seed>) {
         let row = self.rows.at_mut(number);
         let sum = self.sums.entry(row.asset).or_default();
         *sum = sum.wrapping_add(balance.wrapping_sub(row.balance));
-        (row.balance, row.seed) = (balance, seed.or(row.seed));
+        row.balance = balance;
+        if seed.is_some() {
+            row.seed = seed;
+        }
     }
 
     /// The name of the account with this number.

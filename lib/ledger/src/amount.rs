@@ -57,6 +57,7 @@ impl Amount {
     ///
     /// # Errors
     /// Zero, or above [`Amount::MAX`].
+    #[inline]
     pub fn new(value: u64) -> Result<Self, AmountError> {
         match value {
             _ if !rules::is_payable(value) => Err(AmountError::Zero),

@@ -80,8 +80,10 @@ impl Asset {
         std::str::from_utf8(self.code_bytes()).expect("codes are ASCII")
     }
 
+    #[inline]
     fn code_bytes(&self) -> &[u8] {
-        let length = self.code.iter().position(|byte| *byte == 0).unwrap_or(Self::CODE_BYTES_MAX);
+        // Only the padding has zero bytes. The shift drops the decimals.
+        let length = Self::CODE_BYTES_MAX.saturating_sub((self.sort_key() >> 8).trailing_zeros() as usize / 8);
         &self.code[..length]
     }
 
@@ -147,11 +149,13 @@ impl Asset {
     }
 
     /// Canonical bytes: the code after its length, then the decimals.
+    #[inline]
     pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
         put_bytes8(out, self.code_bytes());
         out.push(self.decimals);
     }
 
+    #[inline(always)]
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         match (reader.text8("asset")?, reader.u8("decimals")?) {
             ("", 0) => Ok(Self::NONE),
@@ -197,11 +201,13 @@ impl Money {
     }
 
     /// Canonical bytes: the asset, then the amount in minor units.
+    #[inline]
     pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
         self.asset.encode_into(out);
         out.extend_from_slice(&self.amount.get().to_be_bytes());
     }
 
+    #[inline(always)]
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let asset = Asset::read(reader)?;
         let amount = Amount::new(reader.u64("amount")?).map_err(|error| DecodeError::field("amount", error))?;

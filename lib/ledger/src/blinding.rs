@@ -10,7 +10,8 @@ use std::ops::Range;
 
 use crate::bytes::{DecodeError, Reader};
 use crate::hash::Hash;
-use crate::smt::{LEAVES_PER_PASS, Leaf, LeafKind};
+use crate::prefetch::PER_PASS;
+use crate::smt::{Leaf, LeafKind};
 
 /// The feature level from which blocks are blinded.
 pub const LEVEL_BLINDED: u32 = 3;
@@ -69,9 +70,9 @@ impl Seed {
 
     /// Blinds the values of these leaves, each as by [`Seed::leaf_salt`] and [`Salt::blind`].
     pub(crate) fn blind_leaves(self, leaves: &mut [Leaf]) {
-        let capacity = leaves.len().min(LEAVES_PER_PASS);
+        let capacity = leaves.len().min(PER_PASS);
         let (mut salts, mut values) = (Vec::with_capacity(capacity), Vec::with_capacity(capacity));
-        for leaves in leaves.chunks_mut(LEAVES_PER_PASS) {
+        for leaves in leaves.chunks_mut(PER_PASS) {
             salts.clear();
             Hash::of_each(leaves.iter().map(|leaf| [STATE_TAG, &self.0, &leaf.key.0]), &mut salts);
             let salted = salts.iter().zip(&*leaves);

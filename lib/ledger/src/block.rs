@@ -194,8 +194,14 @@ impl Entry {
     /// # Errors
     /// Anything that [`Entry::encode`] would not have written.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        Self::decode_inline(bytes)
+    }
+
+    /// See [`Request::decode_inline`].
+    #[inline(always)]
+    fn decode_inline(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader(bytes);
-        let request = Request::decode(reader.bytes32(ENTRY_BYTES_MAX, "request")?)?;
+        let request = Request::decode_inline(reader.bytes32(ENTRY_BYTES_MAX, "request")?)?;
         let outcome = Outcome::from_byte(reader.u8("outcome")?)?;
         reader.end()?;
         Ok(Self { request, outcome })
@@ -283,7 +289,7 @@ impl Block {
         let body = reader.0;
         let mut entries = Vec::with_capacity(count.min(body.len() / ENTRY_BYTES_MIN));
         for _ in 0..count {
-            entries.push(Entry::decode(reader.bytes32(ENTRY_BYTES_MAX, "entry")?)?);
+            entries.push(Entry::decode_inline(reader.bytes32(ENTRY_BYTES_MAX, "entry")?)?);
         }
         reader.end()?;
         Ok((Self { header, blinding, entries }, body))

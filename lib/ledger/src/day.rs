@@ -72,10 +72,12 @@ impl Day {
     }
 
     /// Canonical bytes: the number, and 0 for no day.
+    #[inline]
     pub(crate) fn put(day: Option<Self>, out: &mut Vec<u8>) {
         out.extend_from_slice(&day.map_or(0, |day| day.0).to_be_bytes());
     }
 
+    #[inline]
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Option<Self>, DecodeError> {
         match reader.u32("date")? {
             0 => Ok(None),

@@ -5,7 +5,9 @@ use crate::hash::Hash;
 use crate::index::{HashIndex, KeyHasher, ShortHash};
 use crate::names::RequestId;
 use crate::outcome::Outcome;
+use crate::prefetch;
 use crate::slab::Slab;
+use crate::table::Table;
 
 /// The permanent record of a request id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,10 +112,10 @@ impl Ids {
         self.hasher().hash(id.as_str().as_bytes())
     }
 
-    /// True if some id has this hash.
+    /// [Prefetches](prefetch) the index for these hashes.
     #[inline]
-    pub(crate) fn contains_hash(&self, hash: ShortHash) -> bool {
-        self.index.find(hash, |_| true).is_some()
+    pub(crate) fn prefetch(&self, hashes: &[ShortHash]) {
+        self.index.prefetch(hashes.iter().copied());
     }
 
     /// [`Ids::get`] for an id that is already hashed.
@@ -130,18 +132,24 @@ impl Ids {
 
     /// Adds an id. Returns false, and changes nothing, if it exists.
     pub fn insert(&mut self, id: &RequestId, record: IdRecord) -> bool {
-        self.insert_hashed(self.hash(id), id, record)
-    }
-
-    /// [`Ids::insert`] for an id that is already hashed.
-    #[inline]
-    pub(crate) fn insert_hashed(&mut self, hash: ShortHash, id: &RequestId, record: IdRecord) -> bool {
-        let text = id.as_str().as_bytes();
+        let (hash, text) = (self.hash(id), id.as_str().as_bytes());
         let is_new = self.index.try_insert(hash, self.rows.count, |number| self.rows.text(number) == text);
         if is_new {
             self.rows.push(text, record);
         }
         is_new
+    }
+
+    /// Adds a block's ids. Returns false if one of them exists, and must then not be used any more.
+    pub(crate) fn insert_all(&mut self, block: &Table<RequestId, IdRecord>) -> bool {
+        let mut numbers = self.rows.count..;
+        block.rows().iter().for_each(|(id, record)| self.rows.push(id.as_str().as_bytes(), record.clone()));
+        block.hashes().chunks(prefetch::PER_PASS).all(|hashes| {
+            self.prefetch(hashes);
+            hashes.iter().zip(&mut numbers).all(|(hash, number)| {
+                self.index.try_insert(*hash, number, |other| self.rows.text(other) == self.rows.text(number))
+            })
+        })
     }
 
     /// Drops the ids of the blocks up to `height`, in time linear in those that remain.

@@ -10,6 +10,8 @@ use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
+use crate::prefetch;
+
 const SHARDS: usize = 256;
 
 /// Hashes keys with this seed. The seed 0 is public.
@@ -72,6 +74,16 @@ impl HashIndex {
     pub fn find(&self, hash: ShortHash, matches: impl Fn(u32) -> bool) -> Option<u32> {
         let found = self.shards[hash.shard()].find(hash.spread(), |(number, short)| *short == hash && matches(*number));
         found.map(|(number, _)| *number)
+    }
+
+    /// [Prefetches](prefetch) the control bytes that lookups of these hashes start at. A lookup itself would not do: it
+    /// branches on what it loads.
+    #[inline]
+    pub fn prefetch(&self, hashes: impl Iterator<Item = ShortHash>) {
+        prefetch::load(hashes.map(|hash| {
+            let shard = &self.shards[hash.shard()];
+            shard.get_bucket(hash.spread() as usize & (shard.num_buckets() - 1)).is_some().into()
+        }));
     }
 
     /// Adds a row that is not yet indexed.

@@ -49,6 +49,7 @@ use crate::index::ShortHash;
 use crate::level::LEVEL_MIN;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
+use crate::prefetch;
 use crate::registry::{Registry, account_key};
 use crate::request::Request;
 use crate::smt::{Smt, StateProof};
@@ -152,7 +153,11 @@ impl Ledger {
         let (registry, changes) = (&self.registry, &effects.holds);
         registry.holds.check_changes(changes)?;
         let mut moved: ArrayVec<(Asset, Balance), ASSETS_MAX> = ArrayVec::new();
-        for (account, slot, after) in effects.changed() {
+        let passes = effects.accounts.rows().chunks(prefetch::PER_PASS);
+        let prefetch =
+            |slots: &&[(Account, Slot)]| registry.accounts.prefetch(slots.iter().filter_map(|(_, slot)| slot.number()));
+        for (account, slot) in passes.inspect(prefetch).flatten() {
+            let Some(after) = slot.now().filter(|_| slot.is_changed) else { continue };
             let number = registry.number(account, slot.number());
             let before = number.map_or(0, |number| registry.accounts.at(number).balance);
             match moved.iter_mut().find(|(asset, _)| *asset == after.asset) {

@@ -34,6 +34,7 @@ mod names;
 mod outcome;
 mod outline;
 pub mod pow;
+mod prefetch;
 mod private;
 mod refunds;
 mod registry;

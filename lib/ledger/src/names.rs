@@ -55,6 +55,7 @@ macro_rules! name {
             ///
             /// # Errors
             /// Empty, too long, or a character outside the alphabet.
+            #[inline(always)]
             pub fn parse(text: &str) -> Result<Self, NameError> {
                 const ALLOWED: [bool; 256] = alphabet($others);
                 // Every node parses three or four names of each transfer twice, so the good case takes no branch per
@@ -97,7 +98,7 @@ macro_rules! name {
 
 name!(
     /// An account's name: 1–64 of `a-z A-Z 0-9 . _ : -`.
-    Account(SmolStr, SmolStr::new), "an account name", 64, "._:-"
+    Account(SmolStr, short_string), "an account name", 64, "._:-"
 );
 name!(
     /// A request's idempotency key: 1–64 of `a-z A-Z 0-9 . _ : -`. It is unique across all verbs and never expires.
@@ -105,11 +106,11 @@ name!(
 );
 name!(
     /// The sender of a request: 1–64 of `a-z A-Z 0-9 . _ : -`. A local user, a member, or a gateway's caller.
-    Author(SmolStr, SmolStr::new), "an author name", 64, "._:-"
+    Author(SmolStr, short_string), "an author name", 64, "._:-"
 );
 name!(
     /// A member's name: 1–32 of `a-z A-Z 0-9 . _ -`.
-    NodeName(SmolStr, SmolStr::new), "a node id", 32, "._-"
+    NodeName(SmolStr, short_string), "a node id", 32, "._-"
 );
 
 impl RequestId {
@@ -157,8 +158,15 @@ impl Account {
 }
 
 /// Stores text whose length was already checked.
+#[inline(always)]
 fn inline_string(text: &str) -> ArrayString<64> {
     ArrayString::from(text).expect("at most 64 bytes")
+}
+
+/// [`SmolStr::new`], without the call and the copies for a name that fits inline.
+#[inline(always)]
+fn short_string(text: &str) -> SmolStr {
+    if text.len() < size_of::<SmolStr>() { SmolStr::new_inline(text) } else { SmolStr::new(text) }
 }
 
 /// The bytes that a name may contain: letters, digits and `others`.

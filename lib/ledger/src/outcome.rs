@@ -258,6 +258,7 @@ impl fmt::Display for Refusal {
 
 impl Outcome {
     /// The canonical byte.
+    #[inline]
     pub fn byte(self) -> u8 {
         match self {
             Self::Committed => 0,
@@ -269,6 +270,7 @@ impl Outcome {
     ///
     /// # Errors
     /// The byte is not a known outcome.
+    #[inline]
     pub fn from_byte(byte: u8) -> Result<Self, DecodeError> {
         if byte == 0 {
             return Ok(Self::Committed);

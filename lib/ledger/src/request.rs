@@ -13,13 +13,13 @@ pub use self::metadata::{METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VA
 pub use self::operation::{Leg, Operation, Original};
 pub use self::transaction::{Effect, Failure, Line, Refundable, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction};
 
-use self::encoding::{metadata, request_id, verb};
+use self::encoding::{leg, metadata, request_id, verb};
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::day::Day;
 use crate::hash::{Hash, Messages};
 use crate::names::{Author, RequestId};
 use crate::totals::{Attestation, Totals};
-use crate::verb::METADATA_LEVEL;
+use crate::verb::{METADATA_LEVEL, Verb};
 
 const DIGEST_DOMAIN: &[u8; 19] = b"raftbank/request/1\n";
 /// Enough for the digested bytes of most transfers.
@@ -151,10 +151,28 @@ impl Request {
     /// # Errors
     /// Anything that [`Request::encode`] would not have written.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        Self::decode_inline(bytes)
+    }
+
+    /// [`Request::decode`] for the caller's loop. Moving a request from call to call costs more than decoding it, so a
+    /// transfer is read without any.
+    #[inline(always)]
+    pub(crate) fn decode_inline(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader(bytes);
-        let request = Self::read(&mut reader)?;
+        let (verb, has_metadata) = verb(&mut reader, "verb")?;
+        let id = request_id(&mut reader, "id")?;
+        let by = match reader.text8("author")? {
+            "" => None,
+            name => Some(Author::parse(name).map_err(|error| DecodeError::field("author", error))?),
+        };
+        let (date, metadata) = (Day::read(&mut reader)?, metadata(&mut reader, has_metadata)?);
+        if verb != Verb::Transfer {
+            return Self::read_rest(verb, (id, by, date, metadata), reader);
+        }
+        // Its only limit is the length of the memo, which this checks.
+        let Leg { from, to, amount, memo } = leg(&mut reader)?;
         reader.end()?;
-        Ok(request)
+        Ok(Self { id, by, date, metadata, operation: Operation::Transfer { from, to, amount, memo } })
     }
 
     /// The digest that an id is bound to: verb, value date, metadata and arguments, without id and author.
@@ -165,7 +183,8 @@ impl Request {
     /// The digests of these requests, in their order.
     pub(crate) fn digests<'a>(requests: impl Iterator<Item = &'a Self>) -> Vec<Hash> {
         let count = requests.size_hint().0;
-        let (mut contents, mut digests) = (Messages::with_capacity(count, CONTENT_BYTES_USUAL), Vec::with_capacity(count));
+        let (mut contents, mut digests) =
+            (Messages::with_capacity(count, CONTENT_BYTES_USUAL), Vec::with_capacity(count));
         for request in requests {
             contents.push(|out| request.operation.put_content(request.date, &request.metadata, out));
         }
@@ -173,26 +192,24 @@ impl Request {
         digests
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (verb, has_metadata) = verb(reader, "verb")?;
-        let id = request_id(reader, "id")?;
-        let by = match reader.text8("author")? {
-            "" => None,
-            name => Some(Author::parse(name).map_err(|error| DecodeError::field("author", error))?),
-        };
-        let date = Day::read(reader)?;
+    /// Reads the arguments and the result, and checks the limits.
+    fn read_rest(
+        verb: Verb,
+        (id, by, date, metadata): (RequestId, Option<Author>, Option<Day>, Metadata),
+        mut reader: Reader<'_>,
+    ) -> Result<Self, DecodeError> {
         // Built in place: moving the operation costs as much as decoding it.
-        let mut request =
-            Self { id, by, date, metadata: metadata(reader, has_metadata)?, operation: Operation::read(verb, reader)? };
+        let mut request = Self { id, by, date, metadata, operation: Operation::read(verb, &mut reader)? };
         match &mut request.operation {
-            Operation::Transaction(transaction) => transaction.read_trailer(reader)?,
-            Operation::Attest(attestation) => attestation.read_result(reader)?,
+            Operation::Transaction(transaction) => transaction.read_trailer(&mut reader)?,
+            Operation::Attest(attestation) => attestation.read_result(&mut reader)?,
             _ => {}
         }
         request.operation.check()?;
         request.operation.check_metadata(&request.metadata)?;
         request.check_transaction()?;
         request.operation.check_date(date)?;
+        reader.end()?;
         Ok(request)
     }
 }

@@ -16,9 +16,6 @@ pub use update::TreeUpdate;
 
 use crate::hash::Hash;
 
-/// Leaves are hashed this many at a time, so that the intermediate results stay in the CPU's first-level cache.
-pub(crate) const LEAVES_PER_PASS: usize = 128;
-
 /// A leaf, or a change of one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leaf {

@@ -13,7 +13,8 @@ pub(crate) struct Table<K, V> {
     rows: Vec<(K, V)>,
     /// The hash of each row's key.
     hashes: Vec<ShortHash>,
-    positions: HashTable<u32>,
+    /// With the hashes again, so that skipping a mismatch loads no row.
+    positions: HashTable<(u32, ShortHash)>,
 }
 
 impl<K: Eq, V> Table<K, V> {
@@ -28,13 +29,20 @@ impl<K: Eq, V> Table<K, V> {
     /// Returns the position of the key's row.
     #[inline]
     pub fn position(&self, hash: ShortHash, key: &K) -> Option<usize> {
-        let found = self.positions.find(hash.spread(), |position| self.rows[*position as usize].0 == *key);
-        found.map(|position| *position as usize)
+        let matches = |(position, other): &(u32, ShortHash)| *other == hash && self.rows[*position as usize].0 == *key;
+        self.positions.find(hash.spread(), matches).map(|(position, _)| *position as usize)
     }
 
     #[inline]
     pub fn get(&self, hash: ShortHash, key: &K) -> Option<&V> {
         self.position(hash, key).map(|position| &self.rows[position].1)
+    }
+
+    /// Some row with this hash. It is not loaded.
+    #[inline]
+    pub fn candidate(&self, hash: ShortHash) -> Option<&(K, V)> {
+        let (position, _) = self.positions.find(hash.spread(), |(_, other)| *other == hash)?;
+        Some(&self.rows[*position as usize])
     }
 
     #[inline]
@@ -55,7 +63,7 @@ impl<K: Eq, V> Table<K, V> {
         rows.push((key, value));
         hashes.push(hash);
         let number = u32::try_from(position).expect("blocks are bounded");
-        positions.insert_unique(hash.spread(), number, |position| hashes[*position as usize].spread());
+        positions.insert_unique(hash.spread(), (number, hash), |(_, hash)| hash.spread());
         position
     }
 

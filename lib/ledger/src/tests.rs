@@ -15,6 +15,7 @@ mod levels;
 mod members;
 mod model;
 mod money;
+mod resolving;
 mod rules;
 mod transaction_format;
 mod transactions;

@@ -13,6 +13,7 @@ use crate::day::Day;
 use crate::holds::{HoldChanges, Pending};
 use crate::members::Members;
 use crate::names::{Account, RequestId};
+use crate::prefetch;
 use crate::refunds::Returned;
 use crate::violation::Violation;
 
@@ -194,9 +195,12 @@ impl Ledger {
                 registry.accounts.put(number, after);
             }
         }
-        for account in changes.accounts.iter().filter(|account| account.is_changed) {
-            let number = account.number.expect("an account that changed has a row");
-            registry.accounts.set_balance(number, account.balance, seed.filter(|_| !account.keeps_salt));
+        for accounts in changes.accounts.chunks(prefetch::PER_PASS) {
+            registry.accounts.prefetch(accounts.iter().filter_map(|account| account.number));
+            for account in accounts.iter().filter(|account| account.is_changed) {
+                let number = account.number.expect("an account that changed has a row");
+                registry.accounts.set_balance(number, account.balance, seed.filter(|_| !account.keeps_salt));
+            }
         }
         if let Some(members) = &changes.members {
             registry.members = members.clone();

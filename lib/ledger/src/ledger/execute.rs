@@ -67,8 +67,7 @@ impl Ledger {
             let requests = || pass.iter().copied();
             hashes.clear();
             hashes.extend(requests().map(|request| self.ids.hash(&request.id)));
-            // Loads the index for all of these ids at once, so that the cache misses overlap.
-            std::hint::black_box(hashes.iter().filter(|hash| self.ids.contains_hash(**hash)).count());
+            self.ids.prefetch(&hashes);
             assert!(self.is_covered_by(fetched, &mut asked, requests()), "the batch was looked up first");
             let digests = Request::digests(requests());
             execution.overlay.resolve(requests(), &mut resolved);

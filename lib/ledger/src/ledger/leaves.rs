@@ -16,9 +16,10 @@ use crate::blinding::{Blinding, Salt, Seed};
 use crate::hash::{Hash, Messages};
 use crate::holds::{Pending, pending_key};
 use crate::names::{Account, RequestId};
+use crate::prefetch::PER_PASS;
 use crate::refunds::{Returned, returned_key};
 use crate::registry::{account_key, account_key_parts};
-use crate::smt::{LEAVES_PER_PASS, Leaf, LeafKind, Smt, TreeUpdate};
+use crate::smt::{Leaf, LeafKind, Smt, TreeUpdate};
 
 /// The number of state tree leaves that the backfill visits per block.
 pub const BACKFILL_PER_BLOCK: usize = 1_024;
@@ -182,10 +183,10 @@ impl Ledger {
 
 /// Appends the unblinded leaves of the accounts whose leaves a block replaces.
 fn put_account_leaves(accounts: &[(Account, Slot)], leaves: &mut Vec<Leaf>) {
-    let capacity = accounts.len().min(LEAVES_PER_PASS);
+    let capacity = accounts.len().min(PER_PASS);
     let (mut keys, mut values) = (Vec::with_capacity(capacity), Vec::with_capacity(capacity));
     let mut states = Messages::with_capacity(capacity, AccountState::BYTES_MAX);
-    for accounts in accounts.chunks(LEAVES_PER_PASS) {
+    for accounts in accounts.chunks(PER_PASS) {
         let rewritten = || accounts.iter().filter(|(_, slot)| slot.is_changed && !slot.keeps_salt);
         Hash::of_each(rewritten().map(|(account, _)| account_key_parts(account)), &mut keys);
         for (_, slot) in rewritten() {

@@ -157,6 +157,7 @@ impl Original {
 }
 
 /// The verb, and whether metadata follows the date.
+#[inline(always)]
 pub(super) fn verb(reader: &mut Reader<'_>, field: &'static str) -> Result<(Verb, bool), DecodeError> {
     match reader.u8(field)? {
         0 => Err(DecodeError::field(field, "must not be 0")),
@@ -200,6 +201,7 @@ fn day(reader: &mut Reader<'_>) -> Result<Day, DecodeError> {
     Day::read(reader)?.ok_or_else(|| DecodeError::field("day", "must not be 0"))
 }
 
+#[inline]
 pub(super) fn put_transfer(out: &mut Vec<u8>, from: &Account, to: &Account, amount: Money, memo: &str) {
     put_text8(out, from.as_str());
     put_text8(out, to.as_str());
@@ -207,6 +209,7 @@ pub(super) fn put_transfer(out: &mut Vec<u8>, from: &Account, to: &Account, amou
     put_bytes16(out, memo.as_bytes());
 }
 
+#[inline(always)]
 pub(super) fn leg(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     let (from, to) = (account(reader, "from")?, account(reader, "to")?);
     Ok(Leg { from, to, amount: Money::read(reader)?, memo: memo(reader)? })
@@ -216,14 +219,17 @@ fn terms(reader: &mut Reader<'_>) -> Result<(Account, Asset, u64), DecodeError> 
     Ok((account(reader, "account")?, Asset::read(reader)?, reader.u64("overdraft")?))
 }
 
+#[inline(always)]
 pub(super) fn memo(reader: &mut Reader<'_>) -> Result<String, DecodeError> {
     crate::bytes::utf8(reader.bytes16(MEMO_BYTES_MAX, "memo")?, "memo").map(str::to_owned)
 }
 
+#[inline(always)]
 pub(super) fn request_id(reader: &mut Reader<'_>, field: &'static str) -> Result<RequestId, DecodeError> {
     RequestId::parse(reader.text8(field)?).map_err(|error| DecodeError::field(field, error))
 }
 
+#[inline(always)]
 pub(super) fn account(reader: &mut Reader<'_>, field: &'static str) -> Result<Account, DecodeError> {
     Account::parse(reader.text8(field)?).map_err(|error| DecodeError::field(field, error))
 }

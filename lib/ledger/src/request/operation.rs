@@ -279,6 +279,7 @@ impl Operation {
     }
 
     /// Encodes what an id is bound to: verb, value date, metadata and arguments.
+    #[inline]
     pub(super) fn put_content(&self, date: Option<Day>, metadata: &Metadata, out: &mut Vec<u8>) {
         out.push(self.first_byte(metadata));
         Day::put(date, out);

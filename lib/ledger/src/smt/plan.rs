@@ -8,8 +8,9 @@ use std::ops::Range;
 use super::order::{ChangeRef, count_left, sorted_unique};
 use super::tree::{Branch, EMPTY, Node, NodeRef, Subtree};
 use super::update::{Child, NOT_WRITTEN, Origin, PlannedBranch, Space, TreeUpdate, View};
-use super::{LEAVES_PER_PASS, Leaf, LeafKind, bit, branch_hash, branch_parts, leaf_parts};
+use super::{Leaf, LeafKind, bit, branch_hash, branch_parts, leaf_parts};
 use crate::hash::Hash;
+use crate::prefetch::{self, PER_PASS};
 
 /// The usual depth of a tree of a hundred million keys.
 const DEPTHS: usize = 32;
@@ -111,17 +112,24 @@ impl<'a> Plan<'a> {
         let mut places = Vec::with_capacity(self.branches.capacity());
         places.push(Place { start: 0, end: self.order.len() as u32, parent: 0, side: 0, depth: 0 });
         let mut depths = Vec::with_capacity(DEPTHS);
-        let mut ends = self.descend(&mut places, &mut depths);
-        // This short loop also loads the leaves that the next one needs, with overlapping cache misses.
-        ends.retain(|end| !self.try_replace(end));
-        for end in ends {
-            let grown = self.grow(self.old(self.child_at(&end)), end.changes(), end.depth.into());
-            self.set_child_at(&end, grown);
+        for ends in self.descend(&mut places, &mut depths).chunks(PER_PASS) {
+            let olds = ends.iter().filter_map(|end| self.old(self.child_at(end)));
+            prefetch::load(olds.map(|old| old.key.0[0] ^ old.key.0[31]));
+            let changes = ends.iter().map(|end| self.order[end.start as usize].position());
+            prefetch::load(
+                changes.map(|at| self.changes[at].key.0[0] ^ self.changes[at].kind as u8 ^ self.hashes[at].0[0]),
+            );
+            for end in ends {
+                if !self.try_replace(end) {
+                    let grown = self.grow(self.old(self.child_at(end)), end.changes(), end.depth.into());
+                    self.set_child_at(end, grown);
+                }
+            }
         }
-        let mut hashes = Vec::with_capacity(self.order.len().min(LEAVES_PER_PASS));
+        let mut hashes = Vec::with_capacity(self.order.len().min(PER_PASS));
         for depth in depths.into_iter().skip(1).rev() {
-            for start in depth.clone().step_by(LEAVES_PER_PASS) {
-                let branches = &self.branches[start..depth.end.min(start + LEAVES_PER_PASS)];
+            for start in depth.clone().step_by(PER_PASS) {
+                let branches = &self.branches[start..depth.end.min(start + PER_PASS)];
                 let sides = branches.iter().map(|branch| &branch.sides);
                 Hash::of_each(sides.map(|[left, right]| branch_parts(&left.hash, &right.hash)), &mut hashes);
                 for (at, hash) in (start..).zip(hashes.drain(..)) {
@@ -137,7 +145,7 @@ impl<'a> Plan<'a> {
     /// each depth in `depths`, and returns the leaves and empty subtrees at which the paths end.
     fn descend(&mut self, places: &mut Vec<Place>, depths: &mut Vec<Range<usize>>) -> Vec<Place> {
         let mut ends = Vec::with_capacity(self.order.len());
-        let mut level = 0..1;
+        let (mut level, mut sources) = (0..1, Vec::with_capacity(self.order.len().min(PER_PASS)));
         while !level.is_empty() {
             depths.push(level.clone());
             for parent in level.clone() {
@@ -152,11 +160,11 @@ impl<'a> Plan<'a> {
                 }
             }
             level = level.end..places.len();
-            for place in &places[level.clone()] {
-                let Child { subtree, origin } = self.child_at(place);
-                if let Node::Branch(number) = subtree.node_ref.node() {
-                    self.branches.push(self.view.branch(number, origin));
-                }
+            for places in places[level.clone()].chunks(PER_PASS) {
+                let children = places.iter().map(|place| self.child_at(place));
+                sources.extend(children.map(|child| self.view.source(child.subtree.node_ref.number(), child.origin)));
+                prefetch::load(sources.iter().map(|source| source.sides[0].hash.0[0] ^ source.sides[1].hash.0[31]));
+                self.branches.extend(sources.drain(..).map(|source| self.view.read(source)));
             }
         }
         ends

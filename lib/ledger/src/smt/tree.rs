@@ -43,6 +43,12 @@ impl NodeRef {
         Self(number)
     }
 
+    /// The number of a leaf or branch.
+    #[inline]
+    pub fn number(self) -> u32 {
+        self.0 & !Self::LEAF
+    }
+
     #[inline]
     pub fn is_branch(self) -> bool {
         self.0 & Self::LEAF == 0

@@ -83,6 +83,15 @@ impl TreeUpdate {
     }
 }
 
+/// Where a branch will be read from.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    number: u32,
+    planned: Option<&'a PlannedBranch>,
+    /// Only for prefetching: it may belong to another branch.
+    pub sides: &'a Branch,
+}
+
 /// A tree with updates that are not applied to it yet (oldest first).
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
@@ -111,7 +120,19 @@ impl<'a> View<'a> {
 
     #[inline]
     pub fn branch(&self, number: u32, origin: Origin) -> PlannedBranch {
-        match self.update(origin).and_then(|update| update.branches.get(origin.position as usize)) {
+        self.read(self.source(number, origin))
+    }
+
+    /// The first half of [`View::branch`], which does not load the branch.
+    #[inline]
+    pub fn source(&self, number: u32, origin: Origin) -> Source<'a> {
+        let planned = self.update(origin).and_then(|update| update.branches.get(origin.position as usize));
+        Source { number, planned, sides: planned.map_or_else(|| self.tree.branches.at(number), |branch| &branch.sides) }
+    }
+
+    #[inline]
+    pub fn read(&self, Source { number, planned, .. }: Source<'_>) -> PlannedBranch {
+        match planned {
             Some(planned) if planned.number == number => *planned,
             _ => PlannedBranch { number, sides: *self.tree.branches.at(number), origins: [Origin::APPLIED; 2] },
         }

@@ -148,9 +148,7 @@ pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
 
 /// The ids of a committed block never expire.
 pub fn record_ids(ids: &mut Ids, used: &Table<RequestId, IdRecord>) {
-    for (hash, (id, record)) in used.hashes().iter().zip(used.rows()) {
-        assert!(ids.insert_hashed(*hash, id, record.clone()), "request ids are unique");
-    }
+    assert!(ids.insert_all(used), "request ids are unique");
 }
 
 /// A lookup that predates the last eviction may miss ids that are no longer in memory.
