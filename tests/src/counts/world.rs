@@ -16,6 +16,7 @@ use super::tally::{Meter, Part, Tally};
 use crate::kernel::{Kernel, LinkQuality, Rng};
 use crate::members;
 use crate::sim::machine::{ClusterSpec, START_MS, TICK_MS};
+use crate::sim::pipeline::Bounds;
 
 /// The latency of a frame. It is constant, so frames stay in order.
 const DELAY_US: u64 = 200;
@@ -66,6 +67,7 @@ impl World {
             // The workload determines the size of a block.
             group_commit_requests_min: usize::MAX,
             checkpoint_ms: 100,
+            bounds: Bounds::DEFAULT,
         };
         let mut kernel = Kernel::new(Rng::new(1), genesis.members.len(), false);
         kernel.link_quality = LinkQuality { delay_us: (DELAY_US, DELAY_US), ..LinkQuality::reliable() };

@@ -131,25 +131,33 @@ pub fn run_seeds<S: Simulation>(engine: Engine, first: u64, count: u64) -> Resul
 
 #[cfg(test)]
 pub(crate) const ENGINES: [Engine; 2] = [Engine::Raft, Engine::Paxos];
+/// In a mutation run the engines take turns of this many seeds, because a mutant may show with only one.
 #[cfg(test)]
-const SEEDS_PER_TURN: usize = 1_000;
+const SEEDS_PER_TURN: u64 = 20;
 
-/// Asserts that the first `count` seeds pass and cover every fault but the `rare` ones. That is the long form; by
-/// default a sixth of the seeds run, too few to cover every fault.
+/// Asserts that the first `count` seeds pass and, with each engine, cover every event but the `rare` ones. That is the
+/// long form. By default a sixth of the seeds run, and both engines together must cover the required events.
 #[cfg(test)]
-pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str]) {
+pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str], is_required: impl Fn(&str) -> bool) {
+    let run = |engine, first, count| run_seeds::<S>(engine, first, count).unwrap_or_else(|failure| panic!("{failure}"));
     // A mutation run sets the number of seeds, and only a violation counts as killing the mutant.
-    let mutation_seeds = std::env::var("SEEDS").ok().map(|seeds| seeds.parse().expect("SEEDS is a number"));
-    let end = mutation_seeds.unwrap_or(if crate::long() { count } else { count / 6 });
-    let checks_coverage = mutation_seeds.is_none() && crate::long();
-    // Alternate between the engines, because a mutant may show with only one.
-    for (first, engine) in (0..end).step_by(SEEDS_PER_TURN).flat_map(|first| ENGINES.map(|engine| (first, engine))) {
-        let some = (end - first).min(SEEDS_PER_TURN as u64);
-        let counts = run_seeds::<S>(engine, first, some).unwrap_or_else(|failure| panic!("{failure}"));
+    if let Ok(seeds) = std::env::var("SEEDS") {
+        let end: u64 = seeds.parse().expect("SEEDS is a number");
+        for first in (0..end).step_by(SEEDS_PER_TURN as usize) {
+            ENGINES.into_iter().for_each(|engine| _ = run(engine, first, SEEDS_PER_TURN.min(end - first)));
+        }
+        return;
+    }
+    let mut total = S::Counts::default();
+    for engine in ENGINES {
+        let counts = run(engine, 0, if crate::long() { count } else { count / 6 });
         counts.all().iter().for_each(|(name, count)| println!("{count:>10} {name} ({engine})"));
         let missing: Vec<&str> = counts.missing().into_iter().filter(|name| !rare.contains(name)).collect();
-        assert!(!checks_coverage || missing.is_empty(), "never seen with {engine}: {missing:?}");
+        assert!(!crate::long() || missing.is_empty(), "never seen with {engine}: {missing:?}");
+        total += counts;
     }
+    let missing: Vec<&str> = total.missing().into_iter().filter(|name| is_required(name)).collect();
+    assert!(missing.is_empty(), "never seen: {missing:?}");
 }
 
 /// Asserts that a seed replays exactly, and that tracing does not change the run.

@@ -5,6 +5,7 @@ use raftbank_consensus::NodeId;
 use raftbank_node as node;
 use raftbank_store::Store;
 
+use super::answers;
 use super::event::Event;
 use super::world::World;
 use crate::kernel::Simulation;
@@ -72,6 +73,22 @@ impl World {
                 return self.unless_byzantine(ended);
             }
             Event::Fault => return self.fault(),
+            Event::Strike { leader, strike, lasts_us } => {
+                self.strike(*leader, *strike, *lasts_us);
+                return Ok(());
+            }
+            Event::Heal => {
+                self.heal_links();
+                return Ok(());
+            }
+            Event::Burst => {
+                self.burst();
+                return Ok(());
+            }
+            Event::Contest => {
+                self.contest();
+                return Ok(());
+            }
             Event::Lie => {
                 self.tell_lie();
                 return Ok(());
@@ -132,6 +149,7 @@ impl World {
                 }
                 self.observer.record_received(node, from, now_us);
                 process.driver.frame(from, &payload, now);
+                self.clock_heard(node, from);
             }
             Event::SyncDone { .. } => return self.sync_done(node),
             Event::MarkDue { .. } => {
@@ -181,15 +199,17 @@ impl World {
             Event::Request { client, copy, request, .. } => {
                 let token = self.next_token;
                 self.next_token += 1;
+                let writes = answers::writes(&request);
                 if matches!(request, NodeRequest::Watch(_)) {
                     process.watcher = Some(token);
                 } else {
-                    process.tokens.insert(token, client);
+                    process.tokens.insert(token, (client, writes.clone()));
                     if let Some(client) = self.clients.get_mut(client) {
                         client.token = Some((copy, node, epoch, token));
                     }
                 }
                 process.driver.push(node::Event::Request { token, request: request.into() });
+                self.count_retries(node, &writes);
             }
             Event::ClientGone { token, .. } => process.driver.push(node::Event::ClientGone { token }),
             Event::Terminate { .. } => {

@@ -8,6 +8,8 @@ use raftbank_ledger::Fetched;
 use raftbank_node::LinkChange;
 use raftbank_node::driver::Load;
 
+use super::pipeline::Strike;
+
 /// A scheduled event.
 #[derive(Debug)]
 pub enum Event {
@@ -141,4 +143,16 @@ pub enum Event {
         command: u64,
     },
     Fault,
+    /// A directed fault hits a leader.
+    Strike {
+        leader: NodeId,
+        strike: Strike,
+        lasts_us: u64,
+    },
+    /// All cut links open.
+    Heal,
+    /// A few contests begin.
+    Burst,
+    /// One of them begins.
+    Contest,
 }

@@ -103,13 +103,24 @@ impl World {
     /// Starts injecting faults.
     pub fn begin_faults(&mut self) {
         self.kernel.link_quality = LinkQuality::draw(&mut self.kernel.rng);
-        let faults = Faults::draw(&mut self.kernel.rng);
+        let mut faults = Faults::draw(&mut self.kernel.rng);
+        let is_calm = self.directed.is_some_and(|directed| directed.is_calm);
+        if is_calm {
+            (faults.every_us, faults.damage_per_mille) = (1_500_000, 0);
+            self.kernel.link_quality = LinkQuality::reliable();
+        }
+        if let Some(directed) = self.directed {
+            self.kernel.link_quality = directed.slow(self.kernel.link_quality.clone());
+            self.later(0, Event::Burst);
+        }
         let link_quality = &self.kernel.link_quality;
         let description = format!("{faults:?} {link_quality:?}");
         self.kernel.line(format_args!("{description}"));
         self.later(faults.every_us, Event::Fault);
         self.faults = Some(faults);
-        self.begin_lies();
+        if !is_calm {
+            self.begin_lies();
+        }
     }
 
     /// The delivery of a message, which now and then has a flipped bit, or the wrong sender or recipient.
@@ -138,7 +149,7 @@ impl World {
         self.faults = None;
         self.liar = None;
         self.kernel.link_quality = LinkQuality::reliable();
-        self.kernel.links.heal();
+        self.heal_links();
         self.relays.fill(true);
         self.settle_binaries();
         let (now_us, right) = (self.kernel.now_us, self.kernel.rng.chance(500));
@@ -180,13 +191,7 @@ impl World {
                     }
                 }
             }
-            Fault::Kill => {
-                if self.machine(node).process.is_some() {
-                    self.counts.kills += 1;
-                    self.process_gone(node);
-                    self.later(lasts_us, Event::Start(node));
-                }
-            }
+            Fault::Kill => self.kill_for(node, lasts_us),
             Fault::Terminate => {
                 let epoch = self.machine(node).epoch;
                 self.later(0, Event::Terminate { node, epoch });
@@ -196,7 +201,7 @@ impl World {
             Fault::Split => self.cut(Cut::Split, node),
             Fault::OneWay => self.cut(Cut::OneWay, node),
             Fault::Hub => self.cut(Cut::Hub, node),
-            Fault::Heal => self.kernel.links.heal(),
+            Fault::Heal => self.heal_links(),
             Fault::Session => {
                 let relay = self.kernel.rng.below(self.relays.len() as u64) as usize;
                 self.lose_session(node, relay, lasts_us);
@@ -247,12 +252,20 @@ impl World {
         Ok(())
     }
 
-    fn cut(&mut self, cut: Cut, node: NodeId) {
+    pub(super) fn cut(&mut self, cut: Cut, node: NodeId) {
         self.counts.cuts += 1;
         self.kernel.cut(cut, node);
     }
 
-    fn power_cut_for(&mut self, node: NodeId, lasts_us: u64) {
+    pub(super) fn kill_for(&mut self, node: NodeId, lasts_us: u64) {
+        if self.machine(node).process.is_some() {
+            self.counts.kills += 1;
+            self.process_gone(node);
+            self.later(lasts_us, Event::Start(node));
+        }
+    }
+
+    pub(super) fn power_cut_for(&mut self, node: NodeId, lasts_us: u64) {
         if self.machine(node).process.is_some() {
             self.power_cut(node);
             self.later(lasts_us, Event::Start(node));
@@ -273,7 +286,7 @@ impl World {
         self.kernel.line(format_args!("{node:?} loses power; {survive} of {unsynced} unsynced changes survive"));
     }
 
-    fn pause(&mut self, node: NodeId, stopped_us: u64) {
+    pub(super) fn pause(&mut self, node: NodeId, stopped_us: u64) {
         let machine = self.machine_mut(node);
         if machine.runs() {
             let epoch = machine.epoch;

@@ -12,6 +12,8 @@ use raftbank_node::{NodeConfig, Now};
 use raftbank_proofs::Checkpoint;
 use raftbank_store::{Expected, MemoryDisk, MemoryImage, Reader, StoreError};
 
+use super::answers::Writes;
+use super::pipeline::Bounds;
 use crate::members::signer;
 
 /// The wall time at the start of a run, in Unix milliseconds.
@@ -34,6 +36,8 @@ pub struct ClusterSpec {
     pub group_commit_requests_min: usize,
     /// As in [`NodeConfig`].
     pub checkpoint_ms: u64,
+    /// The bounds of a leader's pipeline.
+    pub bounds: Bounds,
 }
 
 impl ClusterSpec {
@@ -57,8 +61,8 @@ impl ClusterSpec {
             incarnation,
             nonces_inline: self.nonces_inline,
             full_block_requests: self.full_block_requests,
-            blocks_in_flight_max: raftbank_node::BLOCKS_IN_FLIGHT_MAX,
-            bytes_in_flight_max: raftbank_node::BYTES_IN_FLIGHT_MAX,
+            blocks_in_flight_max: self.bounds.blocks,
+            bytes_in_flight_max: self.bounds.bytes,
             group_commit_requests_min: self.group_commit_requests_min,
             signers: vec![signer(id.0.into())],
             checkpoint_ms: self.checkpoint_ms,
@@ -78,8 +82,8 @@ pub struct Process {
     pub held_ticks: u32,
     /// Whether it is connected to each relay.
     pub linked: Vec<bool>,
-    /// The client behind each outstanding token.
-    pub tokens: BTreeMap<u64, usize>,
+    /// The client behind each outstanding token, and its writes.
+    pub tokens: BTreeMap<u64, (usize, Writes)>,
     /// The outstanding queries by id, by token, with the height at their arrival.
     pub queries: BTreeMap<u64, (NodeRequest, u64)>,
     /// The token of a watcher, if there is one.
@@ -94,6 +98,12 @@ pub struct Process {
     pub stopping: bool,
     /// The current mining job.
     pub mining: Option<u64>,
+    /// The last index whose application its writes have shown.
+    pub applied: u64,
+    /// The largest offset of each peer's clock that it may have heard of.
+    pub offsets_heard_ms: BTreeMap<NodeId, i64>,
+    /// Whether it has ever known itself as anything but a voter.
+    pub was_learner: bool,
 }
 
 impl Deref for Process {
@@ -111,6 +121,12 @@ impl DerefMut for Process {
 }
 
 impl Process {
+    /// Updates [`Process::was_learner`].
+    pub fn note_role(&mut self, id: NodeId) {
+        let is_voter = self.node.members().voters().any(|(number, _)| number == id.0);
+        self.was_learner |= !is_voter;
+    }
+
     /// Returns whether the uncommitted part of the log contains this id, counting the first `writes` queued writes.
     pub fn log_holds(&self, id: &RequestId, writes: usize) -> bool {
         let committed = self.node.applied();
@@ -225,11 +241,10 @@ impl Machine {
         self.past_clocks.push((now_us, std::mem::replace(&mut self.clock_ms, clock_ms)));
     }
 
-    /// Returns what its wall clock would show now with the largest offset that it has had since `since_us`.
-    pub fn latest_clock_ms(&self, since_us: u64, now_us: u64) -> u64 {
+    /// Returns the largest offset that its wall clock has had since `since_us`.
+    pub fn largest_offset_ms(&self, since_us: u64) -> i64 {
         let past = self.past_clocks.iter().rev().take_while(|(until_us, _)| *until_us >= since_us);
-        let latest = past.map(|(_, clock_ms)| *clock_ms).fold(self.clock_ms, i64::max);
-        (START_MS + now_us / 1_000).saturating_add_signed(latest)
+        past.map(|(_, clock_ms)| *clock_ms).fold(self.clock_ms, i64::max)
     }
 
     /// Opens the data directory and starts a process.
@@ -257,6 +272,9 @@ impl Machine {
         host.outbox.loads_max = 4;
         self.epoch += 1;
         self.process = Some(Process {
+            applied: host.node.applied(),
+            offsets_heard_ms: BTreeMap::new(),
+            was_learner: false,
             host,
             paused: None,
             held_ticks: 0,

@@ -13,10 +13,16 @@
 //! fail (`archive`), and clients also read by id (`queries`). In every third run 1% of the frames are corrupted, and in
 //! some runs one member is Byzantine (`liar`).
 //!
-//! `observe` has the invariants of every step, and [`crate::history`] those of the end. A seed replays a run exactly.
+//! Every third seed is directed at leaders with several blocks in flight (`pipeline`).
+//!
+//! `observe`, `answers`, `block_time` and `pipeline` have the invariants of every step, and [`crate::history`] those of
+//! the end. A seed replays a run exactly.
 //! [`crate::consensus_sim`] simulates consensus alone, with finer faults.
 
+mod answers;
 mod archive;
+mod block_time;
+mod blocks;
 mod checkpoints;
 mod client;
 mod counts;
@@ -29,6 +35,7 @@ pub(crate) mod machine;
 mod many;
 mod observe;
 mod operator;
+pub(crate) mod pipeline;
 mod process;
 mod queries;
 mod relays;

@@ -4,8 +4,6 @@
 //! - **State machine safety**: all nodes apply the same record at each index, and it is durable on a quorum before the
 //!   first does.
 //! - **Durability**: a term or vote is on disk before it is sent, and a record before it is acknowledged.
-//! - **No single clock moves the block time**: a new block has its predecessor's time, or a later one at most 10 s
-//!   ahead of a quorum's clocks.
 //! - **A leader without a quorum steps down**, and **an isolated node does not raise its term** (check-quorum and
 //!   pre-vote, thesis §6.2 and §9.6).
 //! - **Checkpoints** match the chain; see [`super::checkpoints`].
@@ -13,10 +11,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_consensus::{NodeId, Role, Term, Write};
-use raftbank_ledger::{Hash, Header, Member, Members};
+use raftbank_consensus::{NodeId, Role, Term};
+use raftbank_ledger::{Hash, Member, Members};
 use raftbank_node::Node;
-use raftbank_node::message::{Body, Envelope};
+use raftbank_node::message::Body;
 use raftbank_store::StateWrite;
 
 use super::checkpoints::Checkpoints;
@@ -27,12 +25,6 @@ use crate::rules::{Violation, violated};
 /// After this long without a quorum a leader must have stepped down, and after this long in isolation a term must not
 /// grow. An election timeout is at most 300 ms; the rest covers slow ticks and messages in flight.
 const ALONE_US: u64 = 4 * TIMERS.election_ticks_max as u64 * TICK_MS * 1_000;
-
-/// How far a block's time may be ahead of a quorum's clocks.
-const AHEAD_MS: u64 = 10_000;
-/// Clock readings within this window count. A peer counts as present for 2 s after its last message, which may have
-/// taken 1.5 s, and a block may wait for its nonce or in a paused process.
-const SHOWN_US: u64 = 5_000_000;
 
 /// When one machine last received frames from its peers.
 #[derive(Clone, Debug, Default)]
@@ -126,41 +118,6 @@ impl Observer {
         }
     }
 
-    /// Checks the time of any new block among a leader's writes.
-    pub fn writes<'a>(
-        &self,
-        node: &Node,
-        writes: impl Iterator<Item = &'a Write>,
-        machines: &[Machine],
-        now_us: u64,
-    ) -> Result<(), Violation> {
-        let (role, _, term) = node.role();
-        for write in writes {
-            let Write::Splice { records, .. } = write else { continue };
-            for record in records.iter().filter(|record| role == Role::Leader && record.term == term) {
-                let Some(entry) = &record.entry else { continue };
-                let header = Header::of_block(entry).map_err(|error| Violation(error.to_string()))?;
-                let since_us = now_us.saturating_sub(SHOWN_US);
-                // Including learners, which may be being promoted.
-                let members = node.state().members();
-                let machine = |(number, _)| machines.get(NodeId(number).position());
-                let clock = |machine: &Machine| machine.latest_clock_ms(since_us, now_us);
-                let mut shown: Vec<u64> = members.iter().filter_map(machine).map(clock).collect();
-                shown.sort_unstable_by(|a, b| b.cmp(a));
-                let half = members.voters().count().saturating_sub(1) / 2;
-                let (before, reached) = (node.state().tip().time_ms, shown[half]);
-                if header.time_ms != before && !(before..=reached + AHEAD_MS).contains(&header.time_ms) {
-                    violated!(
-                        "{} makes a block of time {}, after one of {before}, and a quorum's clocks have shown {reached}",
-                        header.proposer,
-                        header.time_ms
-                    );
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Remembers the durable records of a disk that is about to be lost or rolled back.
     pub fn loses(&mut self, machine: &Machine) {
         let (_, last_index) = machine.disk.synced_state();
@@ -181,12 +138,8 @@ impl Observer {
     }
 
     /// Checks a message that a node sends.
-    pub fn check_sent(&mut self, machine: &Machine, to: NodeId, payload: &[u8]) -> Result<(), Violation> {
-        let envelope = match Envelope::decode(payload) {
-            Ok(envelope) => envelope,
-            Err(error) => violated!("{:?} sends an undecodable message: {error}", machine.id),
-        };
-        let message = match envelope.body {
+    pub fn check_sent(&mut self, machine: &Machine, to: NodeId, body: Body) -> Result<(), Violation> {
+        let message = match body {
             Body::Consensus(message) | Body::ConsensusAt { message, .. } => message,
             Body::HeadSigned { size, key, signature } => {
                 return self.checkpoints.check_sent(machine, size, key, &signature);

@@ -54,23 +54,40 @@ impl World {
         }
         let running: Vec<NodeId> = self.ids().into_iter().filter(|id| self.machine(*id).runs()).collect();
         if !running.is_empty() && self.kernel.rng.chance(TRANSFERS_PER_MILLE) {
-            self.request_leadership_transfer(&running);
+            let ids = self.ids();
+            let (node, target) = (self.kernel.rng.pick(&running), self.kernel.rng.pick(&ids));
+            self.transfer_leadership(node, target);
         }
-        let Some(task) = self.operator.task.as_mut().filter(|task| !task.is_committed && !running.is_empty()) else {
-            return;
-        };
+        if self.operator.task.as_ref().is_some_and(|task| !task.is_committed) && !running.is_empty() {
+            let node = self.kernel.rng.pick(&running);
+            self.request_change(node);
+        }
+    }
+
+    /// Asks a node for the change in flight, or for a new one. Returns false if none is possible now.
+    pub(super) fn change_members_now(&mut self, node: NodeId) -> bool {
+        self.finish_task();
+        let was_restless = std::mem::replace(&mut self.operator.is_restless, true);
+        if self.operator.task.is_none() {
+            self.operator.task = (0..8).find_map(|_| self.next_change());
+        }
+        self.operator.is_restless = was_restless;
+        self.request_change(node);
+        self.operator.task.is_some()
+    }
+
+    fn request_change(&mut self, node: NodeId) {
+        let Some(task) = self.operator.task.as_mut() else { return };
         task.unknown_attempts += 1;
         let (request, by) = (task.request.encode(), String::new());
         let request = NodeRequest::ChangeMembers { request, by, force: false, timeout_ms: 1_000 };
         let client = OPERATOR + self.operator.next_id as usize;
-        let node = self.kernel.rng.pick(&running);
         let epoch = self.machine(node).epoch;
         self.later(20, Event::Request { node, epoch, client, copy: 0, request });
     }
 
-    /// Asks a random node to make a random member the leader. The transfer may fail, but requests must be unaffected.
-    fn request_leadership_transfer(&mut self, running: &[NodeId]) {
-        let (node, target) = (self.kernel.rng.pick(running), self.kernel.rng.pick(&self.ids()));
+    /// Asks a node to make a member the leader. The transfer may fail, but requests must be unaffected.
+    pub(super) fn transfer_leadership(&mut self, node: NodeId, target: NodeId) {
         let request = NodeRequest::Lead { node: self.machine(target).name.to_string(), timeout_ms: 1_000 };
         let epoch = self.machine(node).epoch;
         // Tasks count from 1, so the reply is ignored.

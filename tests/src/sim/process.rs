@@ -79,6 +79,7 @@ impl World {
 
     /// Removes a process. Its disk keeps the unsynced writes, as the page cache would.
     pub(super) fn process_gone(&mut self, node: NodeId) {
+        self.counts.pipelines_crashed += u64::from(self.has_pipeline(node));
         let machine = self.machine_mut(node);
         let Some(process) = machine.process.take() else { return };
         machine.epoch += 1;
@@ -88,7 +89,7 @@ impl World {
         let machine = self.machine_mut(node);
         drop(process.host);
         machine.disk.kill();
-        let waiting: Vec<usize> = process.tokens.values().copied().collect();
+        let waiting: Vec<usize> = process.tokens.values().map(|(client, _)| *client).collect();
         for client in waiting {
             if let Some((copy, ..)) = self.clients.get(client).and_then(|client| client.token) {
                 self.later(20, Event::Broken { client, copy });

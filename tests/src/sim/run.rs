@@ -26,14 +26,17 @@ impl Simulation for World {
     }
 
     fn run_scenario(&mut self, setup: &mut Rng) -> Result<(), Violation> {
-        self.add_clients(setup.range(1, 5) as usize, setup.pick(&[5_000, 20_000, 60_000]));
-        self.operator.is_restless = setup.chance(500);
+        let (clients, pauses_us) = (setup.range(1, 5) as usize, setup.pick(&[5_000, 20_000, 60_000]));
+        // A directed run has its contests, and its strikes change the members.
+        let is_directed = self.directed.is_some();
+        self.add_clients(clients, if is_directed { 100_000 } else { pauses_us });
+        self.operator.is_restless = setup.chance(if is_directed { 100 } else { 500 });
         self.later(100_000, Event::Operator);
-        if setup.chance(500) {
+        if setup.chance(500) || is_directed {
             self.run_for(600_000)?; // some clusters are healthy before the first fault
         }
         self.begin_faults();
-        self.run_for(setup.range(500_000, 4_000_000))?;
+        self.run_for(setup.range(500_000, 4_000_000).max(if is_directed { 2_000_000 } else { 0 }))?;
         self.heal_all();
         let recovered = recover(self);
         if self.betrayed {
@@ -45,7 +48,12 @@ impl Simulation for World {
         recovered?;
         // Let requests in flight finish, and everything reach the disks.
         self.resting = true;
-        self.run_for(3_000_000)?;
+        self.run_for(300_000)?;
+        if is_directed {
+            self.strand_pipeline();
+        }
+        self.run_for(2_700_000)?;
+        check_nothing_waits(self)?;
         quiesce(self)?;
         check_final_state(self)
     }
@@ -99,6 +107,18 @@ fn recover(world: &mut World) -> Result<(), Violation> {
     }
 }
 
+/// The liveness check of an idle cluster: no request may depend on further traffic for its response.
+fn check_nothing_waits(world: &mut World) -> Result<(), Violation> {
+    let began = world.kernel.now_us;
+    while !world.unanswered().is_empty() {
+        if world.kernel.now_us - began > RECOVERY_US_MAX {
+            violated!("requests are left waiting in a healthy cluster: {:?}", world.unanswered());
+        }
+        world.run_for(100_000)?;
+    }
+    Ok(())
+}
+
 /// Waits until no more blocks appear. Each expiring hold adds one, which must reach every node.
 fn quiesce(world: &mut World) -> Result<(), Violation> {
     for _ in 0..100 {
@@ -123,6 +143,12 @@ fn check_final_state(world: &mut World) -> Result<(), Violation> {
             violated!(
                 "{node:?} applied {} of {last_applied} records, and nothing is in flight",
                 process.node.applied()
+            );
+        }
+        let (last_index, proposals) = (process.node.engine_status().last_index, process.node.blocks_in_flight());
+        if last_index != last_applied || proposals > 0 {
+            violated!(
+                "{node:?} has a log of {last_index} records, {last_applied} committed, and {proposals} proposals"
             );
         }
         if !world.all_have_checkpoint(top + 1) {

@@ -13,12 +13,13 @@ use crate::history::{History, check_chain};
 use crate::kernel::{Rng, assert_repeats, assert_seeds_hold, run_seed};
 
 /// Events that a few hundred seeds may miss.
-const RARE: [&str; 3] =
-    ["disks rolled back and refused", "flipped balances found (exit 6)", "blocks rejected for their time"];
+const RARE: [&str; 2] = ["disks rolled back and refused", "flipped balances found (exit 6)"];
 
 #[test]
 fn seeds_hold_every_rule_and_see_every_fault() {
-    assert_seeds_hold::<World>(200, &RARE);
+    // Even the short form must reach every situation of a pipeline.
+    let is_required = |event: &str| event.starts_with("pipeline: ") || event == "upgrades finalized";
+    assert_seeds_hold::<World>(200, &RARE, is_required);
 }
 
 #[test]
@@ -32,13 +33,6 @@ fn runs_with_archives_are_deterministic() {
     let first = run();
     assert!(first.counts.flushes > 0 && first.counts.snapshot_starts > 0, "{:?}", first.counts);
     assert!(first == run(), "twice the same");
-}
-
-/// Few seeds finalize, and none of the default ones.
-#[test]
-fn run_that_finalizes_passes() {
-    let run = run_seed::<World>(Engine::Raft, 7_010, false).unwrap_or_else(|failure| panic!("{failure}"));
-    assert!(run.counts.finalized > 0, "{:?}", run.counts);
 }
 
 #[test]

@@ -1,9 +1,12 @@
 //! A process's turn: it handles its queued input, and its effects are checked and scheduled.
 
-use raftbank_consensus::NodeId;
+use raftbank_consensus::{NodeId, Write};
 use raftbank_node::Notice;
+use raftbank_node::message::{Body, Envelope};
 use raftbank_node::testing::Effect;
+use raftbank_store::Batch;
 
+use super::answers;
 use super::client::Client;
 use super::event::Event;
 use super::upgrade::level_written;
@@ -26,7 +29,9 @@ impl World {
             let now = machine.now(now_us);
             let Some(process) = machine.process.as_mut() else { return Ok(()) };
             let earlier_writes = process.queued_writes().len();
+            process.note_role(node);
             let ended = process.turn(now);
+            process.note_role(node);
             let (_, _, term) = process.node.role();
             let applied = process.node.applied();
             self.kernel.trace.mix(&[now_us, u64::from(node.0), term, applied]);
@@ -48,28 +53,14 @@ impl World {
         let epoch = self.machines[at].epoch;
         let Some(process) = self.machines[at].process.as_mut() else { return Ok(()) };
         let effects = std::mem::take(&mut process.outbox.effects);
-        let fresh: Vec<_> =
-            process.queued_writes().skip(earlier_writes).flat_map(|batch| batch.state.clone()).collect();
-        let queued = process.queued_writes().skip(earlier_writes).rev().flat_map(|batch| &batch.writes);
-        if let Some(level) = level_written(queued) {
-            let stored = self.stores_level(node, level);
-            self.unless_byzantine(stored)?;
-        }
-        if let Some(process) = &self.machines[at].process {
-            let written = process.queued_writes().skip(earlier_writes).rev().flat_map(|batch| &batch.writes);
-            let writes = self.observer.writes(&process.node, written, &self.machines, self.kernel.now_us);
-            let members = process.node.state().members();
-            self.unless_byzantine(writes)?;
-            for write in &fresh {
-                self.kernel.trace.mix(&[write.index, write.term]);
-                let applied = self.observer.applied(node, members, write, &self.machines);
-                self.unless_byzantine(applied)?;
-            }
+        for batch in Vec::from_iter(process.queued_writes().skip(earlier_writes).cloned()) {
+            let checked = self.check_write(node, &batch);
+            self.unless_byzantine(checked)?;
         }
         for effect in effects {
             match effect {
                 Effect::Message(to, content) => {
-                    let checked = self.observer.check_sent(&self.machines[at], to, &content);
+                    let checked = self.check_message(node, to, &content);
                     self.unless_byzantine(checked)?;
                 }
                 Effect::Frame(to, payload) => self.send(node, to, payload),
@@ -105,6 +96,54 @@ impl World {
         self.head(node)
     }
 
+    /// Checks what a node writes. It has applied the batch's records before it appends the new ones.
+    fn check_write(&mut self, node: NodeId, batch: &Batch) -> Result<(), Violation> {
+        if let Some(level) = level_written(batch.writes.iter()) {
+            self.stores_level(node, level)?;
+        }
+        for write in &batch.state {
+            self.kernel.trace.mix(&[write.index, write.term]);
+            let Some(process) = self.machines[node.position()].process.as_mut() else { return Ok(()) };
+            process.applied = process.applied.max(write.index);
+            let is_first = write.index > self.observer.last_applied();
+            let Some(process) = &self.machines[node.position()].process else { return Ok(()) };
+            self.observer.applied(node, process.node.state().members(), write, &self.machines)?;
+            if is_first {
+                self.committed(node, write.index, write.term);
+            }
+        }
+        let applied = self.machine(node).process.as_ref().map_or(0, |process| process.applied);
+        for write in &batch.writes {
+            let Write::Splice { records, .. } = write else { continue };
+            for record in records {
+                if self.blocks.proposed.contains_key(&(record.term, record.index)) {
+                    self.check_accepted_time(node, record)?;
+                } else {
+                    self.proposed(node, record, applied)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks a message that a node sends.
+    fn check_message(&mut self, node: NodeId, to: NodeId, content: &[u8]) -> Result<(), Violation> {
+        let envelope = Envelope::decode(content);
+        match envelope.map_err(|error| Violation(format!("{node:?} sends an undecodable message: {error}")))?.body {
+            Body::Forward { call, request } => {
+                self.forwarded.entry((node, call)).or_insert_with(|| answers::writes(&request));
+                Ok(())
+            }
+            Body::Answer { call, reply: Some(reply) } => {
+                // A forged request is not known.
+                let Some(writes) = self.forwarded.get(&(to, call)) else { return Ok(()) };
+                let checked = self.blocks.check_answer(writes, &reply);
+                checked.map_err(|Violation(text)| Violation(format!("{node:?} to {to:?}: {text}")))
+            }
+            body => self.observer.check_sent(&self.machines[node.position()], to, body),
+        }
+    }
+
     /// Checks the node's newest checkpoint.
     fn head(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(process) = self.machines[node.position()].process.as_mut() else { return Ok(()) };
@@ -126,6 +165,8 @@ impl World {
         self.kernel.line(format_args!("{node:?}    {notice:?}"));
         if let Notice::Role { role, term, .. } = notice {
             let elected = *role == raftbank_consensus::Role::Leader;
+            let is_deposed = |other: &NodeId| elected && *other != node && self.has_undecided_blocks(*other);
+            self.counts.pipelines_deposed += self.ids().into_iter().filter(is_deposed).count() as u64;
             self.counts.elections += u64::from(elected);
             self.counts.transfers += u64::from(elected && self.successors.remove(&(node, *term)));
             let role = self.observer.role(node, *role, *term);
@@ -145,7 +186,9 @@ impl World {
             if text.starts_with("impossible: ") && self.counts.lies == 0 {
                 return Err(Violation(format!("{node:?}: {text}")));
             }
-            self.counts.times_refused += u64::from(text.starts_with("a block of "));
+            if text.starts_with("a block of ") {
+                self.time_refused(node);
+            }
         }
         Ok(())
     }

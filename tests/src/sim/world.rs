@@ -1,11 +1,14 @@
 //! The state of one run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_consensus::{NodeId, Term};
 use raftbank_ledger::{Engine, Genesis, LEVEL_MAX, LEVEL_MIN, Members};
+use raftbank_node::message::CallId;
 
+use super::answers::Writes;
 use super::archive::Archiving;
+use super::blocks::Blocks;
 use super::client::Client;
 use super::counts::Counts;
 use super::event::Event;
@@ -14,6 +17,7 @@ use super::liar::Liar;
 use super::machine::{ClusterSpec, Machine, TICK_MS};
 use super::observe::Observer;
 use super::operator::Operator;
+use super::pipeline::{self, Contests, Directed, Strikes};
 use super::queries::Answered;
 use super::requests::genesis;
 use super::upgrade::Upgrade;
@@ -47,6 +51,13 @@ pub struct World {
     pub(super) resting: bool,
     pub(super) history: History,
     pub(super) observer: Observer,
+    pub(super) blocks: Blocks,
+    /// The writes of each request that a node has forwarded.
+    pub(super) forwarded: BTreeMap<(NodeId, CallId), Writes>,
+    /// `None`: the seed is not directed at the pipeline.
+    pub(super) directed: Option<Directed>,
+    pub(super) contests: Contests,
+    pub(super) strikes: Strikes,
     pub(super) counts: Counts,
     /// The targets of leadership transfers, with their terms.
     pub(super) successors: BTreeSet<(NodeId, Term)>,
@@ -60,8 +71,11 @@ impl World {
     pub fn new(engine: Engine, seed: u64, members: usize, readable: bool) -> Result<Self, Violation> {
         let mut rng = Rng::new(seed);
         let difficulty = rng.pick(&[0, 0, 1, 4]);
-        let genesis =
-            Genesis { engine, level: rng.pick(&[LEVEL_MIN, LEVEL_MIN, LEVEL_MAX]), ..genesis(members, difficulty) };
+        let (bounds, directed) = pipeline::draw(engine, seed);
+        let level = directed.map_or(rng.pick(&[LEVEL_MIN, LEVEL_MIN, LEVEL_MAX]), |directed| directed.level);
+        // A single node has no link to wait for.
+        let members = if directed.is_some() && members == 1 { 3 } else { members };
+        let genesis = Genesis { engine, level, ..genesis(members, difficulty) };
         let spec = ClusterSpec {
             genesis: genesis.block().map_err(|error| Violation(error.to_string()))?,
             level: genesis.level,
@@ -70,10 +84,12 @@ impl World {
             full_block_requests: rng.pick(&[1, 3, usize::MAX]),
             group_commit_requests_min: rng.pick(&[1, 2, usize::MAX]),
             checkpoint_ms: rng.pick(&[0, 50, 100, 100, 1_000]),
+            bounds,
         };
         let sync_us = rng.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
+        let sync_us = if directed.is_some() { (200, 2_000) } else { sync_us };
         let apart = rng.chance(300); // clocks that differ from the start
-        let old_per_mille = if genesis.level == LEVEL_MIN { rng.pick(&[0, 300, 1_000]) } else { 0 };
+        let old_per_mille = if level == LEVEL_MIN && directed.is_none() { rng.pick(&[0, 300, 1_000]) } else { 0 };
         let mut machines = Vec::new();
         for id in (0..members).map(NodeId::at) {
             let (number, tick_us) = (u64::from(id.0), rng.range(TICK_MS * 950, TICK_MS * 1_050));
@@ -86,6 +102,11 @@ impl World {
         let mut world = Self {
             kernel: Kernel::new(rng, members, readable),
             observer: Observer::new(spec.genesis.hash(), Members::founders(&genesis.members)),
+            blocks: Blocks::new(&spec.genesis, level),
+            forwarded: BTreeMap::new(),
+            directed,
+            contests: Contests::default(),
+            strikes: Strikes::default(),
             spec,
             machines,
             relays,

@@ -14,6 +14,7 @@ use raftbank_ledger::{AccountState, Request};
 use super::event::Event;
 use super::many;
 use super::operator::OPERATOR;
+use super::pipeline::CONTESTANT;
 use super::queries::Answered;
 use super::world::World;
 use crate::history::{Fate, Sight};
@@ -228,11 +229,17 @@ impl World {
             self.answered.push(Answered { node, request, reply, heights });
             return Ok(());
         }
-        let Some(client) = process.tokens.remove(&token) else {
+        let Some((client, asked)) = process.tokens.remove(&token) else {
             violated!("{node:?} answers token {token}, which is answered already, with {reply:?}");
         };
         if !last {
             violated!("{node:?} answers token {token} in part: {reply:?}");
+        }
+        self.blocks.check_answer(&asked, &reply).map_err(|Violation(text)| Violation(format!("{node:?}: {text}")))?;
+        self.blocks.check_first(&asked, &reply)?;
+        if client == CONTESTANT {
+            self.kernel.line(format_args!("{node:?} answers {asked:?} with {reply:?}"));
+            return Ok(());
         }
         if client >= OPERATOR {
             self.operator_heard(client - OPERATOR, &reply);

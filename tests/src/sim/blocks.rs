@@ -1,0 +1,105 @@
+//! Every block that a leader has proposed, as read from the nodes' writes, and which of them are committed.
+
+use std::collections::BTreeMap;
+
+use raftbank_consensus::{Index, Term};
+use raftbank_ledger::{Block, Hash, Operation, Outcome, RequestId};
+
+/// A block in a leader's log.
+#[derive(Debug)]
+pub struct Proposal {
+    pub block: Block,
+    pub hash: Hash,
+    /// Its encoded size.
+    pub bytes: usize,
+    /// The blocks that were in flight when it was proposed, itself included.
+    pub depth: usize,
+    /// Whether one of its ids was submitted again while it was in flight.
+    pub is_retried: bool,
+}
+
+impl Proposal {
+    /// Whether it changes the members or the feature level.
+    pub fn changes_rules(&self) -> bool {
+        self.block.entries.iter().any(|entry| {
+            let changes_members = matches!(entry.request.operation, Operation::Member(_));
+            changes_members && entry.outcome == Outcome::Committed || entry.raised_level().is_some()
+        })
+    }
+}
+
+/// The entry that has taken an id in the committed chain.
+#[derive(Debug)]
+pub struct Recorded {
+    pub height: u64,
+    pub index: u32,
+    pub outcome: Outcome,
+    /// The digest of its request; `None` for the id of a hold within a transaction.
+    pub digest: Option<Hash>,
+    /// Whether a client was told that its own submission created it.
+    pub is_claimed: bool,
+}
+
+/// The end of the chain, and the feature level, after a committed record.
+#[derive(Clone, Copy, Debug)]
+pub struct Committed {
+    pub term: Term,
+    pub height: u64,
+    pub hash: Hash,
+    pub level: u32,
+}
+
+/// The blocks of one run.
+#[derive(Debug)]
+pub struct Blocks {
+    pub proposed: BTreeMap<(Term, Index), Proposal>,
+    /// The timestamp of each block, by its hash.
+    pub times: BTreeMap<Hash, u64>,
+    pub recorded: BTreeMap<RequestId, Recorded>,
+    /// By index. Index 0 stands for block 0.
+    committed: Vec<Committed>,
+}
+
+impl Blocks {
+    /// Starts with block 0 and its feature level.
+    pub fn new(genesis: &Block, level: u32) -> Self {
+        Self {
+            proposed: BTreeMap::new(),
+            times: BTreeMap::from([(genesis.hash(), genesis.header.time_ms)]),
+            recorded: BTreeMap::new(),
+            committed: vec![Committed { term: 0, height: 0, hash: genesis.hash(), level }],
+        }
+    }
+
+    /// The blocks of a term's leader after the index that it has applied, oldest first.
+    pub fn in_flight(&self, term: Term, applied: Index) -> impl DoubleEndedIterator<Item = &Proposal> {
+        self.proposed.range((term, applied + 1)..(term + 1, 0)).map(|(_, proposal)| proposal)
+    }
+
+    /// The chain after the record at this index, if it is committed.
+    pub fn at(&self, index: Index) -> Option<Committed> {
+        self.committed.get(index as usize).copied()
+    }
+
+    /// The chain after the last committed record.
+    pub fn end(&self) -> Committed {
+        *self.committed.last().expect("block 0")
+    }
+
+    /// Commits the next record, which is of this term.
+    pub fn commit(&mut self, term: Term) {
+        let mut end = Committed { term, ..self.end() };
+        if let Some(Proposal { block, hash, .. }) = self.proposed.get(&(term, self.committed.len() as Index)) {
+            (end.height, end.hash) = (block.header.height, *hash);
+            for (entry, index) in block.entries.iter().zip(0..) {
+                end.level = entry.raised_level().unwrap_or(end.level);
+                for id in entry.ids() {
+                    let digest = (*id == entry.request.id).then(|| entry.request.digest());
+                    let (height, outcome) = (end.height, entry.outcome);
+                    self.recorded.insert(id.clone(), Recorded { height, index, outcome, digest, is_claimed: false });
+                }
+            }
+        }
+        self.committed.push(end);
+    }
+}
