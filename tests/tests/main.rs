@@ -32,6 +32,7 @@ mod options;
 mod outcomes;
 mod pages;
 mod payment_files;
+mod pipeline_kills;
 mod powercut;
 mod presentation;
 mod proofs;

@@ -27,6 +27,12 @@ pub async fn cut(cluster: &Cluster, a: usize, b: usize, one_way: bool) -> Result
     Ok(())
 }
 
+/// Delays every message by this long.
+pub async fn delay(cluster: &Cluster, delay_ms: u32) -> Result<()> {
+    cluster.relay().link(LinkCommand::Delay { min_ms: delay_ms, max_ms: delay_ms, for_ms: None }).await?;
+    Ok(())
+}
+
 /// Ends all cuts, delay and loss.
 pub async fn clear(cluster: &Cluster) -> Result<()> {
     cluster.relay().link(LinkCommand::Clear).await?;

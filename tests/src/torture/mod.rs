@@ -114,6 +114,9 @@ async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &
         rest: Duration::from_millis(4),
         ..LoadPlan::new(&nemesis.cluster, format!("t{seed}"))
     });
+    // On links that are slower than the disks, the faults find the leader with several blocks in flight.
+    let latency_ms = if seed.is_multiple_of(2) { rng.random_range(5..=20) } else { 0 };
+    nemesis.set_latency(latency_ms).await?;
     let ends = Instant::now() + time;
     let mut injected: BTreeMap<&'static str, u64> = BTreeMap::new();
     let weights = faults::weights(&mut rng, disks, nemesis::strace_obstacle().is_none());
@@ -158,8 +161,8 @@ async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &
     report.summary += summary;
     let faults: u64 = injected.values().sum();
     Ok(format!(
-        "{nodes} nodes, {faults} faults, {} processes exited, {} blocks, {} acknowledged, {} reads, {} unknown; service \
-         {} ms after healing",
+        "{nodes} nodes, links of {latency_ms} ms, {faults} faults, {} processes exited, {} blocks, {} acknowledged, {} \
+         reads, {} unknown; service {} ms after healing",
         nemesis.exited,
         summary.blocks,
         summary.committed + summary.refused,

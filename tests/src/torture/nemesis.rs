@@ -44,6 +44,8 @@ pub struct Nemesis {
     stopping: BTreeSet<usize>,
     restart_at: BTreeMap<usize, Instant>,
     relay_at: Option<Instant>,
+    /// The delay of healthy links, which outlasts every healing and restart of the relay.
+    latency_ms: u32,
     // Dropped last, because the disks are mounted in it.
     _dir: tempfile::TempDir,
 }
@@ -86,8 +88,15 @@ impl Nemesis {
             stopping: BTreeSet::new(),
             restart_at: BTreeMap::new(),
             relay_at: None,
+            latency_ms: 0,
             _dir: dir,
         })
+    }
+
+    /// Sets the delay of healthy links.
+    pub async fn set_latency(&mut self, latency_ms: u32) -> Result<()> {
+        self.latency_ms = latency_ms;
+        if latency_ms > 0 { network::delay(&self.cluster, latency_ms).await } else { Ok(()) }
     }
 
     /// Chooses a node: half of the time the leader, if one is known.
@@ -296,6 +305,7 @@ impl Nemesis {
         if self.relay_at.is_some_and(|at| at <= now) {
             self.relay_at = None;
             self.cluster.start_relay().await?;
+            self.set_latency(self.latency_ms).await?;
         }
         let due: Vec<usize> = self.restart_at.iter().filter(|(_, at)| **at <= now).map(|(node, _)| *node).collect();
         for node in due {
@@ -360,7 +370,8 @@ impl Nemesis {
             self.settle(node).await?;
         }
         network::heal(&self.cluster).await?;
-        network::clear(&self.cluster).await
+        network::clear(&self.cluster).await?;
+        self.set_latency(self.latency_ms).await
     }
 
     /// Waits until a node responds, which shows that its disk works. It may exit and be restarted first.
