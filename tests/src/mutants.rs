@@ -28,78 +28,97 @@ pub enum TestSuite {
     ClusterSim,
     /// The consensus simulator.
     ConsensusSim,
-    /// The scripted scenarios of the consensus simulator.
-    Scenes,
-    /// The tests of a crate, named by its directory.
-    Tests(&'static str),
+    /// The tests of a crate, named by its directory, whose names contain this text.
+    Named(&'static str, &'static str),
+    /// All tests of a crate, in their long form.
+    Crate(&'static str),
 }
 
 impl TestSuite {
-    /// Its crate's directory, and its test filter.
-    fn tests(self) -> (&'static str, &'static str) {
+    /// Its crate's directory, and the arguments that select its tests.
+    fn tests(self) -> (&'static str, Vec<&'static str>) {
         match self {
-            Self::ClusterSim => ("tests", "sim::tests::seeds_hold"),
-            Self::ConsensusSim => ("tests", "consensus_sim::tests::seeds_hold"),
-            Self::Scenes => ("tests", "consensus_sim::scenes"),
-            Self::Tests(dir) => (dir, ""),
+            Self::ClusterSim => ("tests", vec!["sim::tests::seeds_hold", "--skip", "consensus_sim"]),
+            Self::ConsensusSim => ("tests", vec!["consensus_sim::tests::seeds_hold"]),
+            Self::Named(dir, name) => (dir, vec![name]),
+            Self::Crate(dir) => (dir, Vec::new()),
         }
     }
 
     /// Its name in the report.
-    pub fn name(self) -> &'static str {
+    pub fn name(self) -> String {
         match self {
-            Self::ClusterSim => "sim",
-            Self::ConsensusSim => "sim --consensus",
-            Self::Scenes => "scenes",
-            Self::Tests(dir) => dir,
+            Self::ClusterSim => "sim".to_owned(),
+            Self::ConsensusSim => "sim --consensus".to_owned(),
+            Self::Named(dir, _) => dir.to_owned(),
+            Self::Crate(dir) => format!("all of {dir}"),
         }
     }
 }
 
-/// Checks that the tests pass without a mutant, then prints which suite kills each of these. Returns whether all were
+/// The suites to try for a mutant. In case a named test has changed, the rest of its crate comes last.
+fn candidates(bug: Bug) -> impl Iterator<Item = TestSuite> {
+    let rest = suites(bug).into_iter().filter_map(|suite| match suite {
+        // That crate's other tests include both simulators, with all seeds.
+        TestSuite::Named(dir, _) if dir != "tests" => Some(TestSuite::Crate(dir)),
+        _ => None,
+    });
+    suites(bug).into_iter().chain(rest)
+}
+
+/// Prints which suite kills each of these mutants, and checks that it passes without one. Returns whether all were
 /// killed.
 pub fn run(bugs: &[Bug], seeds: u64) -> Result<bool> {
     println!("building the tests with all mutants");
-    let mut used: Vec<TestSuite> = bugs.iter().flat_map(|bug| suites(*bug)).copied().collect();
-    used.sort_unstable();
-    used.dedup();
-    let programs = build(&used)?;
+    let programs = build(&Vec::from_iter(bugs.iter().flat_map(|bug| suites(*bug))))?;
     let run_suite = |suite: TestSuite, bug: Option<Bug>, seeds: u64| -> Result<Option<String>> {
-        let (dir, filter) = suite.tests();
+        let (dir, arguments) = suite.tests();
         for program in programs.get(dir).with_context(|| format!("no tests of {dir} were built"))? {
-            let failure = caught(Command::new(program).arg(filter).env("SEEDS", seeds.to_string()), bug)?;
+            let mut command = Command::new(program);
+            command.args(&arguments).env("SEEDS", seeds.to_string());
+            command.envs(matches!(suite, TestSuite::Crate(_)).then_some(("RAFTBANK_LONG", "1")));
+            let failure = caught(&mut command, bug)?;
             if failure.is_some() {
                 return Ok(failure);
             }
         }
         Ok(None)
     };
-    for suite in used {
-        let failure = run_suite(suite, None, seeds.min(1_000))?;
-        ensure!(failure.is_none(), "without a mutant, {} says: {}", suite.name(), failure.unwrap_or_default());
-    }
-    println!("{:<26} {:<18} {:>8}  violation", "mutant", "by", "seconds");
+    println!("{:<31} {:<18} {:>8}  violation", "mutant", "by", "seconds");
+    // The suites that have killed a mutant, with the most seeds that they needed.
+    let mut killers: BTreeMap<TestSuite, u64> = BTreeMap::new();
     let mut missed = Vec::new();
     for bug in bugs {
         let begun = Instant::now();
-        let mut found = None;
-        for suite in suites(*bug) {
-            found = run_suite(*suite, Some(*bug), seeds)?.map(|failure| (suite.name(), failure));
-            if found.is_some() {
-                break;
+        let kills = |suite| Some(run_suite(suite, Some(*bug), seeds).transpose()?.map(|failure| (suite, failure)));
+        let (by, failure) = match candidates(*bug).find_map(kills).transpose()? {
+            Some((suite, failure)) => {
+                let needed = killers.entry(suite).or_default();
+                *needed = failing_seed(&failure).map_or(seeds, |seed| seed + 1).max(*needed);
+                (suite.name(), failure)
             }
-        }
-        let (by, failure) = found.clone().unwrap_or_else(|| ("none", "NOT CAUGHT".to_owned()));
-        println!("{:<26} {by:<18} {:>8.1}  {failure}", bug.name(), begun.elapsed().as_secs_f64());
-        if found.is_none() {
-            missed.push(bug.name());
-        }
+            None => {
+                missed.push(bug.name());
+                ("none".to_owned(), "NOT CAUGHT".to_owned())
+            }
+        };
+        println!("{:<31} {by:<18} {:>8.1}  {failure}", bug.name(), begun.elapsed().as_secs_f64());
+    }
+    println!("checking that these {} suites pass without a mutant", killers.len());
+    for (suite, seeds) in killers {
+        let failure = run_suite(suite, None, seeds)?;
+        ensure!(failure.is_none(), "without a mutant, {suite:?} says: {}", failure.unwrap_or_default());
     }
     println!("{} of {} mutants were caught", bugs.len() - missed.len(), bugs.len());
     if !missed.is_empty() {
         println!("FAILED: not caught: {}", missed.join(", "));
     }
     Ok(missed.is_empty())
+}
+
+/// The seed in a simulator's failure.
+fn failing_seed(failure: &str) -> Option<u64> {
+    failure.strip_prefix("seed ")?.split_once(':')?.0.parse().ok()
 }
 
 /// The crates whose unit tests run, and those whose integration tests also do, because they need none of our programs.
@@ -149,8 +168,8 @@ fn build(used: &[TestSuite]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
 /// The first failure of the tests with this mutant; `None` if they pass or hang.
 fn caught(command: &mut Command, bug: Option<Bug>) -> Result<Option<String>> {
     let log = tempfile::NamedTempFile::new()?;
-    // The long form, because the default tests omit cases that may be needed to kill it.
-    command.env("RAFTBANK_LONG", "1");
+    // A mutant's failing case is not worth shrinking or keeping.
+    command.env("PROPTEST_MAX_SHRINK_ITERS", "0").env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
     command.env(VARIABLE, bug.map_or("", Bug::name)).env("RUST_BACKTRACE", "0").stdin(Stdio::null());
     let mut child = command.stdout(log.reopen()?).stderr(Stdio::null()).spawn().context("the tests")?;
     let begun = Instant::now();
