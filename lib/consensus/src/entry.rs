@@ -52,7 +52,7 @@ impl Serialize for Entry {
 
 impl<'de> Deserialize<'de> for Entry {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_byte_buf(EntryVisitor)
+        deserializer.deserialize_bytes(EntryVisitor)
     }
 }
 

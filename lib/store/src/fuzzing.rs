@@ -14,12 +14,12 @@ pub fn reencode_record(index: u64, parts: &[Vec<u8>]) -> Option<Vec<Vec<u8>>> {
     for (number, (key, _)) in rows.iter().enumerate() {
         assert_eq!(rows::parse_record_key(key), Some((index, number as u16)));
     }
-    Some(rows.into_iter().map(|(_, part)| part).collect())
+    Some(rows.into_iter().map(|(_, part)| part.to_vec()).collect())
 }
 
 /// Encodes a record that follows one of term `prev_term`.
 pub fn record_parts(record: &Record, prev_term: Term) -> Option<Vec<Vec<u8>>> {
-    Some(rows_of(record, prev_term)?.1.into_iter().map(|(_, part)| part).collect())
+    Some(rows_of(record, prev_term)?.1.into_iter().map(|(_, part)| part.to_vec()).collect())
 }
 
 /// Round-trips one slot of the watermark.

@@ -14,6 +14,7 @@
 use crate::rows;
 use raftbank_consensus::{Entry, Index, Members, NodeId, Record, Term};
 use raftbank_ledger::Hash;
+use sled::IVec;
 use std::borrow::Cow;
 
 /// Bytes of an entry in one part. A leaf page holds up to 20 rows while it waits to be split or merged:
@@ -107,7 +108,7 @@ fn split_ids(bytes: &[u8]) -> Option<(Vec<NodeId>, &[u8])> {
 
 /// Returns the digest and the rows of a record, or `None` if its entry is longer than [`ENTRY_BYTES_MAX`].
 #[allow(clippy::type_complexity)]
-pub(crate) fn rows_of(record: &Record, prev_term: Term) -> Option<(RecordDigest, Vec<([u8; 11], Vec<u8>)>)> {
+pub(crate) fn rows_of(record: &Record, prev_term: Term) -> Option<(RecordDigest, Vec<([u8; 11], IVec)>)> {
     let (kind, bytes) = content(record);
     if bytes.len() > ENTRY_BYTES_MAX {
         return None;
@@ -121,10 +122,10 @@ pub(crate) fn rows_of(record: &Record, prev_term: Term) -> Option<(RecordDigest,
     let digest = digest(record.index, &first, &bytes);
     first.extend_from_slice(&digest);
     first.extend_from_slice(front);
-    let mut rows = vec![(rows::record_key(record.index, 0), first)];
+    let mut rows = vec![(rows::record_key(record.index, 0), first.into())];
     for (number, part) in rest.chunks(PART_BYTES).enumerate() {
         // ENTRY_BYTES_MAX / PART_BYTES parts at most.
-        rows.push((rows::record_key(record.index, number as u16 + 1), part.to_vec()));
+        rows.push((rows::record_key(record.index, number as u16 + 1), part.into()));
     }
     Some((digest, rows))
 }
@@ -169,7 +170,7 @@ mod tests {
     }
 
     fn parts(record: &Record) -> Vec<Vec<u8>> {
-        rows_of(record, 2).unwrap().1.into_iter().map(|(_, value)| value).collect()
+        rows_of(record, 2).unwrap().1.into_iter().map(|(_, value)| value.to_vec()).collect()
     }
 
     #[test]

@@ -134,7 +134,8 @@ impl SledDb {
     }
 
     /// Sets one row. After a crash, sled holds a prefix of the rows written.
-    pub fn insert(&mut self, key: &[u8], value: Vec<u8>) -> Result<(), StoreError> {
+    pub fn insert(&mut self, key: &[u8], value: impl Into<sled::IVec>) -> Result<(), StoreError> {
+        let value = value.into();
         self.reserve(key.len() + value.len())?;
         self.tree.guard("writing to", |db| db.insert(key, value)).map(drop)
     }
