@@ -215,8 +215,10 @@ impl Hub {
         if state.router.session(session.member) != Some(session.number) {
             return false;
         }
+        let deadline = state.router.next_deadline();
         state.router.route(Instant::now(), session.member, to, payload);
-        if state.router.next_deadline().is_some() {
+        // Most delayed messages are due after the one that the timer is set for.
+        if state.router.next_deadline() != deadline {
             self.reschedule.notify_one();
         }
         true
