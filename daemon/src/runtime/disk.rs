@@ -1,5 +1,7 @@
 //! The store thread. It writes all queued batches, and makes them durable with one fsync.
 //!
+//! Waking it may preempt the event loop, so batches stay staged until the loop [submits](Disk::submit) them.
+//!
 //! The first write or sync error is final: nothing is written, synced or reported durable after it, and the event loop
 //! ends the process. Groups complete in order, so the loop only needs the number of the last durable one.
 
@@ -22,13 +24,19 @@ const WATERMARK_INTERVAL: Duration = Duration::from_secs(1);
 const SLOW_SYNC: Duration = Duration::from_secs(1);
 /// Above this backlog, the event loop stops taking input from peers and clients.
 pub const BACKLOG_BYTES_MAX: usize = 64 << 20;
-/// The most batches per sync, so that a steady stream cannot postpone it.
-const GROUPS_PER_SYNC_MAX: usize = 256;
+/// The most submissions per sync, so that a steady stream cannot postpone it.
+const JOBS_PER_SYNC_MAX: usize = 256;
 /// The approximate overhead of a record.
 const ROW_BYTES: usize = 128;
 
+struct Queued {
+    group: Option<u64>,
+    batch: Batch,
+    bytes: usize,
+}
+
 enum Job {
-    Persist { group: Option<u64>, batch: Batch, bytes: usize },
+    Persist(Vec<Queued>),
     Close,
 }
 
@@ -56,6 +64,7 @@ impl Shared {
 
 /// The event loop's handle on the store thread.
 pub struct Disk {
+    staged: Vec<Queued>,
     jobs: Sender<Job>,
     shared: Arc<Shared>,
     thread: JoinHandle<Result<(), StoreError>>,
@@ -76,15 +85,32 @@ impl Disk {
         let worker = Arc::clone(&shared);
         let thread =
             std::thread::Builder::new().name("store".to_owned()).spawn(move || work(store, &queue, &worker))?;
-        Ok(Self { jobs, shared, thread })
+        Ok(Self { staged: Vec::new(), jobs, shared, thread })
     }
 
-    /// Queues a batch. With a `group`, [`Disk::durable`] reaches that number once it is synced.
-    pub fn persist(&self, group: Option<u64>, batch: Batch) {
+    /// Stages a batch. With a `group`, [`Disk::durable`] reaches that number once it is submitted and synced.
+    pub fn stage(&mut self, group: Option<u64>, batch: Batch) {
         let bytes = estimated_bytes(&batch);
         self.shared.backlog_bytes.fetch_add(bytes, Ordering::AcqRel);
-        // The thread ends early only after an error, which the loop is about to see.
-        let _ = self.jobs.send(Job::Persist { group, batch, bytes });
+        self.staged.push(Queued { group, batch, bytes });
+    }
+
+    /// Returns whether any batch is staged.
+    pub fn has_staged(&self) -> bool {
+        !self.staged.is_empty()
+    }
+
+    /// Returns whether a staged batch needs a sync.
+    pub fn has_staged_group(&self) -> bool {
+        self.staged.iter().any(|queued| queued.group.is_some())
+    }
+
+    /// Hands the staged batches to the thread. They share one sync.
+    pub fn submit(&mut self) {
+        if self.has_staged() {
+            // The thread ends early only after an error, which the loop is about to see.
+            let _ = self.jobs.send(Job::Persist(std::mem::take(&mut self.staged)));
+        }
     }
 
     /// Waits until a sync has completed or failed since the last call.
@@ -117,8 +143,9 @@ impl Disk {
         self.shared.backlog_bytes.load(Ordering::Acquire) > BACKLOG_BYTES_MAX
     }
 
-    /// Writes and syncs the queue, closes the store and ends the thread. Blocks.
-    pub fn close(self) -> Result<(), StoreError> {
+    /// Writes and syncs all batches, closes the store and ends the thread. Blocks.
+    pub fn close(mut self) -> Result<(), StoreError> {
+        self.submit();
         let _ = self.jobs.send(Job::Close);
         let result = self.thread.join().unwrap_or_else(|_| Err(panicked()));
         // An error before `Close` was stored for the event loop.
@@ -166,14 +193,16 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
         };
         let mut closing = false;
         let mut newest = None;
-        for job in first.into_iter().chain(queue.try_iter().take(GROUPS_PER_SYNC_MAX)) {
+        for job in first.into_iter().chain(queue.try_iter().take(JOBS_PER_SYNC_MAX)) {
             match job {
-                Job::Persist { group, batch, bytes } => {
-                    shared.busy(true);
-                    store.write(&batch)?;
-                    newest = group.or(newest);
-                    is_watermark_stale = true;
-                    shared.backlog_bytes.fetch_sub(bytes, Ordering::AcqRel);
+                Job::Persist(batches) => {
+                    for Queued { group, batch, bytes } in batches {
+                        shared.busy(true);
+                        store.write(&batch)?;
+                        newest = group.or(newest);
+                        is_watermark_stale = true;
+                        shared.backlog_bytes.fetch_sub(bytes, Ordering::AcqRel);
+                    }
                 }
                 Job::Close => {
                     closing = true;

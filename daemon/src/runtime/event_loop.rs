@@ -1,5 +1,10 @@
 //! The event loop: waits for input, steps the node, and performs the actions that it returns, in order.
+//!
+//! Frames and responses reach their sockets before the store thread is woken, and before the next step. Either could
+//! keep the socket tasks, which share this thread, from running for longer than a round trip takes.
 
+use std::future::poll_fn;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use raftbank_api::NodeRequest;
@@ -31,6 +36,19 @@ fn with_remedy(problem: &str) -> String {
         "verification found corruption: {problem}. Compare with the other nodes: run `bankctl verify` on each. If \
          only this node is corrupt, keep its data directory as evidence and re-add the node (`bankctl member add`)"
     )
+}
+
+/// Lets the tasks that are already awake run first. Unlike [`tokio::task::yield_now`], it does not poll the sockets.
+async fn run_woken_tasks() {
+    let mut has_yielded = false;
+    poll_fn(|cx| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }
 
 /// Runs until the node stops or the disk fails. Returns the store thread, for the caller to close.
@@ -74,6 +92,12 @@ impl EventLoop {
                 return Ok(ended);
             }
             self.runtime.paths.send_copies(Instant::now());
+            run_woken_tasks().await;
+            // Applied state alone is not worth a wakeup. It goes with the next block, tick or query of the index.
+            if self.runtime.disk.has_staged_group() {
+                self.runtime.disk.submit();
+            }
+            self.submit_for_queries();
             self.log_notices().await;
             self.runtime.supervisor.update(&self.runtime.node);
             let open = self.runtime.node.open_window();
@@ -91,6 +115,7 @@ impl EventLoop {
                     self.driver.push(event);
                 }
             }
+            self.submit_for_queries();
             let started = self.runtime.started;
             self.runtime.node.set_verbose(notices::logs_details());
             self.driver.step(&mut self.runtime.node, || now(started));
@@ -101,6 +126,13 @@ impl EventLoop {
             // Fed only here, so that the supervisor kills a loop that hangs anywhere above. A hung disk does not block
             // the loop; it has its own timeout ([`disk::STALL`]) and exit code.
             self.runtime.watchdog.feed();
+        }
+    }
+
+    /// Passes the applied blocks on to the index if a query may be waiting for them.
+    fn submit_for_queries(&mut self) {
+        if self.runtime.clients.take_awaits_index() {
+            self.runtime.disk.submit();
         }
     }
 
@@ -115,7 +147,8 @@ impl EventLoop {
 
     /// Waits for the next event. Syncs take priority, then timers, then peers, then clients.
     async fn wait(&mut self) -> Wakeup {
-        let tick = self.runtime.started + self.ticker.next_wakeup(self.driver.quiet_ticks(&self.runtime.node));
+        let quiet_ticks = if self.runtime.disk.has_staged() { 0 } else { self.driver.quiet_ticks(&self.runtime.node) };
+        let tick = self.runtime.started + self.ticker.next_wakeup(quiet_ticks);
         let open = self.accepts_input();
         let Runtime { disk, worker_events, link_events, incoming, watchdog, window_deadline, paths, .. } =
             &mut self.runtime;
@@ -143,6 +176,7 @@ impl EventLoop {
         self.poll_disk()?;
         for _ in 0..self.ticker.take_due(self.runtime.started.elapsed()) {
             self.driver.tick(now(self.runtime.started));
+            self.runtime.disk.submit();
         }
         // Update the count before any status request reads it.
         if let Some(event) = self.runtime.clients.old_clients() {

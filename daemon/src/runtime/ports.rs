@@ -93,7 +93,7 @@ impl Ports for Runtime {
     }
 
     fn persist(&mut self, group: Option<u64>, batch: Batch) {
-        self.disk.persist(group, batch);
+        self.disk.stage(group, batch);
     }
 
     fn load(&mut self, load: Load) -> bool {

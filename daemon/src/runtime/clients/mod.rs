@@ -109,6 +109,11 @@ impl Clients {
         false
     }
 
+    /// Returns whether a worker has started since the last call. It may wait for the index to reach the last block.
+    pub fn take_awaits_index(&self) -> bool {
+        self.workers.take_started()
+    }
+
     /// Removes a waiting client, for the caller to respond to.
     pub fn take(&mut self, token: u64) -> Option<Responder<NodeReply>> {
         self.waiting.remove(&token)

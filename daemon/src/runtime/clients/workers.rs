@@ -2,6 +2,7 @@
 //!
 //! Each class of work has its own permits, so that a slow class cannot starve a quick one.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use raftbank_api::route::{IndexQuery, Listing};
@@ -73,6 +74,8 @@ pub struct Workers {
     replays: Pool,
     streams: Pool,
     snapshot_rows: Arc<Semaphore>,
+    /// Work has started since the last [`Workers::take_started`].
+    started: Cell<bool>,
 }
 
 /// The index, once it has reached block `height`.
@@ -101,7 +104,13 @@ impl Workers {
             replays: Pool::slow(REPLAYS_MAX),
             streams: Pool::slow(LISTINGS_MAX),
             snapshot_rows: Arc::new(Semaphore::new(SNAPSHOT_ROWS_MAX as usize)),
+            started: Cell::new(false),
         }
+    }
+
+    /// Returns whether any work has started since the last call.
+    pub(super) fn take_started(&self) -> bool {
+        self.started.take()
     }
 
     fn spawn<R: Into<Response>>(
@@ -110,6 +119,7 @@ impl Workers {
         responder: Responder<NodeReply>,
         work: impl FnOnce(&SledReader, &ClientSink) -> R + Send + 'static,
     ) {
+        self.started.set(true);
         let reader = self.reader.clone();
         let work = move |caller: &ClientSink| work(&reader, caller).into();
         tokio::spawn(background::run(Arc::clone(&pool.permits), responder, pool.is_slow, self.to_loop.clone(), work));

@@ -76,6 +76,11 @@ fn spy() -> (Spy, Arc<Mutex<Seen>>, Arc<Mutex<()>>) {
     (Spy { seen: Arc::clone(&seen), gate: Arc::clone(&gate), fail_write: None, fail_sync: None }, seen, gate)
 }
 
+fn persist(disk: &mut Disk, group: Option<u64>, batch: Batch) {
+    disk.stage(group, batch);
+    disk.submit();
+}
+
 fn wait_until(what: &str, done: impl Fn() -> bool) {
     let started = Instant::now();
     while !done() {
@@ -88,13 +93,13 @@ fn wait_until(what: &str, done: impl Fn() -> bool) {
 fn queued_batches_share_one_sync() {
     let (spy, seen, gate) = spy();
     let held = gate.lock().expect("not poisoned");
-    let disk = Disk::start(spy).expect("started");
-    disk.persist(Some(1), batch(1));
+    let mut disk = Disk::start(spy).expect("started");
+    persist(&mut disk, Some(1), batch(1));
     wait_until("the first write", || !seen.lock().expect("not poisoned").written.is_empty());
     // These queue up while the first sync is blocked.
-    disk.persist(Some(2), batch(2));
-    disk.persist(None, batch(3));
-    disk.persist(Some(3), batch(4));
+    persist(&mut disk, Some(2), batch(2));
+    persist(&mut disk, None, batch(3));
+    persist(&mut disk, Some(3), batch(4));
     assert_eq!(disk.durable(), 0, "nothing is durable before its sync");
     drop(held);
     wait_until("group 3", || disk.durable() == 3);
@@ -108,10 +113,28 @@ fn queued_batches_share_one_sync() {
 }
 
 #[test]
+fn staged_batches_share_one_sync_and_survive_closing() {
+    let (spy, seen, _gate) = spy();
+    let mut disk = Disk::start(spy).expect("started");
+    disk.stage(None, batch(1));
+    assert!(disk.has_staged() && !disk.has_staged_group());
+    disk.stage(Some(1), batch(2));
+    disk.stage(Some(2), batch(3));
+    assert!(disk.has_staged_group());
+    disk.submit();
+    assert!(!disk.has_staged());
+    wait_until("group 2", || disk.durable() == 2);
+    disk.stage(None, batch(4));
+    disk.close().expect("closed");
+    let seen = seen.lock().expect("not poisoned");
+    assert_eq!((&seen.written[..], &seen.syncs[..]), (&[1, 2, 3, 4][..], &[3][..]));
+}
+
+#[test]
 fn batch_without_a_group_is_written_but_not_synced() {
     let (spy, seen, _gate) = spy();
-    let disk = Disk::start(spy).expect("started");
-    disk.persist(None, batch(1));
+    let mut disk = Disk::start(spy).expect("started");
+    persist(&mut disk, None, batch(1));
     wait_until("the write", || seen.lock().expect("not poisoned").written == [1]);
     assert_eq!(disk.durable(), 0);
     assert!(!disk.is_behind());
@@ -125,11 +148,11 @@ fn batch_without_a_group_is_written_but_not_synced() {
 fn nothing_is_durable_after_a_failed_write() {
     let (mut spy, seen, _gate) = spy();
     spy.fail_write = Some(2);
-    let disk = Disk::start(spy).expect("started");
-    disk.persist(Some(1), batch(1));
+    let mut disk = Disk::start(spy).expect("started");
+    persist(&mut disk, Some(1), batch(1));
     wait_until("group 1", || disk.durable() == 1);
-    disk.persist(Some(2), batch(2));
-    disk.persist(Some(3), batch(3));
+    persist(&mut disk, Some(2), batch(2));
+    persist(&mut disk, Some(3), batch(3));
     let error = disk.close().expect_err("the failure is not swallowed");
     assert_eq!(error.exit_code(), 7);
     let seen = seen.lock().expect("not poisoned");
@@ -141,8 +164,8 @@ fn nothing_is_durable_after_a_failed_write() {
 fn failed_sync_is_reported_once_and_never_retried() {
     let (mut spy, seen, _gate) = spy();
     spy.fail_sync = Some(1);
-    let disk = Disk::start(spy).expect("started");
-    disk.persist(Some(1), batch(1));
+    let mut disk = Disk::start(spy).expect("started");
+    persist(&mut disk, Some(1), batch(1));
     let mut failure = None;
     let started = Instant::now();
     while failure.is_none() {
@@ -151,7 +174,7 @@ fn failed_sync_is_reported_once_and_never_retried() {
     }
     assert_eq!(failure.expect("just checked").exit_code(), 7);
     assert_eq!(disk.durable(), 0);
-    disk.persist(Some(2), batch(2));
+    persist(&mut disk, Some(2), batch(2));
     assert_eq!(disk.durable(), 0);
     assert!(seen.lock().expect("not poisoned").syncs.is_empty());
 }
@@ -160,9 +183,9 @@ fn failed_sync_is_reported_once_and_never_retried() {
 fn stalled_sync_is_a_disk_failure() {
     let (spy, _, gate) = spy();
     let held = gate.lock().expect("not poisoned");
-    let disk = Disk::start(spy).expect("a thread");
+    let mut disk = Disk::start(spy).expect("a thread");
     assert!(disk.failure(Duration::ZERO).is_none(), "nothing is under way");
-    disk.persist(Some(1), batch(1));
+    persist(&mut disk, Some(1), batch(1));
     wait_until("the sync is under way", || disk.failure(Duration::ZERO).is_some());
     assert!(disk.failure(TIMEOUT).is_none(), "it may still end");
     let error = disk.failure(Duration::ZERO).expect("it is late");
