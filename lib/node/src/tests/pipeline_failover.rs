@@ -31,7 +31,9 @@ fn lost_blocks_are_retried_although_the_new_log_is_shorter() {
         cluster.stall_followers(old);
         let mut tokens = credits(&mut cluster, old, 0..kept);
         cluster.isolate(old);
-        tokens.extend(credits(&mut cluster, old, kept..8));
+        // Nobody retries this one, so nothing makes the new log grow.
+        cluster.write_within(50, old, "abandoned", credit("alice", 1));
+        tokens.extend(credits(&mut cluster, old, kept..7));
         cluster.resume_all();
         successor(&mut cluster, old);
         assert_eq!(cluster.node(old).blocks_in_flight(), 8);
