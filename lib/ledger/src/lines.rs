@@ -130,6 +130,13 @@ pub(crate) fn of_request<'a>(
     Interpreter { is_committed, holds }.operation(Some(&request.id), &request.operation, each);
 }
 
+/// The one line of [`Entry::for_each_line`] if the operation is a transfer. Inlined, it costs a comparison.
+#[inline]
+pub(crate) fn of_transfer(operation: &Operation, outcome: Outcome) -> Option<EntryLine<'_>> {
+    let interpreter = Interpreter { is_committed: outcome == Outcome::Committed, holds: |_: &RequestId| None };
+    if matches!(operation, Operation::Transfer { .. }) { interpreter.single_payment(operation) } else { None }
+}
+
 /// Calls `each` with the lines that an operation has if it commits. `hold` is the one that a single post or void ends.
 #[inline]
 pub(crate) fn of_operation<'a>(operation: &'a Operation, hold: Option<HoldRef<'a>>, each: impl FnMut(EntryLine<'a>)) {
@@ -336,6 +343,7 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
 
 type Parties<'a> = (Cow<'a, Account>, Cow<'a, Account>);
 
+#[inline]
 fn borrowed<'a>(from: &'a Account, to: &'a Account) -> Parties<'a> {
     (Cow::Borrowed(from), Cow::Borrowed(to))
 }

@@ -1,19 +1,19 @@
 //! Records the lines of each entry while its accounts are at hand, so that the index need not resolve them again.
 
 use super::{BookedLine, Overlay, Parties};
-use crate::lines::{self, HoldRef};
+use crate::lines::{self, EntryLine, HoldRef};
 use crate::outcome::Outcome;
-use crate::request::{Operation, Request};
+use crate::request::Request;
 
 impl Overlay<'_> {
     /// Records the lines of the entry at `index`, right after its execution. A transaction must have its result.
     #[inline]
     pub(super) fn book(&mut self, index: u32, request: &Request, outcome: Outcome, resolved: Option<Parties>) {
-        let (Operation::Transfer { amount, .. }, Some(Parties { from, to })) = (&request.operation, resolved) else {
+        let (Some(line), Some(Parties { from, to })) = (lines::of_transfer(&request.operation, outcome), resolved)
+        else {
             return self.book_by_name(index, request, outcome);
         };
-        let moved = if outcome == Outcome::Committed { amount.amount.get() } else { 0 };
-        self.lines.push(BookedLine { entry: index, from: from as u32, to: to as u32, moved });
+        self.lines.push(BookedLine { entry: index, from: from as u32, to: to as u32, moved: moved(&line) });
     }
 
     fn book_by_name(&mut self, index: u32, request: &Request, outcome: Outcome) {
@@ -29,9 +29,13 @@ impl Overlay<'_> {
             |_| hold,
             |line| {
                 let (from, to) = (self.slot(&line.from) as u32, self.slot(&line.to) as u32);
-                let moved = if line.moved { line.amount.amount.get() } else { 0 };
-                self.lines.push(BookedLine { entry: index, from, to, moved });
+                self.lines.push(BookedLine { entry: index, from, to, moved: moved(&line) });
             },
         );
     }
+}
+
+#[inline]
+fn moved(line: &EntryLine<'_>) -> u64 {
+    if line.moved { line.amount.amount.get() } else { 0 }
 }
