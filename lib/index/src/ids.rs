@@ -42,8 +42,7 @@ impl View {
             let passed = group.map_or_else(|| vec![true; ids.len()], |group| group.contains_each(&hashes));
             let passed = Vec::from_iter((0..ids.len()).filter(|at| passed[*at]));
             for segment in members.iter().take_while(|segment| segment.span.first <= as_of) {
-                // One filter at a time and without a branch, so that the processor overlaps the cache misses.
-                let hits = Vec::from_iter(passed.iter().map(|at| segment.filter.contains_hash(hashes[*at])));
+                let hits = segment.filter_each(passed.iter().map(|at| hashes[*at]));
                 for id in passed.iter().zip(hits).filter(|(_, is_hit)| *is_hit).map(|(at, _)| &ids[*at]) {
                     let request = self.find_between(id, segment.span.first, segment.span.last.min(as_of))?;
                     if let Some((position, _, entry)) = request {

@@ -24,6 +24,7 @@ use crate::{Error, keys, os_error};
 const VERSION: u64 = 2;
 /// 2.5 bytes of memory for each id, and about one false positive in 2,500 probes.
 const FILTER_BITS_PER_KEY: usize = 20;
+const CACHE_LINE_BYTES: usize = 64;
 const FILTER: &str = "filter";
 const TREE: &str = "tree";
 /// Covers a table's trailer, section list and metadata, which has its time of creation.
@@ -213,6 +214,16 @@ impl Segment {
     /// False if it certainly has no id or subject with this hash.
     pub fn may_contain(&self, hash: u64) -> bool {
         self.group.as_ref().is_none_or(|group| group.contains(hash)) && self.filter.contains_hash(hash)
+    }
+
+    /// Tests hashes against its own filter, without a branch, so that the processor overlaps the cache misses.
+    pub fn filter_each(&self, hashes: impl ExactSizeIterator<Item = u64>) -> Vec<bool> {
+        // A cache line loads about five times faster in sequence than at random.
+        let lines = self.filter.as_bytes().iter().step_by(CACHE_LINE_BYTES);
+        if lines.len() <= 3 * hashes.len() {
+            std::hint::black_box(lines.fold(0, |all, byte| all ^ byte));
+        }
+        hashes.map(|hash| self.filter.contains_hash(hash)).collect()
     }
 
     pub fn range(&self, keys: RangeInclusive<&[u8]>) -> impl DoubleEndedIterator<Item = Result<Row, Error>> + use<'_> {
