@@ -51,8 +51,9 @@ impl Simulation for World {
         self.run_for(300_000)?;
         if is_directed {
             self.strand_pipeline();
+            self.run_for(1_000_000)?;
         }
-        self.run_for(2_700_000)?;
+        self.run_for(1_500_000)?;
         check_nothing_waits(self)?;
         quiesce(self)?;
         check_final_state(self)

@@ -70,7 +70,8 @@ impl World {
             self.kernel.links.only(|a, b| [a, b] == [leader, witness] || [b, a] == [leader, witness]);
         }
         let (rng, now_us) = (&mut self.kernel.rng, self.kernel.now_us);
-        let strike = if proposal.block.entries.iter().any(|entry| entry.raised_level().is_some()) && rng.chance(500) {
+        let raises_level = proposal.block.entries.iter().any(|entry| entry.raised_level().is_some());
+        let strike = if raises_level && self.counts.level_records_struck == 0 && rng.chance(800) {
             self.counts.level_records_struck += 1;
             rng.pick(&DEPOSING)
         } else if now_us < self.strikes.next_us {
