@@ -188,7 +188,8 @@ fn caught(command: &mut Command, bug: Option<Bug>) -> Result<Option<String>> {
         return Ok(None);
     }
     let output = std::fs::read_to_string(log.path())?;
-    // The message follows the line with the panic's location.
-    let failure = output.lines().skip_while(|line| !line.contains("panicked at")).nth(1).unwrap_or("it crashed");
+    // The message follows the line with the panic's location. A simulator may have caught other panics before its own.
+    let panicked = output.lines().skip_while(|line| !line.contains("panicked at")).nth(1);
+    let failure = output.lines().find(|line| failing_seed(line).is_some()).or(panicked).unwrap_or("it crashed");
     Ok(Some(failure.chars().take(MESSAGE_CHARS_MAX).collect()))
 }

@@ -50,7 +50,6 @@ pub fn suites(bug: Bug) -> Vec<TestSuite> {
         | Bug::OrphanKept
         | Bug::PipelinesTooEarly
         | Bug::PipelinesAcrossChange => vec![ClusterSim],
-        Bug::IdExpires => vec![Named("ledger", "refund_total_stays_in_memory_until_its_last_change_is_archived")],
         Bug::RepeatInBlockTwice | Bug::LinkedKeepsFirstLeg => {
             vec![Named("ledger", "refusal_names_its_leg_and_account_as_the_block_had_left_them")]
         }
@@ -74,7 +73,7 @@ pub fn suites(bug: Bug) -> Vec<TestSuite> {
             vec![Named("ledger", "overdraft_limit_is_enforced_and_can_be_lowered_below_the_debt")]
         }
         Bug::OwnFourEyes => vec![Named("ledger", "four_eyes_hold_needs_two_authors")],
-        Bug::TransactionKeepsStep | Bug::StepRefundNotCounted => {
+        Bug::IdExpires | Bug::TransactionKeepsStep | Bug::StepRefundNotCounted => {
             vec![Named("ledger", "ledger_agrees_with_the_model_however_its_state_is_reached")]
         }
         Bug::TransactionKeepsHoldId | Bug::FrozenHoldPosted => vec![Named("ledger", "nothing_leaves_a_frozen_account")],
@@ -103,7 +102,7 @@ pub fn suites(bug: Bug) -> Vec<TestSuite> {
         Bug::RetryIsOwnCopy | Bug::RetryNewId => {
             vec![Named("node", "announcement_of_a_lost_proposal_does_not_clear_duplicate")]
         }
-        Bug::PendingStays => vec![Named("node", "any_node_serves_writes_and_reads")],
+        Bug::PendingStays => vec![Named("node", "pending_amount_covers_the_writes_that_are_in_flight")],
         Bug::IncarnationNotChecked => vec![Named("node", "drop_reason_is_shown_until_a_valid_message_arrives")],
         Bug::LateAnswerTaken => vec![Named("node", "late_response_to_an_earlier_process_is_ignored")],
         Bug::GiveBackTrusted => vec![Named("node", "forwarded_request_is_never_reported_as_not_executed")],
