@@ -151,7 +151,7 @@ mod tests {
     proptest! {
         #[test]
         fn batch_hashing_matches_sha2(lengths in prop::collection::vec(0..Padded::BYTES_MAX + 10, 0..70)) {
-            let all: Vec<Vec<u8>> = lengths.iter().enumerate().map(|(number, length)| message(number, *length)).collect();
+            let all: Vec<Vec<u8>> = (0..).zip(&lengths).map(|(number, length)| message(number, *length)).collect();
             let mut hashes = vec![Hash::ZERO];
             Hash::of_each(all.iter().map(|bytes| [&bytes[..bytes.len() / 3], &bytes[bytes.len() / 3..]]), &mut hashes);
             prop_assert_eq!(&hashes[1..], all.iter().map(|bytes| expected(bytes)).collect::<Vec<_>>());

@@ -9,7 +9,6 @@ use crate::amount::Balance;
 use crate::asset::Assets;
 use crate::blinding::Seed;
 use crate::controls::ControlChanges;
-use crate::day::Day;
 use crate::holds::{HoldChanges, Pending};
 use crate::members::Members;
 use crate::names::{Account, RequestId};
@@ -103,11 +102,6 @@ impl Changes {
     /// The new totals of the payments that the block refunds.
     pub fn refunds(&self) -> impl Iterator<Item = (&RequestId, &Returned)> {
         self.refunds.iter()
-    }
-
-    /// The last day of the closed period, if the block sets it.
-    pub fn closed_through(&self) -> Option<Option<Day>> {
-        self.controls.closed_through
     }
 
     /// Estimates the memory that it takes, for the bounds of queues.

@@ -58,7 +58,7 @@ impl Ledger {
         self.is_covered_by(fetched, &mut fetched.asked.iter(), requests)
     }
 
-    /// [`Ledger::is_covered`] for the next requests of a batch. `asked` is the part of the lookup after the earlier ones.
+    /// [`Ledger::is_covered`] for the next requests of a batch. `asked` is what is left of the lookup.
     pub(super) fn is_covered_by<'a>(
         &self,
         fetched: &Fetched,

@@ -133,8 +133,8 @@ impl Execution<'_> {
         Decision::Included { index, outcome }
     }
 
-    /// Keeps the result of the transaction that was just executed, and returns the request with it, as the block records
-    /// it. A block from another node has its results already.
+    /// Keeps the result of the transaction that was just executed, and returns the request with it, as the block
+    /// records it. A block from another node has its results already.
     #[cold]
     fn complete_transaction(&mut self, index: u32, request: &Request, steps: &Transaction) -> Option<Box<Request>> {
         let result = std::mem::take(&mut self.overlay.result);
