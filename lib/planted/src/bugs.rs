@@ -236,6 +236,8 @@ bugs! {
         "A follower checks the time of only the first uncommitted block in a message."
     OrphanKept "orphan-kept"
         "A deposed leader keeps a block in flight after its parent was replaced."
+    ReplacedBlockKept "replaced-block-kept"
+        "Executed blocks survive the truncation of the log, so their replacements are acknowledged unchecked."
     PipelinesTooEarly "pipelines-too-early"
         "A leader has several blocks in flight at a feature level whose binaries check the time of only one."
     PipelinesAcrossChange "pipelines-across-change"

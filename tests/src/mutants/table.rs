@@ -50,6 +50,7 @@ pub fn suites(bug: Bug) -> Vec<TestSuite> {
         | Bug::OrphanKept
         | Bug::PipelinesTooEarly
         | Bug::PipelinesAcrossChange => vec![ClusterSim],
+        Bug::ReplacedBlockKept => vec![Named("node", "lost_blocks_are_retried_although_the_new_log_is_shorter")],
         Bug::RepeatInBlockTwice | Bug::LinkedKeepsFirstLeg => {
             vec![Named("ledger", "refusal_names_its_leg_and_account_as_the_block_had_left_them")]
         }

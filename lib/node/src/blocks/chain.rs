@@ -232,7 +232,8 @@ impl Chain {
         let mut changes = false;
         for write in writes {
             if let Write::Splice { from, records } = write {
-                self.validated.truncate(usize::try_from(from.saturating_sub(self.applied + 1)).unwrap_or(usize::MAX));
+                let unchanged = usize::try_from(from.saturating_sub(self.applied + 1)).unwrap_or(usize::MAX);
+                self.validated.truncate(rules::validated_after_splice(unchanged));
                 self.unvalidated.truncate(self.unvalidated.partition_point(|record| record.index < *from));
                 let before = self.member_changes.len();
                 self.member_changes.retain(|(index, _)| index < from);

@@ -4,8 +4,10 @@ use raftbank_api::MemberPart;
 use raftbank_consensus::{self as consensus, NodeId};
 use raftbank_ledger::{Member, MemberRole, Members};
 
-/// A member has caught up if it is at most this many round trips behind the leader.
+/// A member within this many records of the leader has caught up. Under load, some are always in flight.
 const BEHIND_MAX: u64 = 16;
+/// Each pipelined block allows this many more, because a member may be further away than the quorum.
+const BEHIND_PER_PIPELINED: u64 = 3;
 
 /// Returns the member list for consensus. A removed voter stays a learner until the change is signed, because its
 /// signature may be needed.
@@ -21,9 +23,9 @@ pub fn roster(members: &Members) -> consensus::Members {
 }
 
 pub(crate) fn is_caught_up(peer: &consensus::PeerStatus, leader: &consensus::Status) -> bool {
-    let records_per_round_trip = (leader.last_index - leader.committed).max(1);
+    let pipelined = (leader.last_index - leader.committed).saturating_sub(1);
     // In a short log, a member that has never connected would otherwise be close enough.
-    peer.matched > 0 && peer.matched + BEHIND_MAX * records_per_round_trip >= leader.last_index
+    peer.matched > 0 && peer.matched + BEHIND_MAX + BEHIND_PER_PIPELINED * pipelined >= leader.last_index
 }
 
 pub(crate) fn member_part(member: &Member) -> MemberPart {

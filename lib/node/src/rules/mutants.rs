@@ -105,6 +105,10 @@ pub fn is_superseded(proposed: Term, committed: Term) -> bool {
     plain::is_superseded(proposed, committed) && !planted!(OrphanKept)
 }
 
+pub fn validated_after_splice(unchanged: usize) -> usize {
+    if planted!(ReplacedBlockKept) { usize::MAX } else { plain::validated_after_splice(unchanged) }
+}
+
 // Time.
 
 pub fn blocks_with_checked_time() -> usize {

@@ -117,6 +117,12 @@ pub fn is_superseded(proposed: Term, committed: Term) -> bool {
     proposed < committed
 }
 
+/// A validated block is dropped together with any record before it that is replaced. If it stayed, the records that
+/// take their places would be acknowledged without being executed.
+pub fn validated_after_splice(unchanged: usize) -> usize {
+    unchanged
+}
+
 // Time.
 
 /// A follower checks the timestamps of all uncommitted blocks in a message.
