@@ -35,3 +35,31 @@ pub(crate) fn member_part(member: &Member) -> MemberPart {
         MemberRole::Learner => MemberPart::Learner,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use raftbank_consensus::{PeerStatus, Role, Status};
+
+    use super::{NodeId, is_caught_up};
+
+    #[test]
+    fn allowed_lag_grows_with_the_blocks_in_flight() {
+        let lag_max = |in_flight: u64| {
+            let (last_index, committed) = (1_000, 1_000 - in_flight);
+            let leader = Status {
+                role: Role::Leader,
+                leader: Some(NodeId(1)),
+                term: 1,
+                last_index,
+                committed,
+                decided: committed,
+                can_propose: true,
+                disputes: None,
+                peers: Vec::new(),
+            };
+            let peer = |lag| PeerStatus { id: NodeId(2), matched: last_index - lag, active: true, disputes: None };
+            (0..last_index).take_while(|lag| is_caught_up(&peer(*lag), &leader)).last()
+        };
+        assert_eq!([0, 1, 2, 32].map(lag_max), [16, 16, 19, 109].map(Some));
+    }
+}
