@@ -27,9 +27,10 @@ pub fn about(operation: &Operation) -> Vec<String> {
             let asset = if asset.is_none() { String::new() } else { format!("  {asset}") };
             format!("{account}{asset}{terms}")
         }
-        Operation::Close { account } | Operation::Freeze { account } | Operation::Unfreeze { account } => {
-            account.to_string()
-        }
+        Operation::Close { account }
+        | Operation::Freeze { account }
+        | Operation::Unfreeze { account }
+        | Operation::Annotate { account } => account.to_string(),
         Operation::ClosePeriod { through } => format!("through {through}"),
         Operation::ReopenPeriod { from } => format!("from {from}"),
         Operation::Transaction(transaction) => return steps(transaction),
@@ -89,7 +90,7 @@ fn steps(transaction: &Transaction) -> Vec<String> {
 
 /// The arguments of a step, as those of its single verb are printed.
 fn arguments(step: &Step) -> String {
-    let Step::Refund { request, step, amount, memo } = step else {
+    let Step::Refund { request, step, amount, memo, .. } = step else {
         return step.operation().iter().flat_map(about).collect();
     };
     let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());

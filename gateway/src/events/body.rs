@@ -95,7 +95,14 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<(Ev
 /// A committed step in the JSON of its single verb.
 fn as_single_verb(Request { id, by, date, .. }: &Request, step: &Step, lines: &[EntryLine<'_>]) -> EntryBody {
     if let Some(operation) = step.operation() {
-        let request = Request { id: id.clone(), by: by.clone(), date: *date, metadata: Metadata::default(), operation };
+        let request = Request {
+            id: id.clone(),
+            by: by.clone(),
+            date: *date,
+            metadata: Metadata::default(),
+            operation,
+            limit: None,
+        };
         return EntryBody::from(&Entry { request, outcome: Outcome::Committed });
     }
     // A single refund embeds its original, which here could be a whole transaction of other people's steps.

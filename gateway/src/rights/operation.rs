@@ -92,6 +92,7 @@ impl Rights {
             Operation::Open { account, .. }
             | Operation::Overdraft { account, .. }
             | Operation::Close { account }
+            | Operation::Annotate { account }
             | Operation::Freeze { account }
             | Operation::Unfreeze { account } => {
                 self.need(Role::Operate)?;

@@ -75,6 +75,12 @@ impl<'a> Check<'a> {
                 }
                 self.add(hold.amount.asset, amount.unwrap_or(hold.amount).amount.get(), Denied::RefundOrPostLimit)
             }
+            Step::ForcedTransfer(_)
+            | Step::Refund { force: true, .. }
+            | Step::Draw { .. }
+            | Step::PartialPost { .. }
+            | Step::Adjust { .. }
+            | Step::Open { .. } => Err(Denied::Never(step.op())),
             Step::Void { hold } => self.rights.check_void(&self.hold(hold)?),
             Step::Refund { request, step, amount, .. } => {
                 let parts = self.prepared.transaction.refunded(request, *step);
@@ -95,6 +101,7 @@ impl<'a> Check<'a> {
                 let has_parts = self.prepared.transaction.original(request).is_some_and(|found| found.has_parts());
                 ((request, has_parts.then_some(number.into())), from, to, amount.asset, amount.amount.get())
             }
+            Refundable::PartialCapture { .. } | Refundable::Drawn { .. } => return Err(Denied::Never("reverse")),
             Refundable::Hold(id) => {
                 let Pending { from, to, amount, posted, status, .. } = self.hold(id)?.pending;
                 // An open hold may be posted in full before this step runs.

@@ -66,10 +66,12 @@ pub struct Pending {
     pub from: Account,
     /// The payee.
     pub to: Account,
-    /// The amount reserved while the hold is open.
+    /// The amount that is still reserved, or that was when the hold ended.
     pub amount: Money,
-    /// The captured amount in minor units; 0 unless posted.
+    /// The sum of its captures in minor units. With partial captures, it can be positive in any status.
     pub posted: u64,
+    /// The part of `posted` that partial captures moved.
+    pub partial: u64,
     /// The request that posted or voided it.
     pub ended_by: Option<RequestId>,
     /// For four-eyes approval: the hold's author, who may not post it.
@@ -80,11 +82,11 @@ impl Pending {
     /// Creates an open hold.
     pub fn new(from: Account, to: Account, amount: Money, expires_ms: u64) -> Self {
         let status = PendingStatus::Pending;
-        Self { status, expires_ms, from, to, amount, posted: 0, ended_by: None, not_by: None }
+        Self { status, expires_ms, from, to, amount, posted: 0, partial: 0, ended_by: None, not_by: None }
     }
 
     /// Canonical bytes, the value in the state tree: status, deadline, payer, payee, amount, posted amount, `ended_by`,
-    /// `not_by`.
+    /// `not_by`, and `partial` unless it is 0.
     pub fn encode(&self) -> Vec<u8> {
         let ended_by = self.ended_by.as_ref().map_or("", RequestId::as_str);
         let mut out = Vec::new();
@@ -96,6 +98,9 @@ impl Pending {
         out.extend_from_slice(&self.posted.to_be_bytes());
         put_text8(&mut out, ended_by);
         put_text8(&mut out, self.not_by.as_ref().map_or("", Author::as_str));
+        if self.partial > 0 {
+            out.extend_from_slice(&self.partial.to_be_bytes());
+        }
         out
     }
 
@@ -106,7 +111,7 @@ impl Pending {
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader(bytes);
         let status = reader.u8("status")?;
-        let pending = Self {
+        let mut pending = Self {
             status: PendingStatus::ALL
                 .into_iter()
                 .find(|known| known.byte() == status)
@@ -116,9 +121,16 @@ impl Pending {
             to: read_name(&mut reader, "to", Account::parse)?,
             amount: Money::read(&mut reader)?,
             posted: reader.u64("posted")?,
+            partial: 0,
             ended_by: optional(&mut reader, "ended by", RequestId::parse)?,
             not_by: optional(&mut reader, "author", Author::parse)?,
         };
+        if !reader.0.is_empty() {
+            pending.partial = reader.u64("partial")?;
+            if !(1..=pending.posted).contains(&pending.partial) {
+                return Err(DecodeError::field("partial", "must be positive, and at most the posted amount"));
+            }
+        }
         reader.end()?;
         Ok(pending)
     }
@@ -126,6 +138,11 @@ impl Pending {
     /// True while the funds are reserved.
     pub fn is_open(&self) -> bool {
         self.status == PendingStatus::Pending
+    }
+
+    /// The amount that it reserves now.
+    pub fn held(&self) -> Balance {
+        if self.is_open() { self.amount.into() } else { 0 }
     }
 }
 
@@ -189,10 +206,7 @@ impl Pendings {
         let key = (hold.expires_ms, id.clone());
         if hold.is_open() {
             self.due.insert(key);
-            return;
-        }
-        self.due.remove(&key);
-        if hold.status == PendingStatus::Expired {
+        } else if hold.status == PendingStatus::Expired {
             self.expired.insert(key);
         }
     }
@@ -273,10 +287,8 @@ impl Pendings {
     pub(crate) fn check_changes(&self, changes: &HoldChanges) -> Result<(), Violation> {
         let mut expected: BTreeMap<&Account, Balance> = BTreeMap::new();
         for (id, hold) in &changes.rows {
-            let was_open = self.rows.get(id).is_some_and(Pending::is_open);
-            let change = Balance::from(hold.is_open()) - Balance::from(was_open);
             let sum = expected.entry(&hold.from).or_insert_with(|| self.held(&hold.from));
-            *sum += change * Balance::from(hold.amount);
+            *sum += hold.held() - self.rows.get(id).map_or(0, Pending::held);
         }
         for account in changes.held.keys().chain(expected.keys().copied()) {
             let held = changes.held.get(account).copied().unwrap_or_else(|| self.held(account));
@@ -299,8 +311,10 @@ impl Pendings {
     /// Applies a block's changes.
     pub(crate) fn adopt(&mut self, changes: &HoldChanges) {
         for (id, hold) in &changes.rows {
+            if let Some(before) = self.rows.insert(id.clone(), hold.clone()) {
+                self.due.remove(&(before.expires_ms, id.clone()));
+            }
             self.index(id, hold);
-            self.rows.insert(id.clone(), hold.clone());
         }
         for (account, held) in &changes.held {
             match held {

@@ -10,6 +10,7 @@ mod booking;
 mod changes;
 mod controls;
 mod dispatch;
+mod draw;
 mod eviction;
 mod execute;
 mod executed;

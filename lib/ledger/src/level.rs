@@ -73,7 +73,7 @@ fn check_entries<'a>(
 impl Request {
     /// The request that raises a chain to `level`.
     pub fn raise_level(id: RequestId, level: u32) -> Self {
-        Self { id, by: None, date: None, metadata: Metadata::default(), operation: record(level) }
+        Self { id, by: None, date: None, metadata: Metadata::default(), operation: record(level), limit: None }
     }
 
     /// The level that this request would raise the chain to, if it is such a request.

@@ -22,7 +22,7 @@ use crate::request::{Effect, Leg, Line, Metadata, Operation, Original, Request, 
 /// Money that an entry moves, reserves or releases, or would have had it not been refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryLine<'a> {
-    /// The zero-based step of a transaction or leg of a linked transfer; otherwise 0. A refund can have several lines.
+    /// The zero-based step of a transaction or leg of a linked transfer; otherwise 0. Refunds and draws can have several lines.
     pub step: usize,
     /// The kind of step.
     pub kind: LineKind,
@@ -34,9 +34,11 @@ pub struct EntryLine<'a> {
     pub amount: Money,
     /// Whether balances changed: the entry committed, and the kind moves money.
     pub moved: bool,
+    /// Whether its step ignores the payer's funds and freeze.
+    pub is_forced: bool,
     /// The step's memo, or else that of the payment it refunds, or else that of its hold.
     pub memo: &'a str,
-    /// The hold that it places, captures or voids, or whose capture it refunds.
+    /// The hold that it places, captures, adjusts or voids, or whose capture it refunds.
     pub hold: Option<&'a RequestId>,
     /// The payment or hold that it refunds, as the request names it.
     pub refunds: Option<&'a RequestId>,
@@ -85,8 +87,8 @@ impl Entry {
     /// Calls `each` with every line, in execution order, without allocating.
     ///
     /// `holds` looks up the holds of [`Entry::related_holds`]. Where it finds nothing, a line inherits nothing from that
-    /// hold, and a single post or void has no line, because it does not name its accounts. The posts, voids and refunds
-    /// of a refused transaction have no lines either: the ledger records no amounts for them.
+    /// hold, and a single post or void has no line, because it does not name its accounts. The ledger records no effects
+    /// for a refused transaction, so only its transfers, holds and draws of a stated amount have lines.
     #[inline]
     pub fn for_each_line<'a>(
         &'a self,
@@ -110,7 +112,7 @@ impl Entry {
         ids
     }
 
-    /// The holds that its lines depend on: those that it captures or voids, and those whose capture it refunds.
+    /// The holds that its lines depend on: those that it captures, adjusts or voids, and those whose capture it refunds.
     pub fn related_holds(&self) -> BTreeSet<&RequestId> {
         let mut ids = BTreeSet::from_iter(self.request.operation.ended_hold_of_single_verb());
         self.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind != LineKind::Hold)));
@@ -198,6 +200,7 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
             | Operation::ClosePeriod { .. }
             | Operation::ReopenPeriod { .. }
             | Operation::Attest(_)
+            | Operation::Annotate { .. }
             | Operation::Put { .. }
             | Operation::Member(_)
             | Operation::Overdraft { .. }
@@ -261,13 +264,21 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
         let mut effects = transaction.effects.iter().peekable();
         for (number, step) in transaction.steps.iter().enumerate() {
             let StepSummary { kind, related } = step.summary();
-            if let Step::Transfer(leg) | Step::Hold { leg, .. } = step {
-                each(EntryLine { hold: related, ..self.leg(number, kind, leg) });
+            let is_forced = step.is_forced();
+            if let Some(leg) = step.leg() {
+                each(EntryLine { hold: related, is_forced, ..self.leg(number, kind, leg) });
+            }
+            // The last source is the one that must make up the amount.
+            if let Step::Draw { from, to, amount: Some(amount), memo } = step
+                && let Some(last) = from.last().filter(|_| !self.is_committed)
+            {
+                each(self.line(number, kind, borrowed(last, to), *amount, memo));
             }
             while let Some(Effect { part, from, to, amount, .. }) =
                 effects.next_if(|effect| usize::from(effect.step) == number)
             {
-                let line = self.line(number, kind, borrowed(from, to), *amount, step.memo());
+                let kind = if kind == LineKind::PartialCapture && *part == 1 { LineKind::Capture } else { kind };
+                let line = EntryLine { is_forced, ..self.line(number, kind, borrowed(from, to), *amount, step.memo()) };
                 let line = match related {
                     Some(id) if kind == LineKind::Refund => {
                         self.with_payment(line, id, transaction.original(id), usize::from(*part))
@@ -332,6 +343,7 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
             to,
             amount,
             moved: self.is_committed && kind.moves_money(),
+            is_forced: false,
             memo,
             hold: None,
             refunds: None,

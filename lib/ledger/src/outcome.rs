@@ -20,6 +20,9 @@ pub enum Outcome {
 /// - Post: `UnknownPending`, `AlreadyPosted`, `AlreadyVoided`, `PendingExpired`, `SameAuthor`, `AssetMismatch`,
 ///   `ExceedsPending`, `AccountClosed`, `AccountFrozen`, `BalanceOverflow`.
 /// - Refund: `UnknownRequest`, `ExceedsOriginal`, then as a transfer.
+/// - Adjustment: as a post up to `PendingExpired`, then `AssetMismatch`, `FourEyesHold`, `AccountFrozen`, and for a raise
+///   as a transfer of the difference.
+/// - `ExceedsLimit` follows the other checks of a transaction's step, and precedes those of a single post.
 /// - Membership change: `KeyInUse`, `UnknownMember`, `VotesAlready`, `ChangeUnderWay`, `LastVoter`, `TooManyMembers`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
@@ -89,10 +92,14 @@ pub enum Refusal {
     PeriodNotPast,
     /// A transaction's hold has the id of another request or hold.
     HoldIdTaken,
+    /// A four-eyes hold cannot be raised or extended.
+    FourEyesHold,
+    /// The amounts that the request leaves to the state exceed its limit.
+    ExceedsLimit,
 }
 
 /// All refusals, in the order of their canonical bytes.
-const REFUSALS: [Refusal; 33] = [
+const REFUSALS: [Refusal; 35] = [
     Refusal::InsufficientFunds,
     Refusal::UnknownAccount,
     Refusal::AccountExists,
@@ -126,6 +133,8 @@ const REFUSALS: [Refusal; 33] = [
     Refusal::PeriodClosed,
     Refusal::PeriodNotPast,
     Refusal::HoldIdTaken,
+    Refusal::FourEyesHold,
+    Refusal::ExceedsLimit,
 ];
 
 impl Refusal {
@@ -169,6 +178,8 @@ impl Refusal {
             Self::PeriodClosed => 31,
             Self::PeriodNotPast => 32,
             Self::HoldIdTaken => 33,
+            Self::FourEyesHold => 34,
+            Self::ExceedsLimit => 35,
         }
     }
 
@@ -208,6 +219,8 @@ impl Refusal {
             Self::PeriodClosed => "period_closed",
             Self::PeriodNotPast => "period_not_past",
             Self::HoldIdTaken => "hold_id_taken",
+            Self::FourEyesHold => "four_eyes_hold",
+            Self::ExceedsLimit => "exceeds_limit",
         }
     }
 }
@@ -252,6 +265,8 @@ impl fmt::Display for Refusal {
             Self::PeriodClosed => "the value date is in a closed period",
             Self::PeriodNotPast => "only past days (UTC) can be closed or reopened",
             Self::HoldIdTaken => "the hold's id is already in use",
+            Self::FourEyesHold => "a four-eyes hold cannot be raised or extended; place a new one",
+            Self::ExceedsLimit => "the amount has grown beyond the limit of the token",
         })
     }
 }

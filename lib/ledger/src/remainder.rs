@@ -51,7 +51,7 @@ impl Request {
                 Operation::Reverse { original, amount: Some(Money { amount: left, ..asked }), memo }
             }
             (None, Remainder::Legs) => {
-                let step = Step::Refund { request: original.id.clone(), step: None, amount: None, memo };
+                let step = Step::Refund { request: original.id.clone(), step: None, amount: None, memo, force: false };
                 Operation::Transaction(Box::new(Transaction::new(vec![step], vec![*original])))
             }
             _ => return None,

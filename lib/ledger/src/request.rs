@@ -1,17 +1,23 @@
 //! A request: an operation with its idempotency key, author and value date.
 
+mod amount_limit;
 mod encoding;
 mod limits;
 mod metadata;
 mod operation;
+mod refundable;
+mod step;
 mod transaction;
 mod transaction_encoding;
 mod transaction_limits;
 
+pub use self::amount_limit::AmountLimit;
 pub use self::limits::{KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, MEMO_BYTES_MAX, TIMEOUT_MS_MAX, VALUE_BYTES_MAX};
 pub use self::metadata::{METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata};
 pub use self::operation::{Leg, Operation, Original};
-pub use self::transaction::{Effect, Failure, Line, Refundable, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction};
+pub use self::refundable::{RefundBalance, RefundCap, Refundable};
+pub use self::step::{SOURCES_MAX, Step};
+pub use self::transaction::{Effect, Failure, Line, STEPS_MAX, TRANSACTION_BYTES_MAX, Transaction};
 
 use self::encoding::{leg, metadata, request_id, verb};
 use crate::bytes::{DecodeError, Reader, put_text8};
@@ -19,7 +25,7 @@ use crate::day::Day;
 use crate::hash::{Hash, Messages};
 use crate::names::{Author, RequestId};
 use crate::totals::{Attestation, Totals};
-use crate::verb::{METADATA_LEVEL, Verb};
+use crate::verb::{METADATA_LEVEL, Privilege, Verb, WALLET_LEVEL};
 
 const DIGEST_DOMAIN: &[u8; 19] = b"raftbank/request/1\n";
 /// Enough for the digested bytes of most transfers.
@@ -38,6 +44,8 @@ pub struct Request {
     pub metadata: Metadata,
     /// The operation to execute.
     pub operation: Operation,
+    /// Bounds what a post or a transaction moves without stating the amount. Needs feature level 3.
+    pub limit: Option<Box<AmountLimit>>,
 }
 
 impl Request {
@@ -47,7 +55,7 @@ impl Request {
     /// A memo, key or value of the wrong length.
     pub fn new(id: RequestId, operation: Operation) -> Result<Self, DecodeError> {
         operation.check()?;
-        let request = Self { id, by: None, date: None, metadata: Metadata::default(), operation };
+        let request = Self { id, by: None, date: None, metadata: Metadata::default(), operation, limit: None };
         request.check_transaction()?;
         Ok(request)
     }
@@ -78,11 +86,37 @@ impl Request {
         Ok(request)
     }
 
+    /// Sets the limit.
+    ///
+    /// # Errors
+    /// The operation is neither a post nor a transaction, or a transaction becomes too large.
+    pub fn with_limit(self, limit: AmountLimit) -> Result<Self, DecodeError> {
+        if !self.takes_limit() {
+            return Err(DecodeError::field("limit", format!("{} requests cannot have a limit", self.verb())));
+        }
+        let request = Self { limit: Some(Box::new(limit)), ..self };
+        request.check_transaction()?;
+        Ok(request)
+    }
+
+    fn takes_limit(&self) -> bool {
+        matches!(self.operation, Operation::Post { .. } | Operation::Transaction(_))
+    }
+
+    /// The privilege that an encoded request requires. Only a transaction has to be decoded for that. `None` if the
+    /// bytes are invalid.
+    pub fn privilege_of(request: &[u8]) -> Option<Privilege> {
+        match Verb::of(request)? {
+            Verb::Transaction => Some(Self::decode(request).ok()?.operation.privilege()),
+            verb => Some(verb.privilege()),
+        }
+    }
+
     /// The lowest feature level at which a chain may contain it.
     pub fn level(&self) -> u32 {
         let refunds_metadata =
             matches!(&self.operation, Operation::Reverse { original, .. } if !original.metadata.is_empty());
-        let level = self.operation.kind().level();
+        let level = if self.limit.is_some() { WALLET_LEVEL } else { self.operation.level() };
         if self.metadata.is_empty() && !refunds_metadata { level } else { level.max(METADATA_LEVEL) }
     }
 
@@ -124,7 +158,7 @@ impl Request {
         self.operation.verb()
     }
 
-    /// Canonical bytes: verb, id, author, value date, metadata, arguments.
+    /// Canonical bytes: verb, id, author, value date, metadata, arguments, result, limit.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         self.encode_into(&mut out);
@@ -143,6 +177,9 @@ impl Request {
             Operation::Transaction(transaction) => transaction.put_trailer(out),
             Operation::Attest(attestation) => attestation.put_result(out),
             _ => {}
+        }
+        if let Some(limit) = &self.limit {
+            limit.encode_into(out);
         }
     }
 
@@ -172,7 +209,7 @@ impl Request {
         // Its only limit is the length of the memo, which this checks.
         let Leg { from, to, amount, memo } = leg(&mut reader)?;
         reader.end()?;
-        Ok(Self { id, by, date, metadata, operation: Operation::Transfer { from, to, amount, memo } })
+        Ok(Self { id, by, date, metadata, operation: Operation::Transfer { from, to, amount, memo }, limit: None })
     }
 
     /// The digest that an id is bound to: verb, value date, metadata and arguments, without id and author.
@@ -199,11 +236,14 @@ impl Request {
         mut reader: Reader<'_>,
     ) -> Result<Self, DecodeError> {
         // Built in place: moving the operation costs as much as decoding it.
-        let mut request = Self { id, by, date, metadata, operation: Operation::read(verb, &mut reader)? };
+        let mut request = Self { id, by, date, metadata, operation: Operation::read(verb, &mut reader)?, limit: None };
         match &mut request.operation {
             Operation::Transaction(transaction) => transaction.read_trailer(&mut reader)?,
             Operation::Attest(attestation) => attestation.read_result(&mut reader)?,
             _ => {}
+        }
+        if request.takes_limit() && !reader.0.is_empty() {
+            request.limit = Some(Box::new(AmountLimit::read(&mut reader)?));
         }
         request.operation.check()?;
         request.operation.check_metadata(&request.metadata)?;

@@ -7,6 +7,8 @@
 pub(crate) const HAS_METADATA: u8 = 0x80;
 /// The feature level that introduces metadata.
 pub(crate) const METADATA_LEVEL: u32 = 2;
+/// The feature level that introduces draws, adjustments, partial posts, forced steps, open steps and amount limits.
+pub const WALLET_LEVEL: u32 = 3;
 
 /// The privilege that a verb requires on a node's Unix socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,6 +107,8 @@ verbs! {
     ReopenPeriod = 19, "reopen_period", Gateway, level 2;
     /// Records the sums of the balances under a prefix.
     Attest = 20, "attest", User, level 3;
+    /// Changes an account's metadata.
+    Annotate = 21, "annotate", User, level 3;
 }
 
 impl Verb {

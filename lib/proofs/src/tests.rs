@@ -177,7 +177,8 @@ fn requests_with_the_largest_json_round_trip() {
         steps.push(Step::Post { hold: id(0), amount: None, memo: String::new() });
         let operation = Operation::Transaction(Box::new(Transaction::new(steps, Vec::new())));
         let refund_of = |payments: usize| {
-            let refund = |n| Step::Refund { request: id(n), step: Some(127), amount: None, memo: String::new() };
+            let refund =
+                |n| Step::Refund { request: id(n), step: Some(127), amount: None, memo: String::new(), force: false };
             let original =
                 |n| Original { id: id(n), date: None, metadata: Metadata::default(), operation: operation.clone() };
             let all = Transaction::new((0..payments).map(refund).collect(), (0..payments).map(original).collect());

@@ -133,7 +133,8 @@ impl RefundFacts {
     fn transaction(&self, step: Option<u8>) -> Transaction {
         // A hold that a transaction placed needs no original: the ledger knows it by its id.
         let original = (self.entry.request.id == self.payment).then(|| Original::of(&self.entry.request));
-        let step = Step::Refund { request: self.payment.clone(), step, amount: None, memo: String::new() };
+        let step =
+            Step::Refund { request: self.payment.clone(), step, amount: None, memo: String::new(), force: false };
         Transaction::new(vec![step], Vec::from_iter(original))
     }
 

@@ -165,7 +165,7 @@ impl Model {
                 self.check_asset(account, *amount)?;
                 self.pay(&[(account.as_str(), &world(amount.asset), *amount)])
             }
-            Operation::Attest(_) => Ok(()),
+            Operation::Attest(_) | Operation::Annotate { .. } => Ok(()),
             Operation::Member(_) => unreachable!("member changes are not modelled"),
             Operation::Put { key, value } => {
                 // Nodes ensure that a level record is the first request of its block.

@@ -27,7 +27,7 @@ impl LoadClient {
                 // One unit of its last step, which may be a hold or a post, or all that is left of it.
                 let last = (0..2).rev().find(|step| !old.refundable(Some(*step)).is_empty());
                 let (step, amount) = if kind == 2 { (last, Some(money(1)?)) } else { (None, None) };
-                steps.push(Step::Refund { request: old.id.clone(), step, amount, memo: String::new() });
+                steps.push(Step::Refund { request: old.id.clone(), step, amount, memo: String::new(), force: false });
                 originals.push(old);
             }
         }

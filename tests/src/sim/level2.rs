@@ -74,6 +74,7 @@ fn transaction(rng: &mut Rng, own: &RequestId, old: &[&Request]) -> Transaction 
             }
             (4, Some((hold, _))) => Some(Step::Void { hold }),
             (5, Some((request, all))) => Some(Step::Refund {
+                force: false,
                 request,
                 step: None,
                 amount: rng.chance(500).then(|| small_amount(rng, all)),
@@ -114,9 +115,9 @@ fn refund(rng: &mut Rng, old: &Request) -> Option<(Step, Original)> {
     let (number, part) = pick(rng, &Vec::from_iter(&original.refundable(None))).cloned()?;
     let usual = match part {
         Refundable::Moved { amount, .. } => amount,
-        Refundable::Hold(_) => payment(rng).2,
+        _ => payment(rng).2,
     };
     let step = rng.chance(600).then_some(number);
     let amount = step.filter(|_| rng.chance(600)).map(|_| small_amount(rng, usual));
-    Some((Step::Refund { request: old.id.clone(), step, amount, memo: String::new() }, original))
+    Some((Step::Refund { request: old.id.clone(), step, amount, memo: String::new(), force: false }, original))
 }

@@ -35,7 +35,7 @@ fn capture(hold: &str, amount: Option<&str>) -> Result<Step> {
 
 fn refund(of: &str, step: Option<u8>, amount: Option<&str>) -> Result<Step> {
     let (request, amount) = (RequestId::parse(of)?, amount.map(money).transpose()?);
-    Ok(Step::Refund { request, step, amount, memo: String::new() })
+    Ok(Step::Refund { request, step, amount, memo: String::new(), force: false })
 }
 
 fn day(text: &str) -> Result<Day> {

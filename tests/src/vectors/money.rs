@@ -137,7 +137,7 @@ fn example(verb: Verb, rent: &Request) -> Result<Operation> {
         Verb::Asset => Ok(Operation::Asset(Asset::new("GBP", 2)?)),
         Verb::Reverse => reverse(rent, Some("2.50 EUR")),
         Verb::Transaction => {
-            let refund = Step::Refund { request: rent.id.clone(), step: None, amount: None, memo };
+            let refund = Step::Refund { request: rent.id.clone(), step: None, amount: None, memo, force: false };
             let steps = vec![Step::Transfer(leg("alice", "shop", "1.00 EUR")?), refund];
             Ok(Operation::Transaction(Box::new(Transaction::new(steps, vec![Original::of(rent)]))))
         }
@@ -145,6 +145,7 @@ fn example(verb: Verb, rent: &Request) -> Result<Operation> {
         Verb::Unfreeze => Ok(Operation::Unfreeze { account: alice }),
         Verb::ClosePeriod => Ok(Operation::ClosePeriod { through: Day::of(0) }),
         Verb::ReopenPeriod => Ok(Operation::ReopenPeriod { from: Day::of(0) }),
+        Verb::Annotate => Ok(Operation::Annotate { account: Account::parse("alice")? }),
         Verb::Attest => super::attestations::attest("a"),
     }
 }

@@ -176,7 +176,7 @@ impl Rows {
     }
 
     fn step(&mut self, label: &str, step: &Step) {
-        if let Step::Refund { request, step, amount, memo } = step {
+        if let Step::Refund { request, step, amount, memo, .. } = step {
             let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
             let step = step.map(|step| format!("step {step} of ")).unwrap_or_default();
             self.action(label, &format!("refund {amount} of {step}{request}"));
@@ -261,6 +261,7 @@ fn action(operation: &Operation) -> String {
         Operation::Close { account } => format!("close account {account}"),
         Operation::Freeze { account } => format!("freeze account {account}"),
         Operation::Unfreeze { account } => format!("unfreeze account {account}"),
+        Operation::Annotate { account } => format!("change the metadata of account {account}"),
         Operation::ClosePeriod { through } => format!("close the books through {through}"),
         Operation::ReopenPeriod { from } => format!("reopen the books from {from}"),
         Operation::Attest(attestation) => match attestation.prefix.as_str() {

@@ -156,6 +156,7 @@ impl NodeClient {
                 let counted = (original.id.clone(), original.has_parts().then_some(step.into()));
                 Some(RefundablePart { step, from, to, amount, refunded: 0, counted, last_refund: None })
             }
+            Refundable::PartialCapture { .. } | Refundable::Drawn { .. } => None,
             Refundable::Hold(id) => {
                 let Pending { from, to, amount, posted, .. } = holds.get(id)?.clone();
                 let amount = Money { amount: Amount::new(posted).ok()?, ..amount };

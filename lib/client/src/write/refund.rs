@@ -43,7 +43,8 @@ impl PreparedRefund {
             && let [Step::Refund { request, step, .. }] = &transaction.steps[..]
         {
             assets.extend(transaction.refunded(request, *step).into_iter().filter_map(|(_, part)| match part {
-                Refundable::Moved { amount, .. } => Some(amount.asset),
+                Refundable::Moved { amount, .. } | Refundable::PartialCapture { amount, .. } => Some(amount.asset),
+                Refundable::Drawn { .. } => None,
                 Refundable::Hold(id) => Some(holds.get(id)?.amount.asset),
             }));
         } else {
@@ -153,7 +154,7 @@ impl NodeClient {
         };
         let (payment, memo) = match (&request.operation, request.transaction().map(|all| &all.steps[..])) {
             (Operation::Reverse { original, memo, .. }, _) => (&original.id, memo),
-            (_, Some([Step::Refund { request, step: None, amount: None, memo }])) => (request, memo),
+            (_, Some([Step::Refund { request, step: None, amount: None, memo, force: false }])) => (request, memo),
             _ => return Err(reused),
         };
         let recorded = async {

@@ -149,7 +149,13 @@ impl Builder<'_> {
                     format!("{request}: it has no step or leg {step} that can be refunded; they count from 0");
                 return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
             }
-            return Ok(Step::Refund { amount: read(amount, asset, hold.amount.asset)?, request, step, memo });
+            return Ok(Step::Refund {
+                amount: read(amount, asset, hold.amount.asset)?,
+                request,
+                step,
+                memo,
+                force: false,
+            });
         }
         let refund = self.node.refund_step(&request, step, amount.map(|amount| &*amount.0), asset, memo).await?;
         let Operation::Transaction(mut single) = refund.operation else { return Err(unexpected(&refund.operation)) };

@@ -165,7 +165,13 @@ impl Random {
                         request
                     };
                     originals.extend(original);
-                    Step::Refund { request, step, amount: step.map(|_| self.money(self.assets[0], 8)), memo }
+                    Step::Refund {
+                        request,
+                        step,
+                        amount: step.map(|_| self.money(self.assets[0], 8)),
+                        memo,
+                        force: false,
+                    }
                 }
                 _ => Step::Transfer(self.leg()),
             };

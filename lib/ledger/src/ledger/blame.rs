@@ -7,7 +7,7 @@ use super::{BlockContext, Ledger, Mode, Overlay};
 use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::archive::Fetched;
-use crate::asset::Money;
+use crate::asset::Asset;
 use crate::block::Block;
 use crate::holds::Pending;
 use crate::lines::{self, EntryLine, HoldRef};
@@ -36,7 +36,7 @@ impl Blame {
         payer: Option<AccountState>,
     ) -> Option<Self> {
         let account = match line {
-            Some(line) => at_fault(refusal, payer, &line.from, &line.to, line.amount)?,
+            Some(line) => at_fault(refusal, payer, &line.from, &line.to, line.amount.asset)?,
             None => operation.managed_account().filter(|_| refusal != Refusal::UnknownAsset)?,
         };
         Some(Self { leg: None, account: account.clone(), funds: None })
@@ -49,14 +49,14 @@ pub(super) fn at_fault<'a>(
     payer: Option<AccountState>,
     from: &'a Account,
     to: &'a Account,
-    amount: Money,
+    asset: Asset,
 ) -> Option<&'a Account> {
     let is_payer = match refusal {
         Refusal::InsufficientFunds | Refusal::AccountFrozen | Refusal::SameAccount => true,
         Refusal::BalanceOverflow => false,
         Refusal::UnknownAccount => payer.is_none(),
         Refusal::AccountClosed => payer.is_some_and(|payer| payer.is_closed()),
-        Refusal::AssetMismatch => payer.is_some_and(|payer| payer.asset != amount.asset),
+        Refusal::AssetMismatch => payer.is_some_and(|payer| payer.asset != asset),
         _ => return None,
     };
     Some(if is_payer { from } else { to })
@@ -96,7 +96,7 @@ impl Overlay<'_> {
         }
         // Otherwise the request was refused as a whole, before any leg was tried.
         let (leg, _) = failed.filter(|(_, cause)| *cause == refusal)?;
-        let account = at_fault(refusal, self.account(&leg.from), &leg.from, &leg.to, leg.amount)?.clone();
+        let account = at_fault(refusal, self.account(&leg.from), &leg.from, &leg.to, leg.amount.asset)?.clone();
         Some(Blame { leg: u8::try_from(leg.refunded_step.unwrap_or(leg.step)).ok(), account, funds: None })
     }
 

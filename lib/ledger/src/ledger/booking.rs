@@ -17,7 +17,7 @@ impl Overlay<'_> {
     }
 
     fn book_by_name(&mut self, index: u32, request: &Request, outcome: Outcome) {
-        if let Some(account) = request.operation.managed_account() {
+        for account in request.operation.managed_accounts() {
             let slot = self.slot(account) as u32;
             self.lines.push(BookedLine { entry: index, from: slot, to: slot, moved: 0 });
         }

@@ -17,7 +17,7 @@ use crate::refunds::Returned;
 use crate::violation::Violation;
 
 /// A line of [`Entry::for_each_line`](crate::Entry::for_each_line), with its accounts as slots of [`Changes`]. A
-/// request that manages an account has one line from that account to itself.
+/// managed account has one line from itself to itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BookedLine {
     /// The entry's index in its block.
@@ -94,12 +94,17 @@ impl Changes {
         self.accounts.iter().map(|account| account.number)
     }
 
-    /// The holds that the block posts, voids or expires.
-    pub fn finished_holds(&self) -> impl Iterator<Item = (&RequestId, &Pending)> {
-        self.holds.rows.iter().filter(|(_, hold)| !hold.is_open())
+    /// The holds that the block places, changes or ends.
+    pub fn holds(&self) -> impl Iterator<Item = (&RequestId, &Pending)> {
+        self.holds.rows.iter()
     }
 
-    /// The new totals of the payments that the block refunds.
+    /// The holds that the block posts, voids or expires.
+    pub fn finished_holds(&self) -> impl Iterator<Item = (&RequestId, &Pending)> {
+        self.holds().filter(|(_, hold)| !hold.is_open())
+    }
+
+    /// The new totals of the payments that the block refunds, and of its transactions with draws.
     pub fn refunds(&self) -> impl Iterator<Item = (&RequestId, &Returned)> {
         self.refunds.iter()
     }
@@ -107,7 +112,9 @@ impl Changes {
     /// Estimates the memory that it takes, for the bounds of queues.
     pub fn bytes(&self) -> usize {
         let values = self.values.iter().map(|(key, value)| size_of::<[Vec<u8>; 2]>() + key.len() + value.len());
-        let refunds = self.refunds.values().map(|total| size_of::<(RequestId, Returned)>() + 8 * total.parts.len());
+        let refunds = self.refunds.values().map(|total| {
+            size_of::<(RequestId, Returned)>() + size_of_val(&total.parts[..]) + size_of_val(&total.drawn[..])
+        });
         let trees = values.chain(refunds).sum::<usize>()
             + self.holds.rows.len() * size_of::<(RequestId, Pending)>()
             + (self.holds.held.len() + self.controls.frozen.len()) * size_of::<(Account, Balance)>();
@@ -231,7 +238,7 @@ impl Ledger {
     }
 
     /// Checks changes that were computed on another copy of this ledger, so that a corrupt copy cannot infect this one:
-    /// each new balance must be the one here plus the lines, and each hold that ends must be open here.
+    /// each new balance must be the one here plus the lines, and each hold that changes must be open here.
     pub fn check_changes(&self, changes: &Changes) -> Result<(), Violation> {
         let (accounts, holds) = (&self.registry.accounts, &self.registry.holds);
         let (count, number_of) =
@@ -258,9 +265,13 @@ impl Ledger {
             return Err(Violation::Changes("a balance does not follow from the lines"));
         }
         for (id, hold) in &changes.holds.rows {
-            let Pending { from, to, amount, expires_ms, not_by, .. } = hold.clone();
-            let open = Pending { not_by, ..Pending::new(from, to, amount, expires_ms) };
-            if holds.get(id).is_some_and(|before| *before != open) {
+            let follows = |before: &Pending| {
+                (&before.from, &before.to, before.amount.asset, &before.not_by)
+                    == (&hold.from, &hold.to, hold.amount.asset, &hold.not_by)
+                    && before.is_open()
+                    && before.posted <= hold.posted
+            };
+            if !holds.get(id).is_none_or(follows) {
                 return Err(Violation::Changes("a hold differs from the one that was placed"));
             }
         }

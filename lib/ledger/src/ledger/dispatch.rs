@@ -49,7 +49,7 @@ impl Overlay<'_> {
                 Pending::new(from.clone(), to.clone(), *amount, *timeout_ms),
                 *four_eyes,
             ),
-            Operation::Post { pending, amount, .. } => self.post(request, pending, *amount),
+            Operation::Post { pending, amount, .. } => self.post_single(request, pending, *amount),
             Operation::Void { pending } => self.void(&request.id, pending),
             Operation::Member(change) => self.change_members(change),
             Operation::Reverse { original, amount, .. } => self.refund(&request.id, original, *amount),
@@ -60,6 +60,11 @@ impl Overlay<'_> {
             Operation::ReopenPeriod { from } => self.reopen_period(*from),
             // No state changes. `Ledger::execute` computes the totals, which a replay does not need.
             Operation::Attest(_) => Ok(()),
+            // The metadata is in the chain, and the index merges it.
+            Operation::Annotate { account } => match self.account(account) {
+                Some(_) if !account.is_world() => Ok(()),
+                _ => Err(Refusal::UnknownAccount),
+            },
         }
     }
 

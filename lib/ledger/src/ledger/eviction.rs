@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::{Ledger, rules};
 use crate::archive::Fetched;
-use crate::holds::pending_key;
+use crate::holds::{Pending, pending_key};
 use crate::names::RequestId;
 use crate::refunds::returned_key;
 use crate::request::{Operation, Request};
@@ -33,7 +33,7 @@ impl Ledger {
             }
             Operation::Reverse { original, .. } => (Some(&original.id), Vec::new()),
             Operation::Transaction(transaction) => {
-                (None, transaction.ended_holds().filter(is_absent).chain(transaction.refunded_ids()).collect())
+                (None, transaction.used_holds().filter(is_absent).chain(transaction.refunded_ids()).collect())
             }
             _ => (None, Vec::new()),
         };
@@ -92,11 +92,17 @@ impl Ledger {
             let Some((height, id)) = changes.pop_front() else { return };
             if latest.get(&id) == Some(&height) {
                 latest.remove(&id);
-                self.registry.holds.evict(&id);
                 self.registry.refunds.remove(&id);
                 if self.backfill.is_some() {
-                    self.seeds.remove(&pending_key(&id));
                     self.seeds.remove(&returned_key(&id));
+                }
+                // A hold can have refunds while it is open.
+                if self.registry.holds.get(&id).is_some_and(Pending::is_open) {
+                    continue;
+                }
+                self.registry.holds.evict(&id);
+                if self.backfill.is_some() {
+                    self.seeds.remove(&pending_key(&id));
                 }
             }
         }

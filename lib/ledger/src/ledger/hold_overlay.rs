@@ -106,7 +106,7 @@ impl<'a> HoldOverlay<'a> {
         self.changes.rows.insert(id.clone(), Pending { expires_ms, ..hold });
     }
 
-    /// Returns a hold that can be posted or voided.
+    /// Returns a hold that can be posted, voided or adjusted.
     ///
     /// # Errors
     /// The hold is unknown or finished.
@@ -122,10 +122,15 @@ impl<'a> HoldOverlay<'a> {
         }
     }
 
-    /// Finishes an open hold and releases its funds. `by` is `None` for an expiry.
+    /// Replaces an open hold, and updates its payer's held amount.
+    pub fn replace(&mut self, id: &RequestId, hold: Pending) {
+        self.add_held(&hold.from, hold.held() - self.get(id).map_or(0, Pending::held));
+        self.changes.rows.insert(id.clone(), hold);
+    }
+
+    /// Finishes an open hold and releases its funds. `posted` is its final capture, and `by` is `None` for an expiry.
     pub fn close(&mut self, id: &RequestId, status: PendingStatus, posted: u64, by: Option<&RequestId>) {
         let Some(hold) = self.get(id).cloned() else { return };
-        self.add_held(&hold.from, -Balance::from(hold.amount));
-        self.changes.rows.insert(id.clone(), Pending { status, posted, ended_by: by.cloned(), ..hold });
+        self.replace(id, Pending { status, posted: hold.posted + posted, ended_by: by.cloned(), ..hold });
     }
 }

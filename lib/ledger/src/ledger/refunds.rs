@@ -1,15 +1,16 @@
-//! Executes the refund of a single payment. Refund steps of a transaction are in `transaction.rs`.
+//! Executes refunds: the single verb, and the step of a transaction.
 
+use super::transaction::{RunningTransaction, Undo};
 use super::{Mode, Overlay, rules};
 use crate::asset::Money;
 use crate::names::RequestId;
 use crate::outcome::{Outcome, Refusal};
 use crate::refunds::Returned;
-use crate::request::{Operation, Original};
+use crate::request::{Operation, Original, RefundBalance, RefundCap, Refundable, Transaction};
 
 impl Overlay<'_> {
     /// Whether the payment was committed exactly as the refund quotes it.
-    pub(super) fn is_genuine(&self, original: &Original) -> bool {
+    fn is_genuine(&self, original: &Original) -> bool {
         let known = self.record(&original.id).filter(|known| known.outcome == Outcome::Committed);
         self.mode == Mode::Replay || known.is_some_and(|known| known.digest == original.digest())
     }
@@ -45,7 +46,57 @@ impl Overlay<'_> {
             (_, Some((from, to, _)), Some(amount)) => self.transfer(&to, &from, amount)?,
             _ => return Err(Refusal::UnknownRequest),
         }
-        self.refunds.insert(id.clone(), Returned { amount: before + part, by: by.clone(), parts: Vec::new() });
+        let after = Returned { amount: before + part, by: by.clone(), parts: Vec::new(), drawn: Vec::new() };
+        self.refunds.insert(id.clone(), after);
         Ok(())
+    }
+
+    /// Refunds a payment, or one step or leg of it.
+    pub(super) fn refund_step(
+        &mut self,
+        by: &RequestId,
+        transaction: &Transaction,
+        (payment, step): (&RequestId, Option<u8>),
+        (amount, force): (Option<Money>, bool),
+        progress: &mut RunningTransaction,
+    ) -> Result<(), Refusal> {
+        let (original, parts) = (transaction.original(payment), transaction.refunded(payment, step));
+        if parts.is_empty() || original.is_some_and(|original| !self.is_genuine(original)) {
+            return Err(Refusal::UnknownRequest);
+        }
+        let effects = progress.effects.len();
+        for part in &parts {
+            let balance =
+                match RefundBalance::of(original, part, |id| self.holds.get(id), |id| rules::refunded(self, id)) {
+                    Some(balance) => balance,
+                    None if matches!(part.1, Refundable::Drawn { .. }) => continue,
+                    None => return Err(Refusal::UnknownRequest),
+                };
+            let units = amount.map_or(balance.left, |amount| amount.amount.get());
+            if let Some(amount) = amount {
+                self.attempt(&balance.payee, &balance.paid[0].0, amount.asset, progress);
+                if amount.asset != balance.asset {
+                    return Err(Refusal::AssetMismatch);
+                }
+                if units > balance.left {
+                    return Err(Refusal::ExceedsOriginal);
+                }
+            }
+            for (payer, share) in balance.split(units) {
+                self.attempt(&balance.payee, payer, share.asset, progress);
+                if force {
+                    self.force(&balance.payee, payer, share)
+                } else {
+                    self.transfer(&balance.payee, payer, share)
+                }?;
+                progress.record(part.0, balance.payee.clone(), payer.clone(), share);
+            }
+            for RefundCap { id, position, .. } in rules::counted(&balance.caps).iter().filter(|_| units > 0) {
+                let after = Returned::after(rules::refunded(self, id).cloned(), *position, units, by);
+                progress.undo.push(Undo::Refund((*id).clone(), self.refunds.insert((*id).clone(), after)));
+            }
+        }
+        // Already refunded in full.
+        if progress.effects.len() == effects { Err(Refusal::ExceedsOriginal) } else { Ok(()) }
     }
 }

@@ -1,26 +1,40 @@
 //! Executes a transaction: each step by the rule of its single verb, and all of them undone if one is refused.
 
+use std::collections::BTreeMap;
+
 use super::blame::at_fault;
 use super::hold_overlay::HoldUndo;
 use super::{Mode, Overlay, Slot, rules};
-use crate::amount::Amount;
-use crate::asset::Money;
+use crate::amount::Balance;
+use crate::asset::{Asset, Money};
 use crate::holds::Pending;
 use crate::ids::IdRecord;
 use crate::names::{Account, RequestId};
 use crate::outcome::Refusal;
-use crate::refunds::Returned;
-use crate::request::{Effect, Failure, Leg, Original, Refundable, Request, Step, Transaction};
+use crate::refunds::{Drawn, Returned};
+use crate::request::{Effect, Failure, Leg, Request, Step, Transaction};
 
 /// A transaction in progress.
 #[derive(Default)]
-struct RunningTransaction {
-    step: u8,
-    /// Payer, payee and amount of what was attempted last, to name the account in a refusal.
-    attempt: Option<(Account, Account, Money)>,
-    effects: Vec<Effect>,
+pub(super) struct RunningTransaction {
+    pub step: u8,
+    attempt: Attempt,
+    pub effects: Vec<Effect>,
+    pub drawn: Vec<Drawn>,
+    /// What the steps without a stated amount have moved, if the request has a limit.
+    open_ended: BTreeMap<Asset, Balance>,
     /// The undo log, oldest change first.
-    undo: Vec<Undo>,
+    pub undo: Vec<Undo>,
+}
+
+/// What was attempted last, to name the account in a refusal.
+#[derive(Default)]
+enum Attempt {
+    #[default]
+    Nothing,
+    /// Payer, payee and asset.
+    Payment(Account, Account, Asset),
+    Account(Account),
 }
 
 /// The overlay's content before one change.
@@ -32,8 +46,20 @@ pub(super) enum Undo {
 }
 
 impl RunningTransaction {
-    fn record(&mut self, part: u8, from: Account, to: Account, amount: Money) {
+    pub fn record(&mut self, part: u8, from: Account, to: Account, amount: Money) {
         self.effects.push(Effect { step: self.step, part, from, to, amount });
+    }
+
+    /// Counts the step that has just succeeded, whose effects start at `first`, towards the request's limit.
+    fn check_limit(&mut self, request: &Request, step: &Step, first: usize) -> Result<(), Refusal> {
+        if request.limit.is_none() || !step.is_open_ended() {
+            return Ok(());
+        }
+        self.effects[first..].iter().try_for_each(|Effect { amount, .. }| {
+            let sum = self.open_ended.entry(amount.asset).or_default();
+            *sum += Balance::from(*amount);
+            rules::check_limit(request.limit.as_deref(), amount.asset, *sum)
+        })
     }
 }
 
@@ -42,14 +68,22 @@ impl Overlay<'_> {
     pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
         let mut progress = RunningTransaction::default();
         for (number, step) in (0..).zip(&transaction.steps) {
-            (progress.step, progress.attempt) = (number, None);
-            let Err(refusal) = self.step(request, transaction, step, &mut progress) else { continue };
-            let account = progress
-                .attempt
-                .and_then(|(from, to, amount)| at_fault(refusal, self.account(&from), &from, &to, amount).cloned());
+            (progress.step, progress.attempt) = (number, Attempt::Nothing);
+            let effects = progress.effects.len();
+            let result = self.step(request, transaction, step, &mut progress);
+            let Err(refusal) = result.and_then(|()| progress.check_limit(request, step, effects)) else { continue };
+            let account = match progress.attempt {
+                Attempt::Payment(from, to, asset) => at_fault(refusal, self.account(&from), &from, &to, asset).cloned(),
+                Attempt::Account(account) => (refusal != Refusal::UnknownAsset).then_some(account),
+                Attempt::Nothing => None,
+            };
             self.result = (Vec::new(), Some(Failure { step: number, account }));
             rules::roll_back_transaction(self, progress.undo);
             return Err(refusal);
+        }
+        if !progress.drawn.is_empty() {
+            let total = Returned { amount: 0, by: request.id.clone(), parts: Vec::new(), drawn: progress.drawn };
+            self.refunds.insert(request.id.clone(), total);
         }
         self.result = (progress.effects, None);
         Ok(())
@@ -64,12 +98,12 @@ impl Overlay<'_> {
     ) -> Result<(), Refusal> {
         match step {
             Step::Transfer(Leg { from, to, amount, .. }) => {
-                self.attempt(from, to, *amount, progress);
+                self.attempt(from, to, amount.asset, progress);
                 self.transfer(from, to, *amount)
             }
             Step::Hold { id, leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes } => {
                 self.take_hold_id(id, progress)?;
-                self.attempt(from, to, *amount, progress);
+                self.attempt(from, to, amount.asset, progress);
                 progress.undo.push(Undo::Hold(Box::new(self.holds.save(id, from))));
                 self.place_hold(request, id, Pending::new(from.clone(), to.clone(), *amount, *timeout_ms), *four_eyes)
             }
@@ -85,17 +119,30 @@ impl Overlay<'_> {
                 progress.record(0, from, to, amount);
                 Ok(())
             }
-            Step::Refund { request: payment, step, amount, .. } => {
-                let (original, parts) = (transaction.original(payment), transaction.refunded(payment, *step));
-                if parts.is_empty() || original.is_some_and(|original| !self.is_genuine(original)) {
-                    return Err(Refusal::UnknownRequest);
-                }
-                let effects = progress.effects.len();
-                for part in parts {
-                    self.refund_part(&request.id, original, part, *amount, progress)?;
-                }
-                // Already refunded in full.
-                if progress.effects.len() == effects { Err(Refusal::ExceedsOriginal) } else { Ok(()) }
+            Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
+                self.attempt(from, to, amount.asset, progress);
+                self.force(from, to, *amount)
+            }
+            Step::PartialPost { hold, amount, .. } => {
+                let Pending { from, to, .. } = self.open_hold(hold, Some(*amount), progress)?;
+                let has_ended = self.post_part(request, hold, *amount)?;
+                progress.record(has_ended.into(), from, to, *amount);
+                Ok(())
+            }
+            Step::Adjust { hold, amount, timeout_ms } => {
+                let Pending { from, to, amount: held, .. } = self.open_hold(hold, *amount, progress)?;
+                self.adjust(hold, *amount, *timeout_ms)?;
+                progress.record(0, from, to, amount.unwrap_or(held));
+                Ok(())
+            }
+            Step::Open { account, asset, overdraft } => {
+                self.save(account, progress);
+                progress.attempt = Attempt::Account(account.clone());
+                self.open(account, *asset, *overdraft)
+            }
+            Step::Draw { from, to, amount, .. } => self.draw(transaction, (from, to), *amount, progress),
+            Step::Refund { request: payment, step, amount, force, .. } => {
+                self.refund_step(&request.id, transaction, (payment, *step), (*amount, *force), progress)
             }
         }
     }
@@ -122,57 +169,21 @@ impl Overlay<'_> {
         progress: &mut RunningTransaction,
     ) -> Result<Pending, Refusal> {
         let hold = self.holds.find(id)?;
-        self.attempt(&hold.from, &hold.to, amount.unwrap_or(hold.amount), progress);
+        self.attempt(&hold.from, &hold.to, amount.unwrap_or(hold.amount).asset, progress);
         progress.undo.push(Undo::Hold(Box::new(self.holds.save(id, &hold.from))));
         Ok(hold)
     }
 
-    /// Refunds `amount` of one part. Without an amount, refunds the remainder, which may be zero.
-    fn refund_part(
-        &mut self,
-        by: &RequestId,
-        original: Option<&Original>,
-        (number, part): (u8, Refundable<'_>),
-        amount: Option<Money>,
-        progress: &mut RunningTransaction,
-    ) -> Result<(), Refusal> {
-        // The total is kept under `id`: as one sum, or at `position` among the totals of its steps or legs.
-        let (id, position, from, to, asset, whole) = match part {
-            Refundable::Hold(id) => {
-                let hold = self.holds.get(id).ok_or(Refusal::UnknownRequest)?;
-                (id, None, hold.from.clone(), hold.to.clone(), hold.amount.asset, hold.posted)
-            }
-            Refundable::Moved { from, to, amount, .. } => {
-                let original = original.expect("only an original has such a part");
-                let position = original.has_parts().then_some(usize::from(number));
-                (&original.id, position, from, to, amount.asset, amount.amount.get())
-            }
-        };
-        let before = rules::refunded(self, id).cloned();
-        let left = rules::refundable(before.as_ref(), position, whole);
-        let Some(amount) = amount.or(Amount::new(left).ok().map(|amount| Money { amount, asset })) else {
-            return Ok(());
-        };
-        self.attempt(&to, &from, amount, progress);
-        if amount.asset != asset {
-            return Err(Refusal::AssetMismatch);
-        }
-        if amount.amount.get() > left {
-            return Err(Refusal::ExceedsOriginal);
-        }
-        self.transfer(&to, &from, amount)?;
-        let after = Returned::after(before, position, amount.amount.get(), by);
-        progress.undo.push(Undo::Refund(id.clone(), self.refunds.insert(id.clone(), after)));
-        progress.record(number, to, from, amount);
-        Ok(())
+    /// Prepares for a payment that may be refused or undone.
+    pub(super) fn attempt(&mut self, from: &Account, to: &Account, asset: Asset, progress: &mut RunningTransaction) {
+        self.save(from, progress);
+        self.save(to, progress);
+        progress.attempt = Attempt::Payment(from.clone(), to.clone(), asset);
     }
 
-    fn attempt(&mut self, from: &Account, to: &Account, amount: Money, progress: &mut RunningTransaction) {
-        for account in [from, to] {
-            let slot = self.slot(account);
-            progress.undo.push(Undo::Account(slot, *self.accounts.at(slot)));
-        }
-        progress.attempt = Some((from.clone(), to.clone(), amount));
+    fn save(&mut self, account: &Account, progress: &mut RunningTransaction) {
+        let slot = self.slot(account);
+        progress.undo.push(Undo::Account(slot, *self.accounts.at(slot)));
     }
 
     pub(super) fn undo(&mut self, undo: Undo) {

@@ -19,6 +19,16 @@ impl Overlay<'_> {
         Ok(())
     }
 
+    /// A transfer that ignores the payer's funds and freeze.
+    pub(super) fn force(&mut self, from: &Account, to: &Account, amount: Money) -> Result<(), Refusal> {
+        let parties = self.parties(from, to);
+        rules::check_forced(self, parties, amount)?;
+        self.pay(parties, amount);
+        // Exempts the payer from the check that no debt grows beyond its limit.
+        self.accounts.at_mut(parties.from).has_new_terms = true;
+        Ok(())
+    }
+
     /// Executes a credit or debit, as a transfer from or to the asset's `world` account.
     pub(super) fn cash(&mut self, account: &Account, amount: Money, is_credit: bool) -> Result<(), Refusal> {
         let slot = self.slot(account);

@@ -22,12 +22,31 @@ pub enum LineKind {
     Void,
     /// Moves money back along a payment.
     Refund,
+    /// Moves money from one of several sources.
+    Draw,
+    /// Moves reserved money, and keeps the rest reserved.
+    PartialCapture,
+    /// Changes a hold. The amount is what it now reserves.
+    Adjust,
+    /// Opens an account. Such a step has no line.
+    Open,
 }
 
 impl LineKind {
     /// Every kind, in the order of their numbers.
-    pub const ALL: [Self; 7] =
-        [Self::Transfer, Self::Deposit, Self::Withdrawal, Self::Hold, Self::Capture, Self::Void, Self::Refund];
+    pub const ALL: [Self; 11] = [
+        Self::Transfer,
+        Self::Deposit,
+        Self::Withdrawal,
+        Self::Hold,
+        Self::Capture,
+        Self::Void,
+        Self::Refund,
+        Self::Draw,
+        Self::PartialCapture,
+        Self::Adjust,
+        Self::Open,
+    ];
 
     /// Its name for people, capitalized.
     pub fn label(self) -> &'static str {
@@ -39,37 +58,47 @@ impl LineKind {
             Self::Capture => "Capture",
             Self::Void => "Void",
             Self::Refund => "Refund",
+            Self::Draw => "Draw",
+            Self::PartialCapture => "Partial capture",
+            Self::Adjust => "Hold adjustment",
+            Self::Open => "Account opened",
         }
     }
 
     /// What it did to its amount, as in "released 5.00".
     pub fn participle(self) -> &'static str {
         match self {
-            Self::Transfer | Self::Deposit | Self::Withdrawal => "moved",
-            Self::Hold => "reserved",
-            Self::Capture => "posted",
+            Self::Transfer | Self::Deposit | Self::Withdrawal | Self::Draw => "moved",
+            Self::Hold | Self::Adjust => "reserved",
+            Self::Capture | Self::PartialCapture => "posted",
             Self::Void => "released",
             Self::Refund => "refunded",
+            Self::Open => "opened",
         }
     }
 
     /// Whether it changes balances if it commits.
     #[inline]
     pub fn moves_money(self) -> bool {
-        !matches!(self, Self::Hold | Self::Void)
+        !matches!(self, Self::Hold | Self::Void | Self::Adjust | Self::Open)
     }
 
-    /// The status in which it leaves the hold that it places or ends.
+    /// Whether it moves reserved money.
+    pub fn captures(self) -> bool {
+        matches!(self, Self::Capture | Self::PartialCapture)
+    }
+
+    /// The status in which it leaves the hold that it places, changes or ends.
     pub fn hold_status(self) -> Option<PendingStatus> {
         match self {
-            Self::Hold => Some(PendingStatus::Pending),
+            Self::Hold | Self::PartialCapture | Self::Adjust => Some(PendingStatus::Pending),
             Self::Capture => Some(PendingStatus::Posted),
             Self::Void => Some(PendingStatus::Voided),
-            Self::Transfer | Self::Deposit | Self::Withdrawal | Self::Refund => None,
+            Self::Transfer | Self::Deposit | Self::Withdrawal | Self::Refund | Self::Draw | Self::Open => None,
         }
     }
 
-    /// Whether it captures or voids a hold.
+    /// Whether it voids a hold or captures it for the last time.
     pub fn ends_hold(self) -> bool {
         self.hold_status().is_some_and(|status| status != PendingStatus::Pending)
     }
@@ -80,7 +109,7 @@ impl LineKind {
 pub struct StepSummary<'a> {
     /// The kind of step.
     pub kind: LineKind,
-    /// The hold that it ends, the payment that it refunds, or the hold that a step of a transaction places.
+    /// The hold that it uses, the payment that it refunds, or the hold that a step of a transaction places.
     pub related: Option<&'a RequestId>,
 }
 
@@ -88,7 +117,11 @@ impl Step {
     /// Its kind and the id that it names.
     pub fn summary(&self) -> StepSummary<'_> {
         let (kind, related) = match self {
-            Self::Transfer(_) => (LineKind::Transfer, None),
+            Self::Transfer(_) | Self::ForcedTransfer(_) => (LineKind::Transfer, None),
+            Self::Draw { .. } => (LineKind::Draw, None),
+            Self::Open { .. } => (LineKind::Open, None),
+            Self::PartialPost { hold, .. } => (LineKind::PartialCapture, Some(hold)),
+            Self::Adjust { hold, .. } => (LineKind::Adjust, Some(hold)),
             Self::Hold { id, .. } => (LineKind::Hold, Some(id)),
             Self::Post { hold, .. } => (LineKind::Capture, Some(hold)),
             Self::Void { hold } => (LineKind::Void, Some(hold)),
@@ -146,8 +179,24 @@ impl Operation {
         if let Self::Post { pending, .. } | Self::Void { pending } = self { Some(pending) } else { None }
     }
 
-    /// The account that it opens, closes, freezes, unfreezes or gives an overdraft limit. Such a request has no line,
-    /// but belongs to the account's history.
+    /// The accounts to whose history it belongs even without a line: [`Operation::managed_account`], those that its
+    /// steps open, and those of its draws that moved nothing. Accounts may repeat.
+    pub fn managed_accounts(&self) -> impl Iterator<Item = &Account> {
+        let transaction = if let Self::Transaction(transaction) = self { Some(transaction) } else { None };
+        let of_steps = transaction.into_iter().flat_map(|transaction| {
+            transaction.steps.iter().enumerate().flat_map(move |(number, step)| {
+                let (many, one) = match step {
+                    Step::Open { account, .. } => (&[][..], Some(account)),
+                    Step::Draw { from, to, .. } if transaction.effects_of(number).is_empty() => (&from[..], Some(to)),
+                    _ => (&[][..], None),
+                };
+                many.iter().chain(one)
+            })
+        });
+        self.managed_account().into_iter().chain(of_steps)
+    }
+
+    /// The account that a single verb opens, closes, freezes, unfreezes, annotates or gives an overdraft limit.
     #[inline]
     pub fn managed_account(&self) -> Option<&Account> {
         match self {
@@ -155,6 +204,7 @@ impl Operation {
             | Self::Overdraft { account, .. }
             | Self::Close { account }
             | Self::Freeze { account }
+            | Self::Annotate { account }
             | Self::Unfreeze { account } => Some(account),
             _ => None,
         }

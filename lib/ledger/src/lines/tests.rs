@@ -14,7 +14,10 @@ fn leg(from: &str, to: &str, amount: &str, memo: &str) -> Leg {
 
 fn entry(name: &str, operation: Operation, pairs: &[(&str, &str)]) -> Entry {
     let metadata = Metadata::new(pairs.iter().copied()).unwrap();
-    Entry { request: Request { id: id(name), by: None, date: None, metadata, operation }, outcome: Outcome::Committed }
+    Entry {
+        request: Request { id: id(name), by: None, date: None, metadata, operation, limit: None },
+        outcome: Outcome::Committed,
+    }
 }
 
 fn hold(name: &str, memo: &str, order: &str) -> RelatedHold {
@@ -72,7 +75,7 @@ fn refund_of_a_capture_inherits_from_capture_and_hold() {
     let capture = entry("c", post("h1").operation().unwrap(), &[("invoice", "7")]);
     let holds = [RelatedHold { capture_metadata: capture.request.metadata.clone(), ..hold("h1", "room", "1") }];
     for (named, originals) in [("c", vec![Original::of(&capture.request)]), ("h1", Vec::new())] {
-        let step = Step::Refund { request: id(named), step: None, amount: None, memo: String::new() };
+        let step = Step::Refund { request: id(named), step: None, amount: None, memo: String::new(), force: false };
         let refund = entry("r", executed(vec![step], originals, &[(0, 0, leg("b", "a", "40", ""))]), &[]);
         assert_eq!(Vec::from_iter(refund.related_holds()), [&id("h1")]);
         let expected = format!(r#"0 Refund b>a 40 true "room" {named} {{"invoice": "7", "order": "1"}}"#);

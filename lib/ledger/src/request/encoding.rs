@@ -16,13 +16,12 @@ impl Operation {
     pub(super) fn put_arguments(&self, out: &mut Vec<u8>) {
         match self {
             Self::Open { account, asset, overdraft } | Self::Overdraft { account, asset, overdraft } => {
-                put_text8(out, account.as_str());
-                asset.encode_into(out);
-                out.extend_from_slice(&overdraft.to_be_bytes());
+                put_terms(out, account, *asset, *overdraft);
             }
-            Self::Close { account } | Self::Freeze { account } | Self::Unfreeze { account } => {
-                put_text8(out, account.as_str())
-            }
+            Self::Close { account }
+            | Self::Freeze { account }
+            | Self::Unfreeze { account }
+            | Self::Annotate { account } => put_text8(out, account.as_str()),
             Self::ClosePeriod { through: day } | Self::ReopenPeriod { from: day } => Day::put(Some(*day), out),
             Self::Transaction(transaction) => transaction.put_steps(out),
             Self::Attest(attestation) => put_text8(out, attestation.prefix.as_str()),
@@ -127,6 +126,7 @@ impl Operation {
             Verb::Transaction => Self::Transaction(Box::new(Transaction::read_steps(reader)?)),
             Verb::Freeze => Self::Freeze { account: account(reader, "account")? },
             Verb::Unfreeze => Self::Unfreeze { account: account(reader, "account")? },
+            Verb::Annotate => Self::Annotate { account: account(reader, "account")? },
             Verb::ClosePeriod => Self::ClosePeriod { through: day(reader)? },
             Verb::ReopenPeriod => Self::ReopenPeriod { from: day(reader)? },
             Verb::Attest => {
@@ -215,7 +215,13 @@ pub(super) fn leg(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     Ok(Leg { from, to, amount: Money::read(reader)?, memo: memo(reader)? })
 }
 
-fn terms(reader: &mut Reader<'_>) -> Result<(Account, Asset, u64), DecodeError> {
+pub(super) fn put_terms(out: &mut Vec<u8>, account: &Account, asset: Asset, overdraft: u64) {
+    put_text8(out, account.as_str());
+    asset.encode_into(out);
+    out.extend_from_slice(&overdraft.to_be_bytes());
+}
+
+pub(super) fn terms(reader: &mut Reader<'_>) -> Result<(Account, Asset, u64), DecodeError> {
     Ok((account(reader, "account")?, Asset::read(reader)?, reader.u64("overdraft")?))
 }
 

@@ -37,6 +37,14 @@ pub(super) fn bounded(
     }
 }
 
+pub(super) fn check_timeout(timeout_ms: u64) -> Result<(), DecodeError> {
+    if !(1..=TIMEOUT_MS_MAX).contains(&timeout_ms) {
+        let why = format!("{timeout_ms} ms; 1 to {TIMEOUT_MS_MAX} (366 days) are allowed");
+        return Err(DecodeError::field("timeout", why));
+    }
+    Ok(())
+}
+
 impl Original {
     /// The original is subject to the same limits as any request.
     pub(super) fn check_limits(&self) -> Result<(), DecodeError> {
@@ -89,10 +97,7 @@ impl Operation {
                 legs.iter().try_for_each(|leg| memo_fits(&leg.memo))?;
             }
             Self::Pending { timeout_ms, memo, .. } => {
-                if !(1..=TIMEOUT_MS_MAX).contains(timeout_ms) {
-                    let why = format!("{timeout_ms} ms; 1 to {TIMEOUT_MS_MAX} (366 days) are allowed");
-                    return Err(DecodeError::field("timeout", why));
-                }
+                check_timeout(*timeout_ms)?;
                 memo_fits(memo)?;
             }
             Self::Member(MemberChange::Signed { note }) => {
@@ -108,6 +113,7 @@ impl Operation {
             | Self::ClosePeriod { .. }
             | Self::ReopenPeriod { .. }
             | Self::Attest(_)
+            | Self::Annotate { .. }
             | Self::Void { .. }
             | Self::Member(_)
             | Self::Overdraft { .. }
@@ -131,9 +137,7 @@ impl Operation {
             return Err(DecodeError::field(
                 "date",
                 match self {
-                    Self::Transaction(_) => {
-                        "a transaction that only places or voids holds cannot have a value date".to_owned()
-                    }
+                    Self::Transaction(_) => "a transaction that moves no money cannot have a value date".to_owned(),
                     _ => format!("{} requests cannot have a value date", self.verb()),
                 },
             ));

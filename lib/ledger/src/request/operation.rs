@@ -1,13 +1,13 @@
 //! The operations that a request can carry.
 
-use super::{DIGEST_DOMAIN, Metadata, Request, Transaction};
+use super::{DIGEST_DOMAIN, Metadata, Request, Step, Transaction};
 use crate::asset::{Asset, Money};
 use crate::day::Day;
 use crate::hash::Hash;
 use crate::members::MemberChange;
 use crate::names::{Account, RequestId};
 use crate::totals::Attestation;
-use crate::verb::{HAS_METADATA, Verb};
+use crate::verb::{HAS_METADATA, Privilege, Verb};
 
 /// One leg of a linked transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,6 +155,11 @@ pub enum Operation {
     },
     /// Records the sums of the balances under a prefix. A block has at most one.
     Attest(Box<Attestation>),
+    /// Merges the request's metadata into an account's. An empty value removes its key.
+    Annotate {
+        /// The account, which may be closed.
+        account: Account,
+    },
 }
 
 /// The payment being refunded. The ledger checks it against the digest stored for its id, so no block has to be read.
@@ -225,7 +230,7 @@ impl Operation {
         match self.kind() {
             Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Post | Verb::Reverse => true,
             Verb::Transaction => {
-                matches!(self, Self::Transaction(all) if all.steps.iter().any(super::Step::moves_money))
+                matches!(self, Self::Transaction(all) if all.steps.iter().any(Step::moves_money))
             }
             Verb::Open
             | Verb::Put
@@ -239,8 +244,26 @@ impl Operation {
             | Verb::Unfreeze
             | Verb::ClosePeriod
             | Verb::ReopenPeriod
-            | Verb::Attest => false,
+            | Verb::Attest
+            | Verb::Annotate => false,
         }
+    }
+
+    /// Whether one of its steps is forced.
+    pub fn is_forced(&self) -> bool {
+        matches!(self, Self::Transaction(transaction) if transaction.steps.iter().any(Step::is_forced))
+    }
+
+    /// The privilege that it requires on a node's socket.
+    pub fn privilege(&self) -> Privilege {
+        if self.is_forced() { Privilege::Gateway } else { self.kind().privilege() }
+    }
+
+    /// The lowest feature level that has its verb and its steps, including those of the payments that it quotes.
+    pub(super) fn level(&self) -> u32 {
+        let Self::Transaction(transaction) = self else { return self.kind().level() };
+        let quoted = transaction.originals.iter().map(|original| original.operation.level());
+        transaction.steps.iter().map(Step::level).chain(quoted).fold(self.kind().level(), u32::max)
     }
 
     /// The verb, as `bankctl` spells it.
@@ -271,6 +294,7 @@ impl Operation {
             Self::ClosePeriod { .. } => Verb::ClosePeriod,
             Self::ReopenPeriod { .. } => Verb::ReopenPeriod,
             Self::Attest(_) => Verb::Attest,
+            Self::Annotate { .. } => Verb::Annotate,
         }
     }
 

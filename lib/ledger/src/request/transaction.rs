@@ -4,11 +4,12 @@
 //!
 //! - The **originals** are the payments that steps refund. The client supplies them, and the ledger checks each against
 //!   the digest of its id, so execution never reads an old block.
-//! - The **result** is filled in by execution. It records the money that the posts, voids and refunds moved, which
-//!   depends on the state, so that a block or a receipt can be read on its own.
+//! - The **result** is filled in by execution. It records the amounts and accounts that depend on the state, so that a
+//!   block or a receipt can be read on its own.
 
-use super::{Leg, Operation, Original};
+use super::{Original, Refundable, Step};
 use crate::asset::Money;
+use crate::lines::LineKind;
 use crate::names::{Account, RequestId};
 
 /// Maximum number of steps. The minimum is 1.
@@ -25,61 +26,19 @@ pub struct Transaction {
     pub steps: Vec<Step>,
     /// The payments that steps refund, sorted by id. A hold needs none.
     pub originals: Vec<Original>,
-    /// In a committed entry: the results of the posts, voids and refunds, in order. Ignored in a request.
+    /// In a committed entry: the results of all steps but transfers, holds and opens, in order. Ignored in a request.
     pub effects: Vec<Effect>,
     /// In a refused entry: the step to blame, unless the transaction was refused as a whole. Ignored in a request.
     pub failure: Option<Failure>,
 }
 
-/// One step of a transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// As [`Operation::Transfer`].
-    Transfer(Leg),
-    /// As [`Operation::Pending`].
-    Hold {
-        /// The hold's own id. It is taken like a request id, and only if the transaction commits.
-        id: RequestId,
-        /// Payer, payee, amount and memo.
-        leg: Leg,
-        /// 1 to [`TIMEOUT_MS_MAX`](crate::TIMEOUT_MS_MAX).
-        timeout_ms: u64,
-        /// Only another author may post it.
-        four_eyes: bool,
-    },
-    /// As [`Operation::Post`].
-    Post {
-        /// The id of the hold.
-        hold: RequestId,
-        /// `None` for the whole hold.
-        amount: Option<Money>,
-        /// Free text.
-        memo: String,
-    },
-    /// As [`Operation::Void`].
-    Void {
-        /// The id of the hold.
-        hold: RequestId,
-    },
-    /// Refunds a payment, or one step or leg of it.
-    Refund {
-        /// The id of the payment, or of a hold that was posted.
-        request: RequestId,
-        /// The step or leg, from 0. `None`: all that moved money, the last one first.
-        step: Option<u8>,
-        /// `None`: whatever has not been refunded yet.
-        amount: Option<Money>,
-        /// Free text. Without one, the original's is shown.
-        memo: String,
-    },
-}
-
-/// Money that a post or a refund moved, or that a void released.
+/// Money that a post, draw or refund moved, that a void released, or that an adjusted hold now reserves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effect {
     /// The step, from 0.
     pub step: u8,
-    /// For a refund, the step or leg of the original that it refunds; otherwise 0.
+    /// For a refund, the step or leg of the original that it refunds. For a draw, the position of the source. 1 for a
+    /// partial post that left nothing held. Otherwise 0.
     pub part: u8,
     /// The payer.
     pub from: Account,
@@ -117,61 +76,6 @@ pub struct Line<'a> {
     pub memo: &'a str,
 }
 
-/// One refundable part of a payment.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refundable<'a> {
-    /// Money that the payment itself moved.
-    Moved {
-        /// The original payer.
-        from: Account,
-        /// The original payee.
-        to: Account,
-        /// The original amount.
-        amount: Money,
-        /// The original memo.
-        memo: &'a str,
-    },
-    /// Whatever was posted of this hold. Its refunds are counted under the hold's id, whichever way they name it.
-    Hold(&'a RequestId),
-}
-
-impl Step {
-    /// Its name in JSON.
-    pub fn op(&self) -> &'static str {
-        match self {
-            Self::Transfer(_) => "transfer",
-            Self::Hold { .. } => "hold",
-            Self::Post { .. } => "post",
-            Self::Void { .. } => "void",
-            Self::Refund { .. } => "reverse",
-        }
-    }
-
-    /// Its memo; empty for a void.
-    pub fn memo(&self) -> &str {
-        match self {
-            Self::Transfer(Leg { memo, .. })
-            | Self::Hold { leg: Leg { memo, .. }, .. }
-            | Self::Post { memo, .. }
-            | Self::Refund { memo, .. } => memo,
-            Self::Void { .. } => "",
-        }
-    }
-
-    /// The single request that does the same, with the same rules and rights. A refund has none.
-    pub fn operation(&self) -> Option<Operation> {
-        Some(match self.clone() {
-            Self::Transfer(Leg { from, to, amount, memo }) => Operation::Transfer { from, to, amount, memo },
-            Self::Hold { leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes, .. } => {
-                Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
-            }
-            Self::Post { hold, amount, memo } => Operation::Post { pending: hold, amount, memo },
-            Self::Void { hold } => Operation::Void { pending: hold },
-            Self::Refund { .. } => return None,
-        })
-    }
-}
-
 impl Transaction {
     /// A transaction that has not been executed. The originals may come in any order, and repeat.
     pub fn new(steps: Vec<Step>, mut originals: Vec<Original>) -> Self {
@@ -204,9 +108,21 @@ impl Transaction {
         self.steps.iter().find(|step| matches!(step, Step::Hold { id, .. } if id == hold))
     }
 
-    /// The holds that its steps post or void.
+    /// The holds that its steps void or post for the last time.
     pub fn ended_holds(&self) -> impl Iterator<Item = &RequestId> {
         self.steps.iter().map(Step::summary).filter(|step| step.kind.ends_hold()).filter_map(|step| step.related)
+    }
+
+    /// The holds that its steps post in part or in full, void or adjust.
+    pub fn used_holds(&self) -> impl Iterator<Item = &RequestId> {
+        let steps = self.steps.iter().map(Step::summary);
+        steps.filter(|step| !matches!(step.kind, LineKind::Hold | LineKind::Refund)).filter_map(|step| step.related)
+    }
+
+    /// The effects of one step.
+    pub fn effects_of(&self, step: usize) -> &[Effect] {
+        let from = |step| self.effects.partition_point(|effect| usize::from(effect.step) < step);
+        &self.effects[from(step)..from(step + 1)]
     }
 
     /// The payments that its steps refund, and the holds behind the posts among them. Ids may repeat.
@@ -215,10 +131,8 @@ impl Transaction {
         for step in &self.steps {
             let Step::Refund { request, step, .. } = step else { continue };
             ids.push(request);
-            ids.extend(self.refunded(request, *step).into_iter().filter_map(|(_, part)| match part {
-                Refundable::Hold(hold) if hold != request => Some(hold),
-                _ => None,
-            }));
+            let holds = self.refunded(request, *step).into_iter().filter_map(|(_, part)| part.hold());
+            ids.extend(holds.filter(|hold| *hold != request));
         }
         ids
     }
@@ -226,46 +140,14 @@ impl Transaction {
     /// The most bytes that execution adds to its encoding.
     pub fn result_bytes_max(&self) -> usize {
         let effects = self.steps.iter().map(|step| match step {
-            Step::Transfer(_) | Step::Hold { .. } => 0,
-            Step::Post { .. } | Step::Void { .. } => 1,
-            Step::Refund { request, step, .. } => self.refunded(request, *step).len(),
+            Step::Transfer(_) | Step::ForcedTransfer(_) | Step::Hold { .. } | Step::Open { .. } => 0,
+            Step::Post { .. } | Step::PartialPost { .. } | Step::Void { .. } | Step::Adjust { .. } => 1,
+            Step::Draw { from, .. } => from.len(),
+            Step::Refund { request, step, .. } => {
+                let payers = |(_, part)| if let Refundable::Drawn { from, .. } = part { from.len() } else { 1 };
+                self.refunded(request, *step).into_iter().map(payers).sum()
+            }
         });
         effects.sum::<usize>().max(1) * EFFECT_BYTES_MAX
-    }
-}
-
-impl Original {
-    /// Whether it has steps or legs, whose refunds are counted one by one.
-    pub fn has_parts(&self) -> bool {
-        matches!(self.operation, Operation::Linked { .. } | Operation::Transaction(_))
-    }
-
-    /// One step or leg of it, or all that can have moved money, the last one first; each with its number.
-    pub fn refundable(&self, only: Option<u8>) -> Vec<(u8, Refundable<'_>)> {
-        fn moved(Leg { from, to, amount, memo }: &Leg) -> Option<Refundable<'_>> {
-            Some(Refundable::Moved { from: from.clone(), to: to.clone(), amount: *amount, memo })
-        }
-        let parts: Vec<Option<Refundable<'_>>> = match &self.operation {
-            Operation::Pending { .. } => vec![Some(Refundable::Hold(&self.id))],
-            Operation::Post { pending, .. } => vec![Some(Refundable::Hold(pending))],
-            Operation::Linked { legs } => legs.iter().map(moved).collect(),
-            Operation::Transaction(transaction) => {
-                let parts = transaction.steps.iter().map(|step| match step {
-                    Step::Transfer(leg) => moved(leg),
-                    Step::Post { hold, .. } => Some(Refundable::Hold(hold)),
-                    // In a full refund the step that posts it represents it, and a voided hold moved nothing.
-                    Step::Hold { id, .. } if only.is_none() && transaction.ended_holds().any(|hold| hold == id) => None,
-                    Step::Hold { id, .. } => Some(Refundable::Hold(id)),
-                    Step::Void { .. } | Step::Refund { .. } => None,
-                });
-                parts.collect()
-            }
-            single => {
-                let memo = single.memo();
-                vec![single.payment().map(|(from, to, amount)| Refundable::Moved { from, to, amount, memo })]
-            }
-        };
-        let numbered = (0..=u8::MAX).zip(parts).filter(|(number, _)| only.is_none_or(|only| only == *number));
-        numbered.filter_map(|(number, part)| Some((number, part?))).rev().collect()
     }
 }

@@ -1,6 +1,8 @@
 //! Canonical bytes of a transaction (`docs/reference/formats.md`).
 
-use super::encoding::{account, four_eyes, leg, memo, money_or_all, put_money_or_all, put_transfer, request_id};
+use super::encoding::{
+    account, four_eyes, leg, memo, money_or_all, put_money_or_all, put_terms, put_transfer, request_id, terms,
+};
 use super::{Effect, Failure, Leg, Original, STEPS_MAX, Step, Transaction};
 use crate::asset::Money;
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8};
@@ -10,12 +12,19 @@ use crate::verb::Verb;
 /// Encodes the absence of a step number.
 const NO_STEP: u8 = 0xff;
 
+// The first bytes of the steps that have no equivalent verb.
+const FORCED_TRANSFER: u8 = 0x40;
+const FORCED_REFUND: u8 = 0x41;
+const DRAW: u8 = 0x42;
+const PARTIAL_POST: u8 = 0x43;
+const ADJUST: u8 = 0x44;
+
 impl Step {
-    /// A step starts with the byte of the equivalent verb.
+    /// A step starts with the byte of the equivalent verb, if there is one.
     fn encode_into(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Transfer(Leg { from, to, amount, memo }) => {
-                out.push(Verb::Transfer.byte());
+            Self::Transfer(Leg { from, to, amount, memo }) | Self::ForcedTransfer(Leg { from, to, amount, memo }) => {
+                out.push(if self.is_forced() { FORCED_TRANSFER } else { Verb::Transfer.byte() });
                 put_transfer(out, from, to, *amount, memo);
             }
             Self::Hold { id, leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes } => {
@@ -35,8 +44,33 @@ impl Step {
                 out.push(Verb::Void.byte());
                 put_text8(out, hold.as_str());
             }
-            Self::Refund { request, step, amount, memo } => {
-                out.push(Verb::Reverse.byte());
+            Self::Draw { from, to, amount, memo } => {
+                out.extend_from_slice(&[
+                    DRAW,
+                    u8::try_from(from.len()).expect("the length was checked on construction"),
+                ]);
+                from.iter().chain([to]).for_each(|account| put_text8(out, account.as_str()));
+                put_money_or_all(out, *amount);
+                put_bytes16(out, memo.as_bytes());
+            }
+            Self::PartialPost { hold, amount, memo } => {
+                out.push(PARTIAL_POST);
+                put_text8(out, hold.as_str());
+                amount.encode_into(out);
+                put_bytes16(out, memo.as_bytes());
+            }
+            Self::Adjust { hold, amount, timeout_ms } => {
+                out.push(ADJUST);
+                put_text8(out, hold.as_str());
+                put_money_or_all(out, *amount);
+                out.extend_from_slice(&timeout_ms.unwrap_or(0).to_be_bytes());
+            }
+            Self::Open { account, asset, overdraft } => {
+                out.push(Verb::Open.byte());
+                put_terms(out, account, *asset, *overdraft);
+            }
+            Self::Refund { request, step, amount, memo, force } => {
+                out.push(if *force { FORCED_REFUND } else { Verb::Reverse.byte() });
                 put_text8(out, request.as_str());
                 out.push(step.unwrap_or(NO_STEP));
                 put_money_or_all(out, *amount);
@@ -47,23 +81,45 @@ impl Step {
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let byte = reader.u8("step")?;
-        Ok(match Verb::from_byte(byte) {
-            Some(Verb::Transfer) => Self::Transfer(leg(reader)?),
-            Some(Verb::Pending) => Self::Hold {
+        Ok(match (Verb::from_byte(byte), byte) {
+            (Some(Verb::Transfer), _) => Self::Transfer(leg(reader)?),
+            (Some(Verb::Pending), _) => Self::Hold {
                 id: request_id(reader, "hold")?,
                 leg: leg(reader)?,
                 timeout_ms: reader.u64("timeout")?,
                 four_eyes: four_eyes(reader)?,
             },
-            Some(Verb::Post) => {
+            (Some(Verb::Post), _) => {
                 Self::Post { hold: request_id(reader, "hold")?, amount: money_or_all(reader)?, memo: memo(reader)? }
             }
-            Some(Verb::Void) => Self::Void { hold: request_id(reader, "hold")? },
-            Some(Verb::Reverse) => Self::Refund {
+            (Some(Verb::Void), _) => Self::Void { hold: request_id(reader, "hold")? },
+            (Some(Verb::Reverse), _) | (_, FORCED_REFUND) => Self::Refund {
                 request: request_id(reader, "original")?,
                 step: Some(reader.u8("step")?).filter(|step| *step != NO_STEP),
                 amount: money_or_all(reader)?,
                 memo: memo(reader)?,
+                force: byte == FORCED_REFUND,
+            },
+            (Some(Verb::Open), _) => {
+                let (account, asset, overdraft) = terms(reader)?;
+                Self::Open { account, asset, overdraft }
+            }
+            (_, FORCED_TRANSFER) => Self::ForcedTransfer(leg(reader)?),
+            (_, DRAW) => Self::Draw {
+                from: (0..reader.u8("from")?).map(|_| account(reader, "from")).collect::<Result<_, _>>()?,
+                to: account(reader, "to")?,
+                amount: money_or_all(reader)?,
+                memo: memo(reader)?,
+            },
+            (_, PARTIAL_POST) => Self::PartialPost {
+                hold: request_id(reader, "hold")?,
+                amount: Money::read(reader)?,
+                memo: memo(reader)?,
+            },
+            (_, ADJUST) => Self::Adjust {
+                hold: request_id(reader, "hold")?,
+                amount: money_or_all(reader)?,
+                timeout_ms: Some(reader.u64("timeout")?).filter(|timeout_ms| *timeout_ms != 0),
             },
             _ => return Err(DecodeError::field("step", format!("{byte} is not a kind of step"))),
         })

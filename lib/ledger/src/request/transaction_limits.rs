@@ -1,10 +1,10 @@
 //! The limits on a transaction that its types do not enforce.
 
-use super::limits::bounded;
+use super::limits::{bounded, check_timeout};
 use super::transaction::EFFECT_BYTES_MAX;
-use super::{MEMO_BYTES_MAX, Operation, Request, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction};
+use super::{MEMO_BYTES_MAX, Operation, Request, SOURCES_MAX, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction};
 use crate::bytes::DecodeError;
-use crate::names::RequestId;
+use crate::names::{Account, RequestId};
 
 /// Room for the longest author, whom the node fills in, and for a value date.
 const ENVELOPE_BYTES_MAX: usize = 256;
@@ -13,13 +13,36 @@ impl Step {
     /// Checks the limits that do not depend on the other steps.
     ///
     /// # Errors
-    /// Its memo or timeout is out of range.
+    /// Its memo, timeout or overdraft is out of range, a draw's sources are invalid, or an adjustment changes nothing.
     pub fn check(&self) -> Result<(), DecodeError> {
-        match self.operation() {
-            Some(operation) => operation.check(),
-            None => bounded("memo", self.memo().len(), 0, MEMO_BYTES_MAX, "bytes"),
+        if let Some(operation) = self.operation() {
+            return operation.check();
         }
+        match self {
+            Self::Draw { from, to, amount, .. } => check_sources(from, to, amount.is_none())?,
+            Self::Adjust { amount: None, timeout_ms: None, .. } => {
+                return Err(DecodeError::field("adjust", "give an amount, an expiry or both"));
+            }
+            Self::Adjust { timeout_ms: Some(timeout_ms), .. } => check_timeout(*timeout_ms)?,
+            _ => {}
+        }
+        bounded("memo", self.memo().len(), 0, MEMO_BYTES_MAX, "bytes")
     }
+}
+
+fn check_sources(from: &[Account], to: &Account, is_sweep: bool) -> Result<(), DecodeError> {
+    bounded("from", from.len(), 1, SOURCES_MAX, "sources")?;
+    for (position, source) in from.iter().enumerate() {
+        let why = match source {
+            _ if source == to => "is also the payee",
+            _ if from[..position].contains(source) => "is listed twice",
+            _ if source.is_world() && is_sweep => "has no balance to sweep",
+            _ if source.is_world() && position + 1 < from.len() => "never runs out, so it can only be the last source",
+            _ => continue,
+        };
+        return Err(DecodeError::field("from", format!("{source} {why}")));
+    }
+    Ok(())
 }
 
 impl Transaction {
@@ -78,6 +101,7 @@ impl Request {
         let mut bytes = Vec::new();
         self.operation.put_content(None, &self.metadata, &mut bytes);
         transaction.originals.iter().for_each(|original| original.encode_into(&mut bytes));
+        self.limit.iter().for_each(|limit| limit.encode_into(&mut bytes));
         let size = ENVELOPE_BYTES_MAX + bytes.len() + transaction.result_bytes_max();
         if size > TRANSACTION_BYTES_MAX {
             let why = format!(

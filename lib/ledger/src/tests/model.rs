@@ -77,7 +77,7 @@ impl Model {
                     let is_whole = |((_, key, _), leg): (&(u8, Key, bool), &Leg)| self.left[key].2 == units(leg.amount);
                     ensure(parts.iter().zip(legs).all(is_whole), "exceeds_original")?;
                 }
-                vec![Step::Refund { request: original.id, step: None, amount, memo }]
+                vec![Step::Refund { request: original.id, step: None, amount, memo, force: false }]
             }
             Operation::Transaction(transaction) => transaction.steps,
             control => return self.control(&control),

@@ -35,7 +35,13 @@ pub(super) fn post_step(hold: &str, value: u64) -> Step {
 
 /// A value of 0 refunds the remainder.
 pub(super) fn refund(of: &str, step: Option<u8>, value: u64) -> Step {
-    Step::Refund { request: id(of), step, amount: Amount::new(value).ok().map(Money::from), memo: String::new() }
+    Step::Refund {
+        request: id(of),
+        step,
+        amount: Amount::new(value).ok().map(Money::from),
+        memo: String::new(),
+        force: false,
+    }
 }
 
 /// Commits each request in a block of its own, and compares its outcome.

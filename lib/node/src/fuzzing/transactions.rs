@@ -62,6 +62,7 @@ fn step(program: &mut Program<'_>) -> Step {
         2 => Step::Post { hold: id(program), amount: amount(program), memo: String::new() },
         3 => Step::Void { hold: id(program) },
         _ => Step::Refund {
+            force: false,
             request: id(program),
             step: (program.byte() % 3).checked_sub(1),
             amount: amount(program),

@@ -51,8 +51,14 @@ impl Node {
         let id = format!("members-{:016x}-{}", self.cx.config().seed, self.chain.height());
         let id = RequestId::parse(&id).expect("letters, digits and hyphens");
         let by = Author::parse(self.cx.config().name.as_str()).ok();
-        let request =
-            Request { id, by, date: None, metadata: Metadata::default(), operation: Operation::Member(change) };
+        let request = Request {
+            id,
+            by,
+            date: None,
+            metadata: Metadata::default(),
+            operation: Operation::Member(change),
+            limit: None,
+        };
         let kind = RequestKind::Write { request, force: false };
         let parsed = ParsedRequest {
             kind,

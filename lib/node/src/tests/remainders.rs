@@ -72,8 +72,13 @@ fn remainder_of_a_linked_transfer_becomes_a_transaction_after_a_refund_of_one_le
     let payment = Operation::Linked { legs: vec![leg(60), leg(40)] };
     let (mut cluster, leader) = paid(&payment, 2);
     let original = Original::of(&request("paid", payment.clone()));
-    let step =
-        Step::Refund { request: original.id.clone(), step: Some(1), amount: Some(money(1)), memo: String::new() };
+    let step = Step::Refund {
+        request: original.id.clone(),
+        step: Some(1),
+        amount: Some(money(1)),
+        memo: String::new(),
+        force: false,
+    };
     cluster.write(leader, "leg", Operation::Transaction(Box::new(Transaction::new(vec![step], vec![original]))));
     let follower = (leader + 1) % 3;
     let rest = cluster.send(follower, remainder("rest", refund(&payment, None)));

@@ -254,6 +254,7 @@ impl<'v> Fields<'v> {
                 Verb::Transaction => Operation::Transaction(Box::new(self.transaction()?)),
                 Verb::Freeze => Operation::Freeze { account: self.account("account")? },
                 Verb::Unfreeze => Operation::Unfreeze { account: self.account("account")? },
+                Verb::Annotate => Operation::Annotate { account: self.account("account")? },
                 Verb::ClosePeriod => Operation::ClosePeriod { through: self.day("day")? },
                 Verb::ReopenPeriod => Operation::ReopenPeriod { from: self.day("day")? },
                 Verb::Attest => Operation::Attest(Box::new(self.attestation()?)),

@@ -1,10 +1,10 @@
 //! The canonical JSON of a transaction. `originals`, `effects` and `failure` are omitted if empty.
 
-use raftbank_ledger::{Effect, Failure, Leg, Original, Step, Transaction};
+use raftbank_ledger::{Account, Effect, Failure, Leg, Original, Step, Transaction};
 use serde_json::{Value, json};
 
 use super::read::Fields;
-use super::write::{operation_json, put_money, transfer};
+use super::write::{operation_json, put_money, put_terms, transfer};
 use crate::error::ProofError;
 
 pub(super) fn put(object: &mut Value, Transaction { steps, originals, effects, failure }: &Transaction) {
@@ -25,16 +25,35 @@ pub(super) fn put(object: &mut Value, Transaction { steps, originals, effects, f
 
 fn step_json(step: &Step) -> Value {
     let mut object = json!({ "op": step.op() });
-    if let Step::Transfer(leg) | Step::Hold { leg, .. } = step {
-        let Leg { from, to, amount, memo } = leg;
+    if step.is_forced() {
+        object["force"] = json!(true);
+    }
+    if let Some(Leg { from, to, amount, memo }) = step.leg() {
         transfer(&mut object, from, to, *amount, memo);
     }
-    if let Step::Post { amount, memo, .. } | Step::Refund { amount, memo, .. } = step {
+    if let Step::Post { amount, memo, .. } | Step::Refund { amount, memo, .. } | Step::Draw { amount, memo, .. } = step
+    {
         amount.iter().for_each(|amount| put_money(&mut object, *amount));
         object["memo"] = json!(memo);
     }
     match step {
-        Step::Transfer(_) => {}
+        Step::Transfer(_) | Step::ForcedTransfer(_) => {}
+        Step::Draw { from, to, .. } => {
+            object["from"] = from.iter().map(Account::as_str).collect();
+            object["to"] = json!(to.as_str());
+        }
+        Step::PartialPost { hold, amount, memo } => {
+            put_money(&mut object, *amount);
+            object["hold"] = json!(hold.as_str());
+            object["memo"] = json!(memo);
+            object["final"] = json!(false);
+        }
+        Step::Adjust { hold, amount, timeout_ms } => {
+            object["hold"] = json!(hold.as_str());
+            amount.iter().for_each(|amount| put_money(&mut object, *amount));
+            timeout_ms.iter().for_each(|timeout_ms| object["timeout_ms"] = json!(timeout_ms));
+        }
+        Step::Open { account, asset, overdraft } => put_terms(&mut object, account, *asset, *overdraft),
         Step::Hold { id, timeout_ms, four_eyes, .. } => {
             object["id"] = json!(id.as_str());
             object["timeout_ms"] = json!(timeout_ms);
@@ -97,7 +116,13 @@ impl Fields<'_> {
             "void" => Step::Void { hold: self.id("hold")? },
             "reverse" => {
                 let step = self.object.contains_key("step").then(|| self.byte("step")).transpose()?;
-                Step::Refund { request: self.id("request")?, step, amount: self.money_or_all()?, memo: self.memo()? }
+                Step::Refund {
+                    request: self.id("request")?,
+                    step,
+                    amount: self.money_or_all()?,
+                    memo: self.memo()?,
+                    force: false,
+                }
             }
             _ => return Err(self.invalid("op")),
         })

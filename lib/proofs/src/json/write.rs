@@ -19,6 +19,14 @@ pub fn request_json(request: &Request) -> Value {
     let mut object = operation_json(request.date, &request.metadata, &request.operation);
     object["id"] = json!(request.id.as_str());
     object["by"] = json!(request.by.as_ref().map_or("", Author::as_str));
+    if let Some(limit) = &request.limit {
+        let amount = |amount: &Money| {
+            let mut object = json!({});
+            put_money(&mut object, *amount);
+            object
+        };
+        object["limit"] = limit.amounts().iter().map(amount).collect();
+    }
     object
 }
 
@@ -31,6 +39,15 @@ pub(super) fn put_money(object: &mut Value, money: Money) {
 pub(super) fn put_asset(object: &mut Value, asset: Asset) {
     if !asset.is_none() {
         object["asset"] = json!(asset.code());
+    }
+}
+
+pub(super) fn put_terms(object: &mut Value, account: &Account, asset: Asset, overdraft: u64) {
+    object["account"] = json!(account.as_str());
+    object["overdraft"] = json!(asset.show_overdraft(overdraft));
+    if !asset.is_none() {
+        put_asset(object, asset);
+        object["decimals"] = json!(asset.decimals());
     }
 }
 
@@ -52,14 +69,12 @@ pub(super) fn operation_json(date: Option<Day>, metadata: &Metadata, operation: 
     }
     match operation {
         Operation::Open { account, asset, overdraft } | Operation::Overdraft { account, asset, overdraft } => {
-            object["account"] = json!(account.as_str());
-            object["overdraft"] = json!(asset.show_overdraft(*overdraft));
-            if !asset.is_none() {
-                put_asset(&mut object, *asset);
-                object["decimals"] = json!(asset.decimals());
-            }
+            put_terms(&mut object, account, *asset, *overdraft);
         }
-        Operation::Close { account } | Operation::Freeze { account } | Operation::Unfreeze { account } => {
+        Operation::Close { account }
+        | Operation::Freeze { account }
+        | Operation::Unfreeze { account }
+        | Operation::Annotate { account } => {
             object["account"] = json!(account.as_str());
         }
         Operation::ClosePeriod { through: day } | Operation::ReopenPeriod { from: day } => {

@@ -70,6 +70,11 @@ impl Model {
                 self.record(number, 0, &part.from, &part.to, amount.unwrap_or(part.amount));
                 Ok(())
             }
+            Step::ForcedTransfer(_)
+            | Step::Draw { .. }
+            | Step::PartialPost { .. }
+            | Step::Adjust { .. }
+            | Step::Open { .. } => unreachable!("not generated"),
             Step::Void { hold } => {
                 self.void(hold.as_str())?;
                 let part = self.hold_part(0, hold.as_str())?;

@@ -3,8 +3,10 @@
 use raftbank_planted::planted;
 
 use super::plain;
+pub use super::plain::{check_forced, check_parties};
 use crate::account_state::AccountState;
 use crate::accounts::Accounts;
+use crate::amount::Balance;
 use crate::archive::Fetched;
 use crate::asset::{Asset, Money};
 use crate::day::Day;
@@ -17,6 +19,7 @@ use crate::ledger::{Decision, Executed, Overlay, Parties, Slot};
 use crate::names::{Account, Author, RequestId};
 use crate::outcome::{Outcome, Refusal};
 use crate::refunds::Returned;
+use crate::request::{AmountLimit, RefundCap};
 use crate::smt::Leaf;
 use crate::table::Table;
 use crate::totals::{Prefix, Totals};
@@ -40,6 +43,14 @@ pub fn has_funds(overlay: &Overlay<'_>, from: &Account, mut payer: AccountState,
     plain::has_funds(overlay, from, payer, amount)
 }
 
+pub fn drawable(source: AccountState, held: Balance) -> u64 {
+    plain::drawable(source, held)
+}
+
+pub fn check_limit(limit: Option<&AmountLimit>, asset: Asset, sum: Balance) -> Result<(), Refusal> {
+    plain::check_limit(limit, asset, sum)
+}
+
 pub fn with_overdraft(state: AccountState, asset: Asset, overdraft: u64) -> Result<AccountState, Refusal> {
     plain::with_overdraft(state, if planted!(OverdraftOfAnotherAsset) { state.asset } else { asset }, overdraft)
 }
@@ -58,6 +69,10 @@ pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) 
     plain::check_capture(payee, is_payer_frozen && !planted!(FrozenHoldPosted), amount)
 }
 
+pub fn check_growth(hold: &Pending, is_payer_frozen: bool) -> Result<(), Refusal> {
+    plain::check_growth(hold, is_payer_frozen)
+}
+
 pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
     plain::release(holds, id, by);
     if planted!(VoidKeepsHold) {
@@ -72,8 +87,8 @@ pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Retu
     plain::refunded(overlay, id).filter(|_| !planted!(ReversalNotCounted))
 }
 
-pub fn refundable(before: Option<&Returned>, position: Option<usize>, whole: u64) -> u64 {
-    plain::refundable(before.filter(|_| !(planted!(StepRefundNotCounted) && position.is_some())), position, whole)
+pub fn counted<'a, 'b>(caps: &'b [RefundCap<'a>]) -> &'b [RefundCap<'a>] {
+    plain::counted(&caps[usize::from(planted!(StepRefundNotCounted) && caps[0].position.is_some())..])
 }
 
 // Atomicity.

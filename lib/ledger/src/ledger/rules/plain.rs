@@ -18,6 +18,7 @@ use crate::ledger::{BACKFILL_PER_BLOCK, Decision, Executed, Mode, Overlay, Parti
 use crate::names::{Account, Author, RequestId};
 use crate::outcome::Refusal;
 use crate::refunds::Returned;
+use crate::request::{AmountLimit, RefundCap};
 use crate::smt::{Leaf, LeafKind};
 use crate::table::Table;
 use crate::totals::{Prefix, Totals};
@@ -27,17 +28,7 @@ use crate::totals::{Prefix, Totals};
 /// Checks that `amount` can move between two accounts.
 #[inline]
 pub fn check_transfer(overlay: &Overlay<'_>, Parties { from, to }: Parties, amount: Money) -> Result<(), Refusal> {
-    if from == to {
-        return Err(Refusal::SameAccount);
-    }
-    let payer = overlay.at(from).ok_or(Refusal::UnknownAccount)?;
-    let payee = overlay.at(to).ok_or(Refusal::UnknownAccount)?;
-    if payer.is_closed() || payee.is_closed() {
-        return Err(Refusal::AccountClosed);
-    }
-    if payer.asset != amount.asset || payee.asset != amount.asset {
-        return Err(Refusal::AssetMismatch);
-    }
+    let (payer, payee) = check_parties(overlay, Parties { from, to }, amount.asset)?;
     if overlay.is_frozen(overlay.name(from)) {
         return Err(Refusal::AccountFrozen);
     }
@@ -53,6 +44,48 @@ pub fn check_transfer(overlay: &Overlay<'_>, Parties { from, to }: Parties, amou
         return Err(Refusal::BalanceOverflow);
     }
     Ok(())
+}
+
+/// Money moves between two different open accounts of its asset. Returns their states.
+#[inline]
+pub fn check_parties(
+    overlay: &Overlay<'_>,
+    Parties { from, to }: Parties,
+    asset: Asset,
+) -> Result<(AccountState, AccountState), Refusal> {
+    if from == to {
+        return Err(Refusal::SameAccount);
+    }
+    let payer = overlay.at(from).ok_or(Refusal::UnknownAccount)?;
+    let payee = overlay.at(to).ok_or(Refusal::UnknownAccount)?;
+    if payer.is_closed() || payee.is_closed() {
+        return Err(Refusal::AccountClosed);
+    }
+    if payer.asset != asset || payee.asset != asset {
+        return Err(Refusal::AssetMismatch);
+    }
+    Ok((payer, payee))
+}
+
+/// A forced payment ignores funds and freezes. Its payer's debt is bounded as by an unlimited overdraft.
+pub fn check_forced(overlay: &Overlay<'_>, parties: Parties, amount: Money) -> Result<(), Refusal> {
+    let (payer, payee) = check_parties(overlay, parties, amount.asset)?;
+    let (from, amount) = (overlay.name(parties.from), Balance::from(amount));
+    let is_too_deep = !from.is_world() && payer.balance - overlay.holds.held(from) - amount < -BALANCE_MAX;
+    if overlay.mode == Mode::Execute && (is_too_deep || payee.balance + amount > BALANCE_MAX) {
+        return Err(Refusal::BalanceOverflow);
+    }
+    Ok(())
+}
+
+/// A draw takes from a source only its own money that is not on hold. The overdraft is left to the last resort.
+pub fn drawable(source: AccountState, held: Balance) -> u64 {
+    u64::try_from(source.balance - held).unwrap_or(0)
+}
+
+/// The amounts that a request leaves to the state, `sum` so far, must stay within its limit.
+pub fn check_limit(limit: Option<&AmountLimit>, asset: Asset, sum: Balance) -> Result<(), Refusal> {
+    if limit.is_some_and(|limit| sum > limit.of(asset).into()) { Err(Refusal::ExceedsLimit) } else { Ok(()) }
 }
 
 /// An account can spend its current balance plus its overdraft limit, less its open holds. `world` has no limit.
@@ -92,6 +125,15 @@ pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) 
     Ok(())
 }
 
+/// Raising or extending a hold promises more of the payer's money. An approver must get what was asked for.
+pub fn check_growth(hold: &Pending, is_payer_frozen: bool) -> Result<(), Refusal> {
+    match hold.not_by {
+        Some(_) => Err(Refusal::FourEyesHold),
+        None if is_payer_frozen => Err(Refusal::AccountFrozen),
+        None => Ok(()),
+    }
+}
+
 /// A void releases the whole hold and moves nothing.
 pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
     holds.close(id, PendingStatus::Voided, 0, Some(by));
@@ -107,9 +149,9 @@ pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Retu
     overlay.refunds.get(id).or_else(uncommitted).or_else(committed).or_else(archived)
 }
 
-/// Refunds cannot exceed the original amount, `whole`, of a payment or of its step or leg at `position`.
-pub fn refundable(before: Option<&Returned>, position: Option<usize>, whole: u64) -> u64 {
-    whole.saturating_sub(before.map_or(0, |before| before.of(position, whole)))
+/// A refund of a payment's step, leg or capture counts towards all of its caps.
+pub fn counted<'a, 'b>(caps: &'b [RefundCap<'a>]) -> &'b [RefundCap<'a>] {
+    caps
 }
 
 // Atomicity.

@@ -1,0 +1,202 @@
+//! The parts of a payment that can be refunded, and what is left of each.
+
+use super::{Leg, Operation, Original, Step, Transaction};
+use crate::amount::Amount;
+use crate::asset::{Asset, Money};
+use crate::holds::Pending;
+use crate::lines::LineKind;
+use crate::names::{Account, RequestId};
+use crate::refunds::Returned;
+
+/// One refundable part of a payment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Refundable<'a> {
+    /// Money that the payment itself moved.
+    Moved {
+        /// The original payer.
+        from: Account,
+        /// The original payee.
+        to: Account,
+        /// The original amount.
+        amount: Money,
+        /// The original memo.
+        memo: &'a str,
+    },
+    /// All captures of the hold that the payment placed, or the final capture of the hold that it posted.
+    Hold(&'a RequestId),
+    /// A capture that was not final.
+    PartialCapture {
+        /// The id of the hold.
+        hold: &'a RequestId,
+        /// The captured amount.
+        amount: Money,
+    },
+    /// What a draw took. The amounts are in [`Returned::drawn`].
+    Drawn {
+        /// The sources.
+        from: &'a [Account],
+        /// The original payee.
+        to: &'a Account,
+        /// The original memo.
+        memo: &'a str,
+    },
+}
+
+/// Who paid what in one refundable part, and the totals that bound its refunds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RefundBalance<'a> {
+    /// The payers and their amounts in minor units, in order of payment. Only a draw has several. The amount is 0 for a
+    /// hold without captures.
+    pub paid: Vec<(Account, u64)>,
+    /// The original payee.
+    pub payee: Account,
+    /// The asset.
+    pub asset: Asset,
+    /// Every refund counts towards each of these: the part's own, and for one of several captures also its hold's.
+    pub caps: Vec<RefundCap<'a>>,
+    /// What can still be refunded, in minor units.
+    pub left: u64,
+}
+
+/// A refund total, and the amount that it must not exceed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RefundCap<'a> {
+    /// The id under which the total is kept.
+    pub id: &'a RequestId,
+    /// As in [`Returned::of`].
+    pub position: Option<usize>,
+    /// The amount that was paid, in minor units.
+    pub whole: u64,
+}
+
+impl<'a> Refundable<'a> {
+    /// The hold whose captures it covers.
+    pub fn hold(&self) -> Option<&'a RequestId> {
+        if let Self::Hold(hold) | Self::PartialCapture { hold, .. } = self { Some(hold) } else { None }
+    }
+}
+
+impl<'a> RefundBalance<'a> {
+    /// The balance of a part from [`Transaction::refunded`] or [`Original::refundable`]. `holds` and `totals` look up
+    /// the state. `None` if the hold is unknown, or if a draw took nothing.
+    pub fn of<'s>(
+        original: Option<&'a Original>,
+        (number, part): &(u8, Refundable<'a>),
+        holds: impl Fn(&RequestId) -> Option<&'s Pending>,
+        totals: impl Fn(&RequestId) -> Option<&'s Returned>,
+    ) -> Option<Self> {
+        let own = |whole| {
+            let original = original?;
+            Some(RefundCap { id: &original.id, position: original.has_parts().then_some(usize::from(*number)), whole })
+        };
+        let (paid, payee, asset, caps) = match part {
+            Refundable::Moved { from, to, amount, .. } => {
+                let whole = amount.amount.get();
+                (vec![(from.clone(), whole)], to, amount.asset, vec![own(whole)?])
+            }
+            Refundable::Drawn { from, to, .. } => {
+                let drawn = || Some(totals(&original?.id)?.drawn.iter().filter(|drawn| drawn.step == *number));
+                let paid = drawn()?
+                    .map(|drawn| Some((from.get(usize::from(drawn.source))?.clone(), drawn.amount.amount.get())));
+                let paid: Vec<_> = paid.collect::<Option<_>>()?;
+                let cap = own(paid.iter().map(|(_, units)| units).sum())?;
+                (paid, *to, drawn()?.next()?.amount.asset, vec![cap])
+            }
+            Refundable::Hold(id) | Refundable::PartialCapture { hold: id, .. } => {
+                let hold = holds(id)?;
+                let capture = match part {
+                    Refundable::PartialCapture { amount, .. } => Some(amount.amount.get()),
+                    // The only capture of a hold needs no total of its own.
+                    _ if hold.partial > 0 && original.is_some_and(|original| original.captures(*number)) => {
+                        Some(hold.posted - hold.partial)
+                    }
+                    _ => None,
+                };
+                let of_hold = RefundCap { id, position: None, whole: hold.posted };
+                let caps = capture.and_then(own).into_iter().chain([of_hold]).collect();
+                (vec![(hold.from.clone(), capture.unwrap_or(hold.posted))], &hold.to, hold.amount.asset, caps)
+            }
+        };
+        let left = caps.iter().map(|cap: &RefundCap<'_>| cap.left(totals(cap.id))).min().unwrap_or(0);
+        Some(Self { paid, payee: payee.clone(), asset, caps, left })
+    }
+
+    /// The amount that was paid, in minor units.
+    pub fn whole(&self) -> u64 {
+        self.paid.iter().map(|(_, units)| units).sum()
+    }
+
+    /// Divides a refund of at most [`RefundBalance::left`] among the payers. The last payer is repaid first.
+    pub fn split(&self, mut units: u64) -> Vec<(&Account, Money)> {
+        let (mut shares, mut unpaid) = (Vec::new(), self.left);
+        // What is left to refund therefore belongs to the first payers.
+        let owed = self.paid.iter().map(|(payer, paid)| {
+            let owed = unpaid.min(*paid);
+            unpaid -= owed;
+            (payer, owed)
+        });
+        for (payer, owed) in Vec::from_iter(owed).into_iter().rev() {
+            let share = units.min(owed);
+            units -= share;
+            shares.extend(Amount::new(share).ok().map(|amount| (payer, Money { amount, asset: self.asset })));
+        }
+        shares
+    }
+}
+
+impl RefundCap<'_> {
+    /// What this cap leaves, given the refunds under its id.
+    pub fn left(&self, total: Option<&Returned>) -> u64 {
+        self.whole.saturating_sub(total.map_or(0, |total| total.of(self.position, self.whole)))
+    }
+}
+
+impl Original {
+    /// Whether it has steps or legs, whose refunds are counted one by one.
+    pub fn has_parts(&self) -> bool {
+        matches!(self.operation, Operation::Linked { .. } | Operation::Transaction(_))
+    }
+
+    /// One step or leg of it, or all that can have moved money, the last one first; each with its number.
+    pub fn refundable(&self, only: Option<u8>) -> Vec<(u8, Refundable<'_>)> {
+        let parts: Vec<Option<Refundable<'_>>> = match &self.operation {
+            Operation::Pending { .. } => vec![Some(Refundable::Hold(&self.id))],
+            Operation::Post { pending, .. } => vec![Some(Refundable::Hold(pending))],
+            Operation::Linked { legs } => legs.iter().map(|leg| Some(moved(leg))).collect(),
+            Operation::Transaction(transaction) => {
+                transaction.steps.iter().map(|step| refundable_step(transaction, step, only.is_none())).collect()
+            }
+            single => {
+                let memo = single.memo();
+                vec![single.payment().map(|(from, to, amount)| Refundable::Moved { from, to, amount, memo })]
+            }
+        };
+        let numbered = (0..=u8::MAX).zip(parts).filter(|(number, _)| only.is_none_or(|only| only == *number));
+        numbered.filter_map(|(number, part)| Some((number, part?))).rev().collect()
+    }
+
+    /// Whether this step of it is a capture, rather than the hold itself.
+    fn captures(&self, number: u8) -> bool {
+        self.operation.steps().nth(number.into()).is_some_and(|step| step.kind.captures())
+    }
+}
+
+fn refundable_step<'a>(transaction: &Transaction, step: &'a Step, is_full_refund: bool) -> Option<Refundable<'a>> {
+    let is_settled = |id| {
+        let mut steps = transaction.steps.iter().map(Step::summary);
+        steps.any(|step| step.related == Some(id) && (step.kind.captures() || step.kind == LineKind::Void))
+    };
+    match step {
+        Step::Transfer(leg) | Step::ForcedTransfer(leg) => Some(moved(leg)),
+        Step::Draw { from, to, memo, .. } => Some(Refundable::Drawn { from, to, memo }),
+        Step::Post { hold, .. } => Some(Refundable::Hold(hold)),
+        Step::PartialPost { hold, amount, .. } => Some(Refundable::PartialCapture { hold, amount: *amount }),
+        // In a full refund the steps that capture it represent it, and a voided hold moved nothing.
+        Step::Hold { id, .. } => (!(is_full_refund && is_settled(id))).then_some(Refundable::Hold(id)),
+        Step::Void { .. } | Step::Refund { .. } | Step::Adjust { .. } | Step::Open { .. } => None,
+    }
+}
+
+fn moved(Leg { from, to, amount, memo }: &Leg) -> Refundable<'_> {
+    Refundable::Moved { from: from.clone(), to: to.clone(), amount: *amount, memo }
+}
