@@ -156,7 +156,7 @@ impl View {
         }
         self.each_version(keys::REFUNDED, as_of, |id, _, row| {
             let (total, seed) = keys::refund_in(row).ok_or_else(|| Error::malformed("refund"))?;
-            leaves.push(replay.refund_leaf(&id, &total, seed));
+            leaves.extend(total.is_refunded().then(|| replay.refund_leaf(&id, &total, seed)));
             count();
             Ok(())
         })?;

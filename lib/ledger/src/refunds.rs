@@ -1,5 +1,7 @@
-//! Refund totals. The state tree has a leaf for each payment that was refunded in part or in full, and for each
-//! transaction whose draws took something: a refund quotes only the steps, which do not say who paid what.
+//! Refund totals. The state tree has a leaf for each payment that was refunded in part or in full.
+//!
+//! A refund quotes only a transaction's steps, which do not say what its draws took, so that is kept here too. Until
+//! the first refund it has no leaf and, like a finished hold, takes no memory once it is archived.
 
 use crate::asset::Money;
 use crate::bytes::{DecodeError, Reader, put_text8};

@@ -103,7 +103,8 @@ impl Ledger {
         changes.reserve_exact(accounts.rows().len() + values.len() + holds.rows.len() + refunds.len());
         put_account_leaves(accounts.rows(), &mut changes);
         changes.extend(values.iter().map(|(key, value)| leaf(value_key(key), Hash::of(&[value]), None)));
-        changes.extend(refunds.iter().map(|(id, total)| leaf(returned_key(id), Hash::of(&[&total.encode()]), None)));
+        let refunds = refunds.iter().filter(|(_, total)| total.is_refunded());
+        changes.extend(refunds.map(|(id, total)| leaf(returned_key(id), Hash::of(&[&total.encode()]), None)));
         let with_leaf = holds.rows.iter().filter(|(_, hold)| seed.is_none() || hold.is_open());
         changes.extend(with_leaf.map(|(id, hold)| hold_leaf(pending_key(id), hold, None)));
         if let Some(seed) = seed {
@@ -140,18 +141,15 @@ impl Ledger {
             let seed = self.seed_of(&key, self.seeds.get(&key).copied());
             (hold.is_open() || seed.is_none()).then(|| hold_leaf(key, hold, seed))
         }));
-        leaves.extend(
-            registry
-                .refunds
-                .iter()
-                .map(|(id, total)| self.refund_leaf(id, total, self.seeds.get(&returned_key(id)).copied())),
-        );
+        let refunds = registry.refunds.iter().filter(|(_, total)| total.is_refunded());
+        leaves
+            .extend(refunds.map(|(id, total)| self.refund_leaf(id, total, self.seeds.get(&returned_key(id)).copied())));
         let mut tree = Smt::default();
         tree.set(leaves);
         tree
     }
 
-    /// The leaf of a refund total that a block with this seed wrote.
+    /// The leaf of a refund total that a block with this seed wrote. Requires [`Returned::is_refunded`].
     pub fn refund_leaf(&self, id: &RequestId, total: &Returned, seed: Option<Seed>) -> Leaf {
         let key = returned_key(id);
         leaf(key, Hash::of(&[&total.encode()]), self.seed_of(&key, seed))

@@ -108,7 +108,12 @@ impl Archive {
                     .filter(|_| Some(self.finished[id]) <= replay.finished_holds_until())
                     .and_then(|hold| replay.hold_leaf(id, hold)),
             );
-            leaves.extend(refund.as_ref().map(|refund| replay.refund_leaf(id, refund, self.seeds[id])));
+            leaves.extend(
+                refund
+                    .iter()
+                    .filter(|refund| refund.is_refunded())
+                    .map(|refund| replay.refund_leaf(id, refund, self.seeds[id])),
+            );
         }
         replay.finish_with(leaves)
     }
