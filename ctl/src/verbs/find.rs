@@ -25,7 +25,7 @@ Examples:
   bankctl find --meta order=17               # also holds and accounts with this pair
   bankctl find --by kim                      # payments requested by kim")]
 pub struct FindArgs {
-    /// Text to find in the memo or id (case-insensitive).
+    /// Words to find in the memo or id (case-insensitive), or an amount such as "15.07 EUR", or KEY:VALUE.
     #[arg(allow_hyphen_values = true)]
     text: Option<String>,
     /// Only payments from or to this account.

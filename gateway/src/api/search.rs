@@ -37,7 +37,8 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Criteria {
-    /// Part of an id, account name, memo or metadata value, in any letter case; or an amount.
+    /// Words that must all match, in any letter case: part of an id, account name, memo or metadata value, an amount
+    /// such as `1,500.00` or `15,07`, its asset, or `key:value`. Double quotes keep words together.
     q: Option<String>,
     /// An account that the request names. Served by an index.
     account: Option<String>,

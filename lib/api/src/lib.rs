@@ -57,7 +57,9 @@ pub use report::{
     StatementStart, Turnover,
 };
 pub use request::{ASSETS_ASKED_MAX, NodeRequest};
-pub use search::{ACCOUNT_METADATA_KEY, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
+pub use search::{
+    ACCOUNT_METADATA_KEY, LineFilter, LineSearch, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery,
+};
 pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{BackupVerification, LastBackup, Scrub, StorageReply};

@@ -355,7 +355,7 @@ pub enum NodeRequest {
     Report(Box<crate::ReportQuery>),
     /// As `Search`, but captures, voids and refunds also match the metadata of their hold or payment, and the stream
     /// includes `RelatedHolds`.
-    SearchLines(Box<crate::SearchQuery>),
+    SearchLines(Box<crate::LineSearch>),
 }
 
 impl Question for NodeRequest {

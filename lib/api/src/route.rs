@@ -4,9 +4,7 @@
 //! matches exhaustively, so a request that nothing serves does not compile. None of these types goes on the wire.
 #![allow(missing_docs, reason = "variants and fields are documented on `NodeRequest`")]
 
-use crate::{
-    AccountQuery, HistoryWindow, Interest, NodeRequest, Question, RefundQuery, ReportQuery, SearchQuery, When,
-};
+use crate::{AccountQuery, HistoryWindow, Interest, LineSearch, NodeRequest, Question, RefundQuery, ReportQuery, When};
 
 /// A request with its destination and preconditions.
 #[derive(Clone, Debug, PartialEq)]
@@ -96,7 +94,7 @@ pub enum IndexQuery {
     AccountAt { account: String, at: When },
     ResolveRefund(RefundQuery),
     Report(Box<ReportQuery>),
-    Search { query: Box<SearchQuery>, with_holds: bool },
+    Search { search: Box<LineSearch>, with_holds: bool },
     Refunds(String),
     Movements { account: Option<String>, from: Option<When>, to: Option<When>, after: Option<(u64, u32)> },
     History { account: String, from: Option<When>, to: Option<When>, window: HistoryWindow },
@@ -184,8 +182,8 @@ impl From<NodeRequest> for Routed {
             N::AccountsAt { account: Some(account), at } => Index(I::AccountAt { account, at }),
             N::ResolveRefund { query, height_min } => at_height(height_min, Index(I::ResolveRefund(query))),
             N::Report(query) => Index(I::Report(query)),
-            N::Search(query) => Index(I::Search { query, with_holds: false }),
-            N::SearchLines(query) => Index(I::Search { query, with_holds: true }),
+            N::Search(query) => Index(I::Search { search: Box::new((*query).into()), with_holds: false }),
+            N::SearchLines(search) => Index(I::Search { search, with_holds: true }),
             N::Refunds { payment } => Index(I::Refunds(payment)),
             N::Movements { account, from, to, after } => Index(I::Movements { account, from, to, after }),
             N::History { account, from, to, window } => Index(I::History { account, from, to, window }),

@@ -14,7 +14,8 @@ pub const ACCOUNT_METADATA_KEY: &str = ":account";
 /// Search criteria. Every one that is set must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SearchQuery {
-    /// Part of an id, account name, memo or metadata value, in any letter case; or an amount.
+    /// Words, each of which is part of an id, account name, memo or metadata value, in any letter case; or an amount,
+    /// an asset, or `key:value`.
     pub text: String,
     /// An account that the request names. Served by an index.
     pub account: Option<String>,
@@ -33,6 +34,39 @@ pub struct SearchQuery {
     pub before: Option<(u64, u32)>,
     /// The most requests to return, up to [`SEARCH_ROWS_MAX`].
     pub limit: u32,
+}
+
+/// The criteria of `NodeRequest::SearchLines`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineSearch {
+    /// Those of a general search.
+    pub query: SearchQuery,
+    /// Those of a list of payments.
+    pub filter: LineFilter,
+}
+
+impl From<SearchQuery> for LineSearch {
+    fn from(query: SearchQuery) -> Self {
+        Self { query, filter: LineFilter::default() }
+    }
+}
+
+/// Narrows a search by what a request does. Every criterion that is set must match.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineFilter {
+    /// The numbers of kinds of step, one of which it has.
+    pub kinds: Vec<u8>,
+    /// The code of an asset that it moves or holds.
+    pub asset: Option<String>,
+    /// The least that its lines in one asset come to, as in `12.50`. A request that placed a hold passes both bounds,
+    /// because the hold's amount may have changed since.
+    pub amount_min: Option<String>,
+    /// The most.
+    pub amount_max: Option<String>,
+    /// Whether it was refused.
+    pub is_refused: Option<bool>,
+    /// Only requests with a forced step.
+    pub only_forced: bool,
 }
 
 /// How far a search has looked. It stops after a bounded amount of work, so a page can be empty and not be the last.

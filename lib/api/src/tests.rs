@@ -596,7 +596,9 @@ fn dry_runs_searches_and_refund_totals() {
     let start = variant(39).text("t").byte(0).byte(1).text("1").byte(0).long(1).text("k").text("v");
     check(NodeRequest::Search(Box::new(query.clone())), start.byte(0).byte(0).byte(0).short(9));
     let start = variant(51).text("t").byte(0).byte(1).text("1").byte(0).long(1).text("k").text("v");
-    check(NodeRequest::SearchLines(Box::new(query)), start.byte(0).byte(0).byte(0).short(9));
+    let filter = LineFilter { kinds: vec![3], amount_max: Some("2".into()), only_forced: true, ..Default::default() };
+    let bytes = start.byte(0).byte(0).byte(0).short(9).long(1).byte(3).byte(0).byte(0).byte(1).text("2");
+    check(NodeRequest::SearchLines(Box::new(LineSearch { query, filter })), bytes.byte(0).byte(1));
     let (id, memo, metadata) = ("h".to_owned(), "m".to_owned(), vec![("k".to_owned(), "v".to_owned())]);
     let hold = RelatedHoldRow {
         height: 4,

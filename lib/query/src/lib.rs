@@ -9,8 +9,11 @@ mod account_metadata;
 mod balances;
 mod blocks;
 mod dated;
+mod decimal;
 mod error;
+mod headline;
 mod holds;
+mod line_filter;
 pub mod listing;
 mod matching;
 mod mistaken;
@@ -29,6 +32,7 @@ mod sink;
 mod source;
 mod span;
 pub mod wire;
+mod words;
 
 use raftbank_api::route::IndexQuery;
 use raftbank_api::{FailKind, NodeReply};
@@ -36,7 +40,9 @@ use raftbank_ledger::{Account, RequestId};
 
 pub use self::account_metadata::account_metadata;
 pub use self::balances::{accounts_at, totals_at};
+pub use self::decimal::Decimal;
 pub use self::error::Error;
+pub use self::headline::{headline_amounts, principal_lines};
 pub use self::holds::expired;
 pub use self::matching::{Matcher, indexed_pairs, line_has_metadata, matches_search};
 pub use self::mistaken::{check_height, mistaken_height};
@@ -72,7 +78,7 @@ pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Res
         IndexQuery::AccountAt { account, at } => balances::account_at(source, &Account::parse(account)?, *at),
         IndexQuery::ResolveRefund(query) => resolve_refund(source, query),
         IndexQuery::Report(query) => report::page(source, query, sink),
-        IndexQuery::Search { query, with_holds } => search::search(source, query, *with_holds, sink),
+        IndexQuery::Search { search, with_holds } => search::search(source, search, *with_holds, sink),
         IndexQuery::Refunds(payment) => {
             let payment = RequestId::parse(payment)
                 .map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()))?;

@@ -1,16 +1,16 @@
 //! Decides whether an entry meets the criteria of a search, apart from its period.
 
 use raftbank_api::{ACCOUNT_METADATA_KEY, SearchQuery};
-use raftbank_ledger::{Account, Entry, EntryLine, HoldRef, Operation, Outcome, RequestId};
+use raftbank_ledger::{Account, Entry, EntryLine, HoldRef, LineKind, Money, Operation, Outcome, RequestId};
 
-use crate::Moved;
+use crate::words::{Hits, Words};
+use crate::{Moved, headline_amounts, principal_lines};
 
 /// The criteria of a search, and how much of an entry they may be tested against. A match on something that the
 /// searcher may not read would confirm a guess about it.
 pub struct Matcher<'a> {
     query: &'a SearchQuery,
-    /// In lower case.
-    text: String,
+    words: Words,
     sees: &'a (dyn Fn(&Account) -> bool + Sync),
     reads_foreign_lines: bool,
     inherits_metadata: bool,
@@ -19,8 +19,8 @@ pub struct Matcher<'a> {
 impl<'a> Matcher<'a> {
     /// A matcher for a searcher who may read everything.
     pub fn new(query: &'a SearchQuery) -> Self {
-        let text = query.text.to_lowercase();
-        Self { query, text, sees: &|_| true, reads_foreign_lines: true, inherits_metadata: true }
+        let words = Words::new(&query.text);
+        Self { query, words, sees: &|_| true, reads_foreign_lines: true, inherits_metadata: true }
     }
 
     /// Restricts it to a searcher who may read only some accounts. A line between other accounts inherits nothing, and
@@ -44,18 +44,31 @@ impl<'a> Matcher<'a> {
     pub fn matches<'e>(&self, entry: &'e Entry, holds: impl Fn(&RequestId) -> Option<HoldRef<'e>>) -> bool {
         let (request, query) = (&entry.request, self.query);
         let operation = &request.operation;
-        let contains = |found: &str| contains_ignoring_case(found, &self.text);
-        let managed = operation.managed_account();
         let mut has_metadata = has_pairs(entry, &query.metadata, std::iter::empty);
-        let mut has_account = query.account.is_none() || managed.is_some_and(|account| self.is_wanted(account));
-        let mut has_amount = query.amount.is_none();
-        let mut has_text = contains(request.id.as_str())
-            || request.metadata.iter().any(|(_, value)| contains(value))
-            || managed.is_some_and(|account| contains(account.as_str()))
-            || request.attestation().is_some_and(|attestation| contains(attestation.prefix.as_str()))
+        let mut has_account = query.account.is_none();
+        let mut hits = self.words.hits();
+        hits.text(request.id.as_str());
+        let look_in_pair = |hits: &mut Hits<'_>, (key, value): (&str, &str)| {
+            hits.text(value);
+            hits.pair(key, value);
+        };
+        request.metadata.iter().for_each(|pair| look_in_pair(&mut hits, pair));
+        request.attestation().into_iter().for_each(|attestation| hits.text(attestation.prefix.as_str()));
+        for account in operation.managed_accounts() {
+            if self.reads_foreign_lines || (self.sees)(account) {
+                has_account = has_account || self.is_wanted(account);
+                hits.text(account.as_str());
+            }
+        }
+        if self.reads_foreign_lines {
             // Also the steps that have no line.
-            || self.reads_foreign_lines && operation.steps().filter_map(|step| step.related).any(|id| contains(id.as_str()));
-        let may_be_amount = self.text.starts_with(|c: char| c.is_ascii_digit());
+            operation.steps().filter_map(|step| step.related).for_each(|id| hits.text(id.as_str()));
+        }
+        let is_amount =
+            |money: Money| query.amount.as_ref().is_none_or(|text| money.asset.amount(text) == Ok(money.amount));
+        let mut has_amount = query.amount.is_none();
+        let needs_sums = operation.has_steps() && (!has_amount || self.words.has_amount());
+        let mut lines = Vec::new();
         let holds = |id: &RequestId| holds(id).filter(|hold| self.inherits([&hold.pending.from, &hold.pending.to]));
         entry.for_each_line(holds, |line| {
             let accounts = line.accounts();
@@ -63,18 +76,31 @@ impl<'a> Matcher<'a> {
                 return;
             }
             let inherits = self.inherits_metadata && self.inherits(accounts);
-            let is_amount = |text: &str| line.amount.asset.amount(text) == Ok(line.amount.amount);
             has_metadata = has_metadata || inherits && line_has_metadata(entry, &line, &query.metadata);
             has_account = has_account || accounts.into_iter().any(|account| self.is_wanted(account));
-            has_amount = has_amount || query.amount.as_deref().is_some_and(is_amount);
-            has_text = has_text
-                || contains(line.memo)
-                || accounts.into_iter().any(|account| contains(account.as_str()))
-                || line.hold.into_iter().chain(line.refunds).any(|id| contains(id.as_str()))
-                || inherits && line.inherited().any(|(_, value)| contains(value))
-                || may_be_amount && is_amount(&self.text);
+            has_amount = has_amount || is_amount(line.amount);
+            hits.text(line.memo);
+            hits.money(line.amount);
+            accounts.into_iter().for_each(|account| hits.text(account.as_str()));
+            line.hold.into_iter().chain(line.refunds).for_each(|id| hits.text(id.as_str()));
+            line.inherited().filter(|_| inherits).for_each(|pair| look_in_pair(&mut hits, pair));
+            lines.extend(needs_sums.then_some(line));
         });
-        has_metadata && has_account && has_amount && has_text && self.has_author(entry)
+        if lines.len() > 1 {
+            headline_amounts(&principal_lines(&lines)).into_iter().for_each(|amount| hits.money(amount));
+            // A draw's own amount is split among the lines of its sources.
+            let draws = lines.chunk_by(|one, next| one.step == next.step).filter(|step| step[0].kind == LineKind::Draw);
+            for drawn in draws.flat_map(headline_amounts) {
+                has_amount = has_amount || is_amount(drawn);
+                hits.money(drawn);
+            }
+        }
+        has_metadata && has_account && has_amount && hits.is_complete() && self.has_author(entry)
+    }
+
+    /// The work of testing one request, relative to a text of one word.
+    pub(crate) fn cost(&self) -> u64 {
+        1 + self.words.count() as u64 / 4
     }
 
     /// The criterion that needs no lookup.
@@ -130,12 +156,4 @@ fn described_account(entry: &Entry) -> Option<&Account> {
 pub fn indexed_pairs(entry: &Entry) -> impl Iterator<Item = (&str, &str)> {
     let pairs = entry.request.metadata.iter().flat_map(|(key, value)| [(key, value), ("", value)]);
     pairs.chain(described_account(entry).map(|account| (ACCOUNT_METADATA_KEY, account.as_str())))
-}
-
-/// `part` is in lower case. Most texts are ASCII, and need no copy.
-fn contains_ignoring_case(text: &str, part: &str) -> bool {
-    if part.is_empty() || !text.is_ascii() {
-        return part.is_empty() || text.to_lowercase().contains(part);
-    }
-    text.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()))
 }

@@ -3,6 +3,7 @@
 use raftbank_ledger::{Account, Day, EntryLine, Metadata, Money, RequestId};
 
 use crate::Moved;
+use crate::words::Words;
 
 /// One request that moved money.
 #[derive(Clone, Debug)]
@@ -102,7 +103,7 @@ pub struct Part {
 /// The criteria of a payment search. Every criterion that is set must match.
 #[derive(Clone, Debug, Default)]
 pub struct Search {
-    /// Part of the memo, the id or the hold's id, in lower case.
+    /// Words, each of which is part of the memo, the id or the hold's id; or the amount, its asset, or `key:value`.
     pub text: String,
     /// The payer or the payee.
     pub account: Option<Account>,
@@ -113,8 +114,19 @@ pub struct Search {
 impl Search {
     /// Whether this part of a payment matches.
     pub fn matches(&self, payment: &Payment, part: &Part) -> bool {
-        let texts = [part.memo.as_str(), payment.id.as_str(), payment.holds()];
-        (self.text.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&self.text)))
+        self.matches_words(&Words::new(&self.text), payment, part)
+    }
+
+    /// [`Search::matches`] with the text parsed already.
+    pub(crate) fn matches_words(&self, words: &Words, payment: &Payment, part: &Part) -> bool {
+        let mut hits = words.hits();
+        [part.memo.as_str(), payment.id.as_str(), payment.holds()].into_iter().for_each(|text| hits.text(text));
+        payment.metadata.iter().for_each(|(key, value)| hits.pair(key, value));
+        // Scripts look up order numbers so, and must not get payments of that amount.
+        if !self.text.bytes().all(|byte| byte.is_ascii_digit()) {
+            hits.money(part.amount);
+        }
+        hits.is_complete()
             && self.account.as_ref().is_none_or(|account| [&part.from, &part.to].contains(&account))
             && self.author.as_ref().is_none_or(|name| [&payment.by, &payment.held_by].contains(&name))
     }

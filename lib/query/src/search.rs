@@ -3,10 +3,11 @@
 
 use std::ops::RangeInclusive;
 
-use raftbank_api::{FailKind, NodeReply, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
+use raftbank_api::{FailKind, LineSearch, NodeReply, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
 use raftbank_ledger::{Account, Day, Entry, METADATA_PAIRS_MAX, RelatedHold};
 
 use crate::blocks::decoded;
+use crate::line_filter::Sieve;
 use crate::movements::Rows;
 use crate::sink::deliver;
 use crate::span::{Bounds, Span};
@@ -31,6 +32,7 @@ struct Searcher<'a, S, K> {
     sink: &'a K,
     query: &'a SearchQuery,
     matcher: Matcher<'a>,
+    sieve: Sieve<'a>,
     account: Option<&'a Account>,
     bounds: Bounds,
     rows: Rows<'a, S, K>,
@@ -58,7 +60,7 @@ pub fn check_size(query: &SearchQuery) -> Result<(), Error> {
 /// line a match came from, and so whether its user may see that line.
 pub fn search(
     source: &impl Source,
-    query: &SearchQuery,
+    LineSearch { query, filter }: &LineSearch,
     with_holds: bool,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
@@ -70,6 +72,7 @@ pub fn search(
         sink,
         query,
         matcher: if with_holds { Matcher::new(query) } else { Matcher::new(query).without_inherited_metadata() },
+        sieve: Sieve::new(filter)?,
         account: account.as_ref(),
         bounds,
         rows: Rows::new(source, sink),
@@ -162,16 +165,17 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
     /// Returns whether to go on.
     fn visit(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<bool, Error> {
         let date = entry.request.date.unwrap_or_else(|| Day::of(time_ms));
-        if self.bounds.admits(Some(date)) && self.matcher.has_author(entry) {
+        if self.bounds.admits(Some(date)) && self.matcher.has_author(entry) && self.sieve.admits_steps(entry) {
             let holds = related_holds(self.source, entry, position)?;
             self.spent += READ_COST * holds.len() as u64;
-            if self.matcher.matches(entry, |id| RelatedHold::find(&holds, id)) {
+            if self.sieve.admits_lines(entry, &holds) && self.matcher.matches(entry, |id| RelatedHold::find(&holds, id))
+            {
                 self.rows.push(position, time_ms, entry)?;
                 holds.iter().try_for_each(|hold| self.push_hold(position, hold))?;
                 self.found += 1;
             }
         }
-        self.spent += 1;
+        self.spent += self.matcher.cost();
         self.end =
             SearchEnd { next: Some((position.height(), position.index())), time_ms, examined: self.end.examined + 1 };
         Ok(!self.is_spent())

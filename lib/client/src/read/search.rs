@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 use raftbank_api::{
-    ACCOUNT_METADATA_KEY, ApiError, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery, UNSUPPORTED,
+    ACCOUNT_METADATA_KEY, ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery,
+    UNSUPPORTED,
 };
 use raftbank_ledger::{Account, Metadata, Pending, RelatedHold};
 
@@ -27,8 +28,13 @@ impl NodeClient {
     /// Captures, voids and refunds also match the metadata of their hold or payment. If this node is too old to search,
     /// another of the client's nodes does, once it has reached this one's height.
     pub async fn search(&self, query: SearchQuery) -> Result<SearchPage, ApiError> {
-        query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
-        Self::search_page(self.start_at_upgraded(NodeRequest::SearchLines(Box::new(query)), None).await?).await
+        self.search_lines(query.into()).await
+    }
+
+    /// [`NodeClient::search`], narrowed by kind, asset, amount and outcome.
+    pub async fn search_lines(&self, search: LineSearch) -> Result<SearchPage, ApiError> {
+        search.query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
+        Self::search_page(self.start_at_upgraded(NodeRequest::SearchLines(Box::new(search)), None).await?).await
     }
 
     async fn search_page((mut reply, mut stream): Responses) -> Result<SearchPage, ApiError> {

@@ -9,6 +9,7 @@ use super::walk::{Candidates, SortKey, Walk};
 use crate::payment::payments_where;
 use crate::search::check_size;
 use crate::span::Bounds;
+use crate::words::Words;
 use crate::{Error, Moved, Part, Payment, Position, Search, Sink, Source, line_has_metadata, matches_search};
 
 /// A metadata pair with more requests than this counts as common.
@@ -20,6 +21,7 @@ struct Plan<'a> {
     account: Option<Account>,
     /// The criteria for each leg.
     search: Search,
+    words: Words,
     /// The criteria in the form of a general search, without the author, which also matches a hold's.
     query: SearchQuery,
     /// The rarest metadata pair.
@@ -34,8 +36,9 @@ impl<'a> Plan<'a> {
         let query = SearchQuery { text: text.clone(), account, amount, metadata, ..SearchQuery::default() };
         check_size(&query)?;
         let account = query.account.as_deref().map(Account::parse).transpose()?;
+        let words = Words::new(&text);
         let search = Search { text, account: account.clone().filter(|_| !page.with_all_legs), author };
-        let mut plan = Self { page, account, search, query, pair: page.metadata.first(), rare: None };
+        let mut plan = Self { page, account, search, words, query, pair: page.metadata.first(), rare: None };
         let heights = bounds.dated_heights();
         let span = Position::new(heights.start, 0)..=Position::end_of(heights.end - 1);
         for pair in &page.metadata {
@@ -72,7 +75,7 @@ impl<'a> Plan<'a> {
             self.page.amount.as_ref().is_none_or(|text| amount.asset.amount(text).is_ok_and(|own| own == amount.amount))
         };
         let mut parts = std::mem::take(&mut payment.parts);
-        parts.retain(|part| self.search.matches(&payment, part) && has_amount(part));
+        parts.retain(|part| self.search.matches_words(&self.words, &payment, part) && has_amount(part));
         (!parts.is_empty()).then_some(Payment { parts, ..payment })
     }
 }

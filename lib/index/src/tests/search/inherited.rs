@@ -46,7 +46,7 @@ fn refund_of_a_hold_is_found_by_the_metadata_of_hold_and_capture() {
                 chain.reopen();
             }
         }
-        let search = |key| found(&chain, &NodeRequest::SearchLines(Box::new(by_pair(key, "7")))).join(" ");
+        let search = |key| found(&chain, &NodeRequest::SearchLines(Box::new(by_pair(key, "7").into()))).join(" ");
         assert_eq!(
             ["order", "invoice", ""].map(search),
             ["refund capture hold", "refund capture", "refund capture hold"]
@@ -73,7 +73,11 @@ fn indexed_search_equals_a_scan_of_all_lines() {
                 all.iter().rev().filter(|(entry, holds)| matcher.matches(entry, |id| RelatedHold::find(holds, id)));
             inheriting += matching.clone().filter(|(entry, _)| entry.request.metadata.is_empty()).count();
             let expected = Vec::from_iter(matching.map(|(entry, _)| entry.request.id.to_string()));
-            assert_eq!(found(&chain, &NodeRequest::SearchLines(Box::new(query.clone()))), expected, "seed {seed}");
+            assert_eq!(
+                found(&chain, &NodeRequest::SearchLines(Box::new(query.clone().into()))),
+                expected,
+                "seed {seed}"
+            );
         }
     }
     assert!(inheriting > 0, "nothing was found by inherited metadata");

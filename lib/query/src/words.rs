@@ -1,0 +1,188 @@
+//! The text of a search: found as a whole, or else word by word.
+//!
+//! A word is found in a text, as an amount (see [`Decimal`]), as an asset's code, or as a `key:value` pair of metadata.
+//! Double quotes make one word of several.
+
+use raftbank_ledger::Money;
+
+use crate::Decimal;
+
+/// A text with more words is found only as a whole.
+const WORDS_MAX: usize = 16;
+
+/// A parsed search text.
+#[derive(Debug)]
+pub struct Words {
+    /// The whole text, followed by its words if it is more than one plain word.
+    terms: Vec<Term>,
+}
+
+#[derive(Debug)]
+struct Term {
+    /// In lower case.
+    text: String,
+    amounts: Vec<Decimal>,
+    /// Found only between other characters than letters and digits: a short number occurs in most random ids.
+    is_number: bool,
+    may_be_asset: bool,
+}
+
+/// Collects the words that occur in the fields of one request.
+pub struct Hits<'a> {
+    words: &'a Words,
+    /// One bit for each term that was not found yet.
+    missing: u32,
+}
+
+impl Words {
+    /// Parses a text. An empty one matches everything.
+    pub fn new(text: &str) -> Self {
+        let text = text.to_lowercase();
+        let mut words = split(&text);
+        if words == [text.as_str()] || words.len() > WORDS_MAX {
+            words.clear();
+        }
+        let word = |word: &&str| {
+            let is_number = word.bytes().all(|byte| byte.is_ascii_digit());
+            Term { is_number, may_be_asset: words.len() > 1, ..Term::new(word) }
+        };
+        Self { terms: [Term::new(&text)].into_iter().chain(words.iter().map(word)).collect() }
+    }
+
+    /// The number of its words; 0 if it is found only as a whole.
+    pub fn count(&self) -> usize {
+        self.terms.len() - 1
+    }
+
+    /// Whether a part of it could be an amount.
+    pub fn has_amount(&self) -> bool {
+        self.terms.iter().any(|term| !term.amounts.is_empty())
+    }
+
+    /// Starts on a request.
+    pub fn hits(&self) -> Hits<'_> {
+        Hits { words: self, missing: if self.terms[0].text.is_empty() { 0 } else { (1 << self.terms.len()) - 1 } }
+    }
+}
+
+impl Hits<'_> {
+    /// Whether the whole text was found, or every word.
+    pub fn is_complete(&self) -> bool {
+        self.missing & 1 == 0 || (self.missing == 1 && self.words.count() > 0)
+    }
+
+    /// Looks in an id, a name or a memo.
+    pub fn text(&mut self, text: &str) {
+        if self.is_complete() {
+            return;
+        }
+        // Most texts are ASCII, and need no copy.
+        let lower = (!text.is_ascii()).then(|| text.to_lowercase());
+        self.mark(|term| term.occurs_in(lower.as_deref().unwrap_or(text)));
+    }
+
+    /// Looks for a pair of metadata as `key:value`.
+    pub fn pair(&mut self, key: &str, value: &str) {
+        self.mark(|term| {
+            let wanted = term.text.split_once(':');
+            wanted.is_some_and(|wanted| key.to_lowercase() == wanted.0 && value.to_lowercase() == wanted.1)
+        });
+    }
+
+    /// Looks at an amount and its asset.
+    pub fn money(&mut self, money: Money) {
+        self.mark(|term| {
+            term.amounts.iter().any(|amount| amount.spells(money))
+                || term.may_be_asset && money.asset.code().eq_ignore_ascii_case(&term.text)
+        });
+    }
+
+    fn mark(&mut self, is_found: impl Fn(&Term) -> bool) {
+        for (at, term) in self.words.terms.iter().enumerate() {
+            if self.missing & (1 << at) != 0 && is_found(term) {
+                self.missing &= !(1 << at);
+            }
+        }
+    }
+}
+
+impl Term {
+    fn new(text: &str) -> Self {
+        Self {
+            text: text.to_owned(),
+            amounts: Decimal::readings(text).collect(),
+            is_number: false,
+            may_be_asset: false,
+        }
+    }
+
+    /// `text` is ASCII, or in lower case.
+    fn occurs_in(&self, text: &str) -> bool {
+        let part = self.text.as_bytes();
+        if self.is_number {
+            let mut runs = text.split(|c: char| !c.is_ascii_alphanumeric());
+            // `17` is also the number of `INV-0017`.
+            return runs.any(|run| run.strip_suffix(&self.text).is_some_and(|rest| rest.bytes().all(|b| b == b'0')));
+        }
+        text.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part))
+    }
+}
+
+/// Splits at white space, except between double quotes.
+fn split(text: &str) -> Vec<&str> {
+    let (mut words, mut rest) = (Vec::new(), text.trim_start());
+    while !rest.is_empty() {
+        let quoted = rest.strip_prefix('"').and_then(|inner| inner.split_once('"'));
+        let (word, after) = quoted.or_else(|| rest.split_once(char::is_whitespace)).unwrap_or((rest, ""));
+        words.extend(Some(word).filter(|word| !word.is_empty()));
+        rest = after.trim_start();
+    }
+    words
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use raftbank_ledger::Money;
+
+    use super::Words;
+
+    fn finds(text: &str, amount: &str, asset: &str) -> bool {
+        let words = Words::new(text);
+        let mut hits = words.hits();
+        ["a17f-0042", "Trekking tent, GRÖSSE 3", "ORD-101388"].into_iter().for_each(|text| hits.text(text));
+        hits.pair("order", "ORD-101388");
+        hits.pair("name", "Ada King");
+        hits.money(Money::parse(amount, asset).unwrap());
+        hits.is_complete()
+    }
+
+    #[test]
+    fn every_word_must_be_found_somewhere() {
+        for text in ["", "17", "ing te", "TENT trek", " tent ", "grösse tent 3", "tent 42", "\"trekking tent\" 3"] {
+            assert!(finds(text, "15.07", "EUR"), "{text}");
+        }
+        for text in ["tent pole", "tent 17", "\"tent trekking\"", "\"tent", "\"\"", &"tent ".repeat(17)] {
+            assert!(!finds(text, "15.07", "EUR"), "{text}");
+        }
+    }
+
+    #[test]
+    fn amounts_are_found_as_printed_and_as_typed() {
+        for text in ["15.07", "15,07", "15.07 EUR", "eur 15.07", "tent 15.07"] {
+            assert!(finds(text, "15.07", "EUR") && !finds(text, "15.70", "EUR"), "{text}");
+        }
+        assert!(finds("1,500.00", "1500.00", "EUR") && finds("1,500 JPY", "1500", "JPY"));
+        assert!(!finds("15.07 USD", "15.07", "EUR") && !finds("1,500", "1.50", "EUR") && !finds("EUR", "1.00", "EUR"));
+    }
+
+    #[test]
+    fn a_pair_needs_its_key_and_its_whole_value() {
+        for text in ["order:ORD-101388", "ORDER:ord-101388 tent", "name:ada king", "\"name:Ada King\" tent"] {
+            assert!(finds(text, "1.00", "EUR"), "{text}");
+        }
+        for text in ["order:ORD-1013", "name:ORD-101388", "order:"] {
+            assert!(!finds(text, "1.00", "EUR"), "{text}");
+        }
+    }
+}
