@@ -34,7 +34,7 @@ pub fn page(visitor: &Visitor, section: &str, title: &str, body: &Markup) -> Mar
 pub fn page_with_query(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Markup) -> Markup {
     let rights = &visitor.caller.token.rights;
     let entries = [
-        ("/payments", "Payments", rights.sees_all()),
+        ("/payments", "Payments", true),
         ("/accounts", "Accounts", true),
         ("/pay", "Transfer", rights.may_pay()),
         ("/holds", "Holds", true),

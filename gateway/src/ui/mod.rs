@@ -5,7 +5,8 @@
 //!
 //! - `document`, `layout`, `error_page`, `amounts`, `activity`: shared markup. `session`: login and CSRF protection.
 //! - `overview`, `chart`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
-//! - `search`, `chain`: finding requests. `payment`, `payment_state`, `timeline`: the page of one.
+//! - `payments`, `search`, `chain`: finding requests. `payment_summary`, `payment_state`: the amount and state of one.
+//! - `payment`, `timeline`: its page.
 //! - `receipts`, `check`: receipts and their verifier.
 //! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
 //! - `pay`, `refund`, `review`, `holds`: moving money. `form_id`: the idempotency keys of forms.
@@ -31,6 +32,8 @@ mod overview;
 mod pay;
 mod payment;
 mod payment_state;
+mod payment_summary;
+mod payments;
 mod period;
 mod receipts;
 mod refund;
@@ -70,6 +73,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(accounts::router())
         .merge(account::router())
         .merge(statement::router())
+        .merge(payments::router())
         .merge(search::router())
         .merge(chain::router())
         .merge(receipts::router())

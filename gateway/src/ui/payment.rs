@@ -17,6 +17,7 @@ use super::amounts::{balance, money};
 use super::error_page::ErrorPage;
 use super::layout::{badge, count, metadata, page, pairs, request, text, time, url};
 use super::payment_state::PaymentState;
+use super::payment_summary::PaymentSummary;
 use super::session::Visitor;
 use super::timeline::timeline;
 use super::{holds, refund, totals};
@@ -61,10 +62,7 @@ async fn payment(
     let rights = &visitor.caller.token.rights;
     let mut parts = shown.refundable.clone();
     parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
-    let state = match (&holds[..], parts.iter().any(|part| part.refunded > 0)) {
-        ([(_, hold)], false) if is_step => PaymentState::of_hold(hold),
-        _ => PaymentState::of(entry, &Vec::from_iter(holds.iter().map(|(_, hold)| hold)), &parts, rights),
-    };
+    let state = PaymentSummary::read(&visitor, &moved, &lines).await?.state;
     let timeline = timeline(&visitor, &shown, &moved, &holds).await?;
     let is_committed = entry.outcome == Outcome::Committed;
     // A declined transaction may have other steps, which have no amounts.

@@ -9,14 +9,14 @@ use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::{AccountQuery, SearchEnd, SearchQuery, UNSUPPORTED};
 use raftbank_client::ledger::{Account, RequestId};
-use raftbank_client::{AccountPage, Matcher, Moved, SearchPage};
+use raftbank_client::{AccountPage, ApiError, Matcher, Moved, SearchPage};
 use serde::Deserialize;
 
 use super::accounts;
-use super::activity;
-use super::amounts::{grouped, ungrouped};
+use super::amounts::grouped;
 use super::error_page::ErrorPage;
 use super::layout::{count, page_with_query, request, text, time, url};
+use super::payments::{Row, table};
 use super::session::Visitor;
 use crate::api::lookup::found;
 use crate::api::search::find;
@@ -51,7 +51,7 @@ async fn search(
     let page = |body: Markup| page_with_query(&visitor, "/search", "Search", q, &body);
     if q.is_empty() {
         return Ok(page(
-            html! { p.says { "Enter an id, an account, part of a memo, an amount or a metadata value." } },
+            html! { p.says { "Enter an id, an account, words of a memo, an amount, or metadata as a value or key:value." } },
         ));
     }
     let cursor = |text: &Option<String>| text.as_deref().map(str::parse::<Position>).transpose();
@@ -60,14 +60,14 @@ async fn search(
     let exact = by_id(&visitor, q).await?;
     let named = if is_first { by_name(&app, &visitor, q).await? } else { None };
 
-    let by_value = SearchQuery { metadata: vec![(String::new(), q.to_owned())], ..SearchQuery::default() };
+    let by_value = by_metadata(&visitor, q).await?;
     let mut tagged = None;
     if scanned_after.is_none() {
         tagged = requests(&visitor, by_value.clone(), tagged_after).await?;
     }
     let mut scanned = None;
     if tagged_after.is_none() {
-        let query = SearchQuery { text: ungrouped(q).into_owned(), ..SearchQuery::default() };
+        let query = SearchQuery { text: q.to_owned(), ..SearchQuery::default() };
         scanned = requests(&visitor, query, scanned_after).await?;
     }
     // Each request is in one section only, on whichever page.
@@ -81,11 +81,14 @@ async fn search(
     let tagged = tagged.filter(|page| !is_first || !page.rows.is_empty() || page.end.next.is_some());
     let has_others = !is_first || exact.is_some() || named.is_some() || tagged.is_some();
 
+    let exact_rows = rows(&visitor, exact.as_ref().map_or(&[], |(_, moved)| std::slice::from_ref(moved))).await?;
+    let tagged_rows = rows(&visitor, tagged.as_ref().map_or(&[], |page| &page.rows)).await?;
+    let scanned_rows = rows(&visitor, scanned.as_ref().map_or(&[], |page| &page.rows)).await?;
     Ok(page(html! {
-        @if is_first && let Some((id, moved)) = &exact {
+        @if is_first && let Some((id, _)) = &exact {
             section.card {
                 h2 { "Id " (request(id.as_str())) }
-                (activity::table(&visitor, std::slice::from_ref(moved)))
+                (table(&visitor, &exact_rows))
             }
         }
         @if let Some(AccountPage { rows, more, .. }) = &named {
@@ -100,20 +103,24 @@ async fn search(
         @if let Some(SearchPage { rows, end }) = &tagged {
             section.card {
                 h2 { "Metadata “" (text(q)) "”" }
-                @if !rows.is_empty() { (activity::table(&visitor, rows)) }
+                @if !rows.is_empty() { (table(&visitor, &tagged_rows)) }
                 @if end.next.is_some() { p { a href=(further(q, "tagged", end)) { "Older" } } }
                 @else if rows.is_empty() { p { "No further matches." } }
             }
         }
-        @if let Some(scanned) = &scanned { (scan(&visitor, q, scanned, has_others)) }
+        @if let Some(scanned) = &scanned { (scan(&visitor, q, &scanned_rows, &scanned.end, has_others)) }
         @if is_too_old { p.says { "Until the nodes are upgraded, only exact ids and account names can be found." } }
     }))
 }
 
-fn scan(visitor: &Visitor, q: &str, SearchPage { rows, end }: &SearchPage, has_others: bool) -> Markup {
+async fn rows(visitor: &Visitor, requests: &[Moved]) -> Result<Vec<Row>, ApiError> {
+    Row::read(&visitor.caller.client(), &visitor.caller.token.rights, requests).await
+}
+
+fn scan(visitor: &Visitor, q: &str, rows: &[Row], end: &SearchEnd, has_others: bool) -> Markup {
     html! { section.card {
         h2 { @if has_others { "Other matches" } @else { "Matches" } }
-        @if !rows.is_empty() { (activity::table(visitor, rows)) } @else {
+        @if !rows.is_empty() { (table(visitor, rows)) } @else {
             p {
                 "No " @if has_others { "other " } "request matches “" (text(q)) "”"
                 @if end.next.is_some() { " so far" } "."
@@ -165,6 +172,16 @@ async fn by_name(app: &App, visitor: &Visitor, q: &str) -> Result<Option<Account
     }
     page.rows.sort_by_key(|(name, _)| !is_exact(name));
     Ok(Some(page).filter(|page| !page.rows.is_empty()))
+}
+
+/// The query that the index of metadata can serve: for the text as a value, or else as `key:value`.
+async fn by_metadata(visitor: &Visitor, q: &str) -> Result<SearchQuery, Problem> {
+    let by_value =
+        |value: &str| SearchQuery { metadata: vec![(String::new(), value.to_owned())], ..SearchQuery::default() };
+    let Some((_, value)) = q.split_once(':').filter(|(_, value)| !value.is_empty()) else { return Ok(by_value(q)) };
+    // A value such as a URL has a colon too.
+    let is_value = requests(visitor, by_value(q), None).await?.is_some_and(|page| !page.rows.is_empty());
+    Ok(if is_value { by_value(q) } else { SearchQuery { text: q.to_owned(), ..by_value(value) } })
 }
 
 /// `None` if the node is too old to search.

@@ -1,0 +1,171 @@
+//! A payment's headline amount and present state, which its row in a list and its own page share.
+//!
+//! Both come only from the lines that the token may see, so they say nothing about the steps of others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftbank_client::api::HELD_ROWS_MAX;
+use raftbank_client::ledger::{
+    Amount, Entry, EntryLine, LineKind, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
+    Returned,
+};
+use raftbank_client::{ApiError, Culprit, Moved, NodeClient, headline_amounts, principal_lines, when};
+
+use super::amounts::money;
+use super::payment_state::{PaymentState, State};
+use super::session::Visitor;
+use crate::rights::Rights;
+
+/// What a request comes to, and what has become of it.
+#[derive(Debug)]
+pub struct PaymentSummary {
+    /// Its amount in each currency, as [`headline_amounts`] defines it. Empty if it has no lines. A hold counts with
+    /// what it has captured and still holds.
+    pub amounts: Vec<Money>,
+    /// How much of that was refunded.
+    pub refunded: Vec<Money>,
+    pub state: PaymentState,
+    pub is_forced: bool,
+    /// The position of its largest line among the given ones.
+    pub main: Option<usize>,
+    /// Whether it committed and adds nothing to other rows of a list: it moved no money, and every hold that it placed
+    /// has ended in captures, which are rows of their own.
+    pub is_redundant: bool,
+}
+
+/// The present holds and refund totals of some requests.
+#[derive(Debug, Default)]
+pub struct Progress {
+    holds: BTreeMap<RequestId, Pending>,
+    totals: BTreeMap<RequestId, Returned>,
+}
+
+impl Progress {
+    /// Takes two reads for every thousand ids, however many requests they belong to.
+    ///
+    /// # Errors
+    /// No node responds.
+    pub async fn read(client: &NodeClient, requests: &[(&Entry, &[EntryLine<'_>])]) -> Result<Self, ApiError> {
+        let (mut holds, mut payments) = (BTreeSet::new(), BTreeSet::new());
+        // The hold of a declined transaction does not exist, and its id may be somebody else's by now.
+        for (entry, lines) in requests.iter().filter(|(entry, _)| entry.outcome == Outcome::Committed) {
+            for line in lines.iter().filter(|line| line.kind != LineKind::Refund) {
+                holds.extend(line.hold.map(ToString::to_string));
+                payments.extend(line.hold.into_iter().chain([&entry.request.id]).cloned());
+            }
+        }
+        let (mut progress, payments) = (Self::default(), Vec::from_iter(payments));
+        for ids in Vec::from_iter(holds).chunks(HELD_ROWS_MAX) {
+            progress.holds.extend(client.held_by_id(ids.to_vec()).await?.rows);
+        }
+        let totals = client.refund_totals(&payments).await?;
+        progress.totals.extend(payments.into_iter().zip(totals).filter_map(|(id, total)| Some((id, total?))));
+        Ok(progress)
+    }
+
+    /// The hold that a line of a committed request placed.
+    fn placed(&self, line: &EntryLine<'_>) -> Option<&Pending> {
+        self.holds.get(line.hold.filter(|_| line.kind == LineKind::Hold)?)
+    }
+
+    /// For each line, what it has moved and what is left of that to refund, in minor units. Empty without refunds.
+    fn balances(&self, entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<(u64, u64)> {
+        let ids = lines.iter().filter_map(|line| line.hold).chain([&entry.request.id]);
+        if !ids.filter_map(|id| self.totals.get(id)).any(Returned::is_refunded) {
+            return Vec::new();
+        }
+        let original = Original::of(&entry.request);
+        let parts = original.refundable(None);
+        let of_line = |line: &EntryLine<'_>| {
+            let part = match line.hold.filter(|_| line.kind == LineKind::Hold) {
+                Some(hold) => (u8::try_from(line.step).ok()?, Refundable::Hold(hold)),
+                None => parts.iter().find(|(step, _)| usize::from(*step) == line.step)?.clone(),
+            };
+            let balance = RefundBalance::of(Some(&original), &part, |id| self.holds.get(id), |id| self.totals.get(id))?;
+            let (_, paid) = balance.paid.iter().find(|(payer, _)| *payer == *line.from)?;
+            let left = balance.split(balance.left).into_iter().find(|(payer, _)| **payer == *line.from);
+            Some((*paid, left.map_or(0, |(_, left)| left.amount.get())))
+        };
+        lines.iter().map(|line| of_line(line).unwrap_or_default()).collect()
+    }
+}
+
+impl PaymentSummary {
+    /// The summary of these lines of one request.
+    ///
+    /// # Errors
+    /// No node responds.
+    pub async fn read(visitor: &Visitor, moved: &Moved, lines: &[EntryLine<'_>]) -> Result<Self, ApiError> {
+        let progress = Progress::read(&visitor.caller.client(), &[(&moved.entry, lines)]).await?;
+        Ok(Self::new(&moved.entry, lines, &progress, &visitor.caller.token.rights))
+    }
+
+    /// The same, from reads that several requests share.
+    pub fn new(entry: &Entry, lines: &[EntryLine<'_>], progress: &Progress, rights: &Rights) -> Self {
+        let (is_committed, nothing) = (entry.outcome == Outcome::Committed, Progress::default());
+        let progress = if is_committed { progress } else { &nothing };
+        let mut principal = principal_lines(lines);
+        for line in &mut principal {
+            line.amount = progress.placed(line).map_or(line.amount, hold_amount);
+        }
+        let amounts = headline_amounts(&principal);
+        let in_main_asset = principal.iter().filter(|line| line.amount.asset == amounts[0].asset);
+        // The first of equals.
+        let main = in_main_asset.rev().max_by_key(|line| line.amount.amount);
+
+        let balances = progress.balances(entry, &principal);
+        let mut refunds = Vec::new();
+        for (mut line, (paid, left)) in principal.iter().cloned().zip(&balances) {
+            let Ok(amount) = Amount::new(paid - left) else { continue };
+            line.amount.amount = amount;
+            refunds.push(line);
+        }
+        let refunded = headline_amounts(&refunds);
+        // An open hold comes first, because it still needs action.
+        let open = principal.iter().filter_map(|line| progress.placed(line)).find(|hold| hold.is_open());
+        let state = if let Outcome::Refused(why) = entry.outcome {
+            let mut culprit = Culprit::of_transaction(entry);
+            culprit.account.take_if(|account| !rights.sees(account));
+            State::Declined.because(format!("{}. Nothing was changed.", culprit.describe(&why.to_string())))
+        } else if !refunded.is_empty() {
+            let is_all = open.is_none() && balances.iter().all(|(_, left)| *left == 0);
+            let state = if is_all { State::Refunded } else { State::PartlyRefunded };
+            state.because(format!("{} of {} was refunded.", listed(&refunded), listed(&amounts)))
+        } else if let Some(date) = entry.request.date.filter(|date| *date > when::today()) {
+            State::FutureDated.because(format!("The money has moved. Statements show it on {date}."))
+        } else {
+            let state = match (open.or_else(|| progress.placed(main?)), main.map(|line| line.kind)) {
+                (Some(hold), _) => State::of_hold(hold),
+                (None, Some(LineKind::Void)) => State::Voided,
+                (None, Some(kind)) if kind.captures() => State::Captured,
+                _ => State::Completed,
+            };
+            state.because(String::new())
+        };
+        let is_live = |line: &EntryLine<'_>| {
+            line.moved || progress.placed(line).is_some_and(|hold| hold.is_open() || hold.posted == 0)
+        };
+        Self {
+            main: main.and_then(|main| {
+                lines.iter().position(|line| line.step == main.step && line.accounts() == main.accounts())
+            }),
+            is_forced: lines.iter().any(|line| line.is_forced)
+                || rights.sees_all() && entry.request.operation.is_forced(),
+            is_redundant: is_committed && !lines.iter().any(is_live),
+            amounts,
+            refunded,
+            state,
+        }
+    }
+}
+
+/// Amounts in several currencies, in a sentence.
+pub fn listed(amounts: &[Money]) -> String {
+    Vec::from_iter(amounts.iter().copied().map(money)).join(" and ")
+}
+
+/// What a hold has captured and may still capture, or else what it released.
+fn hold_amount(hold: &Pending) -> Money {
+    let held = if hold.is_open() { hold.amount.amount.get() } else { 0 };
+    Amount::new(hold.posted + held).map_or(hold.amount, |amount| Money { amount, ..hold.amount })
+}

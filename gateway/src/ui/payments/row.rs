@@ -1,0 +1,97 @@
+//! A request as one row of a list, reduced to what a token may see of it.
+
+use std::collections::BTreeMap;
+
+use raftbank_client::ledger::{Account, Day, EntryLine, LineKind, Step};
+use raftbank_client::{ApiError, Moved, NodeClient, principal_lines};
+
+use crate::rights::Rights;
+use crate::ui::activity;
+use crate::ui::payment_summary::{PaymentSummary, Progress};
+
+/// One row.
+#[derive(Debug)]
+pub struct Row {
+    pub moved: Moved,
+    pub summary: PaymentSummary,
+    /// Whether it is about money.
+    pub is_payment: bool,
+    /// The kind of its main step.
+    pub kind: Option<LineKind>,
+    /// Its type, as pages name it.
+    pub label: &'static str,
+    /// The payer of the main line, then the other accounts that pay and are not its payee.
+    pub payers: Vec<Account>,
+    /// The payee of the main line, then the other accounts that are paid and are not its payer.
+    pub payees: Vec<Account>,
+    pub memo: String,
+    /// Its own pairs, and those that its main line inherits.
+    pub metadata: BTreeMap<String, String>,
+}
+
+impl Row {
+    /// The rows of requests that the token may see, with their present states.
+    ///
+    /// # Errors
+    /// No node responds.
+    pub async fn read(client: &NodeClient, rights: &Rights, requests: &[Moved]) -> Result<Vec<Self>, ApiError> {
+        let visible = |moved| Vec::from_iter(Moved::lines(moved).into_iter().filter(|line| rights.sees_line(line)));
+        let lines = Vec::from_iter(requests.iter().map(visible));
+        let entries = Vec::from_iter(requests.iter().zip(&lines).map(|(moved, lines)| (&moved.entry, &lines[..])));
+        let progress = Progress::read(client, &entries).await?;
+        Ok(requests.iter().zip(&lines).map(|(moved, lines)| Self::new(moved, lines, &progress, rights)).collect())
+    }
+
+    /// Its value date.
+    pub fn date(&self) -> Day {
+        self.moved.entry.request.date.unwrap_or_else(|| Day::of(self.moved.time_ms))
+    }
+
+    fn new(moved: &Moved, lines: &[EntryLine<'_>], progress: &Progress, rights: &Rights) -> Self {
+        let (request, summary) = (&moved.entry.request, PaymentSummary::new(&moved.entry, lines, progress, rights));
+        let steps = request.transaction().map_or(&[][..], |all| &all.steps);
+        let main = summary.main.map(|at| &lines[at]);
+        // A declined refund has no line, and neither has a sweep of nothing.
+        let is_visible = |(number, kind): &(usize, LineKind)| match steps.get(*number) {
+            Some(Step::Draw { from, to, .. }) => from.iter().chain([to]).any(|account| rights.sees(account)),
+            _ => *kind != LineKind::Open && rights.sees_all(),
+        };
+        let first = || request.operation.steps().map(|step| step.kind).enumerate().find(is_visible);
+        let (number, kind) = main.map(|line| (line.step, line.kind)).or_else(first).unzip();
+        let step = number.and_then(|number| steps.get(number));
+        let label = match (step, kind) {
+            (Some(Step::Draw { amount: None, .. }), _) => "Sweep",
+            (_, Some(kind)) => kind.label(),
+            // Its other steps may be another token's.
+            (_, None) if !steps.is_empty() && !rights.sees_all() => "Transaction",
+            (_, None) => activity::kind(&request.operation),
+        };
+        let (payers, payees) = main.map(|main| parties(main, &principal_lines(lines))).unwrap_or_default();
+        let memos = main.into_iter().chain(lines).map(|line| line.memo).chain(step.map(Step::memo));
+        let metadata = main.map_or_else(|| request.metadata.iter().collect(), |line| line.metadata(&request.metadata));
+        Self {
+            is_payment: kind.is_some(),
+            memo: memos.into_iter().find(|memo| !memo.is_empty()).unwrap_or_default().to_owned(),
+            metadata: metadata.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            moved: moved.clone(),
+            summary,
+            kind,
+            label,
+            payers,
+            payees,
+        }
+    }
+}
+
+fn parties(main: &EntryLine<'_>, lines: &[EntryLine<'_>]) -> (Vec<Account>, Vec<Account>) {
+    let [payers, payees] = [0, 1].map(|side| {
+        let mut accounts = vec![main.accounts()[side].clone()];
+        for account in lines.iter().map(|line| line.accounts()[side]) {
+            if !main.accounts().contains(&account) && !accounts.contains(account) {
+                accounts.push(account.clone());
+            }
+        }
+        accounts
+    });
+    (payers, payees)
+}
