@@ -99,6 +99,7 @@ impl App {
         let mut page = self.client.account_page(AccountQuery { patterns, ..query }).await?;
         // The node has filtered already, but access is this gateway's decision.
         page.rows.retain(|(name, _)| rights.sees(name));
+        page.frozen.retain(|name| rights.sees(name));
         Ok(page)
     }
 }

@@ -162,7 +162,7 @@ async fn list(
         patterns: Vec::from_iter(prefix.as_ref().map(|prefix| format!("{prefix}*"))),
         ..AccountQuery::default()
     };
-    let AccountPage { height, rows, more, sums } = match at {
+    let AccountPage { height, rows, more, sums, .. } = match at {
         None => app.accounts(query, rights).await?,
         Some(at) => accounts_at(&caller, &query, prefix.as_ref().map_or("", Account::as_str), at).await?,
     };
@@ -187,7 +187,7 @@ async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: Wh
         },
     );
     let (height, sums) = scan.await?;
-    Ok(AccountPage { height, rows, more, sums })
+    Ok(AccountPage { height, rows, more, sums, frozen: Default::default() })
 }
 
 /// Get a balance.

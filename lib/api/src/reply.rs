@@ -148,7 +148,7 @@ pub enum NodeReply {
     Searched(crate::SearchEnd),
     /// The refunded totals of payments.
     RefundTotals {
-        /// One row per id, in order, canonically encoded. `None` if nothing was refunded.
+        /// One row per id, in order, canonically encoded. `None` if nothing was refunded or drawn.
         rows: Vec<Option<Vec<u8>>>,
     },
     /// The last verification of a backup. `None` if the node knows of neither a backup nor a verification.

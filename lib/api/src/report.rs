@@ -258,7 +258,7 @@ pub struct PostingRow {
     pub amount: Option<(u64, AssetRow)>,
     /// The number of its kind of step; `None` for a request that manages the account.
     pub kind: Option<u8>,
-    /// The hold that it captures or voids, or that a step of a transaction places.
+    /// The hold that it captures, adjusts or voids, or that a step of a transaction places.
     pub hold: Option<String>,
     /// The payment that it refunds.
     pub refunds: Option<String>,
@@ -272,6 +272,8 @@ pub struct PostingRow {
     pub change: i128,
     /// The running balance.
     pub balance: i128,
+    /// Whether its step skips the checks of funds and freezes.
+    pub is_forced: bool,
 }
 
 /// A request that moved money, or one movement of a transaction.
@@ -302,6 +304,8 @@ pub struct LegRow {
     pub amount: (u64, AssetRow),
     /// Its own memo, or else the inherited one.
     pub memo: String,
+    /// Whether it skipped the checks of funds and freezes.
+    pub is_forced: bool,
 }
 
 /// An account that a journal declares.

@@ -356,6 +356,16 @@ pub enum NodeRequest {
     /// As `Search`, but captures, voids and refunds also match the metadata of their hold or payment, and the stream
     /// includes `RelatedHolds`.
     SearchLines(Box<crate::LineSearch>),
+    /// The committed transactions that adjusted a hold or captured a part of it, newest first. A stream of `Progress`
+    /// and `Movements`, then `Moved`.
+    HoldSteps {
+        /// The hold's id.
+        hold: String,
+        /// Cursor: only those before this height and index.
+        before: Option<(u64, u32)>,
+        /// Maximum number of rows, up to [`crate::HELD_ROWS_MAX`].
+        limit: u32,
+    },
 }
 
 impl Question for NodeRequest {
@@ -431,6 +441,7 @@ impl Question for NodeRequest {
             | Self::Totals { .. }
             | Self::Report(_)
             | Self::SearchLines(_)
+            | Self::HoldSteps { .. }
             | Self::Account { .. }
             | Self::WriteRemainder { .. }
             | Self::ResolveRefund { .. }

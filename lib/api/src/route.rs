@@ -96,6 +96,7 @@ pub enum IndexQuery {
     Report(Box<ReportQuery>),
     Search { search: Box<LineSearch>, with_holds: bool },
     Refunds(String),
+    HoldSteps { hold: String, before: Option<(u64, u32)>, limit: u32 },
     Movements { account: Option<String>, from: Option<When>, to: Option<When>, after: Option<(u64, u32)> },
     History { account: String, from: Option<When>, to: Option<When>, window: HistoryWindow },
 }
@@ -185,6 +186,7 @@ impl From<NodeRequest> for Routed {
             N::Search(query) => Index(I::Search { search: Box::new((*query).into()), with_holds: false }),
             N::SearchLines(search) => Index(I::Search { search, with_holds: true }),
             N::Refunds { payment } => Index(I::Refunds(payment)),
+            N::HoldSteps { hold, before, limit } => Index(I::HoldSteps { hold, before, limit }),
             N::Movements { account, from, to, after } => Index(I::Movements { account, from, to, after }),
             N::History { account, from, to, window } => Index(I::History { account, from, to, window }),
 

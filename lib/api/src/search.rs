@@ -89,13 +89,13 @@ pub struct RelatedHoldRow {
     pub index: u32,
     /// The hold's id.
     pub id: String,
-    /// The hold as it was placed, canonically encoded.
+    /// The hold, canonically encoded, as in [`crate::MovementRow::hold`].
     #[serde(with = "serde_bytes")]
     pub pending: Vec<u8>,
     /// Its memo.
     pub memo: String,
     /// The metadata of the request that placed it.
     pub metadata: Vec<(String, String)>,
-    /// If the result refunds the hold: the metadata of the request that captured it.
+    /// If the result refunds the hold, and that had a single capture: the metadata of the capture.
     pub capture_metadata: Vec<(String, String)>,
 }

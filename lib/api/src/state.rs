@@ -30,7 +30,7 @@ pub struct AccountReply {
     pub balance: BalanceReply,
     /// Whether money may not leave it.
     pub is_frozen: bool,
-    /// The metadata that it was opened with, sorted by key.
+    /// The metadata that it was opened with and its annotations, merged and sorted by key.
     pub metadata: Vec<(String, String)>,
 }
 

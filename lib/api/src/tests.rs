@@ -617,6 +617,8 @@ fn dry_runs_searches_and_refund_totals() {
     check(NodeRequest::SaltedBalanceAt { account: "a".into(), height: 7 }, variant(43).text("a").long(7));
     check(NodeRequest::Totals { prefix: "c:".into(), at: None, height_min: 7 }, variant(44).text("c:").byte(0).long(7));
     check(NodeReply::Totals { height: 7, totals: b"x".to_vec() }, variant(37).long(7).text("x"));
+    let steps = NodeRequest::HoldSteps { hold: "h".into(), before: Some((4, 5)), limit: 6 };
+    check(steps, variant(52).text("h").byte(1).long(4).short(5).short(6));
     check(NodeRequest::RefundTotals { ids: vec!["p".into()] }, variant(40).long(1).text("p"));
     check(
         NodeReply::RefundTotals { rows: vec![None, Some(b"x".to_vec())] },
@@ -764,17 +766,22 @@ fn report_replies() {
         metadata: Vec::new(),
         change: -8,
         balance: 9,
+        is_forced: true,
     };
     let golden = first_row(1).long(5).byte(6).byte(1).short(7).byte(1).text("b").byte(1).long(8).text("EUR").byte(2);
     let golden =
         golden.byte(1).byte(3).byte(1).text("h").byte(1).text("p").byte(1).text("1").text("q").text("m").long(0);
-    check(reply(ReportRows::Postings { rows: vec![posting], balance: 10 }), golden.huge(-8).huge(9).huge(10).byte(0));
+    check(
+        reply(ReportRows::Postings { rows: vec![posting], balance: 10 }),
+        golden.huge(-8).huge(9).byte(1).huge(10).byte(0),
+    );
 
-    let legs = vec![LegRow { from: "a".into(), to: "b".into(), amount: (8, asset()), memo: "m".into() }];
+    let legs =
+        vec![LegRow { from: "a".into(), to: "b".into(), amount: (8, asset()), memo: "m".into(), is_forced: true }];
     let payment =
         PaymentRow { request, hold: some("h"), held_by: "w".into(), refunds: None, metadata: Vec::new(), legs };
     let golden = first_row(2).byte(1).text("h").text("w").byte(0).long(0).long(1).text("a").text("b");
-    let golden = golden.long(8).text("EUR").byte(2).text("m").long(1).long(2).byte(0);
+    let golden = golden.long(8).text("EUR").byte(2).text("m").byte(1).long(1).long(2).byte(0);
     check(reply(ReportRows::Payments { rows: vec![payment], blocks: (1, 2) }), golden);
 
     check(reply(ReportRows::OtherRequests(Vec::new())), rows(3).long(0).byte(0));

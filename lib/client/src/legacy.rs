@@ -4,9 +4,10 @@
 //! node does not explain refusals, and nothing here tries to.
 
 use raftbank_api::{
-    AccountReply, ApiError, NodeReply, NodeRequest, RefundQuery, RefundReply, RefusalCause, UNSUPPORTED,
+    ACCOUNT_METADATA_KEY, AccountReply, ApiError, NodeReply, NodeRequest, RefundQuery, RefundReply, RefusalCause,
+    SearchQuery, UNSUPPORTED,
 };
-use raftbank_ledger::{Request, RequestId, Returned};
+use raftbank_ledger::{Account, Metadata, Request, RequestId, Returned};
 use raftbank_query::RefundFacts;
 use tokio::time::Instant;
 
@@ -22,12 +23,23 @@ impl NodeClient {
         let balance = answer!(reply, NodeReply::Balance(balance) => balance)?;
         self.wait_for_height(balance.height, begun).await?;
         let name = account(name)?;
-        let metadata = match self.account_metadata(&name).await {
-            // The chain of a 0.2.0 node has no metadata.
-            Err(error) if error.code == UNSUPPORTED => Vec::new(),
-            metadata => metadata?.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
-        };
+        let metadata = self.legacy_account_metadata(&name).await?;
+        let metadata = metadata.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
         Ok(AccountReply { balance, is_frozen: self.is_frozen(&name, true).await?, metadata })
+    }
+
+    /// The metadata of the last request that opened the account with any. Such a chain has no annotations.
+    pub(crate) async fn legacy_account_metadata(&self, account: &Account) -> Result<Metadata, ApiError> {
+        let metadata = vec![(ACCOUNT_METADATA_KEY.to_owned(), account.to_string())];
+        let query = SearchQuery { metadata, limit: 1, ..SearchQuery::default() };
+        match self.start(NodeRequest::Search(Box::new(query))).await {
+            // The chain of a 0.2.0 node has no metadata.
+            Err(error) if error.code == UNSUPPORTED => Ok(Metadata::default()),
+            responses => {
+                let mut page = Self::search_page(responses?).await?;
+                Ok(page.rows.pop().map(|row| row.entry.request.metadata).unwrap_or_default())
+            }
+        }
     }
 
     /// Stands in for `ResolveRefund`, by the rule that a current node applies.

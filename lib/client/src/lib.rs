@@ -45,7 +45,7 @@ pub use raftbank_api as api;
 pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
-    Around, Decimal, Matcher, Moved, Part, Payment, Posting, Report, Search, check_height, headline_amounts,
+    Around, Decimal, Matcher, Moved, Part, Payment, Posting, Report, Search, annotated, check_height, headline_amounts,
     matches_search, mistaken_height, principal_lines,
 };
 pub use read::account_details::AccountDetails;

@@ -15,7 +15,7 @@ use crate::progress::{OnProgress, Progress, meter};
 use crate::rows::{OpenRows, ids, metadata};
 use crate::segment::{Row, SegmentInfo};
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
-use crate::{Error, Index, Limits, View, blocks, digest, keys, merge, postings, value_dates};
+use crate::{Error, Index, Limits, View, account_metadata, blocks, digest, keys, merge, postings, value_dates};
 
 /// The writing side of an index.
 pub struct Indexer {
@@ -135,7 +135,8 @@ impl Indexer {
             _ => replay.adopt(&block.header, Arc::clone(&changes)).log,
         };
         // Before the memtable is locked, because this reads it and may read the disk.
-        let (metadata, chunks) = (metadata::rows(&view, block)?, blocks::compress(block));
+        let (mut metadata, chunks) = (metadata::rows(&view, block)?, blocks::compress(block));
+        metadata.extend(account_metadata::rows(&view, block)?);
         // A metadata pair of a few bytes becomes two rows, and a capture inherits rows.
         let metadata_bytes = metadata.iter().map(|(_, value)| 128 + value.len()).sum::<usize>();
         self.bytes += (block.prefix.len() + block.body.len() + metadata_bytes) as u64;

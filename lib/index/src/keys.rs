@@ -2,6 +2,7 @@
 //!
 //! | key | value |
 //! | --- | --- |
+//! | `a` account, position | the account's metadata from that request on; see [`crate::account_metadata`] |
 //! | `b` position | LZ4 of a block's header and the 64 entries from that position on |
 //! | `c` account, position | what value dates shift between days: (height, day, change) each |
 //! | `d` account, day, position | the requests with that value date that were booked on another day. No account: all that committed |
@@ -11,8 +12,9 @@
 //! | `l` height | the last day of the closed period after that block, or 0 |
 //! | `m` hash, position | usually nothing: the request may have or inherit this metadata pair, or this value under any key; see [`crate::rows::metadata`] |
 //! | `n` level, index | a node of the log tree, from level 4 up |
+//! | `o` id, position | the request adjusted or partly captured this hold: the hold after that block |
 //! | `p` account, position | the account's postings from that position on; see [`crate::postings`] |
-//! | `r` id, height | the payment's refund total as of that height; in a blinded block, after 0xff and the block's seed |
+//! | `r` id, height | 0, or 1 and the seed of a blinded block; then the payment's refund total and draws as of that height |
 //! | `s` height | nothing: the block holds a signed voter change |
 //! | `t` height | the caller's note on the block |
 //! | `u` id, position | nothing: a refund of the payment |
@@ -22,6 +24,7 @@
 use raftbank_ledger::{Returned, Seed};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+pub const ACCOUNT_METADATA: u8 = b'a';
 pub const BLOCK: u8 = b'b';
 pub const CORRECTIONS: u8 = b'c';
 pub const DATED: u8 = b'd';
@@ -31,6 +34,7 @@ pub const IDS: u8 = b'i';
 pub const CLOSED: u8 = b'l';
 pub const METADATA: u8 = b'm';
 pub const NODE: u8 = b'n';
+pub const HOLD_STEP: u8 = b'o';
 pub const POSTINGS: u8 = b'p';
 pub const REFUNDED: u8 = b'r';
 pub const SIGNED: u8 = b's';
@@ -64,7 +68,10 @@ pub fn suffix(key: &[u8]) -> u64 {
 
 /// The part of a key that [`named`] made, for the kinds that a segment's filter knows.
 pub fn subject(key: &[u8]) -> Option<&[u8]> {
-    let is_filtered = matches!(*key.first()?, CORRECTIONS | DATED | HOLD | METADATA | POSTINGS | REFUNDED | REFUND);
+    let is_filtered = matches!(
+        *key.first()?,
+        ACCOUNT_METADATA | CORRECTIONS | DATED | HOLD | HOLD_STEP | METADATA | POSTINGS | REFUNDED | REFUND
+    );
     let end = key.iter().position(|byte| *byte == 0).filter(|_| is_filtered)?;
     Some(&key[..=end])
 }
@@ -89,19 +96,20 @@ pub fn bucket(number: usize) -> [u8; 3] {
     [IDS, (number >> 8) as u8, number as u8]
 }
 
-/// No total begins with this byte, because amounts are below 2^63.
-const SEEDED: u8 = 0xff;
-
 /// The row of a refund total that a block with this seed wrote.
 pub fn refund_row(total: &Returned, seed: Option<Seed>) -> Vec<u8> {
-    seed.into_iter().flat_map(|seed| [SEEDED].into_iter().chain(seed.0)).chain(total.encode()).collect()
+    [u8::from(seed.is_some())]
+        .into_iter()
+        .chain(seed.into_iter().flat_map(|seed| seed.0))
+        .chain(total.encode())
+        .collect()
 }
 
 /// Reads a [`refund_row`].
 pub fn refund_in(row: &[u8]) -> Option<(Returned, Option<Seed>)> {
-    let (seed, total) = match row.strip_prefix(&[SEEDED]) {
-        Some(rest) => rest.split_first_chunk().map(|(seed, total)| (Some(Seed(*seed)), total))?,
-        None => (None, row),
+    let (seed, total) = match row.split_first()? {
+        (0, total) => (None, total),
+        (_, rest) => rest.split_first_chunk().map(|(seed, total)| (Some(Seed(*seed)), total))?,
     };
     Some((Returned::decode(total).ok()?, seed))
 }

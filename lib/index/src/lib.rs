@@ -9,12 +9,14 @@
 #[macro_use]
 extern crate raftbank_planted;
 
+mod account_metadata;
 mod audit;
 mod blocks;
 mod chunk;
 mod digest;
 mod error;
 mod group_filter;
+mod hold_steps;
 mod ids;
 mod indexer;
 mod keys;

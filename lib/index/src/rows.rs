@@ -4,16 +4,19 @@ pub mod ids;
 pub mod metadata;
 mod writers;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{
-    Changes, Day, Entry, MemberChange, Operation, Outcome, Outline, PendingStatus, Refusal, Replay, Verb,
+    Account, Changes, Day, Entry, MemberChange, Operation, Outcome, Outline, PendingStatus, Refusal, Replay, Verb,
 };
-use raftbank_query::{Mention, Position};
+use raftbank_query::{Mention, Position, lineless_steps, opened_accounts};
 
 use self::writers::Writers;
 use crate::memtable::Memtable;
-use crate::{keys, mention, value_dates};
+use crate::{hold_steps, keys, mention, value_dates};
+
+/// A row that is ready for the memtable.
+pub type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// The rows of the current memtable that later blocks append to.
 pub struct OpenRows {
@@ -39,6 +42,7 @@ impl OpenRows {
         self.write_postings(memtable, block, changes, replay);
         for (index, entry) in block.decoded.iter().filter(|(_, entry)| entry.outcome == Outcome::Committed) {
             write_refunds(memtable, entry, Position::new(height, *index));
+            hold_steps::write(memtable, entry, Position::new(height, *index), replay.state().pendings());
             if matches!(entry.request.operation, Operation::Member(MemberChange::Signed { .. })) {
                 memtable.insert(keys::with(&[keys::SIGNED], height), Vec::new());
             }
@@ -62,13 +66,19 @@ impl OpenRows {
             }
             let own = &lines[next..][..lines[next..].iter().take_while(|line| line.entry == index).count()];
             next += own.len();
-            let sets_terms = matches!(entry.verb, Verb::Open | Verb::Overdraft | Verb::Close);
+            let transaction = (entry.verb == Verb::Transaction).then(|| decoded_operation(block, index));
+            let sets_terms = matches!(entry.verb, Verb::Open | Verb::Overdraft | Verb::Close)
+                || transaction.is_some_and(|operation| opened_accounts(operation).next().is_some());
+            let repeats = transaction.filter(|_| entry.outcome != Outcome::Committed).map(repeated_lines);
             let is_period_closed = entry.outcome == Outcome::Refused(Refusal::PeriodClosed);
             mention::of_lines(
                 own,
                 Mention { date, is_period_closed, ..Mention::bare(position, day) },
                 |slot, mention| {
                     let account = || replay.named(changes, slot);
+                    let repeated = repeats.as_ref().and_then(|repeats| repeats.get(account().name));
+                    let corrected = repeated.map(|count| Mention { lines: mention.lines - count, ..*mention });
+                    let mention = corrected.as_ref().unwrap_or(mention);
                     if let Some(date) = date {
                         self.dates.push(memtable, Some(account().name), date, mention);
                     }
@@ -79,6 +89,21 @@ impl OpenRows {
             );
         }
     }
+}
+
+/// The operation of an entry that is not plain.
+fn decoded_operation<'a>(block: &'a Outline<'_>, index: u32) -> &'a Operation {
+    let at = block.decoded.binary_search_by_key(&index, |(index, _)| *index).expect("the entry was decoded");
+    &block.decoded[at].1.request.operation
+}
+
+/// How many of each account's booked lines its history leaves out. A refused draw names its last source and its payee
+/// twice: in its line, and as managed accounts.
+fn repeated_lines(operation: &Operation) -> BTreeMap<&Account, u32> {
+    let mut counts = BTreeMap::new();
+    operation.managed_accounts().for_each(|account| *counts.entry(account).or_insert(0) += 1);
+    lineless_steps(operation).for_each(|(.., account)| _ = counts.entry(account).and_modify(|count| *count -= 1));
+    counts
 }
 
 /// Lists a committed entry under each payment and hold that it refunds.

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use raftbank_ledger::{
-    Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Pending, RequestId, Returned, State,
+    Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
 use raftbank_query::{Error as QueryError, Mentions, Position, Source};
 
@@ -117,6 +117,18 @@ impl Source for View {
 
     fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, QueryError> {
         Ok(self.refund_total(payment, heights)?)
+    }
+
+    fn changed_hold(&self, hold: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, QueryError> {
+        Ok(self.changed_hold(hold, heights)?)
+    }
+
+    fn hold_steps(&self, hold: &RequestId, before: Position, limit: usize) -> Result<Vec<Position>, QueryError> {
+        Ok(self.hold_steps(hold, before, limit)?)
+    }
+
+    fn account_metadata(&self, account: &Account, height: u64) -> Result<Metadata, QueryError> {
+        Ok(self.account_metadata(account, height)?)
     }
 
     fn closed_through(&self, height: u64) -> Result<Option<Day>, QueryError> {

@@ -38,7 +38,7 @@ use raftbank_api::route::IndexQuery;
 use raftbank_api::{FailKind, NodeReply};
 use raftbank_ledger::{Account, RequestId};
 
-pub use self::account_metadata::account_metadata;
+pub use self::account_metadata::{ACCOUNT_PAIRS_MAX, annotated, opened_accounts};
 pub use self::balances::{accounts_at, totals_at};
 pub use self::decimal::Decimal;
 pub use self::error::Error;
@@ -48,7 +48,7 @@ pub use self::matching::{Matcher, indexed_pairs, line_has_metadata, matches_sear
 pub use self::mistaken::{check_height, mistaken_height};
 pub use self::payment::{Part, Payment, Search, payments_of};
 pub use self::position::Position;
-pub use self::posting::{Posting, Report, add_up, post};
+pub use self::posting::{Posting, Report, add_up, lineless_steps, post};
 pub use self::proofs::{balance_proof, state_at};
 pub use self::refund::{RefundFacts, resolve_refund};
 pub use self::refusals::{explain, recorded_cause};
@@ -79,10 +79,9 @@ pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Res
         IndexQuery::ResolveRefund(query) => resolve_refund(source, query),
         IndexQuery::Report(query) => report::page(source, query, sink),
         IndexQuery::Search { search, with_holds } => search::search(source, search, *with_holds, sink),
-        IndexQuery::Refunds(payment) => {
-            let payment = RequestId::parse(payment)
-                .map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()))?;
-            movements::refunds(source, &payment, sink)
+        IndexQuery::Refunds(payment) => movements::refunds(source, &parse_id(payment)?, sink),
+        IndexQuery::HoldSteps { hold, before, limit } => {
+            movements::hold_steps(source, &parse_id(hold)?, *before, *limit, sink)
         }
         IndexQuery::Movements { account, from, to, after } => {
             let account = account.as_deref().map(Account::parse).transpose()?;
@@ -92,4 +91,8 @@ pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Res
             movements::history(source, &Account::parse(account)?, Span { from: *from, to: *to }, *window, sink)
         }
     }
+}
+
+fn parse_id(text: &str) -> Result<RequestId, Error> {
+    RequestId::parse(text).map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()))
 }

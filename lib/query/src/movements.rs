@@ -1,9 +1,9 @@
-//! Streams of raw entries: the responses to `Movements`, `History` and `Refunds`, which released clients turn into reports.
+//! Streams of raw entries: the responses to `Movements`, `History`, `Refunds` and `HoldSteps`.
 
 mod history;
 mod rows;
 
-use raftbank_api::{MovedReply, NodeReply};
+use raftbank_api::{HELD_ROWS_MAX, MovedReply, NodeReply};
 use raftbank_ledger::{Account, Outcome, RequestId};
 
 pub use self::history::history;
@@ -72,6 +72,26 @@ fn around(source: &impl Source, account: Option<&Account>, bounds: Bounds) -> Re
 pub fn refunds(source: &impl Source, payment: &RequestId, sink: &impl Sink) -> Result<NodeReply, Error> {
     let mut rows = Rows::new(source, sink);
     source.refunds(payment, &mut |position| rows.push_at(position))?;
-    rows.flush()?;
-    Ok(NodeReply::Moved(MovedReply { from: 0, to: source.head(), before: 0, after: 0, state: None }))
+    rows.flush().map(|()| whole_chain(source))
+}
+
+/// Streams the newest adjustments and partial captures of a hold before a height and index.
+pub fn hold_steps(
+    source: &impl Source,
+    hold: &RequestId,
+    before: Option<(u64, u32)>,
+    limit: u32,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
+    let end = Position::new(source.head() + 1, 0);
+    let before = before.map_or(end, |(height, index)| Position::new(height, index).min(end));
+    let mut rows = Rows::new(source, sink);
+    for position in source.hold_steps(hold, before, HELD_ROWS_MAX.min(limit as usize))? {
+        rows.push_at(position)?;
+    }
+    rows.flush().map(|()| whole_chain(source))
+}
+
+fn whole_chain(source: &impl Source) -> NodeReply {
+    NodeReply::Moved(MovedReply { from: 0, to: source.head(), before: 0, after: 0, state: None })
 }

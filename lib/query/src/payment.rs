@@ -45,6 +45,11 @@ impl Payment {
         })
     }
 
+    /// Whether any of its legs is forced.
+    pub fn is_forced(&self) -> bool {
+        self.parts.iter().any(|part| part.is_forced)
+    }
+
     /// The id of the hold that it captures, or an empty string.
     pub fn holds(&self) -> &str {
         self.pending.as_ref().map_or("", RequestId::as_str)
@@ -64,11 +69,12 @@ pub(crate) fn payments_where(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -
             return;
         }
         let [from, to] = line.accounts().map(Account::clone);
-        let part = Part { from, to, amount: line.amount, memo: line.memo.to_owned() };
+        let part = Part { from, to, amount: line.amount, memo: line.memo.to_owned(), is_forced: line.is_forced };
         if let Some(payment) = payments.last_mut().filter(|_| request.transaction().is_none()) {
             return payment.parts.push(part);
         }
-        let held_by = line.ended_hold().and_then(|id| moved.related_hold(id)?.pending.not_by.as_ref());
+        let captured = line.hold.filter(|_| line.kind.captures());
+        let held_by = captured.and_then(|id| moved.related_hold(id)?.pending.not_by.as_ref());
         payments.push(Payment {
             date: moved.date(),
             height: moved.height,
@@ -76,7 +82,7 @@ pub(crate) fn payments_where(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -
             id: request.id.clone(),
             verb: request.verb(),
             by: moved.author(),
-            pending: line.ended_hold().cloned(),
+            pending: captured.cloned(),
             held_by: held_by.map(ToString::to_string).unwrap_or_default(),
             reverses: line.refunds.cloned(),
             metadata: moved.metadata_of(&line),
@@ -98,6 +104,8 @@ pub struct Part {
     pub amount: Money,
     /// The memo.
     pub memo: String,
+    /// Whether it skipped the checks of funds and freezes.
+    pub is_forced: bool,
 }
 
 /// The criteria of a payment search. Every criterion that is set must match.

@@ -1,6 +1,8 @@
 //! The lines of an account's history or statement.
 
-use raftbank_ledger::{Account, Asset, Balance, Day, EntryLine, LineKind, Metadata, Money, Outcome, RequestId};
+use raftbank_ledger::{
+    Account, Asset, Balance, Day, EntryLine, LineKind, Metadata, Money, Operation, Outcome, RequestId, Step,
+};
 
 use crate::Moved;
 
@@ -24,11 +26,12 @@ pub struct Posting {
     pub by: String,
     /// The request's verb.
     pub verb: &'static str,
-    /// The kind of step; `None` for a request that opens, closes, freezes or otherwise manages the account.
+    /// The kind of step; `None` for a request that opens, closes, freezes or otherwise manages the account. A step that
+    /// opens the account, or a draw that moved nothing, has a kind but no amount.
     pub kind: Option<LineKind>,
     /// The request's outcome.
     pub outcome: Outcome,
-    /// The hold that it captures or voids, or that a step of a transaction places.
+    /// The hold that it captures, adjusts or voids, or that a step of a transaction places.
     pub pending: Option<RequestId>,
     /// The amount that it moved, reserved or released, or that a refused request asked for.
     pub amount: Option<Money>,
@@ -36,7 +39,8 @@ pub struct Posting {
     pub holds: Option<Money>,
     /// The payment that this refunds.
     pub reverses: Option<RequestId>,
-    /// The amount refunded so far, and the id of the latest refund.
+    /// The amount refunded so far, and the id of the latest refund. One of several captures counts as refunded as far as
+    /// the refunds of its hold leave nothing for it.
     pub returned: Option<(String, String)>,
     /// The counterparty, if any.
     pub counterpart: Option<Account>,
@@ -48,6 +52,8 @@ pub struct Posting {
     pub change: Balance,
     /// The running balance.
     pub balance: Balance,
+    /// Whether its step skips the checks of funds and freezes.
+    pub is_forced: bool,
 }
 
 /// An account statement for a range.
@@ -137,11 +143,22 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         metadata,
         change: 0,
         balance: 0,
+        is_forced: false,
     };
     if request.operation.managed_account() == Some(account) {
         each(blank(request.metadata.clone()));
     }
+    let mut lineless = lineless_steps(&request.operation).filter(|(.., named)| *named == account).peekable();
+    let of_step = |(number, step, _): (usize, &Step, &Account)| Posting {
+        leg: Some(number),
+        kind: Some(step.summary().kind),
+        memo: step.memo().to_owned(),
+        ..blank(request.metadata.clone())
+    };
     let post_line = |line: EntryLine<'_>| {
+        while let Some(step) = lineless.next_if(|(number, ..)| *number < line.step) {
+            each(of_step(step));
+        }
         let (pays, receives) = (*line.from == *account, *line.to == *account);
         if !pays && !receives {
             return;
@@ -162,8 +179,29 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
             counterpart: Some(if pays { Account::clone(&line.to) } else { Account::clone(&line.from) }),
             memo: line.memo.to_owned(),
             change: direction * Balance::from(line.amount),
+            is_forced: line.is_forced,
             ..blank(moved.metadata_of(&line))
         });
     };
     entry.for_each_line(|id| moved.related_hold(id), post_line);
+    lineless.map(of_step).for_each(each);
+}
+
+/// The steps of a recorded transaction that name an account in no line, with their numbers and that account: opens, and
+/// draws that moved nothing.
+pub fn lineless_steps(operation: &Operation) -> impl Iterator<Item = (usize, &Step, &Account)> {
+    let transaction = if let Operation::Transaction(transaction) = operation { Some(transaction) } else { None };
+    transaction.into_iter().flat_map(|transaction| {
+        transaction.steps.iter().enumerate().flat_map(move |(number, step)| {
+            let (many, one) = match step {
+                Step::Open { account, .. } => (&[][..], Some(account)),
+                _ if !transaction.effects_of(number).is_empty() => (&[][..], None),
+                Step::Draw { from, to, amount: None, .. } => (&from[..], Some(to)),
+                // It was refused, and has a line from its last source.
+                Step::Draw { from, .. } => (&from[..from.len() - 1], None),
+                _ => (&[][..], None),
+            };
+            many.iter().chain(one).map(move |account| (number, step, account))
+        })
+    })
 }

@@ -11,7 +11,7 @@ use raftbank_ledger::{
     Returned, Step, Transaction,
 };
 
-use crate::{Error, Source};
+use crate::{Error, Source, parse_id};
 
 /// The part of the ledger that a refund depends on, read at one height.
 #[derive(Clone, Debug)]
@@ -49,8 +49,7 @@ impl RefundFacts {
     /// The holds whose captures would be refunded.
     pub fn hold_ids(&self, step: Option<u8>) -> Vec<RequestId> {
         let transaction = self.transaction(step);
-        let hold = |(_, part)| if let Refundable::Hold(id) = part { Some(id.clone()) } else { None };
-        transaction.refunded(&self.payment, step).into_iter().filter_map(hold).collect()
+        transaction.refunded(&self.payment, step).iter().filter_map(|(_, part)| part.hold().cloned()).collect()
     }
 
     /// Builds the refund.
@@ -73,12 +72,16 @@ impl RefundFacts {
         self.check_committed(entry)?;
         let original = Original::of(&entry.request);
         let hold = self.holds.get(&original.id);
+        // A retry takes the form of its first attempt, whatever has happened since.
+        let was_transaction = self.recorded.as_ref().map(|first| first.request.transaction().is_some());
+        // The single verb cannot tell captures apart, and an open hold may get more of them.
+        if hold.is_some_and(|hold| hold.partial > 0) && was_transaction != Some(false) {
+            return Ok(None);
+        }
         let remainder = original.remainder(hold, self.refunded.as_ref());
         let amount = match (&original.operation, original.paid(hold)) {
             (_, Some(paid)) => Some(self.amount(&original.id, paid, remainder)?),
             (Operation::Linked { .. }, _) => {
-                // A retry takes the form of its first attempt, whatever was refunded since.
-                let was_transaction = self.recorded.as_ref().map(|first| first.request.transaction().is_some());
                 if was_transaction.unwrap_or(remainder == Some(Remainder::Legs)) {
                     return Ok(None);
                 }
@@ -121,7 +124,11 @@ impl RefundFacts {
     fn as_step(&self, step: Option<u8>) -> Result<Operation, ApiError> {
         self.check_committed(&self.entry)?;
         let transaction = self.transaction(step);
-        if transaction.refunded(&self.payment, step).is_empty() {
+        let is_empty_draw = |(number, part): &(u8, Refundable<'_>)| {
+            matches!(part, Refundable::Drawn { .. })
+                && self.entry.request.transaction().is_some_and(|paid| paid.effects_of((*number).into()).is_empty())
+        };
+        if transaction.refunded(&self.payment, step).iter().all(is_empty_draw) {
             return Err(self.not_reversible(&match step {
                 Some(step) => format!("it has no step or leg {step} that can be refunded; they count from 0"),
                 None => "it moved no money, or only refunded some, which cannot be refunded again".to_owned(),
@@ -156,27 +163,24 @@ impl RefundFacts {
 /// `unknown_request`, and those of [`RefundFacts::resolve`].
 pub fn resolve_refund(source: &impl Source, query: &RefundQuery) -> Result<NodeReply, Error> {
     let head = source.head();
-    let parse = |id| RequestId::parse(id).map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()));
     let find = |id: &RequestId| {
         source.find(id)?.ok_or_else(|| {
             let message = format!("request id {id} was not found in the chain up to block {head}");
             Error::failed(FailKind::Refused, "unknown_request", message)
         })
     };
-    let payment = parse(&query.payment)?;
+    let payment = parse_id(&query.payment)?;
     let (.., entry) = find(&payment)?;
     let mut facts = RefundFacts::new(payment, entry);
     facts.hold_entry = facts.captured_hold().map(&find).transpose()?.map(|(.., entry)| entry);
     if let Some(id) = &query.id {
-        facts.recorded = source.find(&parse(id)?)?.map(|(.., entry)| entry);
+        facts.recorded = source.find(&parse_id(id)?)?.map(|(.., entry)| entry);
     }
-    let (hold_ids, quoted) = (facts.hold_ids(query.step), facts.single_verb_payment().request.id.clone());
-    let archived = source.fetch(hold_ids.iter().chain([&quoted]).cloned().collect(), head)?.found;
-    facts.refunded = archived.get(&quoted).and_then(|payment| payment.refund.clone());
-    for id in hold_ids {
-        // The index has a row only for a finished hold. An open one is still as it was placed.
-        let hold = match archived.get(&id).and_then(|hold| hold.hold.clone()) {
-            Some(finished) => Some(finished),
+    facts.refunded = source.refund_total(&facts.single_verb_payment().request.id, 0..=head)?;
+    for id in facts.hold_ids(query.step) {
+        // A hold without a row is still as it was placed.
+        let hold = match source.changed_hold(&id, 0..=head)? {
+            Some(changed) => Some(changed),
             None => {
                 let (_, time_ms, placing) = find(&id)?;
                 RelatedHold::placed_by(&placing, &id, time_ms).map(|hold| hold.pending)

@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::{BalanceAfter, RefusalCause};
-use raftbank_ledger::{Account, AccountState, Blame, Block, Entry, EntryLine, Operation, Outcome};
+use raftbank_ledger::{Account, AccountState, Asset, Blame, Block, Entry, EntryLine, Operation, Outcome};
 
 use crate::balances::booked;
 use crate::blocks::decoded;
 use crate::sink::step;
-use crate::{Error, Position, Sink, Source, related_holds};
+use crate::{Error, Position, Sink, Source, opened_accounts, related_holds};
 
 /// Returns the cause of the entry at each position. `may_replay` is asked before a past state is rebuilt, which is
 /// expensive; what it returns is held meanwhile. If it declines, the refusals that need it stay unexplained.
@@ -89,19 +89,21 @@ pub fn cause(Blame { leg, account, funds }: &Blame) -> RefusalCause {
     RefusalCause { leg: *leg, step: None, account: Some(account.to_string()), funds }
 }
 
-/// The accounts that a block opens or closes, by name and index. The index has their terms only between blocks.
-struct TermChanges<'a>(BTreeMap<(&'a Account, u32), &'a Operation>);
+/// The accounts that a block opens, with their asset, or closes, by name and index. The index has their terms only
+/// between blocks.
+struct TermChanges<'a>(BTreeMap<(&'a Account, u32), Option<Asset>>);
 
 impl<'a> TermChanges<'a> {
     fn of(block: &'a Block) -> Self {
-        let committed = (0..).zip(&block.entries).filter(|(_, entry)| entry.outcome == Outcome::Committed);
-        let change = |(index, entry): (u32, &'a Entry)| match &entry.request.operation {
-            operation @ (Operation::Open { account, .. } | Operation::Close { account }) => {
-                Some(((account, index), operation))
+        let mut changes = BTreeMap::new();
+        for (index, entry) in (0..).zip(&block.entries).filter(|(_, entry)| entry.outcome == Outcome::Committed) {
+            let operation = &entry.request.operation;
+            changes.extend(opened_accounts(operation).map(|(account, asset)| ((account, index), Some(asset))));
+            if let Operation::Close { account } = operation {
+                changes.insert((account, index), None);
             }
-            _ => None,
-        };
-        Self(committed.filter_map(change).collect())
+        }
+        Self(changes)
     }
 }
 
@@ -114,7 +116,7 @@ fn payer<'a>(
 ) -> Result<Option<AccountState>, Error> {
     let (payer, asset) = (&*line.from, line.amount.asset);
     Ok(match changes.0.range((payer, 0)..(payer, at.index())).next_back() {
-        Some((_, Operation::Open { asset, .. })) => Some(AccountState::new(*asset, 0)),
+        Some((_, Some(asset))) => Some(AccountState::new(*asset, 0)),
         // Closure is checked before the asset.
         Some(_) => Some(AccountState::new(asset, 0).closed()),
         None => booked(source, payer, at.height())?,

@@ -2,30 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_ledger::{Entry, LineKind, Metadata, RelatedHold, RequestId};
+use raftbank_ledger::{Entry, LineKind, Metadata, Outcome, RelatedHold, RequestId};
 
 use crate::{Error, Position, Source};
 
 /// With a hold's id, the pair under which [`Source::with_metadata`] lists the committed requests with metadata that placed
-/// or captured it. No real key contains a colon.
+/// it or made its final capture. No real key contains a colon.
 pub const HOLD_METADATA_KEY: &str = ":hold";
 
-/// Returns the holds that an entry captures, voids or refunds, as they were known at its position.
+/// Returns the holds that an entry captures, adjusts, voids or refunds, as they were placed. The hold of a committed
+/// single post or void has the amount that was held when it ended, because the entry does not record that.
 ///
 /// # Errors
 /// See [`Error`].
 pub fn related_holds(source: &impl Source, entry: &Entry, at: Position) -> Result<Vec<RelatedHold>, Error> {
-    let mut holds = Vec::new();
-    // The steps of a transaction often refer to the holds of one earlier transaction.
-    let mut placing: Option<(Position, u64, Entry)> = None;
-    for id in entry.related_holds() {
-        if !placing.as_ref().is_some_and(|(.., entry)| entry.ids().any(|placed| placed == id)) {
-            placing = source.find(id)?;
-        }
-        // A transaction can end its own hold.
-        let found = placing.as_ref().filter(|(position, ..)| *position <= at);
-        holds.extend(found.and_then(|(_, time_ms, placing)| RelatedHold::placed_by(placing, id, *time_ms)));
-    }
+    let mut holds = find_holds(source, entry, entry.related_holds(), at)?;
     let refunded = if holds.is_empty() { BTreeSet::new() } else { entry.refunded_holds() };
     for hold in holds.iter_mut().filter(|hold| refunded.contains(&hold.id)) {
         hold.capture_metadata = capture_metadata(source, &hold.id, at)?;
@@ -33,15 +24,52 @@ pub fn related_holds(source: &impl Source, entry: &Entry, at: Position) -> Resul
     Ok(holds)
 }
 
-/// The metadata of the request that captured a hold, at or before a position.
+/// The hold that an entry captures or voids, as in [`related_holds`]. For a transaction, the first such hold.
+pub(crate) fn ended_hold(source: &impl Source, entry: &Entry, at: Position) -> Result<Option<RelatedHold>, Error> {
+    Ok(find_holds(source, entry, entry.request.operation.ended_hold(), at)?.pop())
+}
+
+fn find_holds<'a>(
+    source: &impl Source,
+    entry: &Entry,
+    ids: impl IntoIterator<Item = &'a RequestId>,
+    at: Position,
+) -> Result<Vec<RelatedHold>, Error> {
+    let mut holds = Vec::new();
+    // The steps of a transaction often refer to the holds of one earlier transaction.
+    let mut placing: Option<(Position, u64, Entry)> = None;
+    for id in ids {
+        if !placing.as_ref().is_some_and(|(.., entry)| entry.ids().any(|placed| placed == id)) {
+            placing = source.find(id)?;
+        }
+        // A transaction can end its own hold.
+        let found = placing.as_ref().filter(|(position, ..)| *position <= at);
+        holds.extend(found.and_then(|(_, time_ms, placing)| RelatedHold::placed_by(placing, id, *time_ms)));
+    }
+    if let [hold] = &mut holds[..]
+        && entry.outcome == Outcome::Committed
+        && entry.request.operation.ended_hold_of_single_verb().is_some()
+    {
+        let missing =
+            || Error::Corrupt(format!("the index lacks the end of hold {} in block {}", hold.id, at.height()));
+        let finished = source.changed_hold(&hold.id, at.height()..=at.height())?.ok_or_else(missing)?;
+        hold.pending.amount = finished.amount;
+    }
+    Ok(holds)
+}
+
+/// The metadata of the request that captured a hold, at or before a position. Empty if there were several captures: a
+/// refund of one of them quotes it, and a refund of the hold belongs to none.
 fn capture_metadata(source: &impl Source, hold: &RequestId, at: Position) -> Result<Metadata, Error> {
-    let mut metadata = Metadata::default();
+    let mut capture = None;
     source.with_metadata(HOLD_METADATA_KEY, hold.as_str(), Position(0)..=at, &mut |position| {
         let request = source.entry(position)?.1.request;
         if request.operation.steps().any(|step| step.kind == LineKind::Capture && step.related == Some(hold)) {
-            metadata = request.metadata;
+            capture = Some((position.height(), request.metadata));
         }
-        Ok(metadata.is_empty())
+        Ok(capture.is_none())
     })?;
-    Ok(metadata)
+    let Some((height, metadata)) = capture else { return Ok(Metadata::default()) };
+    let is_only_capture = source.changed_hold(hold, height..=height)?.is_some_and(|finished| finished.partial == 0);
+    Ok(if is_only_capture { metadata } else { Metadata::default() })
 }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use raftbank_ledger::{
-    Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Pending, RequestId, Returned, State,
+    Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
 
 use crate::{Error, Position};
@@ -107,6 +107,17 @@ pub trait Source {
 
     /// A payment's or hold's refund total after the last of `heights`. The first is no later than the payment.
     fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error>;
+
+    /// A hold after the last of `heights`, if one of those blocks ended, adjusted or partly captured it. Otherwise `None`,
+    /// or the hold after an earlier change.
+    fn changed_hold(&self, hold: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, Error>;
+
+    /// The newest `limit` committed requests before a position that adjusted or partly captured a hold, newest first.
+    fn hold_steps(&self, hold: &RequestId, before: Position, limit: usize) -> Result<Vec<Position>, Error>;
+
+    /// An account's metadata after a block: see [`annotated`](crate::annotated). Reopening the account with metadata
+    /// replaces all of it.
+    fn account_metadata(&self, account: &Account, height: u64) -> Result<Metadata, Error>;
 
     /// The last day of the closed period after a block.
     fn closed_through(&self, height: u64) -> Result<Option<Day>, Error>;

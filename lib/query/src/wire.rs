@@ -83,6 +83,7 @@ impl From<Posting> for PostingRow {
             metadata: pairs(&posting.metadata),
             change: posting.change,
             balance: posting.balance,
+            is_forced: posting.is_forced,
         }
     }
 }
@@ -114,6 +115,7 @@ impl TryFrom<PostingRow> for Posting {
             metadata: Metadata::merged(row.metadata),
             change: row.change,
             balance: row.balance,
+            is_forced: row.is_forced,
         })
     }
 }
@@ -121,11 +123,12 @@ impl TryFrom<PostingRow> for Posting {
 impl From<Payment> for PaymentRow {
     fn from(payment: Payment) -> Self {
         let Payment { date, height, index, id, verb, by, pending, held_by, reverses, metadata, parts } = payment;
-        let leg = |Part { from, to, amount, memo }| LegRow {
+        let leg = |Part { from, to, amount, memo, is_forced }| LegRow {
             from: from.into(),
             to: to.into(),
             amount: money_row(amount),
             memo,
+            is_forced,
         };
         Self {
             request: RequestColumns { height, index, day: date.number(), id: id.into(), verb: verb_byte(verb), by },
@@ -144,8 +147,8 @@ impl TryFrom<PaymentRow> for Payment {
     fn try_from(
         PaymentRow { request, hold, held_by, refunds, metadata, legs }: PaymentRow,
     ) -> Result<Self, DecodeError> {
-        let part = |LegRow { from, to, amount, memo }| {
-            Ok(Part { from: account(&from)?, to: account(&to)?, amount: money(&amount)?, memo })
+        let part = |LegRow { from, to, amount, memo, is_forced }| {
+            Ok(Part { from: account(&from)?, to: account(&to)?, amount: money(&amount)?, memo, is_forced })
         };
         Ok(Self {
             date: day(request.day)?,

@@ -1,10 +1,10 @@
 //! Authorization on the Unix socket, and the author that a request is recorded with.
 //!
 //! Any user who can open the socket may read and write. Root and the node's own user may do everything. A gateway acts
-//! for its token holders, so it may name the author, and send the verbs that its roles guard.
+//! for its token holders, so it may name the author, and send the verbs and steps that its roles guard.
 
 use raftbank_api::NodeRequest;
-use raftbank_ledger::{Author, Privilege, Verb};
+use raftbank_ledger::{Author, Privilege, Request, Verb};
 
 /// The permissions of this machine's users.
 pub struct Rights {
@@ -54,16 +54,20 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => admin("change the membership"),
         NodeRequest::Lead { .. } => admin("transfer leadership"),
         NodeRequest::Finalize { .. } => admin("finalize an upgrade"),
-        // The node refuses an unknown verb.
+        // The node refuses a request that it cannot decode.
         NodeRequest::Write { request, .. }
         | NodeRequest::WriteWithBalances { request, .. }
         | NodeRequest::WriteRemainder { request, .. }
         | NodeRequest::DryRun { request, .. }
         | NodeRequest::ExplainedDryRun { request, .. } => {
-            let verb = Verb::of(request).filter(|verb| verb.privilege() != Privilege::User)?;
-            Some((verb.privilege(), format!("send `{}` requests", verb.name())))
+            let privilege = Request::privilege_of(request).filter(|privilege| *privilege != Privilege::User)?;
+            let what = match Verb::of(request)? {
+                Verb::Transaction => "force a transfer or refund".to_owned(),
+                verb => format!("send `{}` requests", verb.name()),
+            };
+            Some((privilege, what))
         }
-        // The node refuses a batch with a privileged verb, whoever sends it.
+        // The node refuses a batch with a privileged verb or a transaction, whoever sends it.
         NodeRequest::WriteMany { .. }
         | NodeRequest::Balance { .. }
         | NodeRequest::Account { .. }
@@ -96,6 +100,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::AccountPage { .. }
         | NodeRequest::History { .. }
         | NodeRequest::Refunds { .. }
+        | NodeRequest::HoldSteps { .. }
         | NodeRequest::Search(_)
         | NodeRequest::SearchLines(_)
         | NodeRequest::RefundTotals { .. }
@@ -119,7 +124,7 @@ pub fn name_of(uid: u32) -> String {
 #[cfg(test)]
 mod tests {
     use raftbank_api::NodeRequest;
-    use raftbank_ledger::{Asset, Operation, Request, RequestId, Verb};
+    use raftbank_ledger::{Account, Amount, Asset, Leg, Operation, Request, RequestId, Step, Transaction, Verb};
 
     use super::Rights;
 
@@ -183,6 +188,36 @@ mod tests {
             rights().check(&mut request, ROOT, true).expect("root may do everything");
         }
         rights().check(&mut NodeRequest::Status, GATEWAY, false).expect("any user may read");
+    }
+
+    #[test]
+    fn forced_step_is_closed_to_users_in_every_write_and_dry_run() {
+        let id = RequestId::parse("a").expect("an id");
+        let [from, to] = ["alice", "bob"].map(|name| Account::parse(name).expect("a name"));
+        let leg = Leg { from, to, amount: Amount::new(1).expect("an amount").into(), memo: String::new() };
+        let hold = RequestId::parse("hold").expect("an id");
+        let refund =
+            |force| Step::Refund { request: hold.clone(), step: None, amount: None, memo: String::new(), force };
+        for (last, is_forced) in
+            [(Step::ForcedTransfer(leg.clone()), true), (refund(true), true), (refund(false), false)]
+        {
+            let transaction = Transaction::new(vec![Step::Transfer(leg.clone()), last], Vec::new());
+            let request = Request::new(id.clone(), Operation::Transaction(Box::new(transaction)));
+            let (request, by) = (request.expect("a request").encode(), String::new);
+            let [write, with_balances, _] = writes(&request, "");
+            for request in [
+                write,
+                with_balances,
+                NodeRequest::WriteRemainder { request: request.clone(), by: by(), timeout_ms: 0 },
+                NodeRequest::DryRun { request: request.clone(), by: by(), height_min: 0 },
+                NodeRequest::ExplainedDryRun { request, by: by(), height_min: 0, is_remainder: false },
+            ] {
+                let denial = rights().check(&mut request.clone(), ALICE, false).err();
+                assert_eq!(denial.is_some_and(|why| why.ends_with("may force a transfer or refund")), is_forced);
+                rights().check(&mut request.clone(), GATEWAY, false).expect("a gateway checks the role");
+                rights().check(&mut request.clone(), ROOT, true).expect("root may do everything");
+            }
+        }
     }
 
     #[test]

@@ -11,7 +11,7 @@ use raftbank_index::View;
 use raftbank_ledger::{Account, Hash, Prefix, State};
 use raftbank_node::Node;
 use raftbank_query::listing::{self, NameOrder};
-use raftbank_query::{Error, Sink};
+use raftbank_query::{Error, Sink, Source};
 use raftbank_store::{SledReader, StoreError};
 use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc};
@@ -137,7 +137,7 @@ impl Workers {
             Q::ResolveRefund(_) => &self.point_reads,
             Q::Voters => &self.replays,
             Q::Report(_) | Q::Search { .. } | Q::AccountAt { .. } => &self.queries,
-            Q::Movements { .. } | Q::History { .. } | Q::Refunds(_) => &self.queries,
+            Q::Movements { .. } | Q::History { .. } | Q::Refunds(_) | Q::HoldSteps { .. } => &self.queries,
         };
         self.spawn(pool, responder, move |reader, caller| raftbank_query::answer(&query, &view(reader, head)?, caller));
     }
@@ -211,7 +211,7 @@ impl Workers {
     pub(super) fn complete_account(&self, mut reply: AccountReply, responder: Responder<NodeReply>) {
         self.spawn(&self.point_reads, responder, move |reader, _| -> Result<_, Error> {
             let (account, height) = (Account::parse(&reply.balance.account)?, reply.balance.height);
-            let metadata = raftbank_query::account_metadata(&view(reader, height)?, &account, height)?;
+            let metadata = Source::account_metadata(&view(reader, height)?, &account, height)?;
             reply.metadata = metadata.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
             Ok(NodeReply::Account(reply))
         });

@@ -1,10 +1,11 @@
 //! An account's balance, freeze and metadata, from one state of one node.
 
-use raftbank_api::{AccountReply, ApiError, NodeReply, NodeRequest, UNSUPPORTED};
-use raftbank_ledger::{Account, Metadata};
+use raftbank_api::{AccountReply, ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_ledger::{Account, METADATA_PAIRS_MAX, Metadata, Operation, Request};
+use raftbank_query::annotated;
 
 use crate::read::accounts::account_now;
-use crate::transport::{answer, damaged};
+use crate::transport::answer;
 use crate::{AccountNow, NodeClient};
 
 /// An account at one height.
@@ -14,7 +15,7 @@ pub struct AccountDetails {
     pub balance: AccountNow,
     /// Whether money may not leave it.
     pub is_frozen: bool,
-    /// The metadata that it was opened with.
+    /// The metadata that it was opened with, changed by its annotations.
     pub metadata: Metadata,
 }
 
@@ -29,8 +30,46 @@ impl NodeClient {
             Err(error) if error.code == UNSUPPORTED => Box::pin(self.legacy_account(account.as_str(), local)).await?,
             reply => answer!(reply?, NodeReply::Account(account) => account)?,
         };
-        let metadata =
-            if metadata.is_empty() { Metadata::default() } else { Metadata::new(metadata).map_err(damaged)? };
-        Ok(AccountDetails { balance: account_now(balance)?, is_frozen, metadata })
+        Ok(AccountDetails { balance: account_now(balance)?, is_frozen, metadata: Metadata::merged(metadata) })
+    }
+
+    /// An account's metadata at this node, which may be behind. Empty if the account does not exist.
+    ///
+    /// # Errors
+    /// As [`Client::ask`](crate::Client::ask).
+    pub async fn account_metadata(&self, account: &Account) -> Result<Metadata, ApiError> {
+        self.read_metadata(account, true).await
+    }
+
+    /// Refuses an annotation that would add keys beyond the limit of pairs. The ledger cannot, because metadata is not
+    /// part of its state. Passes any other request, and a retry.
+    ///
+    /// # Errors
+    /// `bad_metadata`. As [`Client::ask`](crate::Client::ask).
+    pub async fn check_annotation(&self, request: &Request) -> Result<(), ApiError> {
+        let Operation::Annotate { account } = &request.operation else { return Ok(()) };
+        let current = self.read_metadata(account, false).await?;
+        let is_new = |(key, value): (&str, &str)| !value.is_empty() && current.get(key).is_none();
+        let pairs = annotated(&current, &request.metadata).iter().count();
+        if pairs <= METADATA_PAIRS_MAX || !request.metadata.iter().any(is_new) {
+            return Ok(());
+        }
+        match self.find(request.id.as_str()).await {
+            Err(error) if error.code == "unknown_request" => {
+                let message = format!(
+                    "account {account} would have more than {METADATA_PAIRS_MAX} metadata pairs; an empty value removes a key"
+                );
+                Err(ApiError::new(FailKind::Usage, "bad_metadata", message))
+            }
+            recorded => recorded.map(drop),
+        }
+    }
+
+    async fn read_metadata(&self, account: &Account, local: bool) -> Result<Metadata, ApiError> {
+        match self.ask(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
+            Err(error) if error.code == "unknown_account" => Ok(Metadata::default()),
+            Err(error) if error.code == UNSUPPORTED => Box::pin(self.legacy_account_metadata(account)).await,
+            reply => answer!(reply?, NodeReply::Account(account) => Metadata::merged(account.metadata)),
+        }
     }
 }

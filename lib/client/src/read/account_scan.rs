@@ -1,6 +1,6 @@
 //! Visits all accounts of one state, without holding them in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, NodeReply, NodeRequest, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
@@ -29,6 +29,8 @@ pub struct ScannedAccount {
     pub state: AccountState,
     /// A `world` account that exists only implicitly, because no payment has used it.
     pub is_implicit: bool,
+    /// Whether it is frozen, read just before the balances. Always false at a past point.
+    pub is_frozen: bool,
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -48,13 +50,17 @@ impl NodeClient {
             ScanAt::Local => (None, 0),
             ScanAt::Past(at) => (Some(at), 0),
         };
+        let frozen = if at.is_none() { self.all_frozen(height_min).await? } else { BTreeSet::new() };
+        let row = |account: Account, state, is_implicit| {
+            let is_frozen = frozen.contains(&account);
+            ScannedAccount { account, state, is_implicit, is_frozen }
+        };
         let mut sums = BTreeMap::from_iter(self.assets(&[]).await?.0.iter().map(|asset| (asset, 0)));
         if sums.is_empty() {
             sums.insert(Asset::NONE, 0);
         }
         let mut worlds = BTreeMap::from_iter(sums.keys().map(|asset| (Account::world(*asset), *asset)));
-        let implicit =
-            |(account, asset)| ScannedAccount { account, state: AccountState::new(asset, 0), is_implicit: true };
+        let implicit = |(account, asset)| row(account, AccountState::new(asset, 0), true);
         let mut stream = self.stream(NodeRequest::AllAccounts { at, height_min }).await?;
         let (mut height, mut received) = (0, 0);
         loop {
@@ -70,7 +76,7 @@ impl NodeClient {
                             }
                         }
                         *sums.entry(state.asset).or_default() += state.balance;
-                        each(ScannedAccount { account, state, is_implicit: false });
+                        each(row(account, state, false));
                     }
                 }
                 NodeReply::End { count } if count == received => break,

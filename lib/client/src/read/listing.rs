@@ -1,6 +1,6 @@
 //! Lists of accounts of any length. The connected node serves them once it has caught up with the quorum.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{AccountPageReply, AccountQuery, ApiError, NodeReply, NodeRequest, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
@@ -20,6 +20,8 @@ pub struct AccountPage {
     pub more: u64,
     /// The sum of each asset over all accounts, matching or not.
     pub sums: BTreeMap<Asset, Balance>,
+    /// The accounts of `rows` that are frozen, read just after the balances.
+    pub frozen: BTreeSet<Account>,
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -49,7 +51,10 @@ impl NodeClient {
         let reply = self.ask(NodeRequest::AccountPage { query, height_min }).await?;
         let AccountPageReply { height, accounts, more, sums } = answer!(reply, NodeReply::AccountPage(page) => page)?;
         let sums = sums.iter().map(|sum| account_state(sum).map(|state| (state.asset, state.balance)));
-        Ok(AccountPage { height, rows: account_rows(accounts)?, more, sums: sums.collect::<Result<_, _>>()? })
+        let (rows, sums) = (account_rows(accounts)?, sums.collect::<Result<_, _>>()?);
+        let names: Vec<&Account> = rows.iter().map(|(account, _)| account).collect();
+        let frozen = self.frozen_among(&names, height).await?;
+        Ok(AccountPage { height, rows, more, sums, frozen })
     }
 
     async fn all_accounts(

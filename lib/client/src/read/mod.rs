@@ -6,6 +6,7 @@ pub(crate) mod account_scan;
 pub(crate) mod accounts;
 pub(crate) mod balances;
 pub(crate) mod controls;
+pub(crate) mod frozen;
 pub(crate) mod listing;
 pub(crate) mod lookup;
 pub(crate) mod proving;

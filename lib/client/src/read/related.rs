@@ -1,10 +1,10 @@
-//! Looks up the holds that the lines of a block's entries depend on. Committed entries never change, so these reads
-//! need no common state, and nodes of every release answer them.
+//! Looks up the holds that the lines of a block's entries depend on. Committed entries and finished holds never change,
+//! so these reads need no common state, and nodes of every release answer them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ApiError, HELD_ROWS_MAX};
-use raftbank_ledger::{Entry, Header, RelatedHold, RequestId};
+use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeRequest, UNSUPPORTED};
+use raftbank_ledger::{Entry, Header, Outcome, Pending, RelatedHold, RequestId};
 
 use crate::{Found, Moved, NodeClient};
 
@@ -22,39 +22,88 @@ impl NodeClient {
         Ok(row)
     }
 
-    /// Fills in [`Moved::related`].
+    /// Fills in [`Moved::related`], as [`raftbank_query::related_holds`] does in a node.
     pub async fn resolve_holds(&self, rows: &mut [Moved]) -> Result<(), ApiError> {
         let ids = rows.iter().flat_map(|row| row.entry.related_holds()).cloned().collect();
         let placed = self.read_entries(ids, |id, entry, time_ms| RelatedHold::placed_by(entry, id, time_ms)).await?;
 
-        let refunded =
-            BTreeSet::from_iter(rows.iter().flat_map(|row| row.entry.refunded_holds()).map(ToString::to_string));
-        let mut ended_by = BTreeMap::new();
-        for ids in Vec::from_iter(refunded).chunks(HELD_ROWS_MAX) {
-            let captured = self.held_by_id(ids.to_vec()).await?.rows.into_iter().filter(|(_, hold)| hold.posted > 0);
-            ended_by.extend(captured.filter_map(|(id, hold)| Some((id, hold.ended_by?))));
-        }
-        let ids = ended_by.values().cloned().collect();
+        let refunded = BTreeSet::from_iter(rows.iter().flat_map(|row| row.entry.refunded_holds()).cloned());
+        let ids = rows.iter().filter_map(|row| ended_by_single_verb(&row.entry)).chain(&refunded);
+        let ids = Vec::from_iter(BTreeSet::from_iter(ids.map(ToString::to_string)));
+        let height_min = rows.iter().map(|row| row.height).max().unwrap_or(0);
+        let current = self.holds_at_least_at(&ids, height_min).await?;
+
+        let only_capture = |id: &RequestId| {
+            current.get(id).filter(|hold| hold.posted > 0 && hold.partial == 0).and_then(|hold| hold.ended_by.as_ref())
+        };
+        let ids = refunded.iter().filter_map(only_capture).cloned().collect();
         let captures = self.read_entries(ids, |_, entry, _| Some(entry.request.metadata.clone())).await?;
 
         for row in rows {
             // A refused request may name a hold that was placed or captured only later.
-            let at = (row.height, row.index);
+            let (at, refunded) = ((row.height, row.index), row.entry.refunded_holds());
             let related = row.entry.related_holds().into_iter().filter_map(|id| {
-                let (_, hold) = placed.get(id).filter(|(position, _)| *position <= at)?;
-                let capture = ended_by.get(id).and_then(|by| captures.get(by)).filter(|(position, _)| *position <= at);
-                let capture_metadata = capture.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
-                Some(RelatedHold { capture_metadata, ..hold.clone() })
+                let mut hold = placed.get(id).filter(|(position, _)| *position <= at)?.1.clone();
+                if let Some(finished) = ended_by_single_verb(&row.entry).and_then(|id| current.get(id)) {
+                    hold.pending.amount = finished.amount;
+                }
+                let capture = only_capture(id).filter(|_| refunded.contains(id)).and_then(|by| captures.get(by));
+                if let Some((_, metadata)) = capture.filter(|(position, _)| *position <= at) {
+                    hold.capture_metadata = metadata.clone();
+                }
+                Some(hold)
             });
             row.related = related.collect();
         }
         Ok(())
     }
 
+    /// The committed transactions that adjusted a hold or captured a part of it, newest first, with their related holds.
+    /// Returns at most `limit`, and at most [`HELD_ROWS_MAX`]. `before` is the height and index of the previous page's
+    /// last row.
+    pub async fn hold_steps(
+        &self,
+        hold: &RequestId,
+        before: Option<(u64, u32)>,
+        limit: usize,
+    ) -> Result<Vec<Moved>, ApiError> {
+        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
+        let read = async {
+            let request = NodeRequest::HoldSteps { hold: hold.to_string(), before, limit };
+            let (mut stream, mut rows) = (self.rows(request, |_, _| {}).await?, Vec::new());
+            while let Ok(row) = stream.next().await? {
+                rows.push(row);
+            }
+            Ok::<_, ApiError>(rows)
+        };
+        let mut rows = match read.await {
+            // The chain of an older node has no such steps.
+            Err(error) if error.code == UNSUPPORTED => Vec::new(),
+            rows => rows?,
+        };
+        self.resolve_holds(&mut rows).await?;
+        Ok(rows)
+    }
+
     /// The holds with these ids as they were placed, with their memos and metadata. Other ids are left out.
     pub async fn placed_holds(&self, ids: BTreeSet<RequestId>) -> Result<BTreeMap<RequestId, RelatedHold>, ApiError> {
         let placed = self.read_entries(ids, |id, entry, time_ms| RelatedHold::placed_by(entry, id, time_ms)).await?;
         Ok(placed.into_iter().map(|(id, (_, hold))| (id, hold)).collect())
+    }
+
+    /// The holds with these ids. A node below `height_min` might show them before they ended.
+    async fn holds_at_least_at(
+        &self,
+        ids: &[String],
+        height_min: u64,
+    ) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
+        let mut holds = BTreeMap::new();
+        for part in ids.chunks(HELD_ROWS_MAX) {
+            let found = self.held_by_id(part.to_vec()).await?;
+            ApiError::unless_reached(found.height, height_min)?;
+            holds.extend(found.rows);
+        }
+        Ok(holds)
     }
 
     /// Calls `read` with each known id, its entry and its block's time. Each block is fetched once.
@@ -81,4 +130,9 @@ impl NodeClient {
         }
         Ok(values)
     }
+}
+
+/// The hold of a committed single post or void, whose entry does not record what was still held.
+fn ended_by_single_verb(entry: &Entry) -> Option<&RequestId> {
+    entry.request.operation.ended_hold_of_single_verb().filter(|_| entry.outcome == Outcome::Committed)
 }

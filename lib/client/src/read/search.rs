@@ -2,11 +2,8 @@
 
 use std::collections::HashMap;
 
-use raftbank_api::{
-    ACCOUNT_METADATA_KEY, ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery,
-    UNSUPPORTED,
-};
-use raftbank_ledger::{Account, Metadata, Pending, RelatedHold};
+use raftbank_api::{ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery};
+use raftbank_ledger::{Metadata, Pending, RelatedHold};
 
 use crate::read::accounts::moved;
 use crate::read::upgraded::Responses;
@@ -37,7 +34,7 @@ impl NodeClient {
         Self::search_page(self.start_at_upgraded(NodeRequest::SearchLines(Box::new(search)), None).await?).await
     }
 
-    async fn search_page((mut reply, mut stream): Responses) -> Result<SearchPage, ApiError> {
+    pub(crate) async fn search_page((mut reply, mut stream): Responses) -> Result<SearchPage, ApiError> {
         let mut rows = Vec::new();
         let mut holds: HashMap<(u64, u32), Vec<RelatedHold>> = HashMap::new();
         loop {
@@ -60,21 +57,6 @@ impl NodeClient {
                 other => return Err(unexpected(&other)),
             }
             reply = stream.next().await?;
-        }
-    }
-
-    /// The metadata that an account was opened with. Reopening it with other metadata replaces that.
-    pub async fn account_metadata(&self, account: &Account) -> Result<Metadata, ApiError> {
-        let metadata = vec![(ACCOUNT_METADATA_KEY.to_owned(), account.to_string())];
-        let query = SearchQuery { metadata, limit: 1, ..SearchQuery::default() };
-        match self.start(NodeRequest::Search(Box::new(query))).await {
-            Ok(responses) => {
-                let mut page = Self::search_page(responses).await?;
-                Ok(page.rows.pop().map(|row| row.entry.request.metadata).unwrap_or_default())
-            }
-            // A 0.2.0 node has a chain without metadata.
-            Err(error) if error.code == UNSUPPORTED => Ok(Metadata::default()),
-            Err(error) => Err(error),
         }
     }
 }

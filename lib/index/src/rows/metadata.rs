@@ -3,16 +3,16 @@
 //! A refund quotes its payment, but a capture names only its hold. So a request with metadata that places or captures a
 //! hold is also indexed under the pair ([`HOLD_METADATA_KEY`], the hold's id), and that row's value lists the key
 //! prefixes of its own pairs. Later requests copy them from there without reading an old block, and a hold without
-//! metadata costs only a probe of the segments' filters.
+//! metadata costs only a probe of the segments' filters. Partial captures pass nothing on in this way, so a hold has at
+//! most two such rows.
 
 use std::collections::{BTreeSet, HashMap};
 
 use raftbank_ledger::{Entry, LineKind, Outcome, Outline, RequestId};
 use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
 
+use super::KeyValue;
 use crate::{Error, View, keys};
-
-type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// The keys and values that a block adds to `view`, which ends just before it.
 pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
@@ -48,7 +48,7 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
     Ok(rows)
 }
 
-/// The holds to which an entry attaches metadata, by placing or capturing them.
+/// The holds to which an entry attaches metadata, by placing them or by their final capture.
 fn tagged_holds(entry: &Entry) -> BTreeSet<&RequestId> {
     let request = &entry.request;
     let is_tagging = entry.outcome == Outcome::Committed && !request.metadata.is_empty();

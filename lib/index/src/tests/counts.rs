@@ -5,7 +5,9 @@ use std::ops::RangeInclusive;
 
 use raftbank_api::route::IndexQuery;
 use raftbank_api::{HistoryWindow, NodeReply};
-use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
+use raftbank_ledger::{
+    Account, AccountState, Balance, Day, Entry, Hash, Header, Metadata, Pending, RequestId, Returned, State,
+};
 use raftbank_query::{Error, Mentions, Position, Source};
 
 use super::chain::{IndexedChain, OWNER, TestSink, directory, files, genesis};
@@ -126,6 +128,18 @@ impl Source for Counting {
 
     fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error> {
         self.count().refund_total(payment, heights)
+    }
+
+    fn changed_hold(&self, hold: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, Error> {
+        self.count().changed_hold(hold, heights)
+    }
+
+    fn hold_steps(&self, hold: &RequestId, before: Position, limit: usize) -> Result<Vec<Position>, Error> {
+        self.count().hold_steps(hold, before, limit)
+    }
+
+    fn account_metadata(&self, account: &Account, height: u64) -> Result<Metadata, Error> {
+        self.count().account_metadata(account, height)
     }
 
     fn closed_through(&self, height: u64) -> Result<Option<Day>, Error> {

@@ -35,7 +35,7 @@ impl Node {
 
     /// Returns how much of each payment was refunded.
     pub(crate) fn refunds(&self, ids: &[RequestId], fetched: &Fetched) -> NodeReply {
-        let refund = |id| self.chain.state().returned_with(fetched, id);
+        let refund = |id| self.chain.state().returned_with(fetched, id).filter(|total| total.is_refunded());
         let rows = ids.iter().map(|id| refund(id).map(|refund| (refund.amount, refund.by.as_str().to_owned())));
         NodeReply::Returned { rows: rows.collect() }
     }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use raftbank_api::route::{EncodedWrite, LeaderRequest};
 use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED};
-use raftbank_ledger::{Fetched, Outcome, accounts_named};
+use raftbank_ledger::{Account, Fetched, Outcome};
 
 use crate::archive::lookups::{DryRun, IdQuery};
 use crate::node::Node;
 use crate::reads::refusals::cause;
 use crate::requests::kind::{RequestKind, level_too_low};
 use crate::requests::parse::ParsedRequest;
-use crate::requests::responses::{balances, decided};
+use crate::requests::responses::{affected_accounts, balances, decided};
 
 impl Node {
     /// Starts a dry run, after the same checks as for the `write` itself.
@@ -65,18 +65,13 @@ impl Node {
             return reply(Vec::new(), balances(kind, state, fetched).unwrap_or_default());
         };
         let changed: BTreeMap<_, _> = executed.accounts_changed().map(|(account, _, after)| (account, after)).collect();
-        let mut rows = BTreeMap::new();
-        if entry.outcome == Outcome::Committed {
-            let hold = entry.request.operation.ended_hold().and_then(|id| state.hold_with(fetched, id));
-            accounts_named(&entry.request.operation, hold, |account| {
-                let Some(after) = changed.get(account).copied().or_else(|| state.account(account)) else { return };
-                let held = executed.held(account).unwrap_or_else(|| state.pendings().held(account));
-                rows.insert(
-                    account.clone(),
-                    BalanceAfter { account: account.to_string(), state: after.encode(), held },
-                );
-            });
-        }
-        reply(entry.encode(), rows.into_values().collect())
+        let row = |account: Account| {
+            let after = changed.get(&account).copied().or_else(|| state.account(&account))?;
+            let held = executed.held(&account).unwrap_or_else(|| state.pendings().held(&account));
+            Some(BalanceAfter { account: account.to_string(), state: after.encode(), held })
+        };
+        let committed = kind.requests().iter().filter(|_| entry.outcome == Outcome::Committed);
+        let accounts = committed.flat_map(|request| affected_accounts(request, state, fetched));
+        reply(entry.encode(), accounts.filter_map(row).collect())
     }
 }

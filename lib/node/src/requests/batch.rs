@@ -17,7 +17,7 @@ pub(crate) struct ClientBatch {
     packed: Vec<u8>,
     by: Option<Author>,
     count: usize,
-    /// The highest feature level of its verbs.
+    /// The highest feature level of its requests.
     level: u32,
     requests: OnceCell<Vec<Request>>,
     /// Its net effect on each balance, computed on first use.
@@ -34,8 +34,8 @@ impl ClientBatch {
         let (count, mut level) = (all.len(), LEVEL_MIN);
         for bytes in all {
             match Verb::level_of(bytes) {
-                // Only the original tells whether a refund quotes metadata.
-                Some(_) if Verb::of(bytes) == Some(Verb::Reverse) => {
+                // Their level also depends on quoted metadata, on a limit, or on the steps.
+                Some(_) if matches!(Verb::of(bytes), Some(Verb::Reverse | Verb::Post | Verb::Transaction)) => {
                     level = Request::decode(bytes).map_or(level, |request| level.max(request.level()));
                 }
                 Some(needed) => level = level.max(needed),
@@ -83,7 +83,7 @@ impl ClientBatch {
             }
             // The daemon checks privileges without decoding a batch. And a block is sized by the batch's bytes, which
             // the entry of a transaction or an attestation would exceed.
-            if request.operation.kind().privilege() != Privilege::User || request.result_bytes_max() > 0 {
+            if request.operation.privilege() != Privilege::User || request.result_bytes_max() > 0 {
                 return Err(invalid(&format!("`{}` requests cannot be batched", request.verb())));
             }
             requests.push(request);

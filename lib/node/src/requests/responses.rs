@@ -62,28 +62,34 @@ pub(crate) fn balances(kind: &RequestKind, state: &State, fetched: &Fetched) -> 
     let Decision::Duplicate { outcome: Outcome::Committed, .. } = state.decide_with(fetched, request)? else {
         return Some(Vec::new());
     };
-    let mut accounts = BTreeSet::new();
-    let hold = request.operation.ended_hold().and_then(|id| state.hold_with(fetched, id));
-    // Unlike its entry, a submitted transaction does not name the accounts of its captures, voids and refunds.
-    if let Some(transaction) = request.transaction() {
-        let holds =
-            transaction.ended_holds().chain(transaction.refunded_ids()).filter_map(|id| state.hold_with(fetched, id));
-        accounts.extend(holds.flat_map(|hold| [hold.from.clone(), hold.to.clone()]));
-        for step in &transaction.steps {
-            let Step::Refund { request, step, .. } = step else { continue };
-            for (_, part) in transaction.refunded(request, *step) {
-                if let Refundable::Moved { from, to, .. } = part {
-                    accounts.extend([from, to]);
-                }
-            }
-        }
-    }
-    accounts_named(&request.operation, hold, |account| _ = accounts.insert(account.clone()));
     let row = |account: Account| {
         let (current, held) = (state.account(&account)?, state.pendings().held(&account));
         Some(BalanceAfter { account: account.as_str().to_owned(), state: current.encode(), held })
     };
-    Some(accounts.into_iter().filter_map(row).collect())
+    Some(affected_accounts(request, state, fetched).into_iter().filter_map(row).collect())
+}
+
+/// Returns the accounts that a write may affect. Unlike its entry, a submitted transaction does not name those of the
+/// holds that it uses and the payments that it refunds.
+pub(crate) fn affected_accounts(request: &Request, state: &State, fetched: &Fetched) -> BTreeSet<Account> {
+    let mut accounts = BTreeSet::new();
+    let hold = request.operation.ended_hold().and_then(|id| state.hold_with(fetched, id));
+    accounts_named(&request.operation, hold, |account| _ = accounts.insert(account.clone()));
+    let Some(transaction) = request.transaction() else { return accounts };
+    let holds =
+        transaction.used_holds().chain(transaction.refunded_ids()).filter_map(|id| state.hold_with(fetched, id));
+    accounts.extend(holds.flat_map(|hold| [hold.from.clone(), hold.to.clone()]));
+    for step in &transaction.steps {
+        let Step::Refund { request, step, .. } = step else { continue };
+        for (_, part) in transaction.refunded(request, *step) {
+            match part {
+                Refundable::Moved { from, to, .. } => accounts.extend([from, to]),
+                Refundable::Drawn { from, to, .. } => accounts.extend(from.iter().chain([to]).cloned()),
+                Refundable::Hold(_) | Refundable::PartialCapture { .. } => {}
+            }
+        }
+    }
+    accounts
 }
 
 /// Reads an account's balance. `pending` is the net effect of the writes in flight.

@@ -1,8 +1,9 @@
 //! Sends raw entries in replies of bounded size.
 
 use raftbank_api::{MovementRow, NodeReply};
-use raftbank_ledger::{Entry, RelatedHold};
+use raftbank_ledger::Entry;
 
+use crate::related::ended_hold;
 use crate::sink::deliver;
 use crate::{Error, Position, Sink, Source};
 
@@ -41,12 +42,4 @@ impl<'a, S: Source, K: Sink> Rows<'a, S, K> {
             rows => deliver(self.sink, &NodeReply::Movements { rows }),
         }
     }
-}
-
-/// The hold that an entry captures or voids, without which it names no accounts. For a transaction, the first such hold.
-fn ended_hold(source: &impl Source, entry: &Entry, at: Position) -> Result<Option<RelatedHold>, Error> {
-    let Some(id) = entry.request.operation.ended_hold() else { return Ok(None) };
-    // A transaction can end its own hold.
-    let found = source.find(id)?.filter(|(position, ..)| *position <= at);
-    Ok(found.and_then(|(_, time_ms, placing)| RelatedHold::placed_by(&placing, id, time_ms)))
 }

@@ -8,6 +8,7 @@ mod budget;
 mod chart;
 mod payments;
 mod postings;
+mod refunded;
 mod statement;
 mod walk;
 

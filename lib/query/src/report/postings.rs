@@ -3,11 +3,11 @@
 use raftbank_api::{PostingFilter, PostingRow, PostingsPage, ReportPart, ReportRows};
 use raftbank_ledger::{Account, Balance};
 
-use super::Page;
 use super::budget::{Budget, metadata_bytes};
 use super::walk::{Candidates, SortKey, Walk};
+use super::{Page, refunded};
 use crate::span::Bounds;
-use crate::{Error, Mention, Moved, Posting, Sink, Source, add_up, post};
+use crate::{Error, Mention, Moved, Sink, Source, add_up, post};
 
 /// The postings that a statement or history consists of.
 pub struct Scope<'a, S> {
@@ -43,18 +43,6 @@ impl<'a, S: Source> Scope<'a, S> {
             PostingFilter::Movements => mention.movements,
         }
     }
-
-    fn fill_in_refunds(&self, posting: &mut Posting) -> Result<(), Error> {
-        let is_refundable = posting.change != 0 && posting.reverses.is_none() && !self.is_closed;
-        let Some(amount) = posting.amount.filter(|_| is_refundable) else { return Ok(()) };
-        // The refunds of a capture are counted under its hold, which has no steps.
-        let (id, step) = posting.pending.as_ref().map_or((&posting.id, posting.leg), |hold| (hold, None));
-        if let Some(total) = self.walk.source.refund_total(id, posting.height..=self.walk.bounds.head)? {
-            let units = total.of(step, amount.amount.get());
-            posting.returned = (units > 0).then(|| (amount.asset.show(units.into()), total.by.to_string()));
-        }
-        Ok(())
-    }
 }
 
 pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Sink) -> Result<Page, Error> {
@@ -78,9 +66,12 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
         post(scope.account, &moved, |posting| postings.push(posting));
         let after = add_up(balance, &mut postings);
         check_change(scope.account, mention, after.wrapping_sub(balance))?;
+        if !scope.is_closed {
+            refunded::fill_in(source, scope.account, &moved, &mut postings, scope.walk.bounds.head)?;
+        }
         let selected = postings.drain(..).filter(|posting| scope.filter == PostingFilter::All || posting.change != 0);
         let skip = if key == first { page.cursor.skip as usize } else { 0 };
-        for (number, mut posting) in (0..).zip(selected).skip(skip) {
+        for (number, posting) in (0..).zip(selected).skip(skip) {
             if page.with_metadata && posting.metadata.is_empty() {
                 continue;
             }
@@ -88,7 +79,6 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
                 next = Some(key.cursor(number));
                 return Ok(false);
             }
-            scope.fill_in_refunds(&mut posting)?;
             budget.add_row(posting.memo.len() + metadata_bytes(&posting.metadata));
             rows.push(PostingRow::from(posting));
         }

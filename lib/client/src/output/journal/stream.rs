@@ -203,7 +203,13 @@ fn opening(accounts: &[SpanAccount], date: Day) -> Payment {
         while let Ok(amount) = Amount::new(u64::try_from(left).unwrap_or(u64::MAX).min(Amount::MAX)) {
             let (account, world) = (account.clone(), Account::world(asset));
             let (from, to) = if *opening < 0 { (account, world) } else { (world, account) };
-            parts.push(Part { from, to, amount: Money { amount, asset }, memo: "opening balance".to_owned() });
+            parts.push(Part {
+                from,
+                to,
+                amount: Money { amount, asset },
+                memo: "opening balance".to_owned(),
+                is_forced: false,
+            });
             left -= u128::from(amount.get());
         }
     }

@@ -72,6 +72,7 @@ fn row(number: u64) -> PostingRow {
         metadata: Vec::new(),
         change: 1,
         balance: i128::from(number) + 1,
+        is_forced: false,
     }
 }
 

@@ -1,0 +1,46 @@
+//! How much of each posting has been refunded.
+
+use raftbank_ledger::{Account, Original, RefundBalance, RequestId, Returned};
+
+use crate::{Error, Moved, Posting, Source};
+
+/// Fills in [`Posting::returned`] as of block `head`, for an account's postings of one entry.
+pub fn fill_in(
+    source: &impl Source,
+    account: &Account,
+    moved: &Moved,
+    postings: &mut [Posting],
+    head: u64,
+) -> Result<(), Error> {
+    let is_refundable = |posting: &Posting| posting.change != 0 && posting.reverses.is_none();
+    if !postings.iter().any(is_refundable) {
+        return Ok(());
+    }
+    // Earlier refunds of a hold cannot have taken anything from a later capture.
+    let (request, heights) = (&moved.entry.request, moved.height..=head);
+    let own_total = source.refund_total(&request.id, heights.clone())?.filter(Returned::is_refunded);
+    let mut original = None;
+    for posting in postings.iter_mut().filter(|posting| is_refundable(posting)) {
+        let (hold, hold_total) = match &posting.pending {
+            Some(id) => match source.refund_total(id, heights.clone())? {
+                Some(total) => (source.changed_hold(id, heights.clone())?, Some(total)),
+                // Every refund of a capture also counts under its hold.
+                None => continue,
+            },
+            None if own_total.is_some() => (None, None),
+            None => continue,
+        };
+        let totals = |id: &RequestId| if *id == request.id { own_total.as_ref() } else { hold_total.as_ref() };
+        let original: &Original = original.get_or_insert_with(|| Original::of(request));
+        let part = original.refundable(u8::try_from(posting.leg.unwrap_or(0)).ok()).pop();
+        let balance = part.and_then(|part| RefundBalance::of(Some(original), &part, |_| hold.as_ref(), totals));
+        let (Some(balance), Some(paid)) = (balance, posting.amount) else { continue };
+        let payer = if posting.change < 0 { Some(account) } else { posting.counterpart.as_ref() };
+        let left = balance.split(balance.left).into_iter().find(|(owed, _)| Some(*owed) == payer);
+        let units = paid.amount.get().saturating_sub(left.map_or(0, |(_, left)| left.amount.get()));
+        let tightest = balance.caps.iter().min_by_key(|cap| cap.left(totals(cap.id)));
+        let total = tightest.and_then(|cap| totals(cap.id)).filter(|_| units > 0);
+        posting.returned = total.map(|total| (paid.asset.show(units.into()), total.by.to_string()));
+    }
+    Ok(())
+}
