@@ -1,9 +1,11 @@
-//! Listings that exceed one message, and reports from an isolated node.
+//! Listings that exceed one message, the freezes and metadata of accounts, and reports from an isolated node.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raftbank_api::{AccountQuery, Many, NodeRequest, When};
-use raftbank_ledger::{Account, Asset, Operation, Request, RequestId};
+use raftbank_client::ScanAt;
+use raftbank_ledger::{Account, Amount, Asset, Metadata, Money, Operation, Request, RequestId, Step, Transaction};
 use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan};
 
@@ -47,6 +49,76 @@ async fn a_follower_lists_more_accounts_than_fit_into_a_message() {
     let ahead = NodeRequest::AccountPage { query: AccountQuery::default(), height_min: all.height + 1_000 };
     assert_eq!(node.ask(ahead).await.unwrap_err().code, "lagging");
     assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
+}
+
+fn request(id: &str, operation: Operation) -> Request {
+    Request::new(RequestId::parse(id).unwrap(), operation).unwrap()
+}
+
+fn annotation(id: &str, keys: std::ops::Range<u32>, value: &str) -> Request {
+    let metadata = Metadata::new(keys.map(|number| (format!("k{number}"), value))).unwrap();
+    request(id, Operation::Annotate { account: Account::parse("a0").unwrap() }).with_metadata(metadata).unwrap()
+}
+
+#[tokio::test]
+async fn client_reads_freezes_annotations_and_changed_holds() {
+    let mut cluster = Cluster::start(Plan::stable(1)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let node = cluster.node(leader).within(Duration::from_secs(60));
+    let account = |number| Account::parse(&name(number)).unwrap();
+
+    // More freezes than one reply has keys. Every third one is lifted again.
+    let mut many = Many::default();
+    for number in 0..1_200 {
+        let open = Operation::Open { account: account(number), asset: Asset::NONE, overdraft: 0 };
+        let (freeze, unfreeze) =
+            (Operation::Freeze { account: account(number) }, Operation::Unfreeze { account: account(number) });
+        for operation in [open, freeze].into_iter().chain((number % 3 == 0).then_some(unfreeze)) {
+            assert!(many.push(&request(&format!("{}{number}", operation.verb()), operation).encode()));
+        }
+    }
+    node.write_many(many).await.unwrap();
+    let frozen = BTreeSet::from_iter((0..1_200).filter(|number| number % 3 != 0).map(account));
+    let page = node.account_page(AccountQuery { limit: 2_000, ..AccountQuery::default() }).await.unwrap();
+    assert_eq!(page.frozen, frozen);
+    let patterns = [1, 3, 1_199].map(name).to_vec();
+    let page = node.account_page(AccountQuery { patterns, limit: 9, ..AccountQuery::default() }).await.unwrap();
+    assert_eq!(page.frozen, BTreeSet::from([1, 1_199].map(account)));
+    let mut scanned = BTreeSet::new();
+    let scan =
+        node.scan_accounts(ScanAt::Latest, |_, _| {}, |row| scanned.extend(row.is_frozen.then_some(row.account)));
+    scan.await.unwrap();
+    assert_eq!(scanned, frozen);
+
+    // Two annotations that each pass the check, and together exceed the limit.
+    let (a0, racing) = (Account::parse("a0").unwrap(), [annotation("one", 0..12, "v"), annotation("two", 12..24, "v")]);
+    for request in &racing {
+        node.check_annotation(request).await.unwrap();
+    }
+    for request in &racing {
+        node.write(request).await.unwrap();
+    }
+    assert_eq!(node.account_details(&a0, false).await.unwrap().metadata.iter().count(), 24);
+    assert_eq!(node.check_annotation(&annotation("more", 24..25, "v")).await.unwrap_err().code, "bad_metadata");
+    node.check_annotation(&annotation("change", 0..2, "w")).await.unwrap();
+    node.write(&annotation("remove", 0..3, "")).await.unwrap();
+    node.check_annotation(&racing[0]).await.expect("a retry");
+    assert_eq!(node.account_metadata(&a0).await.unwrap().iter().count(), 21);
+
+    // A single post does not say how much was still held.
+    let (stay, money) = (RequestId::parse("stay").unwrap(), |units| Money::from(Amount::new(units).unwrap()));
+    let (to, memo) = (Account::parse("a1").unwrap(), String::new);
+    let hold =
+        Operation::Pending { from: a0, to, amount: money(100), timeout_ms: 600_000, memo: memo(), four_eyes: false };
+    let steps = vec![Step::PartialPost { hold: stay.clone(), amount: money(60), memo: memo() }];
+    let last = request("last", Operation::Post { pending: stay.clone(), amount: None, memo: memo() });
+    let first = request("first", Operation::Transaction(Box::new(Transaction::new(steps, Vec::new()))));
+    for request in [&request("stay", hold), &first, &last] {
+        node.write(request).await.unwrap();
+    }
+    let mut rows = node.hold_steps(&stay, None, 9).await.unwrap();
+    rows.push(node.resolved(&node.look_up(&last.id).await.unwrap()).await.unwrap());
+    assert_eq!(Vec::from_iter(rows.iter().flat_map(|row| row.lines()).map(|line| line.amount)), [money(60), money(40)]);
 }
 
 #[tokio::test]

@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound;
 
 use raftbank_ledger::{
-    Attestation, BACKFILL_PER_BLOCK, Block, Day, Delta, Executed, Operation, Outcome, Prefix, Request, State, Verb,
-    Violation,
+    Attestation, BACKFILL_PER_BLOCK, Block, Day, Delta, Executed, LineKind, Operation, Outcome, Prefix, Request, State,
+    Verb, Violation,
 };
 use tempfile::TempDir;
 
@@ -117,6 +117,7 @@ impl Follower {
 #[test]
 fn executed_and_replayed_blocks_give_the_same_index() {
     let (mut verbs, mut statuses, mut has_backfill) = (BTreeSet::new(), BTreeSet::new(), false);
+    let mut kinds = BTreeSet::new();
     for seed in 0..cases(6, 200) {
         let (blocks, deltas): (Vec<_>, Vec<_>) = history(seed).into_iter().unzip();
         let [(mut replayed, _replayed_dir), (mut leader, _leader_dir), (follower, follower_dir)] = twins(&blocks[0]);
@@ -124,6 +125,12 @@ fn executed_and_replayed_blocks_give_the_same_index() {
         for (height, (block, delta)) in blocks.iter().zip(deltas).enumerate().skip(1) {
             let committed = block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed);
             verbs.extend(committed.map(|entry| entry.request.verb()));
+            for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
+                kinds.extend(entry.request.operation.steps().map(|step| step.kind.label()));
+                kinds.extend(entry.request.operation.is_forced().then_some("forced"));
+            }
+            let is_open = |id| delta.changes.holds().any(|(other, hold)| other == id && hold.is_open());
+            kinds.extend(delta.changes.refunds().any(|(id, _)| is_open(id)).then_some("refund of an open hold"));
             statuses.extend(delta.changes.finished_holds().map(|(_, hold)| hold.status.code()));
             has_backfill |= block.blinding.is_some_and(|blinding| blinding.cursor.is_some());
 
@@ -147,6 +154,8 @@ fn executed_and_replayed_blocks_give_the_same_index() {
         leader.state().unwrap();
     }
     assert_eq!(verbs, Verb::ALL.iter().map(|verb| verb.name()).collect());
+    let cases = LineKind::ALL.map(LineKind::label).into_iter().chain(["forced", "refund of an open hold"]);
+    assert_eq!(kinds, cases.collect());
     assert_eq!((statuses, has_backfill), (["expired", "posted", "voided"].into(), true));
 }
 

@@ -19,6 +19,7 @@ mod replayed;
 mod reports;
 mod search;
 mod segments;
+mod wallet;
 mod worker;
 
 use raftbank_ledger::{Account, Amount, Asset, Money, Operation, Request, RequestId};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, SearchQuery, When};
 use raftbank_ledger::{
-    Account, Archived, Balance, Block, Day, Entry, Operation, Outcome, Pending, RequestId, State, Step, accounts_named,
-    postings,
+    Account, Amount, Archived, Balance, Block, Day, Entry, Metadata, Operation, Outcome, Pending, RequestId, State,
+    Step, accounts_named, postings,
 };
 use raftbank_query::{Moved, post};
 
@@ -27,6 +27,15 @@ impl Booked {
         let mut lines = 0;
         post(account, &self.moved, |_| lines += 1);
         lines
+    }
+
+    fn opens(&self, account: &Account) -> bool {
+        let Entry { request, outcome } = &self.moved.entry;
+        let steps = request.transaction().into_iter().flat_map(|all| &all.steps).filter_map(Step::operation);
+        let mut operations = steps.chain([request.operation.clone()]);
+        *outcome == Outcome::Committed
+            && operations
+                .any(|operation| matches!(operation, Operation::Open { account: opened, .. } if opened == *account))
     }
 
     pub fn place(&self) -> (u64, u32) {
@@ -55,6 +64,7 @@ pub type Span = (Option<When>, Option<When>);
 impl<'a> Model<'a> {
     pub fn new(blocks: &[Block], states: &'a [State]) -> Self {
         let (mut requests, mut holds) = (Vec::new(), BTreeMap::new());
+        let mut still_held: BTreeMap<RequestId, u64> = BTreeMap::new();
         for block in blocks {
             let (height, time_ms) = (block.header.height, block.header.time_ms);
             for (index, entry) in (0..).zip(&block.entries) {
@@ -75,6 +85,7 @@ impl<'a> Model<'a> {
                         Some(Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }) if is_committed => {
                             let not_by = request.by.clone().filter(|_| four_eyes);
                             let placed = Pending { not_by, ..Pending::new(from, to, amount, time_ms + timeout_ms) };
+                            still_held.insert(id.clone(), amount.amount.get());
                             holds.insert(id, (placed, memo));
                         }
                         Some(Operation::Post { pending, .. } | Operation::Void { pending }) => {
@@ -83,7 +94,23 @@ impl<'a> Model<'a> {
                         _ => {}
                     }
                 }
-                let hold: Option<(Pending, String)> = ended.and_then(|id| holds.get(&id).cloned());
+                for step in request.transaction().iter().flat_map(|all| &all.steps).filter(|_| is_committed) {
+                    match step {
+                        Step::Adjust { hold, amount: Some(amount), .. } => {
+                            still_held.insert(hold.clone(), amount.amount.get());
+                        }
+                        Step::PartialPost { hold, amount, .. } => {
+                            *still_held.get_mut(hold).unwrap() -= amount.amount.get()
+                        }
+                        _ => {}
+                    }
+                }
+                let mut hold: Option<(Pending, String)> = ended.as_ref().and_then(|id| holds.get(id).cloned());
+                if let Some(((hold, _), id)) =
+                    hold.as_mut().zip(ended).filter(|_| is_committed && request.transaction().is_none())
+                {
+                    hold.amount.amount = Amount::new(still_held[&id]).unwrap();
+                }
                 let (pending, mut named, mut changes) =
                     (hold.as_ref().map(|hold| &hold.0), Vec::new(), BTreeMap::new());
                 accounts_named(&request.operation, pending, |account| named.push(account.clone()));
@@ -174,11 +201,11 @@ impl<'a> Model<'a> {
             let When::Day(day) = at else { return Some((account.to_string(), state.encode())) };
             let until = || self.requests.iter().filter(|booked| booked.day.number() <= day);
             let balance: Balance = until().map(|booked| booked.change(account)).sum();
-            let was_opened = until().any(|booked| {
-                let Entry { request, outcome } = &booked.moved.entry;
-                *outcome == Outcome::Committed
-                    && matches!(&request.operation, Operation::Open { account: opened, .. } if opened == account)
-            });
+            // Opening an account has no value date.
+            let was_opened = self
+                .requests
+                .iter()
+                .any(|booked| Day::of(booked.moved.time_ms).number() <= day && booked.opens(account));
             (balance != 0 || was_opened || account.is_world())
                 .then(|| (account.to_string(), state.with_overdraft(0).with_balance(balance).encode()))
         });
@@ -193,6 +220,45 @@ impl<'a> Model<'a> {
                     || request.transaction().is_some_and(|all| all.refunded_ids().contains(&payment)))
         };
         self.requests.iter().filter(is_refund).map(Booked::row).collect()
+    }
+
+    pub fn account_metadata(&self, account: &Account, height: u64) -> Metadata {
+        let mut pairs = BTreeMap::new();
+        for booked in self.requests.iter().filter(|booked| booked.moved.height <= height) {
+            let Entry { request, outcome } = &booked.moved.entry;
+            if !request.metadata.is_empty() && booked.opens(account) {
+                pairs = request.metadata.iter().collect();
+            } else if *outcome == Outcome::Committed
+                && request.operation == (Operation::Annotate { account: account.clone() })
+            {
+                for (key, value) in request.metadata.iter() {
+                    if value.is_empty() {
+                        pairs.remove(key)
+                    } else {
+                        pairs.insert(key, value)
+                    };
+                }
+            }
+        }
+        Metadata::merged(pairs)
+    }
+
+    /// Newest first.
+    pub fn hold_steps(&self, id: &RequestId) -> Vec<MovementRow> {
+        let changes =
+            |step: &Step| matches!(step, Step::Adjust { hold, .. } | Step::PartialPost { hold, .. } if hold == id);
+        let is_wanted = |booked: &&Booked| {
+            let Entry { request, outcome } = &booked.moved.entry;
+            *outcome == Outcome::Committed && request.transaction().is_some_and(|all| all.steps.iter().any(changes))
+        };
+        self.requests.iter().rev().filter(is_wanted).map(Booked::row).collect()
+    }
+
+    /// What the refunds that name a payment have returned of one step, to one of its payers.
+    pub fn returned_to(&self, payer: &Account, payment: &RequestId, step: Option<usize>) -> u64 {
+        let lines = self.requests.iter().flat_map(|booked| booked.moved.lines());
+        let refunds = lines.filter(|line| line.moved && line.refunds == Some(payment) && line.refunded_step == step);
+        refunds.filter(|line| *line.to == *payer).map(|line| line.amount.amount.get()).sum()
     }
 
     pub fn ids(&self) -> Vec<RequestId> {

@@ -120,8 +120,17 @@ fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span)
     }
     for posting in postings.iter_mut().filter(|posting| posting.change != 0 && posting.reverses.is_none()) {
         let Some(total) = state.returned(posting.pending.as_ref().unwrap_or(&posting.id)) else { continue };
-        let units = total.of(posting.leg.filter(|_| posting.pending.is_none()), posting.change.unsigned_abs() as u64);
-        posting.returned = (units > 0).then(|| (units.to_string(), total.by.to_string()));
+        let (paid, payer) =
+            (posting.change.unsigned_abs() as u64, posting.counterpart.as_ref().filter(|_| posting.change > 0));
+        let own = model.returned_to(payer.unwrap_or(name), &posting.id, posting.leg);
+        let (units, by) = match posting.pending.as_ref().map(|hold| state.pendings().get(hold).unwrap()) {
+            None => (own, &total.by),
+            Some(hold) if hold.partial == 0 => (total.amount, &total.by),
+            // One of several captures. Refunds of the hold may leave less than its own refunds do.
+            Some(hold) if hold.posted - total.amount < paid - own => (paid - (hold.posted - total.amount), &total.by),
+            Some(_) => (own, state.returned(&posting.id).map_or(&total.by, |own| &own.by)),
+        };
+        posting.returned = (units > 0).then(|| (units.to_string(), by.to_string()));
     }
     (opening, postings)
 }
@@ -432,6 +441,16 @@ fn closed_period_keeps_its_statement() {
     chain.push(NOON + 2 * DAY, vec![request("reopen", Operation::ReopenPeriod { from: Day::of(NOON) })]);
     let refunded = Some(("4".to_owned(), "back".to_owned()));
     assert_eq!(statement(&chain), (2, vec![("in".to_owned(), refunded), ("late".to_owned(), None)]));
+}
+
+/// All rows of an account's history.
+pub fn history_rows(source: &impl Source, name: &str) -> Vec<PostingRow> {
+    reader(source, (None, None)).statement(name, PostingFilter::All, FIRST, PAGE_ROWS_MAX).1
+}
+
+/// Its newest rows.
+pub fn newest_rows(source: &impl Source, name: &str, rows: u64) -> Vec<PostingRow> {
+    reader(source, (None, None)).statement(name, PostingFilter::All, StatementStart::Newest { rows }, PAGE_ROWS_MAX).1
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Seeded random batches that use every verb, and refer to requests of any age.
 
+mod wallet;
+
 use raftbank_ledger::{
     Account, Amount, Asset, Author, Day, Genesis, GenesisAccount, Leg, MemberChange, MemberKey, Metadata, Money,
     Operation, Original, Request, RequestId, Step, Transaction,
@@ -20,6 +22,8 @@ pub struct Random {
     /// The first is that of most accounts. The last of three is added by a block.
     assets: Vec<Asset>,
     sent: Vec<Request>,
+    /// The holds that [`Random::wallet_operation`] has placed.
+    wallet_holds: Vec<RequestId>,
     pub level: u32,
 }
 
@@ -35,6 +39,7 @@ impl Random {
             time_ms: NOON,
             assets,
             sent: Vec::new(),
+            wallet_holds: Vec::new(),
             level: 1 + (seed / 2).min(2) as u32,
         }
     }
@@ -239,7 +244,8 @@ impl Random {
             // A retry, or another request under its id.
             return if self.one_in(2) { earlier } else { Request::new(earlier.id, self.operation()).unwrap() };
         }
-        let operation = self.operation();
+        let operation = (self.level > 2 && self.one_in(2)).then(|| self.wallet_operation()).flatten();
+        let operation = operation.unwrap_or_else(|| self.operation());
         let date =
             (operation.moves_money() && self.one_in(3)).then(|| Day::of(self.time_ms + self.below(9) * DAY - 5 * DAY));
         let author = Author::parse(self.pick(&["ann", "ben"])).unwrap();
@@ -247,6 +253,9 @@ impl Random {
         if self.level > 1 && self.one_in(3) {
             let metadata = Metadata::new([self.pair()]).unwrap();
             request = request.clone().with_metadata(metadata).unwrap_or(request);
+        }
+        if self.level > 2 {
+            request = self.with_wallet_options(request);
         }
         self.sent.push(request.by(Some(author)).dated(date).unwrap());
         self.sent[self.sent.len() - 1].clone()

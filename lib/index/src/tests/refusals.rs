@@ -13,7 +13,7 @@ use super::{cases, id};
 #[test]
 fn old_refusals_have_the_cause_that_execution_found() {
     let mut seen = BTreeSet::new();
-    for seed in 0..cases(4, 24) {
+    for seed in 0..cases(6, 24) {
         let (chain, _) = Random::chain(seed, 25, SMALL);
         for (block, before) in chain.blocks[1..].iter().zip(&chain.states) {
             let executed = before.execute(block.entries.iter().map(|entry| &entry.request), block.header.time_ms);
@@ -39,7 +39,7 @@ fn old_refusals_have_the_cause_that_execution_found() {
 #[test]
 fn resolved_refund_leaves_nothing_and_its_retry_is_a_duplicate() {
     let mut committed = 0;
-    for seed in 2..cases(4, 24) {
+    for seed in 2..cases(6, 24) {
         let (mut chain, random) = Random::chain(seed, 15, SMALL);
         let entries = chain.blocks[1..].iter().flat_map(|block| &block.entries);
         let payments = Vec::from_iter(entries.flat_map(|entry| entry.ids()).map(ToString::to_string));

@@ -126,6 +126,9 @@ impl<'a> Comparison<'a> {
         }
         assert!(expected.starts_with(&found) && (query.before.is_some() || found.len() == expected.len()), "{query:?}");
 
+        let height = self.model.head() - self.model.head().min(lines);
+        assert_eq!(self.view.account_metadata(&account, height)?, self.model.account_metadata(&account, height));
+
         let at = self.span(random, 3).1.unwrap_or(When::Height(self.model.head()));
         let (height, all) = self.model.accounts_at(at);
         let one = all.iter().filter(|(name, _)| name == account.as_str()).cloned().collect();
@@ -149,6 +152,12 @@ impl<'a> Comparison<'a> {
             let expected = (Position::new(moved.height, moved.index), moved.time_ms, moved.entry.clone());
             assert_eq!(self.view.find(id)?, Some(expected));
             assert_eq!(self.ask(&NodeRequest::Refunds { payment: id.to_string() })?.0, self.model.refunds(id));
+        }
+        for (id, hold) in self.model.states[self.model.head() as usize].pendings().rows() {
+            let steps = self.model.hold_steps(id);
+            let changed = (!hold.is_open() || !steps.is_empty()).then(|| hold.clone());
+            assert_eq!(self.view.changed_hold(id, 0..=self.model.head())?, changed);
+            assert_eq!(self.ask(&NodeRequest::HoldSteps { hold: id.to_string(), before: None, limit: 999 })?.0, steps);
         }
         for entry in self.chain.blocks[self.model.states.len()..].iter().flat_map(|block| &block.entries) {
             assert_eq!(self.view.find(&entry.request.id)?, None, "it is newer than the view");

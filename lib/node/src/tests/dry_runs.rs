@@ -6,37 +6,37 @@ use raftbank_ledger::{Entry, Leg, Metadata, Request, Step, Transaction};
 use super::cluster::{money, request};
 use super::*;
 
-fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply {
+pub(super) fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply {
     let token = cluster.send(at, request);
     cluster.run_ms(200);
     cluster.replies[at].remove(&token).expect("a response")
 }
 
-fn dry_run(request: &Request) -> NodeRequest {
+pub(super) fn dry_run(request: &Request) -> NodeRequest {
     NodeRequest::DryRun { request: request.encode(), by: "ann".to_owned(), height_min: 0 }
 }
 
-fn write(request: &Request) -> NodeRequest {
+pub(super) fn write(request: &Request) -> NodeRequest {
     NodeRequest::WriteWithBalances { request: request.encode(), by: "ann".to_owned(), timeout_ms: 3_000 }
 }
 
-fn batch(request: &Request) -> NodeRequest {
+pub(super) fn batch(request: &Request) -> NodeRequest {
     let mut many = Many::default();
     many.push(&request.encode());
     NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: 3_000 }
 }
 
-fn error(reply: NodeReply) -> String {
+pub(super) fn error(reply: NodeReply) -> String {
     let NodeReply::Failed(error) = reply else { panic!("{reply:?}") };
     error.code
 }
 
-fn transaction(id: &str, steps: Vec<Step>) -> Request {
+pub(super) fn transaction(id: &str, steps: Vec<Step>) -> Request {
     request(id, Operation::Transaction(Box::new(Transaction::new(steps, Vec::new()))))
 }
 
 /// `alice` has 100, of which the hold `order` reserves 30 for `bob`. Returns a follower.
-fn at_level_2() -> (Cluster, usize) {
+pub(super) fn at_level_2() -> (Cluster, usize) {
     let (mut cluster, leader) = Cluster::with_leader(3);
     let finalize = NodeRequest::Finalize { id: "raise".to_owned(), level: 2, force: false, timeout_ms: 3_000 };
     assert!(is_committed(&response(&mut cluster, leader, finalize)));

@@ -30,6 +30,7 @@ mod retries;
 mod shutdown;
 mod stale_responses;
 mod upgrade;
+mod wallet;
 mod watchers;
 
 use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};

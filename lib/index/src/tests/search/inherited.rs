@@ -58,7 +58,7 @@ fn refund_of_a_hold_is_found_by_the_metadata_of_hold_and_capture() {
 #[test]
 fn indexed_search_equals_a_scan_of_all_lines() {
     let mut inheriting = 0;
-    for seed in 2..2 + cases(2, 20) {
+    for seed in 3..3 + cases(3, 20) {
         let (chain, _) = Random::chain(seed, 30, SMALL);
         let view = chain.view();
         let mut all = Vec::new();
