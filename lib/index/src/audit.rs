@@ -1,4 +1,5 @@
-//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids and finished holds with the blocks.
+//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids, finished holds and draws with
+//! the blocks.
 
 use raftbank_ledger::{Replay, RequestId, Violation};
 use raftbank_query::Position;
@@ -43,8 +44,8 @@ impl Index {
 }
 
 impl View {
-    /// Checks that the index finds every request id of its blocks, that none occurs twice, and that its finished holds are
-    /// those of the blocks. `should_continue` is called periodically. Returns false if that aborted the audit.
+    /// Checks that the index finds every request id of its blocks, that none occurs twice, and that its finished holds and
+    /// draws are those of the blocks. `should_continue` is called periodically. Returns false if that aborted the audit.
     ///
     /// # Errors
     /// `Chain` if an id occurs twice; `Corrupt`, `Io`.
@@ -55,11 +56,11 @@ impl View {
         };
         let part_of = |height| self.segments.partition_point(|segment| segment.span.last < height);
         let mut sums = vec![0_u64; self.segments.len() + 1];
-        // From feature level 3 on, no state root covers finished holds.
-        let hold_print = |id: &RequestId, height: u64, hold: &[u8]| {
-            keys::hash(self.salt, &[&keys::with(&keys::named(keys::HOLD, id.as_str()), height), hold].concat())
+        // From feature level 3 on, no state root covers finished holds, or draws without refunds.
+        let row_print = |kind: u8, id: &RequestId, height: u64, row: &[u8]| {
+            keys::hash(self.salt, &[&keys::with(&keys::named(kind, id.as_str()), height), row].concat())
         };
-        let mut holds = sums.clone();
+        let (mut holds, mut draws) = (sums.clone(), sums.clone());
         let (mut replay, _) = Replay::new(&self.decoded_block(0)?, self.salt).map_err(broken(0))?;
         for height in 0..self.blocks {
             if !should_continue() {
@@ -70,7 +71,10 @@ impl View {
             if height > 0 {
                 let delta = replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(height))?;
                 for (id, hold) in delta.changes.finished_holds() {
-                    holds[part] = holds[part].wrapping_add(hold_print(id, height, &hold.encode()));
+                    holds[part] = holds[part].wrapping_add(row_print(keys::HOLD, id, height, &hold.encode()));
+                }
+                for (id, total) in delta.changes.refunds().filter(|(_, total)| !total.is_refunded()) {
+                    draws[part] = draws[part].wrapping_add(row_print(keys::DRAWN, id, height, &total.encode()));
                 }
             }
             if part_of(height + 1) > part {
@@ -86,10 +90,12 @@ impl View {
                 sums[part] = sums[part].wrapping_add(fingerprint(hash, Position::new(height, index).0));
             }
         }
-        self.each_version(keys::HOLD, self.height(), |id, height, row| {
-            holds[part_of(height)] = holds[part_of(height)].wrapping_sub(hold_print(&id, height, row));
-            Ok(())
-        })?;
+        for (kind, sums) in [(keys::HOLD, &mut holds), (keys::DRAWN, &mut draws)] {
+            self.each_version(kind, self.height(), |id, height, row| {
+                sums[part_of(height)] = sums[part_of(height)].wrapping_sub(row_print(kind, &id, height, row));
+                Ok(())
+            })?;
+        }
         // In slices of the buckets, so that memory stays small however many ids there are.
         let step = keys::STRIPE_BUCKETS;
         for first in (0..keys::BUCKETS).step_by(step) {
@@ -113,7 +119,11 @@ impl View {
                 .filter(|same| same.len() > 1)
                 .try_for_each(|same| self.check_distinct(same))?;
         }
-        for (sums, what) in [(sums, "lacks a request id"), (holds, "has other finished holds than the blocks")] {
+        for (sums, what) in [
+            (sums, "lacks a request id"),
+            (holds, "has other finished holds than the blocks"),
+            (draws, "has other draws than the blocks"),
+        ] {
             if let Some(part) = sums.iter().position(|sum| *sum != 0) {
                 let first = self.segments.get(part).map_or(self.height(), |segment| segment.span.first);
                 return Err(self.corrupt(first, &format!("or of a later one {what}")));

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use raftbank_ledger::{Archived, Entry, Fetched, IdRecord, Leaf, Operation, Pending, Replay, RequestId, Returned};
+use raftbank_ledger::{
+    Archived, Entry, Fetched, IdRecord, Leaf, LineKind, Operation, Pending, Replay, RequestId, Returned,
+};
 use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress};
@@ -78,14 +80,25 @@ impl View {
         } else {
             None
         };
+        let has_draws = !is_hold_step && request.operation.steps().any(|step| step.kind == LineKind::Draw);
+        let refund = match self.refund_total(id, height..=as_of)? {
+            None if has_draws => self.drawn(id, height)?,
+            total => total,
+        };
         Ok(Archived {
             record: match is_hold_step {
                 true => IdRecord::of_hold_step(height, index),
                 false => IdRecord { height, index, digest: request.digest(), outcome: *outcome },
             },
             hold: hold.map(|(_, row)| Pending::decode(&row)).transpose().map_err(|_| Error::malformed("hold"))?,
-            refund: self.refund_total(id, height..=as_of)?,
+            refund,
         })
+    }
+
+    /// What the draws of a transaction in this block took, unless that is nothing, or the block also refunds them.
+    fn drawn(&self, id: &RequestId, height: u64) -> Result<Option<Returned>, Error> {
+        let row = self.last_row_in(&keys::named(keys::DRAWN, id.as_str()), height, height..=height)?;
+        row.map(|(_, row)| Returned::decode(&row).map_err(|_| Error::malformed("draw"))).transpose()
     }
 
     /// See [`raftbank_query::Source::refund_total`].
@@ -156,14 +169,14 @@ impl View {
         }
         self.each_version(keys::REFUNDED, as_of, |id, _, row| {
             let (total, seed) = keys::refund_in(row).ok_or_else(|| Error::malformed("refund"))?;
-            leaves.extend(total.is_refunded().then(|| replay.refund_leaf(&id, &total, seed)));
+            leaves.push(replay.refund_leaf(&id, &total, seed));
             count();
             Ok(())
         })?;
         Ok(leaves)
     }
 
-    /// Visits id, height and value of the rows of holds or of refund totals that the blocks up to `last` wrote.
+    /// Visits id, height and value of the rows of holds, refund totals or draws that the blocks up to `last` wrote.
     pub(crate) fn each_version(
         &self,
         kind: u8,

@@ -18,6 +18,7 @@
 //! | `s` height | nothing: the block holds a signed voter change |
 //! | `t` height | the caller's note on the block |
 //! | `u` id, position | nothing: a refund of the payment |
+//! | `w` id, height | what the transaction's draws took. It has no leaf, so a start reads none of these; its `r` rows repeat it |
 //!
 //! Every key belongs to one block or starts at one, so no key is ever rewritten and merging is a plain union.
 
@@ -40,6 +41,7 @@ pub const REFUNDED: u8 = b'r';
 pub const SIGNED: u8 = b's';
 pub const NOTE: u8 = b't';
 pub const REFUND: u8 = b'u';
+pub const DRAWN: u8 = b'w';
 
 /// Ids share rows, because the cost of a flush or a merge is per row.
 pub const BUCKETS: usize = 1 << 13;
@@ -70,7 +72,7 @@ pub fn suffix(key: &[u8]) -> u64 {
 pub fn subject(key: &[u8]) -> Option<&[u8]> {
     let is_filtered = matches!(
         *key.first()?,
-        ACCOUNT_METADATA | CORRECTIONS | DATED | HOLD | HOLD_STEP | METADATA | POSTINGS | REFUNDED | REFUND
+        ACCOUNT_METADATA | CORRECTIONS | DATED | HOLD | HOLD_STEP | METADATA | POSTINGS | REFUNDED | REFUND | DRAWN
     );
     let end = key.iter().position(|byte| *byte == 0).filter(|_| is_filtered)?;
     Some(&key[..=end])

@@ -124,7 +124,7 @@ fn write_closed_period(memtable: &mut Memtable, block: &Outline<'_>, closed_thro
     }
 }
 
-/// The holds and refund totals that the ledger may evict.
+/// The holds, refund totals and drawn amounts that the ledger may evict.
 fn write_finished(memtable: &mut Memtable, block: &Outline<'_>, changes: &Changes) {
     let (height, seed) = (block.header.height, block.blinding.map(|blinding| blinding.seed));
     for (id, hold) in changes.finished_holds() {
@@ -135,6 +135,11 @@ fn write_finished(memtable: &mut Memtable, block: &Outline<'_>, changes: &Change
         }
     }
     for (id, total) in changes.refunds() {
-        memtable.insert(keys::with(&keys::named(keys::REFUNDED, id.as_str()), height), keys::refund_row(total, seed));
+        let (kind, row) = if total.is_refunded() {
+            (keys::REFUNDED, keys::refund_row(total, seed))
+        } else {
+            (keys::DRAWN, total.encode())
+        };
+        memtable.insert(keys::with(&keys::named(kind, id.as_str()), height), row);
     }
 }

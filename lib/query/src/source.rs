@@ -106,6 +106,7 @@ pub trait Source {
     fn refunds(&self, payment: &RequestId, each: &mut dyn FnMut(Position) -> Result<(), Error>) -> Result<(), Error>;
 
     /// A payment's or hold's refund total after the last of `heights`. The first is no later than the payment.
+    /// `None` without a refund, even for a draw.
     fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error>;
 
     /// A hold after the last of `heights`, if one of those blocks ended, adjusted or partly captured it. Otherwise `None`,

@@ -41,13 +41,17 @@ impl NodeClient {
         self.read_metadata(account, true).await
     }
 
-    /// Refuses an annotation that would add keys beyond the limit of pairs. The ledger cannot, because metadata is not
-    /// part of its state. Passes any other request, and a retry.
+    /// Refuses an annotation that is empty, or would add keys beyond the limit of pairs. The ledger cannot, because
+    /// metadata is not part of its state. Passes any other request, and a retry.
     ///
     /// # Errors
     /// `bad_metadata`. As [`Client::ask`](crate::Client::ask).
     pub async fn check_annotation(&self, request: &Request) -> Result<(), ApiError> {
         let Operation::Annotate { account } = &request.operation else { return Ok(()) };
+        let refusal = |message| Err(ApiError::new(FailKind::Usage, "bad_metadata", message));
+        if request.metadata.is_empty() {
+            return refusal("an annotation needs at least one metadata pair".to_owned());
+        }
         let current = self.read_metadata(account, false).await?;
         let is_new = |(key, value): (&str, &str)| !value.is_empty() && current.get(key).is_none();
         let pairs = annotated(&current, &request.metadata).iter().count();
@@ -59,7 +63,7 @@ impl NodeClient {
                 let message = format!(
                     "account {account} would have more than {METADATA_PAIRS_MAX} metadata pairs; an empty value removes a key"
                 );
-                Err(ApiError::new(FailKind::Usage, "bad_metadata", message))
+                refusal(message)
             }
             recorded => recorded.map(drop),
         }

@@ -1,6 +1,6 @@
 //! How much of each posting has been refunded.
 
-use raftbank_ledger::{Account, Original, RefundBalance, RequestId, Returned};
+use raftbank_ledger::{Account, Original, RefundBalance, RequestId};
 
 use crate::{Error, Moved, Posting, Source};
 
@@ -18,7 +18,7 @@ pub fn fill_in(
     }
     // Earlier refunds of a hold cannot have taken anything from a later capture.
     let (request, heights) = (&moved.entry.request, moved.height..=head);
-    let own_total = source.refund_total(&request.id, heights.clone())?.filter(Returned::is_refunded);
+    let own_total = source.refund_total(&request.id, heights.clone())?;
     let mut original = None;
     for posting in postings.iter_mut().filter(|posting| is_refundable(posting)) {
         let (hold, hold_total) = match &posting.pending {
