@@ -67,7 +67,8 @@ impl<'a> Matcher<'a> {
         let is_amount =
             |money: Money| query.amount.as_ref().is_none_or(|text| money.asset.amount(text) == Ok(money.amount));
         let mut has_amount = query.amount.is_none();
-        let needs_sums = operation.has_steps() && (!has_amount || self.words.has_amount());
+        let has_several = operation.has_steps() || matches!(operation, Operation::Reverse { .. });
+        let needs_sums = has_several && (!has_amount || self.words.has_amount());
         let mut lines = Vec::new();
         let holds = |id: &RequestId| holds(id).filter(|hold| self.inherits([&hold.pending.from, &hold.pending.to]));
         entry.for_each_line(holds, |line| {

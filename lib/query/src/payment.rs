@@ -130,8 +130,9 @@ impl Search {
         let mut hits = words.hits();
         [part.memo.as_str(), payment.id.as_str(), payment.holds()].into_iter().for_each(|text| hits.text(text));
         payment.metadata.iter().for_each(|(key, value)| hits.pair(key, value));
-        // Scripts look up order numbers so, and must not get payments of that amount.
-        if !self.text.bytes().all(|byte| byte.is_ascii_digit()) {
+        // Scripts look up `invoice 100`, and must not get every invoice over 100.00.
+        let is_asset = |word: &str| word.eq_ignore_ascii_case(part.amount.asset.code());
+        if self.text.contains(['.', ',']) || self.text.split_whitespace().any(is_asset) {
             hits.money(part.amount);
         }
         hits.is_complete()

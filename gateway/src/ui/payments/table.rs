@@ -1,4 +1,4 @@
-//! Rows as a dense table. On a phone, the stylesheet folds each into three lines.
+//! Rows as a dense table. On a phone, the stylesheet folds each into four lines.
 
 use maud::{Markup, html};
 use raftbank_client::ledger::{Account, Day, Outcome};
@@ -13,7 +13,7 @@ use crate::ui::payment_summary::listed;
 use crate::ui::session::Visitor;
 
 /// A longer name loses its middle: names that share a prefix differ at their end.
-const NAME_CHARS_MAX: usize = 25;
+const NAME_CHARS_MAX: usize = 26;
 const NAME_END_CHARS: usize = 10;
 
 /// A table of payments and other requests.
@@ -100,7 +100,7 @@ fn moment(row: &Row) -> Markup {
     html! { @if date == Day::of(row.moved.time_ms) {
         time datetime=(full) title=(full) { (full.get(..16).unwrap_or(&full).replace('T', " ")) }
     } @else {
-        time datetime=(date) title={ "Value date. Booked at " (full) } { (date) " " small { "value" } }
+        time datetime=(date) title={ "Value date. Booked at " (full) } { (date) " " small { "(value)" } }
     } }
 }
 
