@@ -65,6 +65,10 @@ impl Ledger {
             let uncommitted = parents.iter().rev().find_map(|parent| parent.effects.values.get(key));
             uncommitted.or_else(|| self.values.get(key)) != Some(value)
         });
+        effects.holds.rows.retain(|id, hold| {
+            let uncommitted = parents.iter().rev().find_map(|parent| parent.effects.holds.rows.get(id));
+            uncommitted.or_else(|| self.registry.holds.get(id)) != Some(hold)
+        });
         for (hash, account, slot) in effects.accounts.rows_mut(0) {
             if slot.is_changed && slot.now().map(|now| now.balance) == slot.before() {
                 let committed = || slot.number().map(|number| self.registry.accounts.at(number));
