@@ -215,6 +215,18 @@ bugs! {
     ControlsLostInSnapshot "controls-lost-in-snapshot"
         "A node that starts from a snapshot forgets frozen accounts and the closed period."
 
+    // Wallets.
+    EarlierSourceOverdraws "earlier-source-overdraws"
+        "A draw uses the overdraft of an earlier source before it turns to the next."
+    CaptureRefundNotUnderHold "capture-refund-not-under-hold"
+        "The refund of one of several captures is not counted under its hold, whose id refunds it again."
+    FourEyesHoldRaised "four-eyes-hold-raised"
+        "A four-eyes hold is raised, so its approver releases more than was asked for."
+    FrozenHoldRaised "frozen-hold-raised"
+        "A hold is raised although its payer is frozen."
+    LimitIgnored "limit-ignored"
+        "A request's limit is ignored, so a token captures a hold that has grown beyond it."
+
     // Index.
     ForgottenId "forgotten-id"
         "A flush leaves request ids out of the index, so a late retry pays twice."

@@ -81,6 +81,13 @@ pub fn suites(bug: Bug) -> Vec<TestSuite> {
         Bug::ClosedPeriodIgnored | Bug::ControlsLostInSnapshot => {
             vec![Named("ledger", "controls_apply_in_their_own_block_after_an_uncommitted_one_and_after_a_restart")]
         }
+        Bug::EarlierSourceOverdraws => vec![Named("ledger", "only_the_last_source_of_a_draw_uses_its_overdraft")],
+        Bug::CaptureRefundNotUnderHold => {
+            vec![Named("ledger", "refunds_of_captures_and_of_their_hold_share_one_total")]
+        }
+        Bug::FourEyesHoldRaised => vec![Named("ledger", "four_eyes_hold_can_shrink_but_not_grow")],
+        Bug::FrozenHoldRaised => vec![Named("ledger", "frozen_payers_hold_can_shrink_but_neither_grow_nor_pay")],
+        Bug::LimitIgnored => vec![Named("ledger", "limit_bounds_a_hold_that_grew_after_it_was_read")],
         Bug::StaleLookup => vec![Named("ledger", "lookup_covers_only_its_own_requests_until_the_next_eviction")],
         Bug::SeedReused => vec![Named("ledger", "guessing_a_neighbour_succeeds_at_level_2_and_fails_at_level_3")],
         Bug::SeedNotBound | Bug::CursorNotChecked => vec![Named("ledger", "changed_seed_or_cursor_is_rejected")],

@@ -94,12 +94,8 @@ impl Overlay<'_> {
         let expires_ms = timeout_ms.map_or(hold.expires_ms, |timeout_ms| self.time_ms.saturating_add(timeout_ms));
         let raise = Amount::new(amount.amount.get().saturating_sub(hold.amount.amount.get())).ok();
         if raise.is_some() || expires_ms > hold.expires_ms {
-            rules::check_growth(&hold, self.is_frozen(&hold.from))?;
-        }
-        if let Some(raise) = raise {
-            // The raise is unpaid as yet, so it must pass as a hold of its own would.
             let parties = self.parties(&hold.from, &hold.to);
-            rules::check_transfer(self, parties, Money { amount: raise, ..amount })?;
+            rules::check_growth(self, &hold, parties, raise.map(|raise| Money { amount: raise, ..amount }))?;
         }
         // The sum of a hold's captures is an amount too.
         if hold.posted + amount.amount.get() > Amount::MAX {

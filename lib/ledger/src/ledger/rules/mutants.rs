@@ -44,11 +44,12 @@ pub fn has_funds(overlay: &Overlay<'_>, from: &Account, mut payer: AccountState,
 }
 
 pub fn drawable(source: AccountState, held: Balance) -> u64 {
-    plain::drawable(source, held)
+    let overdraft = if planted!(EarlierSourceOverdraws) { source.overdraft() } else { 0 };
+    plain::drawable(source, held - Balance::from(overdraft))
 }
 
 pub fn check_limit(limit: Option<&AmountLimit>, asset: Asset, sum: Balance) -> Result<(), Refusal> {
-    plain::check_limit(limit, asset, sum)
+    plain::check_limit(limit.filter(|_| !planted!(LimitIgnored)), asset, sum)
 }
 
 pub fn with_overdraft(state: AccountState, asset: Asset, overdraft: u64) -> Result<AccountState, Refusal> {
@@ -69,8 +70,17 @@ pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) 
     plain::check_capture(payee, is_payer_frozen && !planted!(FrozenHoldPosted), amount)
 }
 
-pub fn check_growth(hold: &Pending, is_payer_frozen: bool) -> Result<(), Refusal> {
-    plain::check_growth(hold, is_payer_frozen)
+pub fn check_growth(
+    overlay: &Overlay<'_>,
+    hold: &Pending,
+    parties: Parties,
+    raise: Option<Money>,
+) -> Result<(), Refusal> {
+    let hold = Pending { not_by: hold.not_by.clone().filter(|_| !planted!(FourEyesHoldRaised)), ..hold.clone() };
+    match plain::check_growth(overlay, &hold, parties, raise) {
+        Err(Refusal::AccountFrozen) if planted!(FrozenHoldRaised) && raise.is_some() => Ok(()),
+        result => result,
+    }
 }
 
 pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
@@ -88,6 +98,7 @@ pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Retu
 }
 
 pub fn counted<'a, 'b>(caps: &'b [RefundCap<'a>]) -> &'b [RefundCap<'a>] {
+    let caps = if planted!(CaptureRefundNotUnderHold) { &caps[..1] } else { caps };
     plain::counted(&caps[usize::from(planted!(StepRefundNotCounted) && caps[0].position.is_some())..])
 }
 

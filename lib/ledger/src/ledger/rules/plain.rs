@@ -126,12 +126,20 @@ pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) 
 }
 
 /// Raising or extending a hold promises more of the payer's money. An approver must get what was asked for.
-pub fn check_growth(hold: &Pending, is_payer_frozen: bool) -> Result<(), Refusal> {
-    match hold.not_by {
-        Some(_) => Err(Refusal::FourEyesHold),
-        None if is_payer_frozen => Err(Refusal::AccountFrozen),
-        None => Ok(()),
+pub fn check_growth(
+    overlay: &Overlay<'_>,
+    hold: &Pending,
+    parties: Parties,
+    raise: Option<Money>,
+) -> Result<(), Refusal> {
+    if hold.not_by.is_some() {
+        return Err(Refusal::FourEyesHold);
     }
+    if overlay.is_frozen(&hold.from) {
+        return Err(Refusal::AccountFrozen);
+    }
+    // A raise must pass as a hold of its own would.
+    raise.map_or(Ok(()), |raise| check_transfer(overlay, parties, raise))
 }
 
 /// A void releases the whole hold and moves nothing.
