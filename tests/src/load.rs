@@ -46,7 +46,7 @@ pub struct LoadPlan {
     pub timeout: Duration,
     /// Also sends linked transfers, holds, captures, voids and refunds.
     pub mixed: bool,
-    /// Half of the writes are transactions, which need feature level 2.
+    /// Half of the writes are transactions, which need feature level 3.
     pub transactions: bool,
     /// The probability of a read before each write.
     pub reads: f64,

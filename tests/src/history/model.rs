@@ -1,14 +1,18 @@
 //! A reference model of the ledger, written from docs/reference/formats.md, that keeps every account at every height.
 //! It shares the request types with the ledger, and none of its execution.
 
+mod holds;
+mod refunds;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{
-    ASSETS_KEY, ASSETS_MAX, Account, AccountState, Asset, Assets, Author, Day, Effect, Leg, Money, Operation, Original,
-    Request, Total,
+    ASSETS_KEY, ASSETS_MAX, Account, AccountState, Amount, Asset, Assets, Author, Day, Effect, Leg, Money, Operation,
+    Original, Request, Total,
 };
+
+use self::holds::Hold;
 
 /// The maximum balance.
 const BALANCE_MAX: i128 = (1 << 63) - 1;
@@ -18,6 +22,8 @@ const COMMITTED: &str = "committed";
 type Versions<T> = Vec<(u64, T)>;
 /// The code of a refusal.
 type Refusal = &'static str;
+/// The id of a payment or hold, the number of its step or leg, and the position of a draw's source.
+type Key = (String, u8, u8);
 
 /// All accounts and values at all heights.
 #[derive(Debug, Default)]
@@ -30,8 +36,10 @@ pub struct Model {
     held: BTreeMap<String, Versions<i128>>,
     /// Committed requests that a refund may quote.
     payments: BTreeMap<String, Original>,
-    /// Units refunded, by the id of a payment or hold and the number of its step or leg.
-    refunded: BTreeMap<(String, u8), u64>,
+    /// Units refunded.
+    refunded: BTreeMap<Key, u64>,
+    /// What each source of a committed transaction's draws gave.
+    drawn: BTreeMap<String, Vec<Effect>>,
     /// The ids of all requests and holds.
     ids: BTreeSet<String>,
     frozen: BTreeSet<String>,
@@ -43,23 +51,6 @@ pub struct Model {
     time_ms: u64,
     sums: BTreeMap<Asset, i128>,
 }
-
-/// A hold, open or finished.
-#[derive(Clone, Debug)]
-struct Hold {
-    from: String,
-    to: String,
-    amount: Money,
-    expires_ms: u64,
-    /// The author who must not capture it, under four-eyes approval.
-    not_by: Option<Author>,
-    /// `None` while it is open; then the refusal that a late capture or void gets.
-    ended: Option<Refusal>,
-    posted: u64,
-}
-
-/// The maximum number of holds that expire in one block.
-const EXPIRIES_MAX: usize = 4_096;
 
 /// How far after its block a payment may be dated.
 const AHEAD_MS: u64 = 366 * 86_400_000;
@@ -82,6 +73,19 @@ fn units(money: Money) -> i128 {
     money.amount.get().into()
 }
 
+/// `None` for 0 units.
+fn money(units: u64, asset: Asset) -> Option<Money> {
+    Amount::new(units).ok().map(|amount| Money { amount, asset })
+}
+
+/// Checks the amounts that a request has moved without stating them against its limit, asset by asset.
+fn check_limit(request: &Request, moved: &[Money]) -> Result<(), Refusal> {
+    let Some(limit) = &request.limit else { return Ok(()) };
+    let sum = |all: &[Money], asset| all.iter().filter(|each| each.asset == asset).copied().map(units).sum::<i128>();
+    let exceeds = |each: &Money| sum(moved, each.asset) > sum(limit.amounts(), each.asset);
+    if moved.iter().any(exceeds) { Err("exceeds_limit") } else { Ok(()) }
+}
+
 impl Model {
     /// Height of the last block executed.
     pub fn height(&self) -> u64 {
@@ -96,14 +100,7 @@ impl Model {
     /// Starts the block at `height`, and expires the holds that are due.
     pub fn begin(&mut self, height: u64, time_ms: u64) {
         (self.height, self.time_ms) = (height, time_ms);
-        let due = |(id, hold): (&String, &Hold)| {
-            (hold.ended.is_none() && hold.expires_ms <= time_ms).then(|| (hold.expires_ms, id.clone()))
-        };
-        let mut due: Vec<(u64, String)> = self.holds.iter().filter_map(due).collect();
-        due.sort();
-        for (_, id) in due.into_iter().take(EXPIRIES_MAX) {
-            self.end(&id, "pending_expired");
-        }
+        self.expire();
     }
 
     /// Executes a request of the current block. Returns `committed`, or the code of the refusal.
@@ -165,7 +162,11 @@ impl Model {
                 self.check_asset(account, *amount)?;
                 self.pay(&[(account.as_str(), &world(amount.asset), *amount)])
             }
-            Operation::Attest(_) | Operation::Annotate { .. } => Ok(()),
+            Operation::Attest(_) => Ok(()),
+            Operation::Annotate { account } => match self.now(account.as_str()) {
+                Some(_) if !is_world(account.as_str()) => Ok(()),
+                _ => Err("unknown_account"),
+            },
             Operation::Member(_) => unreachable!("member changes are not modelled"),
             Operation::Put { key, value } => {
                 // Nodes ensure that a level record is the first request of its block.
@@ -187,10 +188,15 @@ impl Model {
                 let transfer = (from.as_str(), to.as_str(), *amount);
                 self.place_hold(by, request.id.as_str(), transfer, *timeout_ms, *four_eyes)
             }
-            Operation::Post { pending, amount, .. } => self.post(by, pending.as_str(), *amount),
+            Operation::Post { pending, amount, .. } => {
+                if amount.is_none() {
+                    check_limit(request, &[self.open_hold(pending.as_str())?.amount])?;
+                }
+                self.post(by, pending.as_str(), *amount)
+            }
             Operation::Void { pending } => self.void(pending.as_str()),
             Operation::Reverse { original, amount, .. } => self.reverse(original, *amount),
-            Operation::Transaction(transaction) => self.transaction(by, transaction),
+            Operation::Transaction(transaction) => self.transaction(request, transaction),
             Operation::Freeze { account } => {
                 self.user_account(account.as_str())?;
                 self.frozen.insert(account.to_string());
@@ -215,30 +221,6 @@ impl Model {
                 Ok(())
             }
         }
-    }
-
-    fn place_hold(
-        &mut self,
-        by: Option<&Author>,
-        id: &str,
-        (from, to, amount): (&str, &str, Money),
-        timeout_ms: u64,
-        four_eyes: bool,
-    ) -> Result<(), Refusal> {
-        let not_by = if four_eyes { Some(by.ok_or("same_author")?.clone()) } else { None };
-        self.check_transfer(&BTreeMap::new(), from, to, amount)?;
-        let expires_ms = self.time_ms.saturating_add(timeout_ms);
-        let hold =
-            Hold { from: from.to_owned(), to: to.to_owned(), amount, expires_ms, not_by, ended: None, posted: 0 };
-        self.holds.insert(id.to_owned(), hold);
-        self.hold(from, units(amount));
-        Ok(())
-    }
-
-    fn void(&mut self, id: &str) -> Result<(), Refusal> {
-        self.open_hold(id)?;
-        self.end(id, "already_voided");
-        Ok(())
     }
 
     fn open(&mut self, name: &str, asset: Asset, overdraft: u64) -> Result<(), Refusal> {
@@ -289,6 +271,18 @@ impl Model {
         Ok(())
     }
 
+    /// A transfer that ignores its payer's funds and freeze.
+    fn force(&mut self, from: &str, to: &str, amount: Money) -> Result<(), Refusal> {
+        let (payer, payee) = self.parties(&BTreeMap::new(), from, to, amount.asset)?;
+        let debt = self.holds_now(from) + units(amount) - payer.balance;
+        if (debt > BALANCE_MAX && !is_world(from)) || payee.balance + units(amount) > BALANCE_MAX {
+            return Err("balance_overflow");
+        }
+        self.set(from, payer.with_balance(payer.balance - units(amount)));
+        self.set(to, payee.with_balance(payee.balance + units(amount)));
+        Ok(())
+    }
+
     /// Checks a transfer against the staged states, and returns its payer and payee.
     fn check_transfer(
         &self,
@@ -297,17 +291,7 @@ impl Model {
         to: &str,
         amount: Money,
     ) -> Result<(AccountState, AccountState), Refusal> {
-        if from == to {
-            return Err("same_account");
-        }
-        let known = |name: &str| staged.get(name).copied().or_else(|| self.now(name));
-        let (Some(payer), Some(payee)) = (known(from), known(to)) else { return Err("unknown_account") };
-        if payer.is_closed() || payee.is_closed() {
-            return Err("account_closed");
-        }
-        if [payer.asset, payee.asset] != [amount.asset; 2] {
-            return Err("asset_mismatch");
-        }
+        let (payer, payee) = self.parties(staged, from, to, amount.asset)?;
         if self.frozen.contains(from) {
             return Err("account_frozen");
         }
@@ -321,79 +305,26 @@ impl Model {
         Ok((payer, payee))
     }
 
-    /// A hold that can still be captured or voided.
-    fn open_hold(&self, id: &str) -> Result<&Hold, Refusal> {
-        let hold = self.holds.get(id).ok_or("unknown_pending")?;
-        match hold.ended {
-            Some(refusal) => Err(refusal),
-            None if hold.expires_ms <= self.time_ms => Err("pending_expired"),
-            None => Ok(hold),
+    /// The payer and the payee, if they are different open accounts of this asset.
+    fn parties(
+        &self,
+        staged: &BTreeMap<&str, AccountState>,
+        from: &str,
+        to: &str,
+        asset: Asset,
+    ) -> Result<(AccountState, AccountState), Refusal> {
+        if from == to {
+            return Err("same_account");
         }
-    }
-
-    fn end(&mut self, id: &str, refusal: Refusal) {
-        if let Some(hold) = self.holds.get_mut(id) {
-            hold.ended = Some(refusal);
-            let (from, amount) = (hold.from.clone(), hold.amount);
-            self.hold(&from, -units(amount));
-        }
-    }
-
-    fn hold(&mut self, account: &str, change: i128) {
-        let held = self.held_at(account, self.height) + change;
-        set_at(self.held.entry(account.to_owned()).or_default(), self.height, held);
-    }
-
-    /// The amount held on an account at a height.
-    pub fn held_at(&self, account: &str, height: u64) -> i128 {
-        self.held.get(account).and_then(|versions| at(versions, height)).unwrap_or(0)
-    }
-
-    fn post(&mut self, by: Option<&Author>, id: &str, amount: Option<Money>) -> Result<(), Refusal> {
-        let Hold { from, to, amount: all, not_by, .. } = self.open_hold(id)?;
-        // An unknown author could be the hold's own.
-        if not_by.as_ref().is_some_and(|maker| by.is_none_or(|by| by == maker)) {
-            return Err("same_author");
-        }
-        let amount = amount.unwrap_or(*all);
-        if amount.asset != all.asset {
-            return Err("asset_mismatch");
-        }
-        if units(amount) > units(*all) {
-            return Err("exceeds_pending");
-        }
-        let (from, to) = (from.clone(), to.clone());
-        let (Some(payer), Some(payee)) = (self.now(&from), self.now(&to)) else { return Err("unknown_account") };
-        if payee.is_closed() {
+        let known = |name: &str| staged.get(name).copied().or_else(|| self.now(name));
+        let (Some(payer), Some(payee)) = (known(from), known(to)) else { return Err("unknown_account") };
+        if payer.is_closed() || payee.is_closed() {
             return Err("account_closed");
         }
-        if self.frozen.contains(&from) {
-            return Err("account_frozen");
+        if [payer.asset, payee.asset] != [asset; 2] {
+            return Err("asset_mismatch");
         }
-        if payee.balance + units(amount) > BALANCE_MAX {
-            return Err("balance_overflow");
-        }
-        self.set(&from, payer.with_balance(payer.balance - units(amount)));
-        self.set(&to, payee.with_balance(payee.balance + units(amount)));
-        self.end(id, "already_posted");
-        if let Some(hold) = self.holds.get_mut(id) {
-            hold.posted = amount.amount.get();
-        }
-        Ok(())
-    }
-
-    /// The amount now held on each account.
-    pub fn holds(&self) -> BTreeMap<String, i128> {
-        let mut sums = BTreeMap::new();
-        for hold in self.holds.values().filter(|hold| hold.ended.is_none()) {
-            *sums.entry(hold.from.clone()).or_insert(0) += units(hold.amount);
-        }
-        sums
-    }
-
-    fn holds_now(&self, account: &str) -> i128 {
-        let open = self.holds.values().filter(|hold| hold.ended.is_none() && hold.from == account);
-        open.map(|hold| units(hold.amount)).sum()
+        Ok((payer, payee))
     }
 
     fn now(&self, account: &str) -> Option<AccountState> {

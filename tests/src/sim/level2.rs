@@ -28,8 +28,13 @@ pub(super) fn write(rng: &mut Rng, prefix: &str, number: u64, old: &[&Request]) 
             let prefix = Prefix::parse(&name.as_str()[..length]).expect("the start of a name");
             Operation::Attest(Box::new(Attestation::new(prefix)))
         }
-        _ => Operation::Transaction(Box::new(transaction(rng, &id, old))),
+        _ => transaction(rng, &id, old, step),
     };
+    complete(rng, id, operation)
+}
+
+/// Gives an operation an author, and sometimes a value date or metadata.
+pub(super) fn complete(rng: &mut Rng, id: RequestId, operation: Operation) -> Request {
     let date = if operation.moves_money() && rng.chance(200) { any_day(rng) } else { None };
     let request = Request::new(id, operation).and_then(|request| request.dated(date)?.with_metadata(metadata(rng)));
     request.expect("within the bounds").by(author(rng))
@@ -40,60 +45,80 @@ fn metadata(rng: &mut Rng) -> Metadata {
     Metadata::new(pairs).expect("within the bounds")
 }
 
-fn pick<T: Copy>(rng: &mut Rng, from: &[T]) -> Option<T> {
+pub(super) fn pick<T: Copy>(rng: &mut Rng, from: &[T]) -> Option<T> {
     (!from.is_empty()).then(|| rng.pick(from))
 }
 
-fn leg(rng: &mut Rng) -> Leg {
+pub(super) fn leg(rng: &mut Rng) -> Leg {
     let (from, to, amount) = if rng.chance(850) { affordable(rng) } else { payment(rng) };
     Leg { from, to, amount, memo: String::new() }
 }
 
 /// A small amount of the same asset.
-fn small_amount(rng: &mut Rng, of: Money) -> Money {
+pub(super) fn small_amount(rng: &mut Rng, of: Money) -> Money {
     Money { amount: Amount::new(rng.range(1, 40)).expect("above zero"), ..of }
 }
 
-fn transaction(rng: &mut Rng, own: &RequestId, old: &[&Request]) -> Transaction {
-    let mut holds: Vec<(RequestId, Money)> = old.iter().flat_map(|old| holds_of(old)).collect();
-    let (mut steps, mut originals) = (Vec::new(), Vec::new());
-    for number in 0..rng.pick(&[1, 1, 2, 2, 3, 5]) {
-        let hold = pick(rng, &Vec::from_iter(&holds)).cloned();
-        let memo = String::new();
-        let step = match (rng.below(12), hold) {
-            (0..2, _) => {
-                // Only ids that are certainly taken, because a later request must keep its own.
-                let taken = pick(rng, old).filter(|_| rng.chance(100)).map(|old| old.id.clone());
-                let id = taken.unwrap_or_else(|| id(&format!("{own}."), number));
-                let (leg, timeout_ms) = (leg(rng), rng.pick(&[1, 1_000, 60_000, 60_000]));
-                holds.push((id.clone(), leg.amount));
-                Some(Step::Hold { id, leg, timeout_ms, four_eyes: rng.chance(150) })
-            }
-            (2..4, Some((hold, all))) => {
-                Some(Step::Post { hold, amount: rng.chance(400).then(|| small_amount(rng, all)), memo })
-            }
-            (4, Some((hold, _))) => Some(Step::Void { hold }),
-            (5, Some((request, all))) => Some(Step::Refund {
-                force: false,
-                request,
-                step: None,
-                amount: rng.chance(500).then(|| small_amount(rng, all)),
-                memo,
-            }),
-            (5..9, _) => pick(rng, old).and_then(|old| refund(rng, old)).map(|(step, original)| {
-                originals.push(original);
-                step
-            }),
-            _ => None,
-        };
-        steps.push(step.unwrap_or_else(|| Step::Transfer(leg(rng))));
+/// A transaction under construction.
+pub(super) struct Draft<'a> {
+    own: &'a RequestId,
+    /// The requests that it may refer to.
+    pub old: &'a [&'a Request],
+    /// The holds that they or its own steps place.
+    pub holds: Vec<(RequestId, Money)>,
+    pub steps: Vec<Step>,
+    pub originals: Vec<Original>,
+}
+
+impl Draft<'_> {
+    /// A step that places a hold.
+    pub fn place_hold(&mut self, rng: &mut Rng) -> Step {
+        // Only ids that are certainly taken, because a later request must keep its own.
+        let taken = pick(rng, self.old).filter(|_| rng.chance(100)).map(|old| old.id.clone());
+        let id = taken.unwrap_or_else(|| id(&format!("{}.", self.own), self.steps.len() as u64));
+        let (leg, timeout_ms) = (leg(rng), rng.pick(&[1, 1_000, 60_000, 60_000]));
+        self.holds.push((id.clone(), leg.amount));
+        Step::Hold { id, leg, timeout_ms, four_eyes: rng.chance(150) }
     }
+}
+
+/// A transaction whose steps come from `step`.
+pub(super) fn transaction(
+    rng: &mut Rng,
+    own: &RequestId,
+    old: &[&Request],
+    step: fn(&mut Rng, &mut Draft<'_>) -> Step,
+) -> Operation {
+    let holds = old.iter().flat_map(|old| holds_of(old)).collect();
+    let mut draft = Draft { own, old, holds, steps: Vec::new(), originals: Vec::new() };
+    for _ in 0..rng.pick(&[1, 1, 2, 2, 3, 5]) {
+        let step = step(rng, &mut draft);
+        draft.steps.push(step);
+    }
+    let of = |steps, originals| Operation::Transaction(Box::new(Transaction::new(steps, originals)));
     // A hold's id may be that of a payment, whose original would change what the other step means.
-    let transaction = Transaction::new(steps, originals);
-    match Request::new(own.clone(), Operation::Transaction(Box::new(transaction.clone()))) {
-        Ok(_) => transaction,
-        Err(_) => Transaction::new(vec![Step::Transfer(leg(rng))], Vec::new()),
+    match Request::new(own.clone(), of(draft.steps, draft.originals)) {
+        Ok(request) => request.operation,
+        Err(_) => of(vec![Step::Transfer(leg(rng))], Vec::new()),
     }
+}
+
+pub(super) fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
+    let (hold, memo) = (pick(rng, &Vec::from_iter(&draft.holds)).cloned(), String::new());
+    let step = match (rng.below(12), hold) {
+        (0..2, _) => Some(draft.place_hold(rng)),
+        (2..4, Some((hold, all))) => {
+            Some(Step::Post { hold, amount: rng.chance(400).then(|| small_amount(rng, all)), memo })
+        }
+        (4, Some((hold, _))) => Some(Step::Void { hold }),
+        (5, Some((request, all))) => {
+            let amount = rng.chance(500).then(|| small_amount(rng, all));
+            Some(Step::Refund { request, step: None, amount, memo, force: false })
+        }
+        (5..9, _) => pick(rng, draft.old).and_then(|old| refund(rng, draft, old, false)),
+        _ => None,
+    };
+    step.unwrap_or_else(|| Step::Transfer(leg(rng)))
 }
 
 /// The holds that a request places if it commits.
@@ -110,14 +135,15 @@ fn holds_of(request: &Request) -> Vec<(RequestId, Money)> {
 }
 
 /// Refunds the remainder of a payment, or some of one of its parts. `None` if it is not a payment.
-fn refund(rng: &mut Rng, old: &Request) -> Option<(Step, Original)> {
+pub(super) fn refund(rng: &mut Rng, draft: &mut Draft<'_>, old: &Request, force: bool) -> Option<Step> {
     let original = Original::of(old);
     let (number, part) = pick(rng, &Vec::from_iter(&original.refundable(None))).cloned()?;
     let usual = match part {
-        Refundable::Moved { amount, .. } => amount,
-        _ => payment(rng).2,
+        Refundable::Moved { amount, .. } | Refundable::PartialCapture { amount, .. } => amount,
+        Refundable::Hold(_) | Refundable::Drawn { .. } => payment(rng).2,
     };
     let step = rng.chance(600).then_some(number);
     let amount = step.filter(|_| rng.chance(600)).map(|_| small_amount(rng, usual));
-    Some((Step::Refund { request: old.id.clone(), step, amount, memo: String::new(), force: false }, original))
+    draft.originals.push(original);
+    Some(Step::Refund { request: old.id.clone(), step, amount, memo: String::new(), force })
 }

@@ -30,6 +30,7 @@ mod dispatch;
 mod event;
 mod faults;
 mod level2;
+mod level3;
 mod liar;
 pub(crate) mod machine;
 mod many;

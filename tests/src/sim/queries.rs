@@ -81,7 +81,8 @@ fn is_right(Answered { request, reply, .. }: &Answered, state: &State) -> bool {
             held.height == state.tip().height && held.rows == ids.iter().filter_map(row).collect::<Vec<_>>()
         }
         (NodeRequest::Returned { ids }, NodeReply::Returned { rows }) => {
-            let row = |id| state.returned(&parse(id)).map(|refund| (refund.amount, refund.by.to_string()));
+            let total = |id| state.returned(&parse(id)).filter(|total| total.is_refunded());
+            let row = |id| total(id).map(|refund| (refund.amount, refund.by.to_string()));
             *rows == ids.iter().map(row).collect::<Vec<_>>()
         }
         _ => false,

@@ -10,7 +10,7 @@ use crate::kernel::Rng;
 use crate::members::founders;
 
 /// Accounts `a0` to `a7`. The even ones hold euros and the odd ones gold.
-const ACCOUNTS: u64 = 8;
+pub(super) const ACCOUNTS: u64 = 8;
 /// How many of them the genesis file opens.
 const OPENED: u64 = 6;
 /// How many of those start with money.
@@ -55,7 +55,7 @@ fn asset((code, decimals): (&str, u8)) -> Asset {
 }
 
 /// An account's usual asset.
-fn asset_of(number: u64) -> Asset {
+pub(super) fn asset_of(number: u64) -> Asset {
     asset(ASSETS[number as usize % ASSETS.len()])
 }
 
@@ -87,7 +87,7 @@ pub(super) fn affordable(rng: &mut Rng) -> (Account, Account, Money) {
 }
 
 /// An amount for the account with this number.
-fn money(rng: &mut Rng, number: u64) -> Money {
+pub(super) fn money(rng: &mut Rng, number: u64) -> Money {
     let amount = match rng.below(20) {
         0 => i64::MAX as u64,
         1..4 => rng.range(500, 3_000),
@@ -97,7 +97,7 @@ fn money(rng: &mut Rng, number: u64) -> Money {
 }
 
 /// An account, its asset and its overdraft limit.
-fn terms(rng: &mut Rng) -> (Account, Asset, u64) {
+pub(super) fn terms(rng: &mut Rng) -> (Account, Asset, u64) {
     let number = rng.below(ACCOUNTS);
     (account(number), usual_asset(rng, asset_of(number)), rng.pick(&[0, 0, 0, 100, 1_000, OVERDRAFT_UNLIMITED]))
 }

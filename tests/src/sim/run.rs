@@ -1,11 +1,12 @@
 //! One run, from the first fault to convergence and the final checks.
 
-use raftbank_ledger::{AccountState, Block, Engine, Operation, Outcome, Refusal, Step};
+use raftbank_ledger::{AccountState, Block, Engine, Operation, Outcome, Refusal, Step, WALLET_LEVEL};
 use raftbank_store::Reader;
 use raftbankd::verify;
 
 use super::counts::Counts;
 use super::event::Event;
+use super::level3;
 use super::world::World;
 use crate::history::check_chain;
 use crate::kernel::{Kernel, Rng, Simulation};
@@ -214,6 +215,9 @@ impl World {
 
     fn count_outcomes(&mut self, block: &Block) {
         for entry in &block.entries {
+            self.counts.count_level_3(entry);
+            self.counts.wallets_after_finalize +=
+                u64::from(self.spec.level < WALLET_LEVEL && level3::is_used_by(&entry.request));
             self.counts.with_metadata += u64::from(!entry.request.metadata.is_empty());
             if let Some(transaction) = entry.request.transaction() {
                 let lines = transaction.lines();

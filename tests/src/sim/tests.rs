@@ -7,18 +7,19 @@ use raftbank_proofs::block_json;
 
 use super::archive::SEEDS_WITHOUT_ARCHIVE;
 use super::machine::START_MS;
-use super::{World, level2, requests};
+use super::{Counts, World, level2, level3, requests};
 use crate::binaries::workspace;
 use crate::history::{History, check_chain};
-use crate::kernel::{Rng, assert_repeats, assert_seeds_hold, run_seed};
+use crate::kernel::{Counts as _, Rng, assert_repeats, assert_seeds_hold, run_seed};
 
 /// Events that a few hundred seeds may miss.
 const RARE: [&str; 2] = ["disks rolled back and refused", "flipped balances found (exit 6)"];
 
 #[test]
 fn seeds_hold_every_rule_and_see_every_fault() {
-    // Even the short form must reach every situation of a pipeline.
-    let is_required = |event: &str| event.starts_with("pipeline: ") || event == "upgrades finalized";
+    // Even the short form must reach every situation of a pipeline, and every step of a wallet.
+    let is_required =
+        |event: &str| ["pipeline: ", "wallets: ", "upgrades finalized"].iter().any(|start| event.starts_with(start));
     assert_seeds_hold::<World>(200, &RARE, is_required);
 }
 
@@ -45,6 +46,7 @@ fn regression_seeds_pass() {
 /// The ledger, the history model and `verify.py` share no execution code.
 #[test]
 fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyhow::Result<()> {
+    let mut counts = Counts::default();
     for seed in 0..if crate::long() { 20 } else { 3 } {
         let (mut rng, mut sent) = (Rng::new(seed), Vec::<Request>::new());
         let mut blocks = vec![Genesis { level: LEVEL_MAX, ..requests::genesis(1, 0) }.block()?];
@@ -54,7 +56,8 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
             let first = sent.len();
             for _ in 0..rng.range(1, 8) {
                 let recent = Vec::from_iter(sent.iter().rev().take(8));
-                let request = level2::write(&mut rng, "c", sent.len() as u64, &recent);
+                let write = if rng.chance(600) { level3::write } else { level2::write };
+                let request = write(&mut rng, "c", sent.len() as u64, &recent);
                 let attests = |request: &Request| request.attestation().is_some();
                 if !(attests(&request) && sent[first..].iter().any(attests)) {
                     sent.push(request);
@@ -63,6 +66,7 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
             let executed = state.execute(&sent[first..], START_MS + 300 * round);
             let block = executed.block(executed.seal(&state, 1, NodeName::parse("n1")?));
             state.commit(executed, &block.header)?;
+            block.entries.iter().for_each(|entry| counts.count_level_3(entry));
             blocks.push(block);
         }
         check_chain(&Vec::from_iter(blocks.iter().map(Block::encode)), &History::default())?;
@@ -75,5 +79,8 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
             Err(error) => raftbank_codec::skipped(format!("python3 ({error})")),
         }
     }
+    // This chain is never finalized.
+    let is_required = |event: &&str| event.starts_with("wallets: ") && !event.ends_with("finalize");
+    assert_eq!(Vec::from_iter(counts.missing().into_iter().filter(is_required)), [""; 0]);
     Ok(())
 }

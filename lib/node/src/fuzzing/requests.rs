@@ -60,7 +60,7 @@ pub(super) fn write(program: &mut Program<'_>) -> Request {
         _ => Operation::Put { key: vec![program.byte() % 4], value: program.chunk().to_vec() },
     };
     let request = Request::new(id.clone(), operation).or_else(|_| Request::new(id, credit(program)));
-    transactions::annotate(program, request.expect("a credit is within the bounds"))
+    transactions::with_options(program, request.expect("a credit is within the bounds"))
 }
 
 /// Returns a membership change.

@@ -1,20 +1,10 @@
-//! The model's transactions and refunds. A transaction is tried on a copy first, so there is nothing to undo.
+//! The model's transactions. A transaction is tried on a copy first, so there is nothing to undo.
 
-use raftbank_ledger::{Account, Amount, Author, Effect, Leg, Money, Operation, Original, Step, Transaction};
+use std::collections::BTreeMap;
 
-use super::{Model, Refusal, world};
+use raftbank_ledger::{Account, Asset, Effect, Money, Request, RequestId, Step, Transaction};
 
-/// Money that a payment moved, and the key under which its refunds are counted.
-#[derive(Debug)]
-struct Part {
-    number: u8,
-    key: (String, u8),
-    from: String,
-    to: String,
-    /// The requested amount. For a hold, `moved` may be less.
-    amount: Money,
-    moved: u64,
-}
+use super::{BALANCE_MAX, Model, Refusal, check_limit, known, money, units};
 
 impl Model {
     /// What the last transaction recorded: its effects, and the step that was refused.
@@ -22,17 +12,24 @@ impl Model {
         (&self.effects, self.refused_step)
     }
 
-    pub(super) fn transaction(&mut self, by: Option<&Author>, transaction: &Transaction) -> Result<(), Refusal> {
-        let mut copy = self.excerpt(transaction);
+    pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
+        let (mut copy, mut unstated) = (self.excerpt(transaction), Vec::new());
         for (number, step) in (0..).zip(&transaction.steps) {
-            copy.step(by, transaction, number, step).inspect_err(|_| self.refused_step = Some(number))?;
+            let result = copy.step(request, transaction, number, step);
+            if let Step::Post { amount: None, .. }
+            | Step::Refund { amount: None, .. }
+            | Step::Draw { amount: None, .. } = step
+            {
+                unstated.extend(copy.effects.iter().filter(|effect| effect.step == number).map(|effect| effect.amount));
+            }
+            result.and_then(|()| check_limit(request, &unstated)).inspect_err(|_| self.refused_step = Some(number))?;
         }
-        (0..).zip(&transaction.steps).try_for_each(|(number, step)| self.step(by, transaction, number, step))
+        (0..).zip(&transaction.steps).try_for_each(|(number, step)| self.step(request, transaction, number, step))
     }
 
     /// A copy of everything that a transaction can read. Copying the past as well would make long histories quadratic.
     fn excerpt(&self, transaction: &Transaction) -> Self {
-        let named = transaction.hold_ids().chain(transaction.ended_holds()).chain(transaction.refunded_ids());
+        let named = transaction.hold_ids().chain(transaction.used_holds()).chain(transaction.refunded_ids());
         let now = self.accounts_at(u64::MAX).into_iter().map(|(name, state)| (name, vec![(0, state)]));
         let open = self.holds.iter().filter(|(_, hold)| hold.ended.is_none());
         let mut copy = Self {
@@ -45,143 +42,89 @@ impl Model {
             ..Self::default()
         };
         for id in named.map(ToString::to_string) {
-            let totals = self.refunded.range((id.clone(), 0)..=(id.clone(), u8::MAX));
+            let totals = self.refunded.range((id.clone(), 0, 0)..=(id.clone(), u8::MAX, u8::MAX));
             copy.refunded.extend(totals.map(|(key, units)| (key.clone(), *units)));
             copy.ids.extend(self.ids.get(&id).cloned());
             copy.holds.extend(self.holds.get(&id).map(|hold| (id.clone(), hold.clone())));
             copy.payments.extend(self.payments.get(&id).map(|payment| (id.clone(), payment.clone())));
+            copy.drawn.extend(self.drawn.get(&id).map(|drawn| (id.clone(), drawn.clone())));
         }
         copy
     }
 
-    fn step(&mut self, by: Option<&Author>, transaction: &Transaction, number: u8, step: &Step) -> Result<(), Refusal> {
+    fn step(&mut self, request: &Request, transaction: &Transaction, number: u8, step: &Step) -> Result<(), Refusal> {
+        let by = known(request.by.as_ref());
         match step {
-            Step::Transfer(leg) => self.pay(&[(leg.from.as_str(), leg.to.as_str(), leg.amount)]),
+            Step::Transfer(leg) => self.pay(&[(leg.from.as_str(), leg.to.as_str(), leg.amount)])?,
+            Step::ForcedTransfer(leg) => self.force(leg.from.as_str(), leg.to.as_str(), leg.amount)?,
+            Step::Open { account, asset, overdraft } => self.open(account.as_str(), *asset, *overdraft)?,
+            Step::Draw { from, to, amount, .. } => self.draw(&request.id, number, from, to.as_str(), *amount)?,
             Step::Hold { id, leg, timeout_ms, four_eyes } => {
                 if !self.ids.insert(id.to_string()) {
                     return Err("hold_id_taken");
                 }
                 let transfer = (leg.from.as_str(), leg.to.as_str(), leg.amount);
-                self.place_hold(by, id.as_str(), transfer, *timeout_ms, *four_eyes)
+                self.place_hold(by, id.as_str(), transfer, *timeout_ms, *four_eyes)?;
             }
             Step::Post { hold, amount, .. } => {
                 self.post(by, hold.as_str(), *amount)?;
-                let part = self.hold_part(0, hold.as_str())?;
-                self.record(number, 0, &part.from, &part.to, amount.unwrap_or(part.amount));
-                Ok(())
+                self.record_hold(number, 0, hold, *amount);
             }
-            Step::ForcedTransfer(_)
-            | Step::Draw { .. }
-            | Step::PartialPost { .. }
-            | Step::Adjust { .. }
-            | Step::Open { .. } => unreachable!("not generated"),
+            Step::PartialPost { hold, amount, .. } => {
+                self.post_part(by, hold.as_str(), *amount)?;
+                self.record_hold(number, self.holds[hold.as_str()].ended.is_some().into(), hold, Some(*amount));
+            }
+            Step::Adjust { hold, amount, timeout_ms } => {
+                self.adjust(hold.as_str(), *amount, *timeout_ms)?;
+                self.record_hold(number, 0, hold, None);
+            }
             Step::Void { hold } => {
                 self.void(hold.as_str())?;
-                let part = self.hold_part(0, hold.as_str())?;
-                self.record(number, 0, &part.from, &part.to, part.amount);
-                Ok(())
+                self.record_hold(number, 0, hold, None);
             }
-            Step::Refund { request, step, amount, .. } => {
-                let parts = match transaction.originals.iter().find(|original| original.id == *request) {
-                    Some(original) => self.parts(original, *step)?,
-                    None if step.unwrap_or(0) == 0 => vec![self.hold_part(0, request.as_str())?],
-                    None => return Err("unknown_request"),
-                };
-                self.refund_step(number, &parts, *amount)
+            Step::Refund { request, step, amount, force, .. } => {
+                let parts = self.refunded_parts(transaction, request, *step)?;
+                self.refund_step(number, &parts, *amount, *force)?;
             }
         }
-    }
-
-    fn refund_step(&mut self, number: u8, parts: &[Part], amount: Option<Money>) -> Result<(), Refusal> {
-        let before = self.effects.len();
-        for part in parts {
-            let rest = Amount::new(self.left(part)).ok().map(|amount| Money { amount, ..part.amount });
-            let Some(amount) = amount.or(rest) else { continue };
-            if amount.asset != part.amount.asset {
-                return Err("asset_mismatch");
-            }
-            self.refund(part, amount)?;
-            self.record(number, part.number, &part.to, &part.from, amount);
-        }
-        if self.effects.len() == before { Err("exceeds_original") } else { Ok(()) }
-    }
-
-    /// The `reverse` verb: refunds part of a payment, or all legs of a linked transfer.
-    pub(super) fn reverse(&mut self, original: &Original, amount: Option<Money>) -> Result<(), Refusal> {
-        let parts = self.parts(original, None)?;
-        if let Some(amount) = amount {
-            return self.refund(&parts[0], amount);
-        }
-        if parts.iter().any(|part| self.left(part) < part.moved) {
-            return Err("exceeds_original");
-        }
-        self.pay(&Vec::from_iter(parts.iter().map(|part| (&*part.to, &*part.from, part.amount))))?;
-        self.refunded.extend(parts.into_iter().map(|part| (part.key, part.moved)));
         Ok(())
     }
 
-    fn refund(&mut self, part: &Part, amount: Money) -> Result<(), Refusal> {
-        if amount.amount.get() > self.left(part) {
-            return Err("exceeds_original");
+    fn draw(
+        &mut self,
+        id: &RequestId,
+        number: u8,
+        sources: &[Account],
+        to: &str,
+        amount: Option<Money>,
+    ) -> Result<(), Refusal> {
+        let asset = amount.map_or(self.now(to).map_or(Asset::NONE, |payee| payee.asset), |amount| amount.asset);
+        let mut taken = 0;
+        for (position, source) in (0..).zip(sources) {
+            let (from, is_last) = (source.as_str(), sources.last() == Some(source));
+            let (payer, _) = self.parties(&BTreeMap::new(), from, to, asset)?;
+            let available = (payer.balance - self.holds_now(from)).max(0);
+            let share = match amount.map(|amount| units(amount) - taken) {
+                Some(missing) if is_last => missing,
+                Some(missing) => missing.min(available),
+                None => available,
+            };
+            let Some(share) = money(u64::try_from(share).expect("at most a balance"), asset) else { continue };
+            self.pay(&[(from, to, share)])?;
+            self.record(number, position, from, to, share);
+            self.drawn.entry(id.to_string()).or_default().extend(self.effects.last().cloned());
+            taken += units(share);
         }
-        self.pay(&[(&part.to, &part.from, amount)])?;
-        *self.refunded.entry(part.key.clone()).or_default() += amount.amount.get();
-        Ok(())
+        if taken > BALANCE_MAX { Err("balance_overflow") } else { Ok(()) }
     }
 
-    fn left(&self, part: &Part) -> u64 {
-        part.moved - self.refunded.get(&part.key).unwrap_or(&0)
+    /// Records an effect between a hold's accounts: of `amount`, or else of the hold's.
+    fn record_hold(&mut self, step: u8, part: u8, id: &RequestId, amount: Option<Money>) {
+        let hold = self.holds[id.as_str()].clone();
+        self.record(step, part, &hold.from, &hold.to, amount.unwrap_or(hold.amount));
     }
 
-    /// The chosen step or leg of a committed payment, or all that moved money, the last one first.
-    fn parts(&self, original: &Original, only: Option<u8>) -> Result<Vec<Part>, Refusal> {
-        let id = original.id.as_str();
-        if self.payments.get(id) != Some(original) {
-            return Err("unknown_request");
-        }
-        let part = |number, from: &str, to: &str, amount: Money| {
-            let (key, from, to) = ((id.to_owned(), number), from.to_owned(), to.to_owned());
-            Part { number, key, from, to, amount, moved: amount.amount.get() }
-        };
-        let leg = |number, leg: &Leg| part(number, leg.from.as_str(), leg.to.as_str(), leg.amount);
-        let mut parts = Vec::new();
-        match &original.operation {
-            Operation::Transfer { from, to, amount, .. } => parts.push(part(0, from.as_str(), to.as_str(), *amount)),
-            Operation::Credit { account, amount, .. } => {
-                parts.push(part(0, &world(amount.asset), account.as_str(), *amount));
-            }
-            Operation::Debit { account, amount, .. } => {
-                parts.push(part(0, account.as_str(), &world(amount.asset), *amount));
-            }
-            Operation::Pending { .. } => parts.push(self.hold_part(0, id)?),
-            Operation::Post { pending, .. } => parts.push(self.hold_part(0, pending.as_str())?),
-            Operation::Linked { legs } => parts.extend((0..).zip(legs).map(|(number, each)| leg(number, each))),
-            Operation::Transaction(transaction) => {
-                let ends = |id| transaction.ended_holds().any(|hold| hold == id);
-                for (number, step) in (0..).zip(&transaction.steps) {
-                    match step {
-                        _ if only.is_some_and(|only| only != number) => {}
-                        Step::Transfer(each) => parts.push(leg(number, each)),
-                        Step::Post { hold, .. } => parts.push(self.hold_part(number, hold.as_str())?),
-                        Step::Hold { id, .. } if only.is_some() || !ends(id) => {
-                            parts.push(self.hold_part(number, id.as_str())?);
-                        }
-                        _ => {}
-                    }
-                }
-            }
-            other => unreachable!("{other:?} cannot be refunded"),
-        }
-        Ok(parts.into_iter().rev().filter(|part| only.is_none_or(|only| only == part.number)).collect())
-    }
-
-    fn hold_part(&self, number: u8, id: &str) -> Result<Part, Refusal> {
-        let hold = self.holds.get(id).ok_or("unknown_request")?;
-        let (key, from, to) = ((id.to_owned(), 0), hold.from.clone(), hold.to.clone());
-        Ok(Part { number, key, from, to, amount: hold.amount, moved: hold.posted })
-    }
-
-    fn record(&mut self, step: u8, part: u8, from: &str, to: &str, amount: Money) {
+    pub(super) fn record(&mut self, step: u8, part: u8, from: &str, to: &str, amount: Money) {
         let [from, to] = [from, to].map(|name| Account::parse(name).expect("it was an account's name"));
         self.effects.push(Effect { step, part, from, to, amount });
     }

@@ -7,7 +7,7 @@ use raftbank_ledger::Request;
 use super::{Command, Task, Unresolved};
 use crate::history::{Attempt, Fate, Sight, View};
 use crate::rules::{Violation, violated};
-use crate::sim::World;
+use crate::sim::{World, level3};
 
 impl World {
     /// Ends a write command, with or without a reply.
@@ -50,9 +50,10 @@ impl World {
         }
     }
 
-    /// A node below level 2 has refused the command. The client gives up, since the level may never rise.
+    /// A node at too low a feature level has refused the command. The client gives up, since the level may never rise.
     fn too_early(&mut self, at: usize, command: &Command) {
         self.counts.too_early += 1;
+        self.counts.wallets_too_early += u64::from(command.task.request().is_some_and(level3::is_used_by));
         let Task::Write(_) = command.task else { return };
         let Some(Unresolved { request, sent_us: sent, tries, may_be_in_flight }) = self.clients[at].open.take() else {
             return;

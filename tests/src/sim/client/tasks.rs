@@ -1,10 +1,10 @@
 //! What a client does next.
 
-use raftbank_ledger::{LEVEL_MIN, Request};
+use raftbank_ledger::{LEVEL_MIN, Request, WALLET_LEVEL};
 
 use super::{Task, Unresolved};
 use crate::history::Fate;
-use crate::sim::{World, level2, requests};
+use crate::sim::{World, level2, level3, requests};
 
 impl World {
     pub(super) fn next_task(&mut self, at: usize) -> Task {
@@ -12,7 +12,7 @@ impl World {
             let local = self.kernel.rng.chance(300);
             return Task::Read { request: requests::read(&mut self.kernel.rng, local, 1_000), linearizable: !local };
         }
-        let uses_level_2 = self.uses_level_2(at);
+        let level = self.level_of_write(at);
         let client = &mut self.clients[at];
         if let Some(open) = &client.open {
             return Task::Write(open.request.clone());
@@ -21,7 +21,8 @@ impl World {
             let number = self.kernel.rng.below(client.old.len() as u64) as usize;
             let (request, fate) = client.old[number].clone();
             if self.kernel.rng.chance(500) {
-                // With any author, it is the same request.
+                // With any author, and with or without its limit, it is the same request.
+                let request = Request { limit: request.limit.filter(|_| self.kernel.rng.chance(500)), ..request };
                 return Task::Repeat(request.by(requests::author(&mut self.kernel.rng)), fate);
             }
             let (prefix, old) = request.id.as_str().split_at(format!("c{at}-").len());
@@ -40,10 +41,11 @@ impl World {
         let old = self.kernel.rng.below(client.old.len().max(1) as u64) as usize;
         let old = client.old.get(old).map(|(old, _)| old);
         let (rng, prefix) = (&mut self.kernel.rng, format!("c{at}-"));
-        let request = if uses_level_2 {
+        let request = if level > LEVEL_MIN {
             let with_refused = rng.chance(100);
             let old = client.old.iter().filter(|(_, fate)| with_refused || is_committed(fate)).map(|(old, _)| old);
-            level2::write(rng, &prefix, number, &Vec::from_iter(old))
+            let write = if level == WALLET_LEVEL { level3::write } else { level2::write };
+            write(rng, &prefix, number, &Vec::from_iter(old))
         } else {
             requests::write(rng, &prefix, number, old)
         };
@@ -56,12 +58,19 @@ impl World {
         Task::Write(request)
     }
 
-    /// Half of the writes once the client's node is at level 2, and a few before. Seeds without an archive draw nothing
-    /// for this, which keeps their schedule.
-    fn uses_level_2(&mut self, at: usize) -> bool {
+    /// The feature level that the next write is drawn from: about evenly among those of the client's node, and now and
+    /// then a higher one. Seeds without an archive draw nothing for this, which keeps their schedule.
+    fn level_of_write(&mut self, at: usize) -> u32 {
+        if self.archiving.is_none() {
+            return LEVEL_MIN;
+        }
         let process = self.machine(self.clients[at].home).process.as_ref();
-        let is_finalized = process.is_some_and(|process| process.node.state().level() > LEVEL_MIN);
-        self.archiving.is_some() && self.kernel.rng.chance(if is_finalized { 500 } else { 20 })
+        let weights = match process.map_or(LEVEL_MIN, |process| process.node.state().level()) {
+            LEVEL_MIN => [97, 2, 1],
+            WALLET_LEVEL.. => [35, 30, 35],
+            _ => [45, 45, 10],
+        };
+        LEVEL_MIN + self.kernel.rng.weighted(&weights) as u32
     }
 }
 

@@ -1,0 +1,162 @@
+//! The model's refunds. Unlike the ledger, it counts them for each source of a draw, and for every capture.
+
+use raftbank_ledger::{Asset, Leg, Money, Operation, Original, RequestId, Step, Transaction};
+
+use super::{Key, Model, Refusal, money, world};
+
+/// Money that a payment moved from one payer.
+#[derive(Debug)]
+pub(super) struct Part {
+    key: Key,
+    /// For a capture: its hold, whose total it also counts towards.
+    hold: Option<String>,
+    from: String,
+    to: String,
+    asset: Asset,
+    moved: u64,
+}
+
+impl Model {
+    /// The parts that a refund step names, in the order of their refunds.
+    pub(super) fn refunded_parts(
+        &self,
+        transaction: &Transaction,
+        request: &RequestId,
+        step: Option<u8>,
+    ) -> Result<Vec<Part>, Refusal> {
+        match transaction.originals.iter().find(|original| original.id == *request) {
+            Some(original) => Ok(self.parts(original, step)?.into_iter().rev().collect()),
+            None if step.unwrap_or(0) == 0 => Ok(vec![self.hold_part(request.as_str())?]),
+            None => Err("unknown_request"),
+        }
+    }
+
+    /// With an amount, the parts are those of one step.
+    pub(super) fn refund_step(
+        &mut self,
+        number: u8,
+        parts: &[Part],
+        amount: Option<Money>,
+        force: bool,
+    ) -> Result<(), Refusal> {
+        if amount.is_some_and(|amount| parts.iter().any(|part| part.asset != amount.asset)) {
+            return Err("asset_mismatch");
+        }
+        let left = || parts.iter().map(|part| self.left(part));
+        if left().all(|left| left == 0) || amount.is_some_and(|amount| amount.amount.get() > left().sum()) {
+            return Err("exceeds_original");
+        }
+        let mut owed = amount.map(|amount| amount.amount.get());
+        for part in parts {
+            let Some(back) = money(self.left(part).min(owed.unwrap_or(u64::MAX)), part.asset) else { continue };
+            self.refund(part, back, force)?;
+            self.record(number, part.key.1, &part.to, &part.from, back);
+            owed = owed.map(|owed| owed - back.amount.get());
+        }
+        Ok(())
+    }
+
+    /// The `reverse` verb: refunds part of a payment, or all legs of a linked transfer.
+    pub(super) fn reverse(&mut self, original: &Original, amount: Option<Money>) -> Result<(), Refusal> {
+        let parts = self.parts(original, None)?;
+        if let Some(amount) = amount {
+            if amount.amount.get() > self.left(&parts[0]) {
+                return Err("exceeds_original");
+            }
+            return self.refund(&parts[0], amount, false);
+        }
+        if parts.iter().any(|part| self.left(part) < part.moved) {
+            return Err("exceeds_original");
+        }
+        let legs = parts.iter().rev().filter_map(|part| Some((&*part.to, &*part.from, money(part.moved, part.asset)?)));
+        self.pay(&Vec::from_iter(legs))?;
+        self.refunded.extend(parts.into_iter().map(|part| (part.key, part.moved)));
+        Ok(())
+    }
+
+    fn refund(&mut self, part: &Part, amount: Money, force: bool) -> Result<(), Refusal> {
+        if force { self.force(&part.to, &part.from, amount) } else { self.pay(&[(&part.to, &part.from, amount)]) }?;
+        for key in part.hold.iter().map(|hold| (hold.clone(), 0, 0)).chain([part.key.clone()]) {
+            *self.refunded.entry(key).or_default() += amount.amount.get();
+        }
+        Ok(())
+    }
+
+    fn left(&self, part: &Part) -> u64 {
+        let of_hold = part.hold.as_ref().map(|hold| self.left(&self.hold_part(hold).expect("it was captured")));
+        (part.moved - self.refunded.get(&part.key).unwrap_or(&0)).min(of_hold.unwrap_or(u64::MAX))
+    }
+
+    /// The chosen step or leg of a committed payment, or all that moved money, in order.
+    fn parts(&self, original: &Original, only: Option<u8>) -> Result<Vec<Part>, Refusal> {
+        let id = original.id.as_str();
+        if self.payments.get(id) != Some(original) {
+            return Err("unknown_request");
+        }
+        let part = |(number, source), from: &str, to: &str, amount: Money| {
+            let (key, from, to) = ((id.to_owned(), number, source), from.to_owned(), to.to_owned());
+            Part { key, hold: None, from, to, asset: amount.asset, moved: amount.amount.get() }
+        };
+        let leg = |number, leg: &Leg| part((number, 0), leg.from.as_str(), leg.to.as_str(), leg.amount);
+        // Without an amount: all captures of the hold.
+        let captured = |number, hold: &RequestId, moved: Option<u64>| {
+            let all = self.hold_part(hold.as_str()).expect("the payment has committed");
+            let (key, moved) = ((id.to_owned(), number, 0), moved.unwrap_or(all.moved));
+            Part { key, hold: Some(hold.to_string()), moved, ..all }
+        };
+        let last = |hold: &RequestId| self.holds[hold.as_str()].captures.last().copied();
+        let mut parts = Vec::new();
+        match &original.operation {
+            Operation::Transfer { from, to, amount, .. } => {
+                parts.push(part((0, 0), from.as_str(), to.as_str(), *amount))
+            }
+            Operation::Credit { account, amount, .. } => {
+                parts.push(part((0, 0), &world(amount.asset), account.as_str(), *amount));
+            }
+            Operation::Debit { account, amount, .. } => {
+                parts.push(part((0, 0), account.as_str(), &world(amount.asset), *amount));
+            }
+            Operation::Pending { .. } => parts.push(self.hold_part(id)?),
+            Operation::Post { pending, .. } => parts.push(captured(0, pending, last(pending))),
+            Operation::Linked { legs } => parts.extend((0..).zip(legs).map(|(number, each)| leg(number, each))),
+            Operation::Transaction(transaction) => {
+                let steps = &transaction.steps;
+                for (number, step) in (0..).zip(steps) {
+                    match step {
+                        _ if only.is_some_and(|only| only != number) => {}
+                        Step::Transfer(each) | Step::ForcedTransfer(each) => parts.push(leg(number, each)),
+                        Step::Post { hold, .. } => parts.push(captured(number, hold, last(hold))),
+                        Step::PartialPost { hold, amount, .. } => {
+                            parts.push(captured(number, hold, Some(amount.amount.get())));
+                        }
+                        Step::Hold { id, .. } if only.is_some() || !steps.iter().any(|step| settles(step, id)) => {
+                            parts.push(captured(number, id, None));
+                        }
+                        Step::Draw { .. } => {
+                            let given = self.drawn.get(id).into_iter().flatten().filter(|given| given.step == number);
+                            parts.extend(given.map(|given| {
+                                part((number, given.part), given.from.as_str(), given.to.as_str(), given.amount)
+                            }));
+                        }
+                        _ => {}
+                    }
+                }
+            }
+            other => unreachable!("{other:?} cannot be refunded"),
+        }
+        parts.retain(|part| only.is_none_or(|only| only == part.key.1));
+        Ok(parts)
+    }
+
+    /// All captures of a hold.
+    fn hold_part(&self, id: &str) -> Result<Part, Refusal> {
+        let hold = self.holds.get(id).ok_or("unknown_request")?;
+        let (key, from, to) = ((id.to_owned(), 0, 0), hold.from.clone(), hold.to.clone());
+        Ok(Part { key, hold: None, from, to, asset: hold.amount.asset, moved: hold.captures.iter().sum() })
+    }
+}
+
+/// Whether the step captures or voids this hold.
+fn settles(step: &Step, id: &RequestId) -> bool {
+    matches!(step, Step::Post { hold, .. } | Step::PartialPost { hold, .. } | Step::Void { hold } if hold == id)
+}
