@@ -104,6 +104,7 @@ impl RefundForm {
                     amount: Some(amount),
                     asset: None,
                     memo: memo.clone(),
+                    force: false,
                 });
                 Write::transaction(&visitor.caller, id, date, &Vec::from_iter(steps)).await
             }

@@ -15,6 +15,19 @@ use crate::transport::answer;
 use crate::transport::retry::Retry;
 use crate::{NodeClient, account, request_id};
 
+/// A node of 0.3.0 reports a step that it does not know as a malformed request.
+pub(crate) fn explain_rejection(request: &Request, error: ApiError) -> ApiError {
+    if error.code != "bad_request" || request.level() < 3 {
+        return error;
+    }
+    let message = format!(
+        "this node does not support the request, which needs version 0.4.0 and feature level 3: upgrade every member, \
+         then run `bankctl upgrade finalize` ({})",
+        error.message
+    );
+    ApiError::new(error.kind, UNSUPPORTED, message)
+}
+
 impl NodeClient {
     /// Stands in for `Account`. The freeze and the metadata are at least as recent as the balance.
     pub(crate) async fn legacy_account(&self, name: &str, local: bool) -> Result<AccountReply, ApiError> {

@@ -1,5 +1,4 @@
-//! The JSON that applications send: a transaction as the gateway and `bankctl transaction` read it, amounts and
-//! metadata.
+//! The values in the JSON that applications send: amounts and metadata.
 
 use std::fmt;
 
@@ -9,95 +8,6 @@ use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use crate::input::names::usage_error;
-
-/// A transaction: steps that are executed in order, all or none.
-#[derive(Clone, Debug, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct NewTransaction {
-    /// 1 to 128 steps, numbered from 0.
-    #[cfg_attr(feature = "openapi", schema(min_items = 1, max_items = 128))]
-    pub steps: Vec<NewStep>,
-    /// Value date of all its movements, such as 2026-11-30. Default: the day of execution, in UTC.
-    #[cfg_attr(feature = "openapi", schema(format = Date))]
-    pub date: Option<String>,
-    /// Up to 16 pairs of text.
-    #[serde(default)]
-    pub metadata: NewMetadata,
-}
-
-/// One step of a transaction. `op` names its kind.
-#[derive(Clone, Debug, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(tag = "op", rename_all = "lowercase", deny_unknown_fields)]
-pub enum NewStep {
-    /// Moves money between two accounts.
-    Transfer {
-        /// The account to debit.
-        from: String,
-        /// The account to credit.
-        to: String,
-        /// The amount.
-        amount: Amount,
-        /// The expected asset. If the amount would be in a different one, nothing is executed.
-        asset: Option<String>,
-        /// Free text, up to 256 bytes of UTF-8.
-        #[serde(default, deserialize_with = "null_as_default")]
-        memo: String,
-    },
-    /// Creates a hold.
-    Hold {
-        /// The hold's own id, by which it is posted or voided. No request may have it.
-        id: String,
-        /// The account to debit.
-        from: String,
-        /// The account to credit.
-        to: String,
-        /// The amount to reserve.
-        amount: Amount,
-        /// The expected asset.
-        asset: Option<String>,
-        /// Seconds until the hold expires, up to 366 days.
-        expires_in_s: u64,
-        /// Free text, up to 256 bytes of UTF-8.
-        #[serde(default, deserialize_with = "null_as_default")]
-        memo: String,
-        /// If true, the hold must be posted by someone other than its creator.
-        #[serde(default, deserialize_with = "null_as_default")]
-        four_eyes: bool,
-    },
-    /// Posts (captures) a hold, and releases any remainder.
-    Post {
-        /// The hold's id.
-        hold: String,
-        /// If absent or `null`: the full amount.
-        amount: Option<Amount>,
-        /// The expected asset.
-        asset: Option<String>,
-        /// Replaces the hold's memo.
-        #[serde(default, deserialize_with = "null_as_default")]
-        memo: String,
-    },
-    /// Voids a hold.
-    Void {
-        /// The hold's id.
-        hold: String,
-    },
-    /// Refunds a payment, or one step or leg of it.
-    Reverse {
-        /// The id of the payment, or of a hold that was posted.
-        request: String,
-        /// The step of a transaction or the leg of a linked transfer, from 0. If absent: all of them, the last first.
-        step: Option<u8>,
-        /// If absent or `null`: whatever has not been refunded yet.
-        amount: Option<Amount>,
-        /// The expected asset.
-        asset: Option<String>,
-        /// Free text, up to 256 bytes of UTF-8.
-        #[serde(default, deserialize_with = "null_as_default")]
-        memo: String,
-    },
-}
 
 /// For `deserialize_with` on an optional field that is no `Option`: `null` is the same as an absent field.
 ///

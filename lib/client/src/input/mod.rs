@@ -5,4 +5,5 @@ pub(crate) mod json;
 pub mod money;
 pub(crate) mod names;
 pub(crate) mod request;
+pub(crate) mod steps;
 pub mod when;

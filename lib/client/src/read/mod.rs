@@ -7,6 +7,7 @@ pub(crate) mod accounts;
 pub(crate) mod balances;
 pub(crate) mod controls;
 pub(crate) mod frozen;
+pub(crate) mod hold;
 pub(crate) mod listing;
 pub(crate) mod lookup;
 pub(crate) mod proving;

@@ -1,19 +1,18 @@
 //! The details of one request: the state of its hold, and its refunds.
 //!
-//! They take several reads, yet describe one state: a hold has refunds only once it is final, all refund totals come
-//! in one reply, and each list of refunds ends with the last one that its total counts.
+//! They take several reads. All refund totals come in one reply, and each list of refunds ends with the last one that
+//! its total counts. An open hold may change between the reads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
 use raftbank_ledger::{
-    Account, Amount, Asset, Balance, EntryLine, LineKind, Money, Original, Outcome, Pending, Refundable, RelatedHold,
-    RequestId,
+    Account, Amount, Asset, Balance, EntryLine, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
 };
 
 use crate::read::lookup::Found;
 use crate::transport::{answer, damaged};
-use crate::{Moved, NodeClient};
+use crate::{Hold, Moved, NodeClient};
 
 /// A request with its hold and its refunds.
 #[derive(Clone, Debug)]
@@ -28,19 +27,6 @@ pub struct Shown {
     pub refundable: Vec<RefundablePart>,
 }
 
-/// A hold in its current state.
-#[derive(Clone, Debug)]
-pub struct Hold {
-    /// Its id.
-    pub id: RequestId,
-    /// Its accounts, amount and status.
-    pub pending: Pending,
-    /// Its memo.
-    pub memo: String,
-    /// Height and time of the block in which it was captured or voided.
-    pub ended: Option<(u64, u64)>,
-}
-
 /// The refunds of a payment.
 #[derive(Clone, Debug)]
 pub struct Returned {
@@ -52,7 +38,7 @@ pub struct Returned {
     pub parts: Vec<(String, String)>,
 }
 
-/// One movement of a payment, and how much of it was refunded.
+/// One movement of a payment, and how much of it was refunded. A draw has one for each source that paid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefundablePart {
     /// Its step or leg; 0 in a payment that has none.
@@ -63,12 +49,18 @@ pub struct RefundablePart {
     pub to: Account,
     /// The amount moved.
     pub amount: Money,
-    /// The amount refunded, in minor units.
+    /// The amount refunded, in minor units. Refunds that name a hold count towards one of several captures only as far
+    /// as they reduce what is left of it.
     pub refunded: u64,
-    /// Where its refunds are counted: under a hold's id, or under the payment's at this step or leg.
-    counted: (RequestId, Option<usize>),
-    /// The latest refund under that id.
-    last_refund: Option<RequestId>,
+    /// The payment or hold under which its refunds are counted, or both, each with its latest refund.
+    counted: Vec<(RequestId, RequestId)>,
+}
+
+impl RefundablePart {
+    /// The amount that can still be refunded, in minor units.
+    pub fn left(&self) -> u64 {
+        self.amount.amount.get().saturating_sub(self.refunded)
+    }
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -108,28 +100,6 @@ impl NodeClient {
         Ok(found)
     }
 
-    /// The hold that a request placed, captured or voided. A refused request may name one that does not exist.
-    async fn hold(&self, found: &Found, wanted: &RequestId) -> Result<Option<Hold>, ApiError> {
-        let request = &found.entry.request;
-        let places_it =
-            *wanted != request.id || request.operation.single_step().is_some_and(|step| step.kind == LineKind::Hold);
-        let Some(id) = request.operation.ended_hold_of_single_verb().or(places_it.then_some(wanted)) else {
-            return Ok(None);
-        };
-        let Some((id, pending)) = self.held_by_id(vec![id.to_string()]).await?.rows.pop() else { return Ok(None) };
-        let placing = if places_it { None } else { Some(self.look_up(&id).await?) };
-        let Found { entry, block, .. } = placing.as_ref().unwrap_or(found);
-        let memo = RelatedHold::placed_by(entry, &id, block.header.time_ms).map(|hold| hold.memo).unwrap_or_default();
-        let ended = match &pending.ended_by {
-            Some(by) => {
-                let header = self.look_up(by).await?.block.header;
-                Some((header.height, header.time_ms))
-            }
-            None => None,
-        };
-        Ok(Some(Hold { id, pending, memo, ended }))
-    }
-
     async fn refundable_parts(
         &self,
         found: &Found,
@@ -137,48 +107,26 @@ impl NodeClient {
         hold: Option<&Hold>,
     ) -> Result<Vec<RefundablePart>, ApiError> {
         let original = Original::of(&found.entry.request);
-        let parts = match hold {
-            // Whichever request names a hold shows the hold's refunds.
-            Some(hold) => vec![(0, Refundable::Hold(&hold.id))],
-            None if found.entry.outcome == Outcome::Committed && *wanted == original.id => original.refundable(None),
-            None => Vec::new(),
+        let is_payment = found.entry.outcome == Outcome::Committed && *wanted == original.id;
+        let own = if is_payment { original.refundable(None) } else { Vec::new() };
+        let (original, parts) = match hold {
+            // Any other request that names a hold shows the hold's refunds.
+            Some(hold) if own.is_empty() => (None, vec![(0, Refundable::Hold(&hold.id))]),
+            _ => (Some(&original), own),
         };
-        let holds = parts
-            .iter()
-            .filter_map(|(_, part)| if let Refundable::Hold(id) = part { Some(id.to_string()) } else { None });
-        let holds: BTreeMap<RequestId, Pending> = match (hold, holds.collect::<Vec<_>>()) {
-            (Some(hold), _) => [(hold.id.clone(), hold.pending.clone())].into(),
-            (None, ids) if ids.is_empty() => BTreeMap::new(),
-            (None, ids) => self.held_by_id(ids).await?.rows.into_iter().collect(),
-        };
-        let part = |(step, part): (u8, Refundable<'_>)| match part {
-            Refundable::Moved { from, to, amount, .. } => {
-                let counted = (original.id.clone(), original.has_parts().then_some(step.into()));
-                Some(RefundablePart { step, from, to, amount, refunded: 0, counted, last_refund: None })
-            }
-            Refundable::PartialCapture { .. } | Refundable::Drawn { .. } => None,
-            Refundable::Hold(id) => {
-                let Pending { from, to, amount, posted, .. } = holds.get(id)?.clone();
-                let amount = Money { amount: Amount::new(posted).ok()?, ..amount };
-                Some(RefundablePart {
-                    step,
-                    from,
-                    to,
-                    amount,
-                    refunded: 0,
-                    counted: (id.clone(), None),
-                    last_refund: None,
-                })
+        let hold_ids = BTreeSet::from_iter(parts.iter().filter_map(|(_, part)| part.hold()));
+        let holds: BTreeMap<RequestId, Pending> = match hold {
+            Some(hold) => [(hold.id.clone(), hold.pending.clone())].into(),
+            None if hold_ids.is_empty() => BTreeMap::new(),
+            None => {
+                BTreeMap::from_iter(self.held_by_id(hold_ids.iter().map(ToString::to_string).collect()).await?.rows)
             }
         };
-        let mut parts: Vec<RefundablePart> = parts.into_iter().rev().filter_map(part).collect();
-        let ids: Vec<RequestId> = parts.iter().map(|part| part.counted.0.clone()).collect();
-        for (part, total) in parts.iter_mut().zip(self.refund_totals(&ids).await?) {
-            let Some(total) = total else { continue };
-            part.refunded = total.of(part.counted.1, part.amount.amount.get());
-            part.last_refund = Some(total.by);
-        }
-        Ok(parts)
+        let own_id = original.map(|original| &original.id).filter(|_| !parts.is_empty());
+        let ids = Vec::from_iter(BTreeSet::from_iter(hold_ids.into_iter().chain(own_id).cloned()));
+        let totals = ids.iter().cloned().zip(self.refund_totals(&ids).await?);
+        let totals = BTreeMap::from_iter(totals.filter_map(|(id, total)| Some((id, total?))));
+        Ok(refundable_parts(original, &parts, &holds, &totals))
     }
 
     /// The ids and amounts of all requests that refunded one of these parts.
@@ -187,8 +135,7 @@ impl NodeClient {
         parts: &[RefundablePart],
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Vec<(String, String)>, ApiError> {
-        let refunded = parts.iter().filter(|part| part.refunded > 0);
-        let last_refunds = BTreeMap::from_iter(refunded.map(|part| (&part.counted.0, part.last_refund.as_ref())));
+        let last_refunds = BTreeMap::from_iter(parts.iter().flat_map(|part| &part.counted).cloned());
         let mut refunds = BTreeMap::new();
         for (id, last) in &last_refunds {
             let mut rows = self.rows(NodeRequest::Refunds { payment: id.to_string() }, &mut progress).await?;
@@ -197,7 +144,7 @@ impl NodeClient {
                 if let Some(amount) = refunded_by(&moved, |id| last_refunds.contains_key(id)) {
                     refunds.insert((moved.height, moved.index), (refund.to_string(), amount));
                 }
-                if Some(refund) == *last {
+                if refund == last {
                     break;
                 }
             }
@@ -206,10 +153,50 @@ impl NodeClient {
     }
 }
 
+/// The movements behind `parts`, which are in the order of a full refund. The result is in the order of payment.
+fn refundable_parts(
+    original: Option<&Original>,
+    parts: &[(u8, Refundable<'_>)],
+    holds: &BTreeMap<RequestId, Pending>,
+    totals: &BTreeMap<RequestId, raftbank_ledger::Returned>,
+) -> Vec<RefundablePart> {
+    let (mut movements, mut left_of_holds) = (Vec::new(), BTreeMap::new());
+    for part in parts {
+        let Some(mut balance) = RefundBalance::of(original, part, |id| holds.get(id), |id| totals.get(id)) else {
+            continue;
+        };
+        if let [_, of_hold] = &balance.caps[..] {
+            // Captures of one hold share what is left of it.
+            let shared = left_of_holds.entry(of_hold.id).or_insert_with(|| of_hold.left(totals.get(of_hold.id)));
+            balance.left = balance.left.min(*shared);
+            *shared -= balance.left;
+        }
+        // The hold's refunds concern one of several captures only if they leave less than its own do.
+        let own_left = balance.caps.first().map(|own| own.left(totals.get(own.id)));
+        let caps = balance.caps.iter().take(if own_left == Some(balance.left) { 1 } else { 2 });
+        let caps = caps.filter(|cap| cap.left(totals.get(cap.id)) < cap.whole);
+        let counted = Vec::from_iter(caps.filter_map(|cap| Some((cap.id.clone(), totals.get(cap.id)?.by.clone()))));
+        let owed = BTreeMap::from_iter(balance.split(balance.left));
+        for (payer, paid) in balance.paid.iter().rev() {
+            let Ok(amount) = Amount::new(*paid) else { continue };
+            movements.push(RefundablePart {
+                step: part.0,
+                from: payer.clone(),
+                to: balance.payee.clone(),
+                amount: Money { amount, asset: balance.asset },
+                refunded: paid - owed.get(payer).map_or(0, |owed| owed.amount.get()),
+                counted: counted.clone(),
+            });
+        }
+    }
+    movements.reverse();
+    movements
+}
+
 /// The amount that a request refunds of the payments and holds that `is_wanted` accepts.
 fn refunded_by(moved: &Moved, is_wanted: impl Fn(&RequestId) -> bool) -> Option<String> {
-    // The refunds of a capture are counted under its hold.
-    let counts = |line: &EntryLine<'_>| line.refunds.is_some_and(|payment| is_wanted(line.hold.unwrap_or(payment)));
+    let counts =
+        |line: &EntryLine<'_>| line.refunds.is_some_and(|id| is_wanted(id) || line.hold.is_some_and(&is_wanted));
     let lines = Vec::from_iter(moved.lines().into_iter().filter(|line| line.moved && counts(line)));
     // A single verb refunds all legs of a linked transfer at once.
     if lines.first()?.refunded_step.is_some() && !moved.entry.request.operation.has_steps() {

@@ -5,7 +5,8 @@ use raftbank_api::ApiError;
 use raftbank_ledger::{LineKind, Operation, Request};
 
 use super::report::WriteReport;
-use crate::NodeClient;
+use crate::input::names::usage_error;
+use crate::{NodeClient, legacy};
 
 /// Options of [`NodeClient::execute`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,10 +26,17 @@ impl NodeClient {
     /// The write has no outcome; see the [crate documentation](crate).
     pub async fn execute(&self, request: &Request, options: WriteOptions) -> Result<WriteReport, ApiError> {
         // The rare paths are boxed, so that they do not enlarge the future of every payment.
-        let mut report = match options.is_dry_run {
-            true => Box::pin(self.report_dry_run(request, options.is_remainder)).await?,
-            false => self.report_write(request, options).await?,
+        if matches!(request.operation, Operation::Annotate { .. }) {
+            if request.metadata.is_empty() {
+                return Err(usage_error("bad_metadata", "an annotation needs at least one pair of metadata"));
+            }
+            Box::pin(self.check_annotation(request)).await?;
+        }
+        let report = match options.is_dry_run {
+            true => Box::pin(self.report_dry_run(request, options.is_remainder)).await,
+            false => self.report_write(request, options).await,
         };
+        let mut report = report.map_err(|error| legacy::explain_rejection(request, error))?;
         if report.is_committed() && !matches!(request.operation, Operation::Transfer { .. }) {
             report.warnings = Box::pin(self.warnings(request)).await;
         }
@@ -42,8 +50,12 @@ impl NodeClient {
         };
         written.duplicate &= !options.has_generated_id;
         let mut report = WriteReport::new(request, written, balances);
-        let has_effects =
-            || request.operation.steps().any(|step| !matches!(step.kind, LineKind::Transfer | LineKind::Hold));
+        let has_effects = || {
+            request
+                .operation
+                .steps()
+                .any(|step| !matches!(step.kind, LineKind::Transfer | LineKind::Hold | LineKind::Open))
+        };
         if !report.is_committed() {
             (report.culprit, report.funds) = Box::pin(self.explain_one(&report.written)).await;
         } else if request.attestation().is_some() {

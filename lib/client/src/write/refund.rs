@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, RefundQuery, RefundReply, UNSUPPORTED, Written};
-use raftbank_ledger::{Asset, Operation, Pending, Refundable, Request, RequestId, Step, movements};
+use raftbank_ledger::{Account, Asset, Operation, Pending, Refundable, Request, RequestId, Step, movements};
 
 use super::send::with_balances;
 use crate::input::names::usage_error;
@@ -32,28 +32,30 @@ impl PreparedRefund {
         self.assets.iter().try_for_each(|asset| money::check_asset(stated, *asset))
     }
 
-    fn decode(reply: RefundReply, is_remainder: bool) -> Result<Self, ApiError> {
+    /// Also returns the payee of each refunded draw, whose asset is still missing: a sweep does not state one.
+    fn decode(reply: &RefundReply, is_remainder: bool) -> Result<(Self, Vec<Account>), ApiError> {
         let operation = Request::decode(&reply.request).map_err(damaged)?.operation;
         let mut holds = BTreeMap::new();
         for row in &reply.holds {
             holds.insert(request_id(&row.id)?, Pending::decode(&row.pending).map_err(damaged)?);
         }
-        let mut assets = Vec::new();
+        let (mut assets, mut payees) = (Vec::new(), Vec::new());
         if let Operation::Transaction(transaction) = &operation
             && let [Step::Refund { request, step, .. }] = &transaction.steps[..]
         {
-            assets.extend(transaction.refunded(request, *step).into_iter().filter_map(|(_, part)| match part {
-                Refundable::Moved { amount, .. } | Refundable::PartialCapture { amount, .. } => Some(amount.asset),
-                Refundable::Drawn { .. } => None,
-                Refundable::Hold(id) => Some(holds.get(id)?.amount.asset),
-            }));
+            for (_, part) in transaction.refunded(request, *step) {
+                match part {
+                    Refundable::Moved { amount, .. } | Refundable::PartialCapture { amount, .. } => {
+                        assets.push(amount.asset);
+                    }
+                    Refundable::Hold(id) => assets.extend(holds.get(id).map(|hold| hold.amount.asset)),
+                    Refundable::Drawn { to, .. } => payees.push(to.clone()),
+                }
+            }
         } else {
             movements(&operation, None, |movement| assets.push(movement.amount.asset));
         }
-        if assets.is_empty() {
-            return Err(unexpected(&reply));
-        }
-        Ok(Self { operation, holds, is_remainder, assets })
+        Ok((Self { operation, holds, is_remainder, assets }, payees))
     }
 
     /// Sets the memo, and the amount of a partial refund.
@@ -103,6 +105,23 @@ impl NodeClient {
         let query = RefundQuery { payment: payment.to_string(), step, as_step: false, id };
         amount.map_or(Ok(()), money::check)?;
         self.resolve_refund(&query, is_remainder).await?.complete(amount, memo)
+    }
+
+    /// Like [`NodeClient::refund`], but it may overdraw the payee, even a frozen one. Needs feature level 3.
+    pub async fn forced_refund(
+        &self,
+        payment: &RequestId,
+        step: Option<u8>,
+        amount: Option<&str>,
+        memo: String,
+    ) -> Result<PreparedRefund, ApiError> {
+        let mut refund = self.refund_step(payment, step, amount, None, memo).await?;
+        if let Operation::Transaction(transaction) = &mut refund.operation
+            && let [Step::Refund { force, .. }] = &mut transaction.steps[..]
+        {
+            *force = true;
+        }
+        Ok(refund)
     }
 
     /// [`NodeClient::refund`] as a transaction of one step, whatever the payment is.
@@ -163,7 +182,7 @@ impl NodeClient {
             if operation == request.operation {
                 return Err(reused);
             }
-            self.write_with_balances(&Request { operation, ..request.clone() }).await
+            self.write_with_balances(&Request { operation, limit: None, ..request.clone() }).await
         };
         // The recorded request may be this call's own, as the leader has reduced it.
         recorded.await.map_err(|error| match error.kind {
@@ -191,7 +210,14 @@ impl NodeClient {
             Err(error) if error.kind != FailKind::Refused => return Err(error),
             _ => self.ask_refund(query, self.caught_up_height().await?).await?,
         };
-        PreparedRefund::decode(reply, is_remainder)
+        let (mut refund, payees) = PreparedRefund::decode(&reply, is_remainder)?;
+        if !payees.is_empty() {
+            let (_, found) = self.assets(&Vec::from_iter(&payees)).await?;
+            for (payee, asset) in payees.iter().zip(found) {
+                refund.assets.push(if let Some(asset) = asset { asset } else { self.asset_of(payee, None).await? });
+            }
+        }
+        if refund.assets.is_empty() { Err(unexpected(&reply)) } else { Ok(refund) }
     }
 
     async fn ask_refund(&self, query: &RefundQuery, height_min: u64) -> Result<RefundReply, ApiError> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raftbank_api::{ApiError, MANY_REQUESTS_MAX, NodeReply, NodeRequest, RefusalCause, WriteOutcome, Written};
-use raftbank_ledger::{Account, Entry, Operation, Pending, accounts_named};
+use raftbank_ledger::{Account, Entry, Operation, Pending, Step, accounts_named};
 use raftbank_query::recorded_cause;
 use tokio::time::{Instant, timeout_at};
 
@@ -123,12 +123,28 @@ impl NodeClient {
 
     async fn available_now(&self, operation: &Operation) -> Option<String> {
         let payer = match operation {
-            Operation::Transfer { from, .. } | Operation::Pending { from, .. } => from,
-            Operation::Debit { account, .. } => account,
+            Operation::Transfer { from, .. } | Operation::Pending { from, .. } => from.clone(),
+            Operation::Debit { account, .. } => account.clone(),
+            // After other steps, the current balances would not be those that the step found.
+            Operation::Transaction(transaction) => match &transaction.steps[..] {
+                [Step::Draw { from, .. }] => return self.drawable_now(from).await,
+                [Step::Adjust { hold, .. }] => self.held_by_id(vec![hold.to_string()]).await.ok()?.rows.pop()?.1.from,
+                _ => return None,
+            },
             _ => return None,
         };
         let now = self.balance(payer.as_str(), true).await.ok()?;
         Some(format!("{payer} has {} available", now.state.asset.tell(now.available())))
+    }
+
+    async fn drawable_now(&self, sources: &[Account]) -> Option<String> {
+        let mut parts = Vec::new();
+        for source in sources {
+            let now = self.balance(source.as_str(), true).await.ok()?;
+            let available = if Some(source) == sources.last() { now.available() } else { now.state.balance - now.held };
+            parts.push(format!("{source} has {}", now.state.asset.tell(available.max(0))));
+        }
+        Some(format!("{} available", parts.join(", ")))
     }
 
     async fn refunded_so_far(&self, operation: &Operation) -> Option<String> {

@@ -1,13 +1,17 @@
 //! Builds a transaction from an application's steps: reads its amounts in their assets, and fetches the holds and
 //! payments that the steps refer to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, FailKind};
-use raftbank_ledger::{Asset, Leg, Money, Operation, Original, Pending, RequestId, STEPS_MAX, Step, Transaction};
+use raftbank_ledger::{
+    Account, Asset, Assets, Leg, Money, Operation, Original, Pending, RequestId, SOURCES_MAX, STEPS_MAX, Step,
+    Transaction,
+};
 
-use crate::input::json::{Amount, NewStep};
+use crate::input::json::Amount;
 use crate::input::names::usage_error;
+use crate::input::steps::{NewStep, Sources};
 use crate::transport::unexpected;
 use crate::{NodeClient, account, money, request_id};
 
@@ -16,7 +20,7 @@ use crate::{NodeClient, account, money, request_id};
 pub struct Prepared {
     /// For [`Operation::Transaction`].
     pub transaction: Transaction,
-    /// Every hold that a step creates, posts, voids or refunds.
+    /// Every hold that a step creates, adjusts, posts, voids or refunds.
     pub holds: BTreeMap<RequestId, Pending>,
 }
 
@@ -43,8 +47,14 @@ impl From<StepError> for ApiError {
     }
 }
 
+/// Only facts that never change go into the steps: the assets of accounts and holds, and recorded requests.
 struct Builder<'a> {
     node: &'a NodeClient,
+    assets: Assets,
+    /// The assets of the accounts that exist, or that an earlier step opens.
+    accounts: BTreeMap<Account, Asset>,
+    /// Holds that were read ahead, and that no step has used yet.
+    prefetched: BTreeMap<RequestId, Pending>,
     holds: BTreeMap<RequestId, Pending>,
     originals: BTreeMap<RequestId, Original>,
 }
@@ -60,7 +70,7 @@ impl NodeClient {
             let error = usage_error("bad_argument", format!("{} steps; 1 to {STEPS_MAX} are allowed", steps.len()));
             return Err(StepError { step: None, error });
         }
-        let mut builder = Builder { node: self, holds: BTreeMap::new(), originals: BTreeMap::new() };
+        let mut builder = Builder::new(self, steps).await.map_err(|error| StepError { step: None, error })?;
         let mut built = Vec::with_capacity(steps.len());
         for (number, step) in steps.iter().enumerate() {
             let blame = |error: ApiError| {
@@ -76,29 +86,75 @@ impl NodeClient {
     }
 }
 
-impl Builder<'_> {
+impl<'a> Builder<'a> {
+    /// Reads the accounts and the holds of all steps at once. What this node lacks, or a step misspells, is left to
+    /// that step.
+    async fn new(node: &'a NodeClient, steps: &[NewStep]) -> Result<Self, ApiError> {
+        let (mut names, mut ids) = (BTreeSet::new(), BTreeSet::new());
+        for step in steps {
+            match step {
+                NewStep::Transfer { from, to, .. } | NewStep::Hold { from, to, .. } => names.extend([from, to]),
+                NewStep::Draw { from, to, .. } => names.extend(from.0.iter().take(SOURCES_MAX).chain([to])),
+                NewStep::Open { account, .. } => _ = names.insert(account),
+                NewStep::Post { hold, .. } | NewStep::Void { hold } | NewStep::Adjust { hold, .. } => {
+                    ids.extend(request_id(hold).map(|_| hold.clone()));
+                }
+                NewStep::Reverse { .. } => {}
+            }
+        }
+        let names = Vec::from_iter(names.into_iter().flat_map(|name| account(name)));
+        let (assets, found) =
+            if names.is_empty() { Default::default() } else { node.assets(&Vec::from_iter(&names)).await? };
+        let accounts = names.into_iter().zip(found).filter_map(|(name, asset)| Some((name, asset?))).collect();
+        let held = if ids.is_empty() { Vec::new() } else { node.held_by_id(Vec::from_iter(ids)).await?.rows };
+        let prefetched = BTreeMap::from_iter(held);
+        Ok(Self { node, assets, accounts, prefetched, holds: BTreeMap::new(), originals: BTreeMap::new() })
+    }
+
     async fn step(&mut self, step: &NewStep) -> Result<Step, ApiError> {
         let step = match step {
-            NewStep::Transfer { from, to, amount, asset, memo } => {
-                Step::Transfer(self.leg(from, to, amount, asset.as_deref(), memo).await?)
+            NewStep::Transfer { from, to, amount, asset, memo, force } => {
+                let leg = self.leg(from, to, amount, asset.as_deref(), memo).await?;
+                if *force { Step::ForcedTransfer(leg) } else { Step::Transfer(leg) }
             }
             NewStep::Hold { id, from, to, amount, asset, expires_in_s, memo, four_eyes } => {
                 let (id, leg) = (request_id(id)?, self.leg(from, to, amount, asset.as_deref(), memo).await?);
                 self.holds.entry(id.clone()).or_insert(Pending::new(leg.from.clone(), leg.to.clone(), leg.amount, 0));
                 Step::Hold { id, leg, timeout_ms: expires_in_s.saturating_mul(1_000), four_eyes: *four_eyes }
             }
-            NewStep::Post { hold, amount, asset, memo } => {
-                let hold = request_id(hold)?;
-                let amount = read(amount.as_ref(), asset.as_deref(), self.hold(&hold).await?)?;
-                Step::Post { hold, amount, memo: memo.clone() }
+            NewStep::Post { amount: None, is_final: Some(false), .. } => {
+                return Err(usage_error("bad_amount", "a post that is not final needs an amount"));
+            }
+            NewStep::Post { hold, amount, asset, memo, is_final } => {
+                let (hold, memo) = (request_id(hold)?, memo.clone());
+                match read(amount.as_ref(), asset.as_deref(), self.hold(&hold).await?)? {
+                    Some(amount) if *is_final == Some(false) => Step::PartialPost { hold, amount, memo },
+                    amount => Step::Post { hold, amount, memo },
+                }
             }
             NewStep::Void { hold } => {
                 let hold = request_id(hold)?;
                 self.hold(&hold).await?;
                 Step::Void { hold }
             }
-            NewStep::Reverse { request, step, amount, asset, memo } => {
-                self.refund(request_id(request)?, *step, amount.as_ref(), asset.as_deref(), memo.clone()).await?
+            NewStep::Reverse { request, step, amount, asset, memo, force } => {
+                let (request, amount) = (request_id(request)?, amount.as_ref());
+                let mut refund = self.refund(request, *step, amount, asset.as_deref(), memo.clone()).await?;
+                if let Step::Refund { force: is_forced, .. } = &mut refund {
+                    *is_forced = *force;
+                }
+                refund
+            }
+            NewStep::Draw { from, to, amount, asset, memo } => {
+                self.draw(from, to, amount.as_ref(), asset.as_deref(), memo).await?
+            }
+            NewStep::Adjust { hold, amount, asset, expires_in_s } => {
+                let hold = request_id(hold)?;
+                let amount = read(amount.as_ref(), asset.as_deref(), self.hold(&hold).await?)?;
+                Step::Adjust { hold, amount, timeout_ms: expires_in_s.map(|seconds| seconds.saturating_mul(1_000)) }
+            }
+            NewStep::Open { account, asset, overdraft } => {
+                self.open(account, asset.as_deref(), overdraft.as_ref()).await?
             }
         };
         step.check().map_err(|error| usage_error("bad_argument", error))?;
@@ -114,13 +170,60 @@ impl Builder<'_> {
         memo: &str,
     ) -> Result<Leg, ApiError> {
         let (from, to) = (account(from)?, account(to)?);
-        let amount = self.node.amount(&amount.0, &from, Some(&to)).await?;
+        money::check(&amount.0)?;
+        let amount = money::read(&amount.0, self.asset_of(std::slice::from_ref(&from), &to).await?)?;
         money::check_asset(asset, amount.asset)?;
         Ok(Leg { from, to, amount, memo: memo.to_owned() })
     }
 
+    async fn draw(
+        &self,
+        Sources(from): &Sources,
+        to: &str,
+        amount: Option<&Amount>,
+        asset: Option<&str>,
+        memo: &str,
+    ) -> Result<Step, ApiError> {
+        if !(1..=SOURCES_MAX).contains(&from.len()) {
+            let message = format!("a draw has {} sources; 1 to {SOURCES_MAX} are allowed", from.len());
+            return Err(usage_error("bad_argument", message));
+        }
+        let (from, to) = (from.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?, account(to)?);
+        let amount = match (amount, asset) {
+            (None, None) => None,
+            _ => read(amount, asset, self.asset_of(&from, &to).await?)?,
+        };
+        Ok(Step::Draw { from, to, amount, memo: memo.to_owned() })
+    }
+
+    async fn open(&mut self, name: &str, code: Option<&str>, overdraft: Option<&Amount>) -> Result<Step, ApiError> {
+        let account = account(name)?;
+        let known = match code {
+            Some(code) => self.assets.get(code),
+            None => self.accounts.get(&account).copied().or_else(|| money::only(&self.assets)),
+        };
+        let asset = match known {
+            Some(asset) => asset,
+            None => self.node.asset_to_open(&account, code).await?,
+        };
+        let overdraft = overdraft.map_or(Ok(0), |limit| money::overdraft(&limit.0, asset))?;
+        self.accounts.insert(account.clone(), asset);
+        Ok(Step::Open { account, asset, overdraft })
+    }
+
+    /// The asset of the first payer that is known, or else that of the payee. `from` is not empty.
+    async fn asset_of(&self, from: &[Account], to: &Account) -> Result<Asset, ApiError> {
+        match from.iter().chain([to]).find_map(|account| self.accounts.get(account)) {
+            Some(asset) => Ok(*asset),
+            None => self.node.asset_of(&from[0], Some(to)).await,
+        }
+    }
+
     /// Fetches a hold in any status, and returns its asset.
     async fn hold(&mut self, id: &RequestId) -> Result<Asset, ApiError> {
+        if let Some(hold) = self.prefetched.remove(id) {
+            self.holds.entry(id.clone()).or_insert(hold);
+        }
         if !self.holds.contains_key(id) {
             let found = self.node.current(|| async {
                 let found = self.node.held_by_id(vec![id.to_string()]).await?.rows.pop();

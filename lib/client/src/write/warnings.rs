@@ -1,6 +1,9 @@
 //! Warnings about writes that the ledger allows, but that are probably mistakes.
 
-use raftbank_ledger::{Day, Operation, Request, RequestId};
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftbank_api::HELD_ROWS_MAX;
+use raftbank_ledger::{Day, Operation, Pending, PendingStatus, Refundable, Request, RequestId, Step, Transaction};
 
 use crate::NodeClient;
 
@@ -21,10 +24,15 @@ impl NodeClient {
             _ => return Vec::new(),
         };
         let (date, mut warnings) = (request.date.unwrap_or_else(crate::when::today), Vec::new());
-        for id in std::collections::BTreeSet::from_iter(refunded) {
-            // A hold's money moved when it was posted.
-            let hold = self.held_by_id(vec![id.to_string()]).await.ok().and_then(|mut held| held.rows.pop());
-            let payment = hold.and_then(|(_, hold)| hold.ended_by).unwrap_or_else(|| id.clone());
+        let (refunded, mut holds) = (BTreeSet::from_iter(refunded), BTreeMap::new());
+        for ids in Vec::from_iter(refunded.iter().map(ToString::to_string)).chunks(HELD_ROWS_MAX) {
+            holds.extend(self.held_by_id(ids.to_vec()).await.map(|held| held.rows).unwrap_or_default());
+        }
+        warnings.extend(request.transaction().into_iter().flat_map(|refund| later_captures(refund, &holds)));
+        for id in refunded {
+            // A hold's money moved when it was posted. Of several captures, the refunded one need not be the last.
+            let hold = holds.get(id).filter(|hold| hold.posted > 0 && hold.partial == 0);
+            let payment = hold.and_then(|hold| hold.ended_by.clone()).unwrap_or_else(|| id.clone());
             let Some(paid) = self.look_up(&payment).await.ok().map(|found| found.date()).filter(|paid| date < *paid)
             else {
                 continue;
@@ -56,6 +64,34 @@ impl NodeClient {
             )
         })
     }
+}
+
+/// A transaction's refund includes the holds that it placed, whichever request captures them. That surprises whoever
+/// means only the money that it moved itself, as in `[post 60, hold 40]`.
+fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for step in &refund.steps {
+        let Step::Refund { request, step: None, .. } = step else { continue };
+        let Some(Operation::Transaction(paid)) = refund.original(request).map(|paid| &paid.operation) else { continue };
+        let parts = refund.refunded(request, None);
+        let is_placed = |number: u8| matches!(paid.steps.get(usize::from(number)), Some(Step::Hold { .. }));
+        let Some((own, _)) = parts.iter().rev().find(|(number, _)| !is_placed(*number)) else { continue };
+        for (number, part) in parts.iter().filter(|(number, _)| is_placed(*number)) {
+            let Refundable::Hold(id) = part else { continue };
+            let what = match holds.get(*id) {
+                Some(hold) if hold.posted > 0 => {
+                    format!("the {} that was captured later", hold.amount.asset.tell(hold.posted.into()))
+                }
+                Some(hold) if hold.status == PendingStatus::Pending => "whatever is captured later".to_owned(),
+                _ => continue,
+            };
+            warnings.push(format!(
+                "refunding all of {request} also returns {what} from the hold {id}, which its step {number} placed; \
+                 to refund only one step, name it: \"step\": {own}, or --step {own}"
+            ));
+        }
+    }
+    warnings
 }
 
 /// Why closing or reopening has no effect. `closed` may be from before or after the request.

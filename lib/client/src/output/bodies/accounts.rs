@@ -21,6 +21,8 @@ bodies! {
         overdraft: String,
         /// True if the account is closed; absent otherwise.
         closed: bool,
+        /// True if no money may leave the account; absent otherwise, and in past balances.
+        frozen: bool,
     }
 
     /// An account's current balance.
@@ -41,7 +43,7 @@ bodies! {
         ;
         /// True if no money may leave the account; absent otherwise.
         frozen: bool,
-        /// The metadata that the account was opened with.
+        /// The account's metadata.
         metadata: BTreeMap<String, String>,
     }
 
@@ -97,6 +99,7 @@ impl AccountBody {
             asset: code(state.asset),
             overdraft: (state.overdraft() > 0).then(|| state.asset.show_overdraft(state.overdraft())),
             closed: state.is_closed().then_some(true),
+            frozen: None,
         }
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::Written;
-use raftbank_ledger::{Balance, Block, Entry, EntryLine, Leg, Operation, RequestId};
+use raftbank_ledger::{Balance, Block, Entry, EntryLine, Leg, Operation, RequestId, Step};
 use raftbank_proofs::{block_json, entry_json};
 
 use super::TotalBody;
-use crate::{AccountAfter, DryRun, Hold, RefundablePart, Returned, Shown};
+use crate::{AccountAfter, DryRun, Hold, HoldChange, RefundablePart, Returned, Shown};
 
 bodies! {
     /// A committed write.
@@ -27,7 +27,7 @@ bodies! {
         balances: BTreeMap<String, String>,
         /// True if nothing was recorded: this is what the write would do. The position is then that of the next block.
         dry_run: bool,
-        /// What the posts, voids and refunds of a transaction did.
+        /// What the draws, posts, adjustments, voids and refunds of a transaction did. Empty for a sweep of nothing.
         effects: Vec<EffectBody>,
         /// Things that are allowed, but are probably mistakes.
         warnings: Vec<String>,
@@ -102,10 +102,12 @@ bodies! {
         /// The payments that a transaction refunds.
         #[cfg_attr(feature = "openapi", schema(no_recursion))]
         originals: Vec<OriginalBody>,
-        /// What the posts, voids and refunds of a committed transaction did.
+        /// What the draws, posts, adjustments, voids and refunds of a committed transaction did.
         effects: Vec<EffectBody>,
         /// Where a transaction was refused.
         failure: FailureBody,
+        /// For each asset, the most that posts, refunds and sweeps without an amount may move, from a token's limit.
+        limit: Vec<LimitBody>,
         /// The start of the names of the accounts that an attestation sums.
         prefix: String,
         /// The height whose state an attestation describes.
@@ -116,7 +118,7 @@ bodies! {
 
     /// One step of a transaction. Which fields are present depends on `op`.
     struct StepBody {
-        /// `transfer`, `hold`, `post`, `void` or `reverse`.
+        /// `transfer`, `draw`, `hold`, `adjust`, `post`, `void`, `reverse` or `open`.
         op: String,
         ;
         /// Id of the hold that the step creates.
@@ -125,7 +127,7 @@ bodies! {
         from: String,
         /// The credited account.
         to: String,
-        /// The amount. Absent in a post or refund of everything: see `effects`.
+        /// The amount. Absent in a sweep, and in a post or refund of everything: see `effects`.
         amount: String,
         /// Asset code; absent if the ledger has no assets.
         asset: String,
@@ -135,7 +137,7 @@ bodies! {
         timeout_ms: u64,
         /// True if the hold must be posted by someone other than its creator.
         four_eyes: bool,
-        /// Id of the hold that is posted or voided.
+        /// Id of the hold that is adjusted, posted or voided.
         hold: String,
         /// Id of the payment that is refunded.
         request: String,
@@ -143,6 +145,19 @@ bodies! {
         step: u8,
         /// Its position in the transaction, from 0. Present for a `spend` token, which sees only its own steps.
         index: u8,
+        /// The accounts that a draw debits, in order.
+        sources: Vec<String>,
+        /// False in a post that keeps the rest held; absent otherwise.
+        #[serde(rename = "final")]
+        is_final: bool,
+        /// True in a transfer or refund that may overdraw, and debit a frozen account; absent otherwise.
+        force: bool,
+        /// The account that is opened.
+        account: String,
+        /// How far its balance may go below 0, or `unlimited`.
+        overdraft: String,
+        /// Number of decimal places of its asset.
+        decimals: u8,
     }
 
     /// A payment that a transaction refunds.
@@ -155,16 +170,28 @@ bodies! {
         operation: OperationBody,
     }
 
-    /// Money that a step posted or refunded, or that a void released.
+    /// Money that a step drew, posted or refunded, that a void released, or that is held after an adjustment.
     struct EffectBody {
         /// The step, from 0.
         step: u8,
-        /// For a refund, the step or leg of the payment that it refunds; otherwise 0.
+        /// For a refund, the step or leg of the payment that it refunds. For a draw, the position of the source. For
+        /// a post that is not final, 1 if it left nothing held. Otherwise 0.
         part: u8,
         /// The debited account.
         from: String,
         /// The credited account.
         to: String,
+        /// The amount.
+        amount: String,
+        ;
+        /// Asset code; absent if the ledger has no assets.
+        asset: String,
+        /// True if its step is forced; absent otherwise.
+        forced: bool,
+    }
+
+    /// The limit of a request in one asset.
+    struct LimitBody {
         /// The amount.
         amount: String,
         ;
@@ -181,7 +208,7 @@ bodies! {
         account: String,
     }
 
-    /// One movement of a payment, and how much of it was refunded.
+    /// One movement of a payment, and how much of it was refunded. A draw has one for each source that paid.
     struct RefundableBody {
         /// Its step or leg, from 0.
         step: u8,
@@ -211,6 +238,8 @@ bodies! {
         ;
         /// Asset code; absent if the ledger has no assets.
         asset: String,
+        /// True if it is forced; absent otherwise.
+        forced: bool,
     }
 
     /// A request and its outcome.
@@ -273,15 +302,17 @@ bodies! {
         from: String,
         /// The credited account.
         to: String,
-        /// The reserved amount.
+        /// The reserved amount: what is still held, or was when the hold ended.
         amount: String,
+        /// What is held now: 0 once the hold has ended.
+        held: String,
         /// Memo.
         memo: String,
         /// `pending`, `posted`, `voided` or `expired`.
         status: String,
         /// Expiry in Unix milliseconds.
         expires_ms: u64,
-        /// The posted amount.
+        /// The sum of all its captures.
         posted: String,
         /// Id of the request that posted or voided the hold.
         ended_by: Option<String>,
@@ -289,6 +320,28 @@ bodies! {
         ended_height: Option<u64>,
         /// Time of that block in Unix milliseconds.
         ended_ms: Option<u64>,
+        ;
+        /// Its latest 200 captures and adjustments, oldest first; absent if there are none.
+        changes: Vec<HoldChangeBody>,
+        /// True if older ones were omitted; absent otherwise.
+        more_changes: bool,
+    }
+
+    /// A capture or an adjustment of a hold.
+    struct HoldChangeBody {
+        /// Request id.
+        id: String,
+        /// `post` or `adjust`.
+        op: String,
+        /// The amount that was captured, or that was held after the adjustment.
+        amount: String,
+        /// Height of the block.
+        height: u64,
+        /// Block time in Unix milliseconds.
+        time_ms: u64,
+        ;
+        /// The expiry that an adjustment set, in Unix milliseconds.
+        expires_ms: u64,
     }
 
     /// A block, with everything needed to recompute its hash.
@@ -347,7 +400,15 @@ impl WrittenBody {
     /// Adds what the steps of a transaction did, or the totals of an attestation, from its entry.
     #[must_use]
     pub fn with_effects(self, entry: &Entry) -> Self {
-        let OperationBody { effects, prefix, as_of, totals, .. } = EntryBody::from(entry).operation;
+        let OperationBody { mut effects, prefix, as_of, totals, .. } = EntryBody::from(entry).operation;
+        let steps = entry.request.transaction().map_or(&[][..], |transaction| &transaction.steps);
+        for effect in effects.iter_mut().flatten() {
+            effect.forced = steps.get(usize::from(effect.step)).is_some_and(Step::is_forced).then_some(true);
+        }
+        // A sweep of nothing must not look like a write whose effects could not be read back.
+        if steps.iter().any(|step| matches!(step, Step::Draw { .. })) {
+            effects.get_or_insert_default();
+        }
         Self { effects, prefix, as_of, totals, ..self }
     }
 
@@ -432,13 +493,14 @@ fn total(legs: &[Leg]) -> Option<String> {
 }
 
 impl From<&Hold> for HeldBody {
-    fn from(Hold { id, pending, memo, ended }: &Hold) -> Self {
+    fn from(Hold { id, pending, memo, ended, changes, has_more_changes }: &Hold) -> Self {
         let (ended_height, ended_ms) = ended.unzip();
         Self {
             id: id.to_string(),
             from: pending.from.to_string(),
             to: pending.to.to_string(),
             amount: pending.amount.number(),
+            held: super::still_held(pending),
             memo: memo.clone(),
             status: pending.status.code().to_owned(),
             expires_ms: pending.expires_ms,
@@ -446,6 +508,21 @@ impl From<&Hold> for HeldBody {
             ended_by: pending.ended_by.as_ref().map(RequestId::to_string),
             ended_height,
             ended_ms,
+            changes: (!changes.is_empty()).then(|| changes.iter().map(HoldChangeBody::from).collect()),
+            more_changes: has_more_changes.then_some(true),
+        }
+    }
+}
+
+impl From<&HoldChange> for HoldChangeBody {
+    fn from(HoldChange { id, kind, amount, expires_ms, height, time_ms }: &HoldChange) -> Self {
+        Self {
+            id: id.to_string(),
+            op: if kind.captures() { "post" } else { "adjust" }.to_owned(),
+            amount: amount.number(),
+            height: *height,
+            time_ms: *time_ms,
+            expires_ms: *expires_ms,
         }
     }
 }
@@ -458,6 +535,7 @@ impl From<&EntryLine<'_>> for LegBody {
             amount: line.amount.number(),
             memo: line.memo.to_owned(),
             asset: super::code(line.amount.asset),
+            forced: line.is_forced.then_some(true),
         }
     }
 }

@@ -25,11 +25,12 @@ mod proofs;
 mod storage;
 mod totals;
 
-pub use crate::input::json::{Amount, NewMetadata, NewStep, NewTransaction, null_as_default};
+pub use crate::input::json::{Amount, NewMetadata, null_as_default};
+pub use crate::input::steps::{NewStep, NewTransaction, Sources};
 pub use accounts::{AccountBody, AccountsBody, AssetBody, AssetsBody, BalanceBody, BalanceThenBody, PeriodBody};
 pub use chain::{
-    BlockBody, EffectBody, EntryBody, FailureBody, HeldBody, LegBody, OperationBody, OriginalBody, RefundableBody,
-    RequestBody, ReversalBody, StepBody, WrittenBody,
+    BlockBody, EffectBody, EntryBody, FailureBody, HeldBody, HoldChangeBody, LegBody, LimitBody, OperationBody,
+    OriginalBody, RefundableBody, RequestBody, ReversalBody, StepBody, WrittenBody,
 };
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
@@ -41,11 +42,16 @@ pub use crate::text::cell;
 
 use std::collections::BTreeMap;
 
-use raftbank_ledger::{Asset, Metadata};
+use raftbank_ledger::{Asset, Metadata, Pending, PendingStatus};
 
 /// The code of an asset, if there is one.
 fn code(asset: Asset) -> Option<String> {
     (!asset.is_none()).then(|| asset.to_string())
+}
+
+/// What a hold reserves now.
+fn still_held(hold: &Pending) -> String {
+    hold.amount.asset.show(if hold.status == PendingStatus::Pending { hold.amount.into() } else { 0 })
 }
 
 /// The pairs, if there are any.

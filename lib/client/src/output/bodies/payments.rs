@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use raftbank_ledger::{Account, Asset, Pending, RequestId};
 
-use super::{code, pairs};
+use super::{code, pairs, still_held};
 use crate::{Held, Part, Payment, Posting, Report, StatementHeader, when};
 
 bodies! {
@@ -39,7 +39,7 @@ bodies! {
         asset: String,
         /// Zero-based index of the leg in a linked transfer, or of the step in a transaction.
         leg: usize,
-        /// Id of the hold that is posted or voided.
+        /// Id of the hold that is adjusted, posted or voided.
         pending: String,
         /// The amount that a hold reserves.
         holds: String,
@@ -49,6 +49,8 @@ bodies! {
         returned: String,
         /// Id of the latest refund.
         reversed_by: String,
+        /// True if it is forced: it may have overdrawn its payer, even a frozen one. Absent otherwise.
+        forced: bool,
         /// The request's metadata.
         metadata: BTreeMap<String, String>,
     }
@@ -126,6 +128,8 @@ bodies! {
         pending: String,
         /// Creator of that hold, if it required four eyes.
         held_by: String,
+        /// True if it is forced: it may have overdrawn its payer, even a frozen one. Absent otherwise.
+        forced: bool,
         /// Id of the payment that this request refunds.
         reverses: String,
         /// The request's metadata.
@@ -146,8 +150,12 @@ bodies! {
         from: String,
         /// The credited account.
         to: String,
-        /// The reserved amount.
+        /// The reserved amount: what is still held, or was when the hold ended.
         amount: String,
+        /// What is held now: 0 once the hold has ended.
+        held: String,
+        /// The sum of all its captures.
+        posted: String,
         /// Expiry in Unix milliseconds.
         expires_ms: u64,
         /// Expiry as a UTC timestamp.
@@ -202,6 +210,7 @@ impl PostingBody {
             reverses: posting.reverses.as_ref().map(text),
             returned,
             reversed_by,
+            forced: posting.is_forced.then_some(true),
             metadata: pairs(&posting.metadata),
         }
     }
@@ -260,6 +269,7 @@ impl PaymentBody {
             asset: code(part.amount.asset),
             pending: payment.pending.as_ref().map(text),
             held_by: Some(payment.held_by.clone()).filter(|name| !name.is_empty()),
+            forced: part.is_forced.then_some(true),
             reverses: payment.reverses.as_ref().map(text),
             metadata: pairs(&payment.metadata),
         }
@@ -274,6 +284,8 @@ impl HoldBody {
             from: pending.from.to_string(),
             to: pending.to.to_string(),
             amount: pending.amount.number(),
+            held: still_held(pending),
+            posted: pending.amount.asset.show(pending.posted.into()),
             expires_ms: pending.expires_ms,
             expires: when::utc(pending.expires_ms),
             status: pending.status.code().to_owned(),

@@ -37,6 +37,9 @@ pub fn payment(out: &mut String, payment: &Payment) {
         if let Some(id) = reverses {
             _ = writeln!(out, "  reverses: \"{id}\"");
         }
+        if part.is_forced {
+            out.push_str("  forced: TRUE\n");
+        }
         for (key, value) in metadata.iter() {
             _ = writeln!(out, "  {}: {}", tag_name(key), quoted(value));
         }

@@ -1,5 +1,8 @@
 //! Postings and payments as CSV, row by row. Each row has the values of the JSON body of the same thing.
+//!
+//! `forced` is the exception: it prefixes the verb, because a column of its own would change the shape of every file.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use raftbank_api::When;
@@ -54,11 +57,11 @@ impl CsvWriter {
             _ => time_cell(posting.time_ms).unwrap_or_default(),
         };
         let body = PostingBody::new(posting, asset);
-        let cells = [
+        let cells: [&str; _] = [
             &body.date,
             &body.height.to_string(),
             &body.id,
-            &body.verb,
+            &verb(&body.verb, posting.is_forced),
             or_empty(&body.counterpart),
             &body.change,
             &body.balance,
@@ -81,11 +84,11 @@ impl CsvWriter {
     /// Writes a row for each part of a payment.
     pub fn payment(&self, out: &mut String, payment: &Payment) {
         for body in payment.parts.iter().map(|part| PaymentBody::new(payment, part)) {
-            let cells = [
+            let cells: [&str; _] = [
                 &body.date,
                 &body.height.to_string(),
                 &body.id,
-                &body.verb,
+                &verb(&body.verb, body.forced.is_some()),
                 &body.from,
                 &body.to,
                 &body.amount,
@@ -143,6 +146,10 @@ impl CsvWriter {
         out.pop();
         out.push('\n');
     }
+}
+
+fn verb(verb: &str, is_forced: bool) -> Cow<'_, str> {
+    if is_forced { format!("forced_{verb}").into() } else { verb.into() }
 }
 
 fn or_empty(text: &Option<String>) -> &str {

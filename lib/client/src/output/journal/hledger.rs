@@ -43,6 +43,9 @@ pub fn payment(out: &mut String, payment: &Payment) {
         if let Some(id) = reverses {
             _ = writeln!(out, "    ; reverses: {id}");
         }
+        if part.is_forced {
+            out.push_str("    ; forced: true\n");
+        }
         for (key, value) in metadata.iter() {
             // A comma would end the value, and what follows could pose as another tag.
             _ = write!(out, "    ; {}: {}", tag_name(key), visible(value).replace(',', ";"));

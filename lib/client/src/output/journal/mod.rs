@@ -17,8 +17,8 @@ pub use self::stream::JournalStream;
 use crate::{NodeClient, Span};
 
 /// Tags that the exports write themselves, or that mean something to hledger or beancount.
-const RESERVED_TAGS: [&str; 10] =
-    ["id", "by", "held_by", "captures", "reverses", "date", "date2", "type", "filename", "lineno"];
+const RESERVED_TAGS: [&str; 11] =
+    ["id", "by", "held_by", "captures", "reverses", "forced", "date", "date2", "type", "filename", "lineno"];
 /// Starts the tag of a metadata key that cannot be used as it is.
 const ESCAPED_TAG: &str = "meta-";
 
@@ -98,6 +98,7 @@ mod tests {
             ("order", "order"),
             ("customer_id", "customer_id"),
             ("by", "meta-by"),
+            ("forced", "meta-forced"),
             ("meta-by", "meta-meta_2Dby"),
             ("x", "meta-x"),
             ("Order no", "meta-Order_20no"),

@@ -1,0 +1,219 @@
+//! The JSON of a transaction, as the gateway and `bankctl transaction` read it.
+
+use std::fmt;
+
+use serde::de::{Error, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+
+use super::json::{Amount, NewMetadata, null_as_default};
+
+/// A transaction: steps that are executed in order, all or none.
+#[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct NewTransaction {
+    /// 1 to 128 steps, numbered from 0.
+    #[cfg_attr(feature = "openapi", schema(min_items = 1, max_items = 128))]
+    pub steps: Vec<NewStep>,
+    /// Value date of all its movements, such as 2026-11-30. Default: the day of execution, in UTC.
+    #[cfg_attr(feature = "openapi", schema(format = Date))]
+    pub date: Option<String>,
+    /// Up to 16 pairs of text.
+    #[serde(default)]
+    pub metadata: NewMetadata,
+}
+
+/// One step of a transaction. `op` names its kind.
+#[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(tag = "op", rename_all = "lowercase", deny_unknown_fields)]
+pub enum NewStep {
+    /// Moves money between two accounts.
+    Transfer {
+        /// The account to debit.
+        from: String,
+        /// The account to credit.
+        to: String,
+        /// The amount.
+        amount: Amount,
+        /// The expected asset. If the amount would be in a different one, nothing is executed.
+        asset: Option<String>,
+        /// Free text, up to 256 bytes of UTF-8.
+        #[serde(default, deserialize_with = "null_as_default")]
+        memo: String,
+        /// If true, it may overdraw the debited account, even a frozen one. Needs the role `force` and feature level 3.
+        #[serde(default, deserialize_with = "null_as_default")]
+        force: bool,
+    },
+    /// Creates a hold.
+    Hold {
+        /// The hold's own id, by which it is posted or voided. No request may have it.
+        id: String,
+        /// The account to debit.
+        from: String,
+        /// The account to credit.
+        to: String,
+        /// The amount to reserve.
+        amount: Amount,
+        /// The expected asset.
+        asset: Option<String>,
+        /// Seconds until the hold expires, up to 366 days.
+        expires_in_s: u64,
+        /// Free text, up to 256 bytes of UTF-8.
+        #[serde(default, deserialize_with = "null_as_default")]
+        memo: String,
+        /// If true, the hold must be posted by someone other than its creator.
+        #[serde(default, deserialize_with = "null_as_default")]
+        four_eyes: bool,
+    },
+    /// Posts (captures) a hold, and releases any remainder unless `final` is false.
+    Post {
+        /// The hold's id.
+        hold: String,
+        /// If absent or `null`: all that is still held.
+        amount: Option<Amount>,
+        /// The expected asset.
+        asset: Option<String>,
+        /// Replaces the hold's memo.
+        #[serde(default, deserialize_with = "null_as_default")]
+        memo: String,
+        /// If false, the rest stays held for further posts. Needs an `amount` and feature level 3. Default: true.
+        #[serde(rename = "final")]
+        is_final: Option<bool>,
+    },
+    /// Voids a hold.
+    Void {
+        /// The hold's id.
+        hold: String,
+    },
+    /// Refunds a payment, or one step or leg of it.
+    Reverse {
+        /// The id of the payment, or of a hold that was posted.
+        request: String,
+        /// The step of a transaction or the leg of a linked transfer, from 0. If absent: all of them, the last first.
+        step: Option<u8>,
+        /// If absent or `null`: whatever has not been refunded yet.
+        amount: Option<Amount>,
+        /// The expected asset.
+        asset: Option<String>,
+        /// Free text, up to 256 bytes of UTF-8.
+        #[serde(default, deserialize_with = "null_as_default")]
+        memo: String,
+        /// If true, it may overdraw the debited account, even a frozen one. Needs the role `force` and feature level 3.
+        #[serde(default, deserialize_with = "null_as_default")]
+        force: bool,
+    },
+    /// Pays from several accounts in order, or sweeps them. Needs feature level 3.
+    Draw {
+        /// Each gives what it has available. Only the last may use its overdraft.
+        from: Sources,
+        /// The account to credit.
+        to: String,
+        /// If absent or `null`: all that is available without an overdraft, which may be nothing.
+        amount: Option<Amount>,
+        /// The expected asset.
+        asset: Option<String>,
+        /// Free text, up to 256 bytes of UTF-8.
+        #[serde(default, deserialize_with = "null_as_default")]
+        memo: String,
+    },
+    /// Changes the amount of an open hold, its expiry, or both. Needs feature level 3.
+    Adjust {
+        /// The hold's id.
+        hold: String,
+        /// The amount to hold from now on, besides what was already posted.
+        amount: Option<Amount>,
+        /// The expected asset.
+        asset: Option<String>,
+        /// Seconds from now until the hold expires, up to 366 days.
+        expires_in_s: Option<u64>,
+    },
+    /// Opens an account, or reopens a closed one, with the transaction's metadata. Needs feature level 3.
+    Open {
+        /// The account's name. Later steps may use it.
+        account: String,
+        /// The account's asset, which cannot be changed later. Optional if the ledger has at most one asset.
+        asset: Option<String>,
+        /// How far the balance may go below 0: an amount, or `unlimited`.
+        #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+        overdraft: Option<Amount>,
+    },
+}
+
+/// The sources of a draw, as they were written: one account, or a list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sources(pub Vec<String>);
+
+impl<'de> Deserialize<'de> for Sources {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Names;
+        impl<'de> Visitor<'de> for Names {
+            type Value = Sources;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an account name or a list of them")
+            }
+
+            fn visit_str<E: Error>(self, name: &str) -> Result<Sources, E> {
+                Ok(Sources(vec![name.to_owned()]))
+            }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Sources, A::Error> {
+                std::iter::from_fn(|| list.next_element().transpose()).collect::<Result<_, _>>().map(Sources)
+            }
+        }
+        deserializer.deserialize_any(Names)
+    }
+}
+
+#[cfg(feature = "openapi")]
+mod schemas {
+    use raftbank_ledger::SOURCES_MAX;
+    use utoipa::openapi::schema::{ArrayBuilder, OneOfBuilder};
+    use utoipa::openapi::{RefOr, Schema};
+    use utoipa::{PartialSchema, ToSchema};
+
+    use super::Sources;
+
+    impl ToSchema for Sources {}
+
+    impl PartialSchema for Sources {
+        fn schema() -> RefOr<Schema> {
+            let list = ArrayBuilder::new().items(String::schema()).min_items(Some(1)).max_items(Some(SOURCES_MAX));
+            let description = format!("Up to {SOURCES_MAX} accounts to debit, in order. A single one may be a string.");
+            OneOfBuilder::new().item(list).item(String::schema()).description(Some(description)).into()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, from_value, json};
+
+    use super::NewStep;
+
+    #[test]
+    fn draw_takes_one_source_or_a_list() {
+        for (from, expected) in [(json!("a"), &["a"][..]), (json!(["b", "a"]), &["b", "a"])] {
+            let step = from_value(json!({ "op": "draw", "from": from, "to": "c" })).expect("a step");
+            assert!(matches!(step, NewStep::Draw { from, amount: None, .. } if from.0 == expected));
+        }
+    }
+
+    #[test]
+    fn misspelled_or_misplaced_fields_are_rejected() {
+        let cases: [(Value, &str); 6] = [
+            // Ignoring it would turn the draw into a sweep.
+            (json!({ "op": "draw", "from": "a", "to": "b", "amout": "1" }), "unknown field `amout`"),
+            (json!({ "op": "draw", "from": 7, "to": "b" }), "an account name or a list"),
+            (json!({ "op": "draw", "from": "a", "to": "b", "force": true }), "unknown field `force`"),
+            (json!({ "op": "post", "hold": "h", "final": "false" }), "expected a boolean"),
+            (json!({ "op": "adjust", "hold": "h", "memo": "late" }), "unknown field `memo`"),
+            (json!({ "op": "open", "account": "a", "metadata": {} }), "unknown field `metadata`"),
+        ];
+        for (step, cause) in cases {
+            let error = from_value::<NewStep>(step).expect_err(cause).to_string();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}
