@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use raftbank_api::When;
 use raftbank_client::{Span, when};
-use raftbank_ledger::Day;
+use raftbank_ledger::{Day, TIMEOUT_MS_MAX};
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -141,4 +141,30 @@ pub fn number<T: TryFrom<u64>, const MIN: u64, const MAX: u64>(text: &str) -> Re
         u64::MAX => format!("expected an integer of at least {MIN}"),
         _ => format!("expected an integer from {MIN} to {MAX}"),
     })
+}
+
+/// Parses a hold's timeout, in milliseconds.
+pub fn hold_timeout(text: &str) -> Result<u64, String> {
+    let duration = humantime::parse_duration(text)
+        .map_err(|_| format!("expected a duration such as 30m, 12h or 7d, not {text:?}"))?;
+    match u64::try_from(duration.as_millis()) {
+        Ok(ms @ 1..=TIMEOUT_MS_MAX) => Ok(ms),
+        Ok(0) => Err("a hold must last at least 1 ms".to_owned()),
+        _ => Err("a hold can last at most 366 days".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::hold_timeout;
+
+    #[test]
+    fn hold_timeout_is_1_ms_to_366_days() {
+        assert_eq!(hold_timeout("1ms"), Ok(1));
+        assert_eq!(hold_timeout("7d"), Ok(604_800_000));
+        assert_eq!(hold_timeout("366d"), Ok(31_622_400_000));
+        for text in ["0s", "10us", "366d 1ms", "soon", "", "-5s", "5"] {
+            assert!(hold_timeout(text).is_err(), "{text}");
+        }
+    }
 }

@@ -9,9 +9,10 @@ use clap::{Arg, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::context::{Context, Options};
 use crate::failure::Failure;
 use crate::verbs::{
-    accounts, asset, backup, balance, blocks, checkpoint, consistency, controls, debug, diff, doctor, export, faults,
-    find, get, history, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse, show, statement,
-    status, totals, transaction, transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
+    accounts, asset, backup, balance, blocks, checkpoint, consistency, controls, debug, diff, doctor, draw, export,
+    faults, find, get, history, holds, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse,
+    show, statement, status, totals, transaction, transfer, upgrade, verify, verify_consistency, verify_receipt, watch,
+    witness, writes,
 };
 use crate::{bench, demo, dev};
 
@@ -69,6 +70,15 @@ pub enum Verb {
     Debit(writes::CashArgs),
     /// Transfer money between accounts, singly or from a file
     Transfer(transfer::TransferArgs),
+    /// Pay from several accounts in order
+    Draw(draw::DrawArgs),
+    /// Move all that is available in some accounts to another
+    #[command(after_help = "\
+Leaves funds on hold, and never uses an overdraft. If nothing is available, it succeeds and moves nothing.
+
+Example:
+  bankctl sweep tenant:7 revenue --id sweep-2026-11:7    # a retry prints the recorded amount")]
+    Sweep(draw::SweepArgs),
     /// Execute several transfers atomically
     Linked(linked::LinkedArgs),
     /// Execute transfers, holds, posts and refunds atomically
@@ -84,6 +94,8 @@ pub enum Verb {
     Totals(totals::TotalsArgs),
     /// Set an account's overdraft limit
     Overdraft(writes::OverdraftArgs),
+    /// Change an account's metadata
+    Annotate(writes::AnnotateArgs),
     /// Close an account, keeping its history
     Close(writes::CloseArgs),
     /// Stop money from leaving an account
@@ -110,9 +122,11 @@ pub enum Verb {
     /// List holds (pending transfers)
     Pending(pending::PendingArgs),
     /// Post (capture) a hold in full or in part
-    Post(writes::PostArgs),
+    Post(holds::PostArgs),
+    /// Raise, lower or extend a hold
+    Adjust(holds::AdjustArgs),
     /// Void a hold, releasing its funds
-    Void(writes::VoidArgs),
+    Void(holds::VoidArgs),
 
     /// Show a request, its outcome and its position in the chain
     Show(show::ShowArgs),
@@ -251,9 +265,12 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Credit(args) => writes::credit(context, args).await,
         Verb::Debit(args) => writes::debit(context, args).await,
         Verb::Transfer(args) => transfer::run(context, args).await,
+        Verb::Draw(args) => draw::draw(context, args).await,
+        Verb::Sweep(args) => draw::sweep(context, args).await,
         Verb::Linked(args) => linked::run(context, args).await,
         Verb::Reverse(args) => reverse::run(context, args).await,
         Verb::Overdraft(args) => writes::overdraft(context, args).await,
+        Verb::Annotate(args) => writes::annotate(context, args).await,
         Verb::Close(args) => writes::close(context, args).await,
         Verb::Transaction(args) => transaction::run(context, args).await,
         Verb::Freeze(args) => controls::freeze(context, args).await,
@@ -270,8 +287,9 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         // The shell runs the other commands, so `run` in lib.rs starts it.
         Verb::Shell => unreachable!("the shell is not dispatched"),
         Verb::Pending(args) => pending::run(context, args).await,
-        Verb::Post(args) => writes::post(context, args).await,
-        Verb::Void(args) => writes::void(context, args).await,
+        Verb::Post(args) => holds::post(context, args).await,
+        Verb::Adjust(args) => holds::adjust(context, args).await,
+        Verb::Void(args) => holds::void(context, args).await,
         Verb::Show(args) => show::run(context, args).await,
         Verb::History(args) => history::run(context, args).await,
         Verb::Statement(args) => statement::run(context, args).await,

@@ -7,8 +7,8 @@ use raftbank_api::{ApiError, HELD_ROWS_MAX};
 use raftbank_client::text::visible;
 use raftbank_client::{Moved, NodeClient};
 use raftbank_ledger::{
-    Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Movement, Operation, Outcome,
-    Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
+    Account, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Movement, Operation,
+    Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
 };
 
 /// A time span, in words.
@@ -88,28 +88,55 @@ fn steps(transaction: &Transaction) -> Vec<String> {
     lines
 }
 
-/// The arguments of a step, as those of its single verb are printed.
+/// The arguments of a step. Those of a step that has a single verb are printed as the verb's.
 fn arguments(step: &Step) -> String {
-    let Step::Refund { request, step, amount, memo, .. } = step else {
-        return step.operation().iter().flat_map(about).collect();
+    let text = match step {
+        Step::Refund { request, step, amount, .. } => {
+            let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
+            format!("{amount} of {request}{}", step.map(|step| format!(", step {step}")).unwrap_or_default())
+        }
+        Step::ForcedTransfer(Leg { from, to, amount, .. }) => format!("{from} -> {to}  {amount}"),
+        Step::Draw { from, to, amount, .. } => {
+            let amount = amount.map_or("all that is available".to_owned(), |amount| amount.to_string());
+            format!("{} -> {to}  {amount}", Vec::from_iter(from.iter().map(Account::as_str)).join(", "))
+        }
+        Step::PartialPost { hold, amount, .. } => format!("{amount} of {hold}, not final"),
+        Step::Adjust { hold, amount, timeout_ms } => {
+            let amount = amount.map(|amount| format!("  to {amount}")).unwrap_or_default();
+            format!("{hold}{amount}{}", timeout_ms.map(|ms| format!("  for {}", duration(ms))).unwrap_or_default())
+        }
+        Step::Transfer(_) | Step::Hold { .. } | Step::Post { .. } | Step::Void { .. } | Step::Open { .. } => {
+            return step.operation().iter().flat_map(about).collect();
+        }
     };
-    let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
-    let step = step.map(|step| format!(", step {step}")).unwrap_or_default();
-    with_memo(format!("{amount} of {request}{step}"), memo)
+    with_memo(text + forced(step.is_forced()), step.memo())
 }
 
-/// The movements of a transaction that only execution could determine, such as those of captures and refunds.
+/// The mark that follows a forced movement.
+fn forced(is_forced: bool) -> &'static str {
+    if is_forced { "  forced" } else { "" }
+}
+
+/// The movements of a transaction that only execution could determine, such as those of draws, captures and refunds.
 pub fn effects(entry: &Entry) -> Vec<String> {
     let Some(transaction) = entry.request.transaction() else { return Vec::new() };
-    let is_effect =
-        |line: &EntryLine<'_>| transaction.effects.iter().any(|effect| usize::from(effect.step) == line.step);
-    let text = |EntryLine { step, kind, from, to, amount, refunds, refunded_step, .. }: EntryLine<'_>| {
-        let own = if transaction.steps.len() > 1 { format!("step {step} ") } else { String::new() };
+    let text = |EntryLine { kind, from, to, amount, hold, refunds, refunded_step, is_forced, .. }: &EntryLine<'_>| {
+        if let Some(hold) = hold.filter(|_| *kind == LineKind::Adjust) {
+            return format!("adjusted {hold}, which holds {amount}: {from} -> {to}");
+        }
         let payment = refunds.map(|id| format!(" of {id}")).unwrap_or_default();
         let part = refunded_step.map(|step| format!(", step {step}")).unwrap_or_default();
-        format!("{own}{} {amount}{payment}{part}: {from} -> {to}", kind.participle())
+        format!("{} {amount}{payment}{part}: {from} -> {to}{}", kind.participle(), forced(*is_forced))
     };
-    entry.lines(&[]).into_iter().filter(is_effect).map(text).collect()
+    let (lines, mut texts) = (entry.lines(&[]), Vec::new());
+    for (number, step) in transaction.steps.iter().enumerate().filter(|(_, step)| step.leg().is_none()) {
+        let own = if transaction.steps.len() > 1 { format!("step {number} ") } else { String::new() };
+        if matches!(step, Step::Draw { .. }) && transaction.effects_of(number).is_empty() {
+            texts.push(format!("{own}found nothing to sweep"));
+        }
+        texts.extend(lines.iter().filter(|line| line.step == number).map(|line| format!("{own}{}", text(line))));
+    }
+    texts
 }
 
 /// The memo and inherited metadata of each line that belongs to an earlier hold or payment.
@@ -148,13 +175,14 @@ pub async fn states(node: &NodeClient, rows: &[Moved]) -> Result<Vec<String>, Ap
     Ok(rows.iter().map(state).collect())
 }
 
-fn hold_state(Pending { status, ended_by, .. }: &Pending) -> String {
+fn hold_state(Pending { status, ended_by, posted, .. }: &Pending) -> String {
+    let part = if *posted > 0 { "partly captured, " } else { "" };
     let by = ended_by.as_ref().map(|id| format!(" by {id}")).unwrap_or_default();
     match status {
-        PendingStatus::Pending => "open".to_owned(),
+        PendingStatus::Pending => format!("{part}open"),
         PendingStatus::Posted => format!("captured{by}"),
-        PendingStatus::Voided => format!("voided{by}"),
-        PendingStatus::Expired => "expired".to_owned(),
+        PendingStatus::Voided => format!("{part}voided{by}"),
+        PendingStatus::Expired => format!("{part}expired"),
     }
 }
 

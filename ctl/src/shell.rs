@@ -27,8 +27,9 @@ query [ACCOUNT]   show its balance
 credit N          deposit; add a description with --memo TEXT
 debit N           withdraw
 exit              quit (or Ctrl-D)
-bankctl's own commands also work: open, balance, accounts, transfer, post, void, pending, linked, put, get, show, history,
-statement, find, transaction, refund, freeze, unfreeze, period, receipt, status, block, blocks, verify, partition, link
+bankctl's own commands also work: open, annotate, balance, accounts, transfer, draw, sweep, post, adjust, void, pending,
+linked, put, get, show, history, statement, find, transaction, refund, freeze, unfreeze, period, receipt, status, block,
+blocks, verify, partition, link
 
 Commands are pipelined: you can enter the next before the previous one completes. Results are printed in order.
 - payments (transfer, credit, debit) run concurrently, unless one pays into an account that another draws on
@@ -378,6 +379,10 @@ mod tests {
         assert!(!commute("credit a 1", "debit a 1"), "the deposit must come first");
         assert!(!commute("transfer a b 1", "transfer b c 1") && !commute("transfer a b 1", "balance c"));
         for line in ["open a", "transfer --batch f", "balance a --at 1", "status", "partition heal", "put k v"] {
+            assert_eq!(effect(line), None, "{line}");
+        }
+        // Each would change the result of a payment from `a` by overtaking it.
+        for line in ["transfer a b 1 --force", "draw a,b c 1", "sweep a c", "adjust h 1"] {
             assert_eq!(effect(line), None, "{line}");
         }
     }

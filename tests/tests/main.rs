@@ -49,4 +49,5 @@ mod transactions;
 mod upgrade;
 mod vectors;
 mod verbs;
+mod wallet_steps;
 mod witnesses;

@@ -16,15 +16,20 @@ const USES: &str = "
 *bankctl open kim: asset overdraft WRITE
 *bankctl credit a0 1: MONEY
 *bankctl debit a0 1: MONEY
-*bankctl transfer a0 a1 1: pending MONEY
+*bankctl transfer a0 a1 1: pending force MONEY
 *bankctl transfer a0 a1 1 --pending 1h: four-eyes asset memo WRITE
 bankctl transfer --batch rows.csv: id-prefix meta dry-run FILE
 *bankctl linked rows.csv: memo date WRITE FILE
 *bankctl transaction steps.json: date WRITE
-*bankctl reverse paid: step MONEY
+*bankctl draw a0,a1 a2 1: MONEY
+*bankctl sweep a2 a0: MONEY
+*bankctl reverse paid: step force MONEY
+*bankctl adjust held 4: pending asset WRITE
 *bankctl post held: amount MONEY
+*bankctl post held --amount 1: partial MONEY
 *bankctl void held-too: WRITE
 *bankctl overdraft a2 1: WRITE
+*bankctl annotate a2 --meta kyc=passed: WRITE
 *bankctl close kim: WRITE
 *bankctl freeze a3: WRITE
 *bankctl unfreeze a3: WRITE

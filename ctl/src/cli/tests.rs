@@ -181,11 +181,24 @@ fn points_in_time_accept_heights_dates_times_and_durations() {
 }
 
 #[test]
+fn incomplete_steps_are_not_completed_by_a_guess() {
+    for line in ["draw a b", "sweep a b 5", "adjust h", "post h --partial", "annotate a"] {
+        parse(line).expect_err(line);
+    }
+    for line in ["adjust h 5", "adjust h --pending 1h", "annotate a --meta k="] {
+        parse(line).expect(line);
+    }
+}
+
+#[test]
 fn every_payment_command_accepts_memo_and_date() {
     for line in ["credit a 1", "debit a 1", "transfer a b 1", "post p", "post p --amount 1", "reverse r", "refund r 1"]
     {
         parse(&format!("{line} --memo rent --date 2026-11-30")).expect(line);
         parse(line).expect(line);
+    }
+    for line in ["draw a,b c 1", "sweep a b", "post p --amount 1 --partial", "transfer a b 1 --force"] {
+        parse(&format!("{line} --memo rent --date 2026-11-30")).expect(line);
     }
     parse("transfer a b 1 --pending 1h --four-eyes --memo rent").expect("a hold");
     parse("transfer --batch f --memo rent").expect_err("the rows have memos");

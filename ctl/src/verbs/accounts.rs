@@ -19,7 +19,8 @@ use crate::failure::Failure;
 use crate::output::{progress, to_object};
 use crate::report::{ReportOutput, Table};
 
-const COLUMNS: [&str; 5] = ["account", "balance", "asset", "overdraft", "closed"];
+/// The last is present only if a listed account is frozen, so that other importers see no change.
+const COLUMNS: [&str; 6] = ["account", "balance", "asset", "overdraft", "closed", "frozen"];
 /// A list beyond this size moves to a temporary file.
 const SPOOL_BYTES_MAX: usize = 1 << 20;
 /// The number of rows between checks of the output buffer.
@@ -52,7 +53,7 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
     let mut sections = BTreeMap::<Option<Asset>, Spool>::new();
     let mut add = |row: ScannedAccount| {
         let section = (format == Format::Table).then_some(row.state.asset);
-        sections.entry(section).or_insert_with(Spool::new).push(&row.account, &row.state);
+        sections.entry(section).or_insert_with(Spool::new).push(&row);
     };
     let mut implicit = Vec::new();
     let visit = |row: ScannedAccount| match row.account.as_str().starts_with(&prefix) {
@@ -88,30 +89,33 @@ async fn write(
 ) -> io::Result<()> {
     let (body, mut table) = (AccountsBody::from(&totals), Table::new(["ACCOUNT", ">BALANCE", "", ""]));
     let (total, mut done) = (sections.values().map(|spool| spool.rows).sum(), 0);
+    let columns = &COLUMNS[..COLUMNS.len() - usize::from(!sections.values().any(|spool| spool.has_frozen))];
     match format {
         Format::Table => {
             totals.sums.keys().for_each(|asset| _ = sections.entry(Some(*asset)).or_insert_with(Spool::new))
         }
-        Format::Csv => write_row(&mut report.text, &COLUMNS),
+        Format::Csv => write_row(&mut report.text, columns),
         Format::Json | Format::Jsonl => report.begin_list(&body, "accounts"),
     }
     for (asset, spool) in sections {
         let mut sum: Balance = 0;
         for row in spool.into_rows()? {
-            let (name, state) = row?;
+            let (name, state, is_frozen) = row?;
+            let account = || AccountBody { frozen: is_frozen.then_some(true), ..AccountBody::new(&name, &state) };
             match format {
                 Format::Table => {
-                    let cells =
-                        [name.to_string(), state.asset.show(state.balance), state.asset.to_string(), terms(&state)];
+                    let notes =
+                        format!("{}  {}", terms(&state), if is_frozen { "frozen" } else { "" }).trim().to_owned();
+                    let cells = [name.to_string(), state.asset.show(state.balance), state.asset.to_string(), notes];
                     table.row(&mut report.text, cells);
                     sum += state.balance;
                 }
                 Format::Csv => {
-                    let row = to_object(AccountBody::new(&name, &state));
+                    let row = to_object(account());
                     let row = Vec::from_iter(row.as_object().map(|row| cells(row, csv::audience())));
-                    write_rows(&mut report.text, &COLUMNS, &row);
+                    write_rows(&mut report.text, columns, &row);
                 }
-                Format::Json | Format::Jsonl => report.item(AccountBody::new(&name, &state)),
+                Format::Json | Format::Jsonl => report.item(account()),
             }
             done += 1;
             if done % BATCH_ROWS == 0 && !report.advance((done, total)).await {
@@ -144,28 +148,32 @@ struct Spool {
     /// A line for each account, or the first error.
     file: io::Result<BufWriter<SpooledTempFile>>,
     rows: u64,
+    has_frozen: bool,
 }
 
 impl Spool {
     fn new() -> Self {
-        Self { file: Ok(BufWriter::new(SpooledTempFile::new(SPOOL_BYTES_MAX))), rows: 0 }
+        Self { file: Ok(BufWriter::new(SpooledTempFile::new(SPOOL_BYTES_MAX))), rows: 0, has_frozen: false }
     }
 
-    fn push(&mut self, account: &Account, state: &AccountState) {
+    fn push(&mut self, ScannedAccount { account, state, is_frozen, .. }: &ScannedAccount) {
         self.rows += 1;
+        self.has_frozen |= is_frozen;
         if let Ok(file) = &mut self.file
-            && let Err(error) = writeln!(file, "{account} {}", hex::encode(state.encode()))
+            && let Err(error) = writeln!(file, "{account} {is_frozen} {}", hex::encode(state.encode()))
         {
             self.file = Err(error);
         }
     }
 
-    fn into_rows(self) -> io::Result<impl Iterator<Item = io::Result<(Account, AccountState)>>> {
+    fn into_rows(self) -> io::Result<impl Iterator<Item = io::Result<(Account, AccountState, bool)>>> {
         let mut file = self.file?.into_inner()?;
         file.rewind()?;
         let parse = |line: &str| {
-            let (name, state) = line.split_once(' ')?;
-            Some((Account::parse(name).ok()?, AccountState::decode(&hex::decode(state).ok()?).ok()?))
+            let (name, rest) = line.split_once(' ')?;
+            let (is_frozen, state) = rest.split_once(' ')?;
+            let state = AccountState::decode(&hex::decode(state).ok()?).ok()?;
+            Some((Account::parse(name).ok()?, state, is_frozen.parse().ok()?))
         };
         Ok(BufReader::new(file).lines().map(move |line| parse(&line?).ok_or_else(|| io::ErrorKind::InvalidData.into())))
     }

@@ -146,7 +146,8 @@ async fn write_others(
 fn row(payment: &Payment, part: &Part) -> [String; 7] {
     let memo = if part.memo.is_empty() { String::new() } else { format!("{:?}", part.memo) };
     let (from, to) = (part.from.to_string(), part.to.to_string());
-    [payment.date.to_string(), payment.id.to_string(), payment.verb.to_owned(), from, to, part.amount.to_string(), memo]
+    let verb = format!("{}{}", payment.verb, if part.is_forced { " (forced)" } else { "" });
+    [payment.date.to_string(), payment.id.to_string(), verb, from, to, part.amount.to_string(), memo]
 }
 
 fn other_json(Moved { height, index, time_ms, entry, .. }: &Moved) -> Value {

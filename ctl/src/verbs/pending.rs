@@ -89,11 +89,13 @@ async fn print_table(context: &Context, account: Option<&Account>) -> Result<(),
     let more = if rows.len() > SHOWN_MAX { "; truncated, use -o json to list all" } else { "" };
     rows.truncate(SHOWN_MAX);
     let cells = rows.iter().map(|(id, pending)| {
-        let Pending { from, to, amount, expires_ms, status, not_by, .. } = pending;
-        let status = match not_by {
-            Some(author) => format!("{}, not to be posted by {author}", status.code()),
-            None => status.code().to_owned(),
-        };
+        let Pending { from, to, amount, expires_ms, status, not_by, posted, .. } = pending;
+        let notes = [
+            Some(status.code().to_owned()),
+            (*posted > 0).then(|| format!("{} posted so far", amount.asset.tell((*posted).into()))),
+            not_by.as_ref().map(|author| format!("not to be posted by {author}")),
+        ];
+        let status = Vec::from_iter(notes.into_iter().flatten()).join(", ");
         [id.to_string(), from.to_string(), to.to_string(), amount.to_string(), when::local(*expires_ms), status]
     });
     context.out.tell(&table(["ID", "FROM", "TO", ">AMOUNT", "EXPIRES", "STATUS"], cells));

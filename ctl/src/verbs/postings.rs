@@ -3,7 +3,7 @@
 use raftbank_client::bodies::PostingBody;
 use raftbank_client::journal::CsvWriter;
 use raftbank_client::{Posting, PostingStream, StatementHeader};
-use raftbank_ledger::{Account, Asset, Outcome};
+use raftbank_ledger::{Account, Asset, LineKind, Outcome};
 use serde::Serialize;
 
 use crate::failure::Failure;
@@ -68,9 +68,22 @@ impl PostingWriter {
     }
 }
 
+/// Explains a step that the verb and the change alone do not.
+fn step_note(Posting { kind, pending, amount, .. }: &Posting) -> Option<String> {
+    Some(match ((*kind)?, pending) {
+        (LineKind::Adjust, Some(hold)) => format!("adjusts {hold}"),
+        (LineKind::PartialCapture, Some(hold)) => format!("posts part of {hold}"),
+        (LineKind::Open, _) => "opens the account".to_owned(),
+        (LineKind::Draw, _) if amount.is_none() => "draws nothing".to_owned(),
+        _ => return None,
+    })
+}
+
 fn row(posting: &Posting, asset: Asset) -> [String; 8] {
     let notes = [
         (posting.outcome != Outcome::Committed).then(|| posting.outcome.code().to_owned()),
+        posting.is_forced.then(|| "forced".to_owned()),
+        step_note(posting),
         posting.holds.map(|amount| format!("holds {amount}")),
         posting.reverses.as_ref().map(|id| format!("reverses {id}")),
         posting.returned.as_ref().map(|(amount, by)| format!("{amount} given back, last by {by}")),

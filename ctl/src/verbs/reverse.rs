@@ -19,7 +19,8 @@ name its step.
 Examples:
   bankctl reverse order-17 --id refund-17             # full refund
   bankctl refund order-17 5.00 --memo \"broken cup\"    # partial; refund is an alias of reverse
-  bankctl refund capture-17 4.00 --step 1             # part of the second step")]
+  bankctl refund capture-17 4.00 --step 1             # part of the second step
+  bankctl reverse top-up-9 --force                    # a chargeback of money that was spent")]
 pub struct ReverseArgs {
     /// The id of the original payment: a transfer, credit, debit, linked request, transaction or posted hold.
     #[arg(value_name = "ID", allow_hyphen_values = true)]
@@ -30,6 +31,10 @@ pub struct ReverseArgs {
     /// Refund only this step of a transaction, or this leg of a linked transfer. The first is 0.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u8, 0, 127>)]
     step: Option<u8>,
+    /// Refund even if that overdraws the payee, or it is frozen, as for a chargeback. Allowed only for root and the
+    /// node's own user.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     asset: AssetArg,
     #[command(flatten)]
@@ -43,7 +48,11 @@ pub struct ReverseArgs {
 pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure> {
     let payment = request_id(&args.payment)?;
     let id = args.write.id.id.as_deref().map(request_id).transpose()?;
-    let reversal = context.node.refund(id.as_ref(), &payment, args.step, args.amount.as_deref(), args.memo.memo).await;
+    let (amount, memo) = (args.amount.as_deref(), args.memo.memo);
+    let reversal = match args.force {
+        true => context.node.forced_refund(&payment, args.step, amount, memo).await,
+        false => context.node.refund(id.as_ref(), &payment, args.step, amount, memo).await,
+    };
     if let Err(error) = &reversal
         && error.code == "not_reversible"
         && let Ok(found) = context.node.look_up(&payment).await

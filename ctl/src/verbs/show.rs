@@ -2,8 +2,8 @@
 
 use clap::Args;
 use raftbank_client::bodies::RequestBody;
-use raftbank_client::{Culprit, Hold, RefundablePart, Returned, Shown, request_id, when};
-use raftbank_ledger::{Pending, PendingStatus};
+use raftbank_client::{Culprit, Hold, HoldChange, RefundablePart, Returned, Shown, request_id, when};
+use raftbank_ledger::{LineKind, Pending, PendingStatus};
 
 use crate::args::Format;
 use crate::context::Context;
@@ -69,21 +69,39 @@ fn text_of(Shown { found, hold, returned, refundable, .. }: &Shown, inherited: &
             lines.push(format!("hold     {id}  {from} -> {to}  {amount}{memo}"));
         }
         lines.push(format!("status   {}", status(hold)));
+        lines.extend(hold.has_more_changes.then(|| "         (earlier captures and adjustments omitted)".to_owned()));
+        // The status already describes a hold's only capture.
+        if hold.changes.iter().any(|change| change.kind != LineKind::Capture) || hold.pending.partial > 0 {
+            lines.extend(hold.changes.iter().map(change));
+        }
     }
     lines.join("\n")
 }
 
 /// The status of a hold, in words.
 fn status(hold: &Hold) -> String {
-    let Pending { status, expires_ms, amount, posted, ended_by, .. } = &hold.pending;
+    let Pending { status, expires_ms, amount, posted, partial, ended_by, .. } = &hold.pending;
     let by = match (ended_by, hold.ended) {
         (Some(by), Some((height, time_ms))) => format!("by {by}, block {height}, {}", when::local(time_ms)),
         _ => String::new(),
     };
+    let (captured, expiry) = (amount.asset.tell((*posted).into()), when::local(*expires_ms));
     match status {
-        PendingStatus::Pending => format!("held until {}", when::local(*expires_ms)),
+        PendingStatus::Pending if *posted > 0 => format!("posted {captured} so far; {amount} held until {expiry}"),
+        // The request shows the amount that was held at first.
+        PendingStatus::Pending if !hold.changes.is_empty() => format!("{amount} held until {expiry}"),
+        PendingStatus::Pending => format!("held until {expiry}"),
+        PendingStatus::Posted if *partial > 0 => format!("posted {captured} in all, last {by}"),
         PendingStatus::Posted => format!("posted {} of {amount} {by}", amount.asset.show((*posted).into())),
+        PendingStatus::Voided if *posted > 0 => format!("posted {captured}; the rest voided {by}"),
         PendingStatus::Voided => format!("voided {by}"),
-        PendingStatus::Expired => format!("expired {}; nothing was moved", when::local(*expires_ms)),
+        PendingStatus::Expired if *posted > 0 => format!("posted {captured}; the rest expired {expiry}"),
+        PendingStatus::Expired => format!("expired {expiry}; nothing was moved"),
     }
+}
+
+fn change(HoldChange { id, kind, amount, expires_ms, height, .. }: &HoldChange) -> String {
+    let what = if kind.captures() { "posted  " } else { "adjusted to" };
+    let until = expires_ms.map(|ms| format!(" until {}", when::local(ms))).unwrap_or_default();
+    format!("{what} {amount}{until} by {id}, block {height}")
 }

@@ -3,7 +3,7 @@
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written};
 use raftbank_client::bodies::{NewMetadata, WrittenBody};
 use raftbank_client::{AccountAfter, WriteOptions, WriteReport, request, request_id, with_metadata};
-use raftbank_ledger::{Operation, Refusal, Request, RequestId};
+use raftbank_ledger::{Operation, Refusal, Request, RequestId, Step, Transaction};
 
 use super::accounts::terms;
 use super::totals_text::attested;
@@ -19,6 +19,26 @@ const BALANCES_SHOWN: usize = 10;
 /// Sends a write and prints its outcome.
 pub async fn send(context: &mut Context, write: WriteArgs, date: DateArg, operation: Operation) -> Result<(), Failure> {
     submit(context, write, date, operation, false).await
+}
+
+/// Sends a step that has no single verb.
+pub async fn send_step(context: &mut Context, write: WriteArgs, date: DateArg, step: Step) -> Result<(), Failure> {
+    step.check().map_err(|error| Failure::usage("bad_argument", error.to_string()))?;
+    let transaction = Transaction::new(vec![step], Vec::new());
+    send_shortcut(context, write, date, Operation::Transaction(Box::new(transaction))).await
+}
+
+/// Sends a transaction of one step that the user did not write as one. Its number appears only in JSON.
+pub async fn send_shortcut(
+    context: &mut Context,
+    write: WriteArgs,
+    date: DateArg,
+    transaction: Operation,
+) -> Result<(), Failure> {
+    send(context, write, date, transaction).await.map_err(|failure| match failure.message.strip_prefix("step 0: ") {
+        Some(message) if !context.out.is_json() => Failure { message: message.to_owned(), ..failure },
+        _ => failure,
+    })
 }
 
 /// Builds the request from an operation and the write flags.
@@ -86,6 +106,9 @@ async fn refused(context: &Context, operation: &Operation, report: WriteReport, 
         failure.next.pop();
     }
     let detail = match context.out.format {
+        Format::Table if failure.code == Refusal::InsufficientFunds.code() && culprit.step.is_some() => {
+            context.node.refusal_detail(operation, &failure.code).await
+        }
         Format::Table if failure.code == Refusal::InsufficientFunds.code() => {
             funds.map(|payer| format!("{} has {} available", payer.name, payer.state.asset.tell(payer.available())))
         }
@@ -162,6 +185,7 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         }
         "exceeds_original" => Some("bankctl show ID shows how much was paid, and how much has already been refunded"),
         "same_author" => Some("a different user must post it: bankctl post ID"),
+        "four_eyes_hold" => Some("bankctl void ID releases it; bankctl transfer --pending --four-eyes places another"),
         "account_closed" => Some("bankctl open NAME reopens a closed account"),
         "account_frozen" => Some("bankctl unfreeze NAME lets money leave the account again"),
         "period_closed" => Some("bankctl period shows the last closed day; use a later --date"),

@@ -20,11 +20,16 @@ const FILE_BYTES_MAX: usize = 1 << 20;
 /// `transaction`.
 #[derive(Clone, Debug, Args)]
 #[command(
-    after_help = r#"The file is the body of POST /v1/transactions. Steps count from 0; `op` is transfer, hold, post, void or reverse.
+    after_help = r#"The file is the body of POST /v1/transactions. Steps count from 0; `op` is transfer, draw, hold, adjust, post, void,
+reverse or open.
 
   {"steps": [{"op": "post", "hold": "order-17", "amount": "100.00"},
              {"op": "transfer", "from": "seller", "to": "fees", "amount": "10.00"}],
    "metadata": {"order": "17"}}
+
+  {"steps": [{"op": "open", "account": "promo:ada", "asset": "EUR"},
+             {"op": "transfer", "from": "marketing", "to": "promo:ada", "amount": "5.00"},
+             {"op": "draw", "from": ["promo:ada", "cash:ada"], "to": "shop", "amount": "30.00"}]}
 
 Examples:
   bankctl transaction capture.json --id capture-17

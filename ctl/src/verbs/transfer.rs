@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use clap::Args;
 use raftbank_client::bodies::NewMetadata;
 use raftbank_client::{account, money};
-use raftbank_ledger::{Operation, TIMEOUT_MS_MAX};
+use raftbank_ledger::{Leg, Operation, Step};
 
 use super::{batch, submit};
-use crate::args::{AssetArg, DateArg, IdArg, MemoArg, MetaArg, WriteArgs};
+use crate::args::{AssetArg, DateArg, IdArg, MemoArg, MetaArg, WriteArgs, hold_timeout};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::payment_file::FileArgs;
@@ -23,6 +23,7 @@ Examples:
   bankctl transfer alice bob 40 --meta order=17 --dry-run   # show the outcome, record nothing
   bankctl transfer alice bob 12.50 --date 2026-11-30        # with a value date
   bankctl transfer alice bob 40 --pending 24h --id hold-7   # a hold, to post or void later
+  bankctl transfer alice fees 15 --force        # even if alice lacks the funds
   bankctl transfer --batch payments.csv         # rows: from,to,amount,id,memo
   bankctl transfer --batch payments.csv --dry-run   # preview the parsed rows
   bankctl transfer --batch - --id-prefix may < payments.csv   # ids may:1, may:2, ...")]
@@ -44,12 +45,15 @@ pub struct TransferArgs {
     date: DateArg,
     /// Place a hold (pending transfer) that expires after this long: 1ms to 366d, measured in block time. `post` moves
     /// the funds and `void` releases them.
-    #[arg(long, value_name = "DURATION", conflicts_with = "batch", value_parser = timeout)]
+    #[arg(long, value_name = "DURATION", conflicts_with = "batch", value_parser = hold_timeout)]
     pending: Option<u64>,
     /// Require a different user to post the hold.
     // clap waives `requires` if the required argument conflicts with one that is present, so the conflict is repeated.
     #[arg(long, requires = "pending", conflicts_with = "batch")]
     four_eyes: bool,
+    /// Transfer even if that overdraws the account, or it is frozen. Allowed only for root and the node's own user.
+    #[arg(long, conflicts_with_all = ["batch", "pending", "four_eyes"])]
+    force: bool,
     #[command(flatten)]
     id: IdArg,
     #[command(flatten)]
@@ -67,9 +71,9 @@ pub struct TransferArgs {
 }
 
 impl TransferArgs {
-    /// The payer and payee of a single transfer.
+    /// The payer and payee of a single transfer that is not forced.
     pub fn parties(&self) -> Option<(&str, &str)> {
-        Some((self.from.as_deref()?, self.to.as_deref()?))
+        self.from.as_deref().zip(self.to.as_deref()).filter(|_| !self.force)
     }
 }
 
@@ -94,36 +98,14 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
     let amount = context.node.amount(&typed, &from, Some(&to)).await?;
     money::check_asset(args.asset.asset.as_deref(), amount.asset)?;
     check_amount(&typed, amount.asset)?;
-    let memo = args.memo.memo;
+    let (memo, write) = (args.memo.memo, WriteArgs::new(args.id, args.meta, dry_run));
+    if args.force {
+        let step = Step::ForcedTransfer(Leg { from, to, amount, memo });
+        return submit::send_step(context, write, args.date, step).await;
+    }
     let operation = match args.pending {
         Some(timeout_ms) => Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: args.four_eyes },
         None => Operation::Transfer { from, to, amount, memo },
     };
-    submit::send(context, WriteArgs::new(args.id, args.meta, dry_run), args.date, operation).await
-}
-
-/// Parses a hold's timeout, in milliseconds.
-fn timeout(text: &str) -> Result<u64, String> {
-    let duration = humantime::parse_duration(text)
-        .map_err(|_| format!("expected a duration such as 30m, 12h or 7d, not {text:?}"))?;
-    match u64::try_from(duration.as_millis()) {
-        Ok(ms @ 1..=TIMEOUT_MS_MAX) => Ok(ms),
-        Ok(0) => Err("a hold must last at least 1 ms".to_owned()),
-        _ => Err("a hold can last at most 366 days".to_owned()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::timeout;
-
-    #[test]
-    fn hold_timeout_is_1_ms_to_366_days() {
-        assert_eq!(timeout("1ms"), Ok(1));
-        assert_eq!(timeout("7d"), Ok(604_800_000));
-        assert_eq!(timeout("366d"), Ok(31_622_400_000));
-        for text in ["0s", "10us", "366d 1ms", "soon", "", "-5s", "5"] {
-            assert!(timeout(text).is_err(), "{text}");
-        }
-    }
+    submit::send(context, write, args.date, operation).await
 }

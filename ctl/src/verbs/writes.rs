@@ -1,10 +1,10 @@
-//! The simple writes: `open`, `overdraft`, `close`, `credit`, `debit`, `put`, `post` and `void`.
+//! The simple writes: `open`, `overdraft`, `annotate`, `close`, `credit`, `debit` and `put`.
 
 use std::io::Read;
 use std::path::Path;
 
 use clap::Args;
-use raftbank_client::{account, money, request_id};
+use raftbank_client::{account, money};
 use raftbank_ledger::{Account, Money, Operation, VALUE_BYTES_MAX};
 
 use super::submit::send;
@@ -70,6 +70,28 @@ pub async fn overdraft(context: &mut Context, args: OverdraftArgs) -> Result<(),
     let overdraft = money::overdraft(&args.amount, asset)?;
     check_amount(&args.amount, asset)?;
     send(context, args.write, DateArg::default(), Operation::Overdraft { account, asset, overdraft }).await
+}
+
+/// `annotate`.
+#[derive(Clone, Debug, Args)]
+#[command(
+    mut_arg("meta", |meta| meta.required(true).help("A pair to set, such as kyc=passed. Repeat the flag for more")),
+    after_help = "\
+The given keys are set, an empty value removes its key, and other keys stay. An account has at most 16 pairs.
+
+Example:
+  bankctl annotate alice --meta kyc=passed --meta review="
+)]
+pub struct AnnotateArgs {
+    /// The account.
+    #[arg(allow_hyphen_values = true)]
+    account: String,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+pub async fn annotate(context: &mut Context, args: AnnotateArgs) -> Result<(), Failure> {
+    send(context, args.write, DateArg::default(), Operation::Annotate { account: account(&args.account)? }).await
 }
 
 /// `close`.
@@ -163,55 +185,4 @@ pub async fn put(context: &mut Context, args: PutArgs) -> Result<(), Failure> {
     }
     let write = WriteArgs { id: args.id, meta: MetaArg::default(), dry_run: args.dry_run };
     send(context, write, DateArg::default(), Operation::Put { key: args.key.into_bytes(), value }).await
-}
-
-/// `post`.
-#[derive(Clone, Debug, Args)]
-#[command(after_help = "Examples:\n  bankctl post hold-7\n  bankctl post hold-7 --amount 25 --memo \"room 12\"")]
-pub struct PostArgs {
-    /// The id of the hold.
-    #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
-    pending: String,
-    /// The amount to post. Default: the full amount.
-    #[arg(long, allow_hyphen_values = true)]
-    amount: Option<String>,
-    #[command(flatten)]
-    asset: AssetArg,
-    #[command(flatten)]
-    memo: MemoArg,
-    #[command(flatten)]
-    date: DateArg,
-    #[command(flatten)]
-    write: WriteArgs,
-}
-
-pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> {
-    let pending = request_id(&args.pending)?;
-    let amount = match &args.amount {
-        None => None,
-        Some(text) => Some(context.node.amount_held(text, &pending).await?),
-    };
-    if let Some((typed, amount)) = args.amount.as_deref().zip(amount) {
-        check_amount(typed, amount.asset)?;
-    }
-    if let Some(stated) = &args.asset.asset {
-        money::check_asset(Some(stated), context.node.asset_held(&pending).await?)?;
-    }
-    send(context, args.write, args.date, Operation::Post { pending, amount, memo: args.memo.memo }).await
-}
-
-/// `void`.
-#[derive(Clone, Debug, Args)]
-#[command(after_help = "Example:\n  bankctl void hold-7")]
-pub struct VoidArgs {
-    /// The id of the hold.
-    #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
-    pending: String,
-    #[command(flatten)]
-    write: WriteArgs,
-}
-
-pub async fn void(context: &mut Context, args: VoidArgs) -> Result<(), Failure> {
-    let operation = Operation::Void { pending: request_id(&args.pending)? };
-    send(context, args.write, DateArg::default(), operation).await
 }

@@ -58,6 +58,7 @@ fn unreachable_node_and_missing_file_errors_are_json() {
         receipt r;verify-receipt f --keys k;verify-consistency a b --keys k;consistency f;show r;history a;statement a;\
         dev start n1;bench --yes;member;member remove n1;lead n1;queue;get --list;\
         reverse r;refund r 1;overdraft a 1;close a;find x;totals a;attest a;asset;upgrade;upgrade finalize;\
+        draw a,b c 1;sweep a b;adjust p 1;annotate a --meta k=v;transfer a b 1 --force;reverse r --force;\
         transaction -;freeze a;unfreeze a;period;period close 2024-01-31;backup b;restore b --config c";
     for line in lines.split(';').map(str::trim) {
         let words: Vec<&str> = ["-o", "json"].into_iter().chain(line.split(' ')).collect();
