@@ -1,5 +1,5 @@
-//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids, finished holds and draws with
-//! the blocks.
+//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids, finished holds and draws
+//! with the blocks.
 
 use raftbank_ledger::{Replay, RequestId, Violation};
 use raftbank_query::Position;
@@ -44,8 +44,9 @@ impl Index {
 }
 
 impl View {
-    /// Checks that the index finds every request id of its blocks, that none occurs twice, and that its finished holds and
-    /// draws are those of the blocks. `should_continue` is called periodically. Returns false if that aborted the audit.
+    /// Checks that the index finds every request id of its blocks, that none occurs twice, and that its finished holds
+    /// and draws are those of the blocks. `should_continue` is called periodically. Returns false if that aborted the
+    /// audit.
     ///
     /// # Errors
     /// `Chain` if an id occurs twice; `Corrupt`, `Io`.

@@ -14,11 +14,11 @@
 //! | `n` level, index | a node of the log tree, from level 4 up |
 //! | `o` id, position | the request adjusted or partly captured this hold: the hold after that block |
 //! | `p` account, position | the account's postings from that position on; see [`crate::postings`] |
-//! | `r` id, height | 0, or 1 and the seed of a blinded block; then the payment's refund total and draws as of that height |
+//! | `r` id, height | 0, or 1 and the seed of a blinded block; then the payment's refund total at that height |
 //! | `s` height | nothing: the block holds a signed voter change |
 //! | `t` height | the caller's note on the block |
 //! | `u` id, position | nothing: a refund of the payment |
-//! | `w` id, height | what the transaction's draws took. It has no leaf, so a start reads none of these; its `r` rows repeat it |
+//! | `w` id, height | what the transaction's draws took: no leaf, so a start skips it. Its `r` rows repeat it |
 //!
 //! Every key belongs to one block or starts at one, so no key is ever rewritten and merging is a plain union.
 

@@ -39,8 +39,8 @@ pub struct Posting {
     pub holds: Option<Money>,
     /// The payment that this refunds.
     pub reverses: Option<RequestId>,
-    /// The amount refunded so far, and the id of the latest refund. One of several captures counts as refunded as far as
-    /// the refunds of its hold leave nothing for it.
+    /// The amount refunded so far, and the id of the latest refund. One of several captures counts as refunded as far
+    /// as the refunds of its hold leave nothing for it.
     pub returned: Option<(String, String)>,
     /// The counterparty, if any.
     pub counterpart: Option<Account>,

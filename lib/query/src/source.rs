@@ -109,8 +109,8 @@ pub trait Source {
     /// `None` without a refund, even for a draw.
     fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error>;
 
-    /// A hold after the last of `heights`, if one of those blocks ended, adjusted or partly captured it. Otherwise `None`,
-    /// or the hold after an earlier change.
+    /// A hold after the last of `heights`, if one of those blocks ended, adjusted or partly captured it. Otherwise
+    /// `None`, or the hold after an earlier change.
     fn changed_hold(&self, hold: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, Error>;
 
     /// The newest `limit` committed requests before a position that adjusted or partly captured a hold, newest first.

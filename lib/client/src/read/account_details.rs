@@ -61,7 +61,8 @@ impl NodeClient {
         match self.find(request.id.as_str()).await {
             Err(error) if error.code == "unknown_request" => {
                 let message = format!(
-                    "account {account} would have more than {METADATA_PAIRS_MAX} metadata pairs; an empty value removes a key"
+                    "account {account} would have more than {METADATA_PAIRS_MAX} metadata pairs; \
+                     an empty value removes a key"
                 );
                 refusal(message)
             }

@@ -24,8 +24,8 @@ impl NodeClient {
         Ok(frozen)
     }
 
-    /// Those of these accounts that are frozen, at this height or later. They must be in name order. Each read starts at
-    /// the next of them, so the freezes of other accounts cost little.
+    /// Those of these accounts that are frozen, at this height or later. They must be in name order. Each read starts
+    /// at the next of them, so the freezes of other accounts cost little.
     pub(crate) async fn frozen_among(
         &self,
         accounts: &[&Account],

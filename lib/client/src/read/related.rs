@@ -58,7 +58,7 @@ impl NodeClient {
         Ok(())
     }
 
-    /// The committed transactions that adjusted a hold or captured a part of it, newest first, with their related holds.
+    /// The committed transactions that adjusted a hold or captured a part of it, newest first, with their holds.
     /// Returns at most `limit`, and at most [`HELD_ROWS_MAX`]. `before` is the height and index of the previous page's
     /// last row.
     pub async fn hold_steps(

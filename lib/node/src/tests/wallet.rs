@@ -104,7 +104,7 @@ fn dry_run_write_and_retry_report_the_same_accounts() {
         (transaction("onboard", vec![open_promo()]), "promo=0/0"),
         (transaction("gift", vec![Step::Transfer(gift)]), "alice=90/30 promo=10/0"),
         (usage.clone(), "alice=75/30 bob=25/0 promo=0/0"),
-        (transaction("raise", vec![adjust(45, None)]), "alice=75/45 bob=25/0"),
+        (transaction("grow", vec![adjust(45, None)]), "alice=75/45 bob=25/0"),
         (night.clone(), "alice=55/25 bob=45/0"),
         (refund("night-back", &night), "alice=75/25 bob=25/0"),
         (refund("usage-back", &usage), "alice=90/25 bob=0/0 promo=10/0"),
@@ -135,12 +135,11 @@ fn dry_run_write_and_retry_report_the_same_accounts() {
 #[test]
 fn limit_holds_in_a_batch_after_the_hold_has_grown() {
     let (mut cluster, at) = at_level_3();
-    response(&mut cluster, at, write(&transaction("raise", vec![adjust(31, None)])));
+    response(&mut cluster, at, write(&transaction("grow", vec![adjust(31, None)])));
     let reply = response(&mut cluster, at, batch(&limited_post("capture", 30)));
     let NodeReply::WrittenMany { results } = reply else { panic!("{reply:?}") };
-    assert!(
-        matches!(&results[..], [Ok(Written { outcome: WriteOutcome::Refused { code, .. }, .. })] if code == "exceeds_limit")
-    );
+    let [Ok(Written { outcome: WriteOutcome::Refused { code, .. }, .. })] = &results[..] else { panic!("{results:?}") };
+    assert_eq!(code, "exceeds_limit");
 }
 
 #[test]
