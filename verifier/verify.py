@@ -477,8 +477,9 @@ OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account_exist
             "unknown_member", "key_in_use", "votes_already", "change_under_way", "last_voter", "too_many_members",
             "nothing_to_sign", "reserved_key", "asset_mismatch", "unknown_asset", "asset_exists", "no_assets",
             "too_many_assets", "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author",
-            "date_ahead", "account_frozen", "period_closed", "period_not_past", "hold_id_taken"]
-DATED = ["transfer", "credit", "debit", "linked", "post", "reverse"]  # only these can have a value date
+            "date_ahead", "account_frozen", "period_closed", "period_not_past", "hold_id_taken", "four_eyes_hold",
+            "exceeds_limit"]
+DATED = ["transfer", "credit", "debit", "linked", "post", "reverse", "draw"]  # only these can have a value date
 REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"]
 # The arguments of each kind of change of the members. The kinds are numbered from 1, in this order.
 CHANGES = {"add": ["member", "key", "votes"], "promote": ["number"], "remove": ["member"], "rekey": ["member", "key"],
@@ -490,8 +491,8 @@ class Operation(namedtuple("Operation", "verb arguments encoded json")):
     amount; of put key, value; of linked the number of transfers and these; of pending from, to, amount, timeout, and
     whether it takes four eyes; of post id, amount or None; of void id; of member the kind of change and its arguments;
     of close account; of asset the asset; of reverse the payment's id, the payment, amount or None; of transaction the
-    number of steps and a Transaction; of freeze, unfreeze account; of close_period, reopen_period the day; of
-    attest the prefix, the height and the totals."""
+    number of steps and a Transaction; of freeze, unfreeze, annotate account; of close_period, reopen_period the day;
+    of attest the prefix, the height and the totals."""
 
     def digest(self):
         return H(b"raftbank/request/1\n" + self.encoded)
@@ -637,10 +638,14 @@ def linked_of(source):
     arguments, bodies, spelled = zip(*legs)
     return (len(legs), arguments), struct.pack(">H", len(legs)) + b"".join(bodies), {"transfers": list(spelled)}
 
+def timeout_of(source: dict) -> int:
+    timeout = item(source, "timeout_ms", int)
+    need(1 <= timeout <= MAX_TIMEOUT, f"a timeout of {timeout} ms is not in 1 to {MAX_TIMEOUT}")
+    return timeout
+
 def pending_of(source):
     arguments, body, spelled = transfer_of(source)
-    timeout, four_eyes = item(source, "timeout_ms", int), item(source, "four_eyes", bool)
-    need(1 <= timeout <= MAX_TIMEOUT, f"a timeout of {timeout} ms is not in 1 to {MAX_TIMEOUT}")
+    timeout, four_eyes = timeout_of(source), item(source, "four_eyes", bool)
     return ((*arguments, timeout, four_eyes), body + struct.pack(">QB", timeout, four_eyes),
             spelled | {"timeout_ms": timeout, "four_eyes": four_eyes})
 
@@ -713,12 +718,18 @@ def metadata_of(source: dict) -> tuple[bytes, dict]:
         body += sized("B", text_of(both, "metadata key", 64)) + sized("H", text_of(both, "metadata value", 512))
     return body, {"metadata": pairs}
 
-MAX_STEPS, MAX_TRANSACTION, NO_STEP = 128, 192 << 10, 255
+MAX_STEPS, MAX_SOURCES, MAX_TRANSACTION, NO_STEP = 128, 8, 192 << 10, 255
+KINDS = {"open": 1, "transfer": 2, "hold": 7, "post": 8, "void": 9, "reverse": 14, "draw": 66, "adjust": 68}
+# The steps that a flag turns into another kind: the flag, the only value that it can have, and that kind.
+FLAGGED = {"transfer": ("force", True, 64), "reverse": ("force", True, 65), "post": ("final", False, 67)}
 
 # steps: Operations named after the single verbs; a hold's arguments start with its id, and a refund's are the
-# payment's id, the step or None, and the amount or None. originals: Operations by id. result: the effects and the
-# failure as JSON. trailer: the canonical bytes of originals and result. reserved: the bytes that count for the two.
+# payment's id, the step or None, and the amount or None. An adjust has the hold's id, the amount or None, and the
+# timeout or 0. originals: Operations by id. result: the effects and the failure as JSON. trailer: the canonical bytes
+# of originals and result. reserved: the bytes that count for the two.
 Transaction = namedtuple("Transaction", "steps originals result trailer reserved")
+Draw = namedtuple("Draw", "sources target amount")  # the arguments of a draw; a sweep's amount is None
+Capture = namedtuple("Capture", "hold amount")  # a post that is refunded; the amount is None unless it was partial
 
 def id_of(source: dict, key: str) -> str:
     return name(ACCOUNT, item(source, key), "request id")
@@ -727,10 +738,30 @@ def step_number(source: dict, key: str = "step", steps: int = MAX_STEPS) -> int:
     need(item(source, key, int) < steps, f"there is no {key} {source[key]}")
     return source[key]
 
+def draw_of(source: dict) -> tuple[Draw, bytes, dict]:
+    sources = [account_of({"source": each}, "source") for each in item(source, "sources", list)]
+    target, amount, memo = account_of(source, "to"), amount_of(source) if "amount" in source else None, memo_of(source)
+    need(1 <= len(sources) <= MAX_SOURCES, f"a draw must have 1 to {MAX_SOURCES} sources")
+    need(len({*sources, target}) == len(sources) + 1, "a draw names an account twice")
+    need(not any(map(is_world, sources[:-1] if amount else sources)), "a draw would empty a world account")
+    body = (bytes([len(sources)]) + b"".join(sized("B", account) for account in (*sources, target))
+            + (amount.encode() if amount else bytes(10)) + sized("H", memo))
+    spelled = {"sources": sources, "to": target, "memo": memo} | (amount.json() if amount else {})
+    return Draw(sources, target, amount), body, spelled
+
+def adjust_of(source: dict) -> tuple[tuple, bytes, dict]:
+    hold, amount = id_of(source, "hold"), amount_of(source) if "amount" in source else None
+    timeout = timeout_of(source) if "timeout_ms" in source else 0
+    need(amount or timeout, "an adjust step has neither an amount nor a timeout")
+    body = sized("B", hold) + (amount.encode() if amount else bytes(10)) + struct.pack(">Q", timeout)
+    spelled = {"hold": hold} | (amount.json() if amount else {}) | ({"timeout_ms": timeout} if timeout else {})
+    return (hold, amount, timeout), body, spelled
+
 def step_of(source: dict) -> Operation:
     verb = op = item(source, "op")
-    if op == "transfer":
-        arguments, body, spelled = transfer_of(source)
+    need_known(KINDS, op, "op")
+    if read := {"open": terms_of, "transfer": transfer_of, "draw": draw_of, "adjust": adjust_of}.get(op):
+        arguments, body, spelled = read(source)
     elif op == "hold":
         verb, id_, (arguments, body, spelled) = "pending", id_of(source, "id"), pending_of(source)
         arguments, body, spelled = (id_, *arguments), sized("B", id_) + body, spelled | {"id": id_}
@@ -738,7 +769,6 @@ def step_of(source: dict) -> Operation:
         arguments, body, spelled = READ[op](source | {"pending": item(source, "hold")})
         spelled["hold"] = spelled.pop("pending")
     else:
-        need(op == "reverse", f"{show(op)} is not a kind of step")
         id_, memo = id_of(source, "request"), memo_of(source)
         step = step_number(source) if "step" in source else None
         amount = amount_of(source) if "amount" in source else None
@@ -746,22 +776,35 @@ def step_of(source: dict) -> Operation:
         spelled |= {} if step is None else {"step": step}
         body = (sized("B", id_) + bytes([NO_STEP if step is None else step])
                 + (amount.encode() if amount else bytes(10)) + sized("H", memo))
-    return Operation(verb, arguments, bytes([1 + list(READ).index(verb)]) + body, spelled | {"op": op})
+    kind = KINDS[op]
+    if op in FLAGGED and FLAGGED[op][0] in source:
+        flag, value, kind = FLAGGED[op]
+        need(source[flag] is value, f'"{flag}" must be {spell_json(value)} or absent')
+        need(op != "post" or arguments[1], "a partial post has no amount")
+        spelled[flag] = value
+    return Operation(verb, arguments, bytes([kind]) + body, spelled | {"op": op})
+
+def part_of(step: Operation, settled: set[str]) -> str | tuple | None:
+    """What can be refunded of a step or a single payment. Holds that are `settled` are left to their captures."""
+    if step.verb == "post":
+        return Capture(step.arguments[0], step.arguments[1] if "final" in step.json else None)
+    if step.verb == "pending":
+        return None if step.arguments[0] in settled else step.arguments[0]
+    return step.arguments if step.verb in ("transfer", "credit", "debit", "draw") else None
 
 def parts_refunded(id_: str, payment: Operation | None, only: int | None) -> list[tuple[int, str | tuple]]:
-    """What a refund step covers, the last one first: numbers with from, to and amount, or with the id of a hold."""
+    """What a refund step covers, the last one first: numbers with from, to and amount, with the id of a hold, with a
+    Capture or with a Draw."""
     if payment is None or payment.verb == "pending":
         parts = [id_]
     elif payment.verb == "linked":
         parts = payment.arguments[1]
     elif payment.verb == "transaction":
         steps = payment.arguments[1].steps
-        ended = {step.arguments[0] for step in steps if step.verb in ("post", "void") and only is None}
-        parts = [step.arguments if step.verb == "transfer" else step.arguments[0]
-                 if step.verb == "post" or (step.verb == "pending" and step.arguments[0] not in ended) else None
-                 for step in steps]
+        settled = {step.arguments[0] for step in steps if step.verb in ("post", "void") and only is None}
+        parts = [part_of(step, settled) for step in steps]
     else:
-        parts = [payment.arguments[0] if payment.verb == "post" else payment.arguments]
+        parts = [part_of(payment, set())]
     return [(number, part) for number, part in enumerate(parts) if part and only in (None, number)][::-1]
 
 def originals_of(source: dict, steps: list[Operation]) -> dict[str, Operation]:
@@ -797,12 +840,13 @@ def result_of(source: dict, steps: int, most: int) -> tuple[bytes, dict]:
 def transaction_of(source: dict) -> tuple:
     need(1 <= len(item(source, "steps", list)) <= MAX_STEPS, f"a transaction must have 1 to {MAX_STEPS} steps")
     steps = [step_of(step) for step in source["steps"]]
-    originals, most = originals_of(source, steps), sum(step.verb in ("post", "void") for step in steps)
+    originals, most = originals_of(source, steps), sum(step.verb in ("post", "void", "adjust") for step in steps)
+    most += sum(len(step.arguments.sources) for step in steps if step.verb == "draw")
     for id_, only, amount in (step.arguments for step in steps if step.verb == "reverse"):
-        count = len(parts_refunded(id_, originals.get(id_), only))
-        need(count or id_ not in originals, f"{id_} has no such part that can be refunded")
-        need(count <= 1 or not amount, f"a partial refund of {id_} must name its step or leg")
-        most += count
+        parts = parts_refunded(id_, originals.get(id_), only)
+        need(parts or id_ not in originals, f"{id_} has no such part that can be refunded")
+        need(len(parts) <= 1 or not amount, f"a partial refund of {id_} must name its step or leg")
+        most += sum(len(part.sources) if isinstance(part, Draw) else 1 for _, part in parts)
     quoted = b"".join(sized("B", id_) + original.encoded for id_, original in originals.items())
     recorded, result = result_of(source, len(steps), max(most, 1))
     spelled = {"steps": [step.json for step in steps]} | result
@@ -812,8 +856,18 @@ def transaction_of(source: dict) -> tuple:
     return ((len(steps), Transaction(steps, originals, result, trailer, reserved)),
             bytes([len(steps)]) + b"".join(step.encoded for step in steps), spelled)
 
-def trailer_of(id_: str, operation: Operation) -> bytes:
-    """What follows the arguments in a request, and is not in its digest."""
+def limit_of(source: dict) -> list[Money] | None:
+    """The amounts of a request's limit, if it has one."""
+    if "limit" not in source:
+        return None
+    need(source["verb"] in ("post", "transaction"), f"a {source['verb']} request cannot have a limit")
+    amounts = [amount_of(each) for each in item(source, "limit", list)]
+    codes = [amount.asset.code for amount in amounts]
+    need(len(codes) <= 255 and codes == sorted(set(codes)), "the limit is too long, or not in order of asset code")
+    return amounts
+
+def trailer_of(id_: str, operation: Operation, limit: bytes) -> bytes:
+    """What stands between the arguments and the limit in a request, and is not in its digest."""
     if operation.verb == "attest":
         _, as_of, totals = operation.arguments
         return struct.pack(">QH", as_of, len(totals)) + b"".join(
@@ -822,7 +876,8 @@ def trailer_of(id_: str, operation: Operation) -> bytes:
     if operation.verb != "transaction":
         return b""
     transaction = operation.arguments[1]
-    need(256 + len(operation.encoded) + transaction.reserved <= MAX_TRANSACTION, "the transaction is too large")
+    size = 256 + len(operation.encoded) + transaction.reserved + len(limit)
+    need(size <= MAX_TRANSACTION, "the transaction is too large")
     holds = [step.arguments[0] for step in transaction.steps if step.verb == "pending"]
     need(id_ not in holds, "a hold has the id of its own transaction")
     return transaction.trailer
@@ -832,7 +887,7 @@ READ = {"open": terms_of, "transfer": transfer_of, "credit": cash_of, "debit": c
         "linked": linked_of, "pending": pending_of, "post": post_of, "void": void_of, "member": change_of,
         "overdraft": terms_of, "close": close_of, "asset": new_asset_of, "reverse": reverse_of,
         "transaction": transaction_of, "freeze": close_of, "unfreeze": close_of, "close_period": period_of,
-        "reopen_period": period_of, "attest": attestation_of}
+        "reopen_period": period_of, "attest": attestation_of, "annotate": close_of}
 
 def operation_of(source):
     verb = item(source, "verb")
@@ -852,9 +907,13 @@ def entry_of(source):
     need(not by or ACCOUNT.fullmatch(by), f"{show(by)} is not a valid author")
     operation = operation_of(source)
     verb, asked = operation.encoded[:1], operation.encoded[1:]
-    request = verb + sized("B", id_) + sized("B", by) + asked + trailer_of(id_, operation)
+    amounts, limit, limited = limit_of(source), b"", {}
+    if amounts is not None:
+        limit = bytes([len(amounts)]) + b"".join(amount.encode() for amount in amounts)
+        limited = {"limit": [amount.json() for amount in amounts]}
+    request = verb + sized("B", id_) + sized("B", by) + asked + trailer_of(id_, operation, limit) + limit
     return Entry(id_, by, operation, outcome, sized("I", request) + bytes([OUTCOMES.index(outcome)]),
-                 operation.json | {"id": id_, "outcome": outcome, "by": by})
+                 operation.json | limited | {"id": id_, "outcome": outcome, "by": by})
 
 # ---- Format 3 (release 9810521): no authors, value dates, assets or overdrafts
 
@@ -893,8 +952,7 @@ def format_3_arguments(verb: str, source: dict) -> tuple[tuple, bytes, dict]:
     arguments, body, memo, spelled = format_3_transfer(source)
     if verb == "transfer":
         return arguments, body + memo, spelled
-    timeout = item(source, "timeout_ms", int)
-    need(1 <= timeout <= MAX_TIMEOUT, f"a timeout of {timeout} ms is not in 1 to {MAX_TIMEOUT}")
+    timeout = timeout_of(source)
     return (*arguments, timeout, False), body + struct.pack(">Q", timeout) + memo, spelled | {"timeout_ms": timeout}
 
 def is_current_transfer(data: bytes) -> bool:
@@ -1084,10 +1142,17 @@ def need_level(entry: Entry) -> None:
     if entry.outcome == "committed" and level_of(entry) > MAX_LEVEL:
         raise Newer(f"feature level {level_of(entry)}")
 
+def has_level_3_steps(operation: Operation) -> bool:
+    if operation.verb != "transaction":
+        return False
+    transaction = operation.arguments[1]
+    return (any(step.encoded[0] == KINDS["open"] or step.encoded[0] >= 64 for step in transaction.steps)
+            or any(map(has_level_3_steps, transaction.originals.values())))
+
 def level_needed(entry: Entry) -> int:
     """The lowest level at which a chain may contain the request."""
     has_metadata = "metadata" in entry.json or "metadata" in entry.json.get("original", {})
-    if entry.verb == "attest":
+    if entry.verb in ("attest", "annotate") or "limit" in entry.json or has_level_3_steps(entry.operation):
         return 3
     return 2 if has_metadata or entry.operation.encoded[0] > 14 else 1
 
@@ -1117,12 +1182,20 @@ class Held:
 
     def __init__(self, source, target, amount, expires, not_by):
         self.source, self.target, self.amount, self.expires, self.not_by = source, target, amount, expires, not_by
-        self.status, self.posted, self.ended_by = "pending", 0, ""
+        self.status, self.posted, self.partial, self.ended_by = "pending", 0, 0, ""
 
     def encode(self):
         return (struct.pack(">BQ", self.CODES[self.status], self.expires) + sized("B", self.source)
                 + sized("B", self.target) + self.amount.encode() + struct.pack(">Q", self.posted)
-                + sized("B", self.ended_by) + sized("B", self.not_by))
+                + sized("B", self.ended_by) + sized("B", self.not_by)
+                + (struct.pack(">Q", self.partial) if self.partial else b""))
+
+def exceeds(limit: list[Money] | None, amounts: list[Money]) -> bool:
+    """Whether these amounts together are more than a request's limit allows."""
+    left = {most.asset: most.units for most in limit or []}
+    for units, asset in amounts:
+        left[asset] = left.get(asset, 0) - units
+    return limit is not None and any(units < 0 for units in left.values())
 
 def assets_decode(data):
     fields, assets = Fields(data, "the assets"), {}
@@ -1142,6 +1215,7 @@ class Bank:
         self.accounts, self.assets, self.members, self.state = {}, {"": NO_ASSET}, None, State()
         # By id: the digest of each request, None if it was refused; pending transfers; what went back, and by which id.
         self.requests, self.pendings, self.returned = {}, {}, {}
+        self.drawn = {}  # by the id of a transaction: step, position of the source and amount of each share
         # (end, id) of those pending transfers whose money is held, in order; and how much that is, by account.
         self.due, self.held = [], {}
         self.level = 1
@@ -1161,8 +1235,8 @@ class Bank:
         self.accounts[account] = state
         self.touched.add(("account", account))
 
-    def refusal(self, source, target, amount):
-        """Why a transfer cannot be made, if it cannot."""
+    def mismatch(self, source: str, target: str, asset: Asset) -> str | None:
+        """Why no amount of this asset can move between two accounts, if none can."""
         payer, payee = self.account(source), self.account(target)
         if source == target:
             return "same_account"
@@ -1170,12 +1244,18 @@ class Bank:
             return "unknown_account"
         if CLOSED in (payer.overdraft, payee.overdraft):
             return "account_closed"
-        if not payer.asset == payee.asset == amount.asset:
-            return "asset_mismatch"
-        if source in self.frozen:
+        return None if payer.asset == payee.asset == asset else "asset_mismatch"
+
+    def refusal(self, source, target, amount, force=False):
+        """Why a transfer cannot be made, if it cannot."""
+        if mismatch := self.mismatch(source, target, amount.asset):
+            return mismatch
+        payer, payee = self.account(source), self.account(target)
+        if source in self.frozen and not force:
             return "account_frozen"
-        if not self.is_world(source) and payer.balance + payer.overdraft - self.held.get(source, 0) < amount.units:
-            return "insufficient_funds"
+        overdraft = I63 if force else payer.overdraft
+        if not self.is_world(source) and payer.balance + overdraft - self.held.get(source, 0) < amount.units:
+            return "balance_overflow" if force else "insufficient_funds"
         return "balance_overflow" if payee.balance + amount.units > I63 else None
 
     def move(self, source, target, units):
@@ -1183,11 +1263,11 @@ class Bank:
             state = self.account(account)
             self.set(account, state._replace(balance=state.balance + change))
 
-    def transfers(self, legs):
+    def transfers(self, legs, force=False):
         """All of them, each on what those before it left, or none."""
         before = {}
         for leg in legs:
-            refusal = self.refusal(*leg)
+            refusal = self.refusal(*leg, force)
             if refusal:
                 self.accounts |= before
                 for world in [account for account, state in before.items() if state is None]:  # it was not used before
@@ -1275,16 +1355,51 @@ class Bank:
             if end <= time:
                 self.end(id_, "expired")
 
-    def settle(self, entry, time):
-        """A post or a void."""
-        id_, *amount = entry.arguments
+    def unusable(self, id_: str, time: int) -> str | None:
+        """Why a hold cannot be posted, voided or adjusted, if it cannot."""
         held = self.pendings.get(id_)
         if held is None:
             return "unknown_pending"
         if held.status != "pending" or held.expires <= time:
             return Held.TOO_LATE.get(held.status, "pending_expired")
+        return None
+
+    def resize(self, id_: str, amount: Money, expires: int) -> None:
+        """The hold stays pending, with this amount and expiry time."""
+        held = self.pendings[id_]
+        self.due.remove((held.expires, id_))
+        insort(self.due, (expires, id_))
+        self.held[held.source] += amount.units - held.amount.units
+        held.amount, held.expires = amount, expires
+        self.touched.add(("pending", id_))
+
+    def adjust(self, id_: str, amount: Money | None, timeout: int, time: int) -> str | None:
+        if refusal := self.unusable(id_, time):
+            return refusal
+        held = self.pendings[id_]
+        amount, expires = amount or held.amount, min(time + timeout, U64) if timeout else held.expires
+        more = amount._replace(units=amount.units - held.amount.units)
+        grows = more.units > 0 or expires > held.expires
+        if amount.asset != held.amount.asset:
+            return "asset_mismatch"
+        if grows and held.not_by:
+            return "four_eyes_hold"
+        if grows and held.source in self.frozen:
+            return "account_frozen"
+        if more.units > 0 and (refusal := self.refusal(held.source, held.target, more)):
+            return refusal
+        return "balance_overflow" if held.posted + amount.units > I63 else self.resize(id_, amount, expires)
+
+    def settle(self, entry, time, limit=None):
+        """A post or a void."""
+        id_, *amount = entry.arguments
+        if refusal := self.unusable(id_, time):
+            return refusal
+        held = self.pendings[id_]
         if entry.verb == "void":
             return self.end(id_, "voided", entry.id)
+        if not amount[0] and exceeds(limit, [held.amount]):
+            return "exceeds_limit"
         amount, payee = amount[0] or held.amount, self.account(held.target)
         if held.not_by and known(entry.by) in ("", held.not_by):
             return "same_author"
@@ -1298,8 +1413,13 @@ class Bank:
             return "account_frozen"
         if payee.balance + amount.units > I63:
             return "balance_overflow"
-        self.end(id_, "posted", entry.id)
-        held.posted = amount.units
+        is_partial, rest = "final" in entry.operation.json, amount._replace(units=held.amount.units - amount.units)
+        if is_partial and rest.units:
+            self.resize(id_, rest, held.expires)
+        else:
+            self.end(id_, "posted", entry.id)
+        held.posted += amount.units
+        held.partial += amount.units if is_partial else 0
         self.move(held.source, held.target, amount.units)
 
     def reverse(self, by, id_, payment, amount):
@@ -1375,14 +1495,40 @@ class Bank:
         account = {"account": source if is_payer[refusal] else target} if refusal in is_payer else {}
         return {"refusal": refusal} | account
 
+    def pay(self, source: str, target: str, amount: Money, force: bool = False) -> dict | None:
+        """A transfer that a step makes. Returns its refusal, as blame does."""
+        self.save(self.accounts, source, target)
+        return self.blame(self.transfers([(source, target, amount)], force), source, target, amount)
+
+    def draw(self, sources: list[str], target: str, amount: Money | None, effects: list[tuple]) -> dict | None:
+        asset, taken = (amount or self.account(target) or Money(0, NO_ASSET)).asset, 0
+        for position, source in enumerate(sources):
+            if mismatch := self.mismatch(source, target, asset):
+                return self.blame(mismatch, source, target, Money(0, asset))
+            share = max(self.account(source).balance - self.held.get(source, 0), 0)
+            if amount:
+                missing = amount.units - taken
+                share = missing if source == sources[-1] else min(share, missing)
+            if share:
+                if failure := self.pay(source, target, Money(share, asset)):
+                    return failure
+                effects.append((position, source, target, Money(share, asset)))
+                taken += share
+        return {"refusal": "balance_overflow", "account": target} if taken > I63 else None
+
     def step(self, entry: Entry, step: Operation, time: int, effects: list[tuple]) -> dict | None:
         """Executes a step. Appends part, from, to and amount of its effects; returns its refusal, as blame does."""
         if step.verb == "reverse":
-            return self.refund(entry, *step.arguments, effects)
+            return self.refund(entry, *step.arguments, "force" in step.json, effects)
         if step.verb == "transfer":
-            self.save(self.accounts, *step.arguments[:2])
-            return self.blame(self.transfers([step.arguments]), *step.arguments)
+            return self.pay(*step.arguments, "force" in step.json)
+        if step.verb == "draw":
+            return self.draw(*step.arguments, effects)
         id_, *arguments = step.arguments
+        if step.verb == "open":
+            self.save(self.accounts, id_)
+            refusal = self.open(*step.arguments)
+            return refusal and {"refusal": refusal} | ({} if refusal == "unknown_asset" else {"account": id_})
         self.save(self.pendings, id_)
         if step.verb == "pending":
             if id_ in self.requests or id_ in self.pendings:
@@ -1394,52 +1540,97 @@ class Bank:
             return {"refusal": "unknown_pending"}
         self.save(self.held, held.source)
         self.save(self.accounts, held.source, held.target)
-        leg = held.source, held.target, (arguments[0] if step.verb == "post" else None) or held.amount
-        effects.append((0, *leg))
-        return self.blame(self.settle(entry._replace(operation=step), time), *leg)
+        leg = held.source, held.target, (None if step.verb == "void" else arguments[0]) or held.amount
+        if step.verb == "adjust":
+            refusal = self.adjust(*step.arguments, time)
+        else:
+            refusal = self.settle(entry._replace(operation=step), time)
+        effects.append((int("final" in step.json and held.status == "posted"), *leg))
+        return self.blame(refusal, *leg)
 
-    def refund(self, entry: Entry, id_: str, only: int | None, asked: Money | None, effects: list) -> dict | None:
+    def paid(self, id_: str, number: int, part: str | tuple, place: int | None) -> tuple[str, list, list]:
+        """The payee of a part; its payers with their amounts; and key, place and ceiling of each of its totals.
+        place: the part's number if its payment's total is kept by part."""
+        if isinstance(part, Draw):
+            shares = [(part.sources[at], share) for step, at, share in self.drawn.get(id_, []) if step == number]
+            return part.target, shares, [(id_, place, sum(share.units for _, share in shares))]
+        if not isinstance(part, (str, Capture)):
+            source, target, amount = part
+            return target, [(source, amount)], [(id_, place, amount.units)]
+        hold = part if isinstance(part, str) else part.hold
+        held = self.pendings[hold]
+        units, totals = held.posted, [(hold, None, held.posted)]
+        if isinstance(part, Capture) and held.partial:
+            units = part.amount.units if part.amount else held.posted - held.partial
+            totals.append((id_, place, units))
+        return held.target, [(held.source, held.amount._replace(units=units))], totals
+
+    def remainder(self, key: str, place: int | None, ceiling: int) -> int:
+        total, _, *by_part = self.returned.get(key, (0, ""))
+        if place is None:
+            return ceiling - total
+        return 0 if total else ceiling - sum(by_part[place:place + 1])
+
+    def count_refund(self, key: str, place: int | None, units: int, by: str) -> None:
+        self.save(self.returned, key)
+        total, _, *by_part = self.returned.get(key, (0, ""))
+        if place is None:
+            total += units
+        else:
+            by_part += [0] * (place + 1 - len(by_part))
+            by_part[place] += units
+        self.returned[key] = (total, by, *by_part)
+        self.touched.add(("returned", key))
+
+    def refund(self, entry: Entry, id_: str, only: int | None, asked: Money | None, force: bool,
+               effects: list[tuple]) -> dict | None:
         payment = entry.arguments[1].originals.get(id_)
         parts = parts_refunded(id_, payment, only)
         if not (self.requests.get(id_) == payment.digest() if payment else parts and id_ in self.pendings):
             return {"refusal": "unknown_request"}
         for number, part in parts:
-            if isinstance(part, str):
-                key, held, is_by_part = part, self.pendings[part], False
-                source, target, whole = held.source, held.target, Money(held.posted, held.amount.asset)
-            else:
-                key, (source, target, whole), is_by_part = id_, part, payment.verb in ("linked", "transaction")
-            total, _, *by_part = self.returned.get(key, (0, ""))
-            by_part += [0] * (number + 1 - len(by_part)) if is_by_part else []
-            left = whole.units - total if not is_by_part else 0 if total else whole.units - by_part[number]
-            amount = asked or whole._replace(units=left)
-            if not amount.units:
+            is_by_part = payment and payment.verb in ("linked", "transaction")
+            target, shares, totals = self.paid(id_, number, part, number if is_by_part else None)
+            left = min(self.remainder(*total) for total in totals)
+            if not shares or not (asked or left):
                 continue
-            self.save(self.accounts, source, target)
-            self.save(self.returned, key)
-            refusal = ("asset_mismatch" if amount.asset != whole.asset else "exceeds_original" if amount.units > left
-                       else self.transfers([(target, source, amount)]))
-            if refusal:
-                return self.blame(refusal, target, source, amount)
-            if is_by_part:
-                by_part[number] += amount.units
-            self.returned[key] = (0 if is_by_part else total + amount.units, entry.id, *by_part)
-            self.touched.add(("returned", key))
-            effects.append((number, target, source, amount))
+            if asked and asked.asset != shares[0][1].asset:
+                return self.blame("asset_mismatch", target, shares[0][0], asked)
+            units = asked.units if asked else left
+            if units > left:
+                return {"refusal": "exceeds_original"}
+            # The shares lie end to end, and this refund takes the stretch from left - units to left.
+            end = sum(share.units for _, share in shares)
+            for source, share in reversed(shares):
+                back, end = min(end, left) - max(end - share.units, left - units), end - share.units
+                if back > 0:
+                    if failure := self.pay(target, source, share._replace(units=back), force):
+                        return failure
+                    effects.append((number, target, source, share._replace(units=back)))
+            for key, place, _ in totals:
+                self.count_refund(key, place, units, entry.id)
         return None if effects else {"refusal": "exceeds_original"}
 
     def transaction(self, entry: Entry, time: int) -> tuple[str | None, dict]:
         """All steps or none. Returns the refusal, and the result as it must be recorded."""
         touched, self.touched, self.saved, result = self.touched, set(), [], {}
+        limit, unstated, drawn = limit_of(entry.json), [], []
         for number, step in enumerate(entry.arguments[1].steps):
             effects = []
-            if failure := self.step(entry, step, time, effects):
+            failure = self.step(entry, step, time, effects)
+            if not failure and step.verb in ("post", "reverse", "draw") and "amount" not in step.json:
+                unstated += [amount for *_, amount in effects]
+                failure = {"refusal": "exceeds_limit"} if exceeds(limit, unstated) else None
+            if failure:
                 self.undo()
                 self.touched = touched
                 return failure.pop("refusal"), {"failure": failure | {"step": number}}
             for part, source, target, amount in effects:
                 effect = {"step": number, "part": part, "from": source, "to": target}
                 result.setdefault("effects", []).append(effect | amount.json())
+                drawn += [(number, part, amount)] if step.verb == "draw" else []
+        if drawn:
+            self.drawn[entry.id] = drawn
         touched |= self.touched
         self.touched = touched
         return None, result
@@ -1456,6 +1647,8 @@ class Bank:
             refusal, result = self.transaction(entry, time)
         elif verb == "attest":
             pass  # see check_attestation
+        elif verb == "annotate":
+            refusal = "unknown_account" if self.own(*arguments) == "unknown_account" else None
         elif verb in ("freeze", "unfreeze"):
             refusal = self.freeze(*arguments, verb == "freeze")
         elif verb in ("close_period", "reopen_period"):
@@ -1473,7 +1666,7 @@ class Bank:
         elif verb == "pending":
             refusal = self.hold(entry, time)
         elif verb in ("post", "void"):
-            refusal = self.settle(entry, time)
+            refusal = self.settle(entry, time, limit_of(entry.json))
         elif verb == "member":
             refusal = self.change_members(height, arguments)
         elif verb == "reverse":
@@ -1493,6 +1686,9 @@ class Bank:
             return state_leaf(pending_key(of), held.encode())._replace(has_ended=held.status != "pending")
         part, by, *parts = self.returned[of]
         value = struct.pack(">Q", part) + sized("B", by) + struct.pack(f">{len(parts)}Q", *parts)
+        if drawn := self.drawn.get(of):
+            shares = b"".join(bytes([step, position]) + share.encode() for step, position, share in drawn)
+            value = struct.pack(">QH", U64, len(drawn)) + shares + value
         return state_leaf(returned_key(of), value)
 
     def root_after(self, entries, height, time, blinding=None):
@@ -1742,13 +1938,17 @@ REASONS = {"unknown_pending": "unknown hold", "already_posted": "the hold was al
            "already_voided": "the hold was already voided", "pending_expired": "the hold had expired",
            "exceeds_pending": "more than the amount held", "not_empty": "the account is not empty",
            "unknown_request": "unknown payment", "exceeds_original": "more than is left to refund",
-           "same_author": "a second person must approve", "date_ahead": "the value date is too far ahead"}
+           "same_author": "a second person must approve", "date_ahead": "the value date is too far ahead",
+           "four_eyes_hold": "a hold that needs approval cannot be raised or extended",
+           "exceeds_limit": "more than the request's limit"}
+FORCED = "committed: FORCED, regardless of funds and freezes"
 # By verb, or by the kind of a change of the members. The fields are those of the JSON object.
 ACTIONS = {"open": "open {named} with overdraft limit {overdraft}", "close": "close account {account}",
            "overdraft": "set the overdraft limit of {named} to {overdraft}",
            "linked": "make these transfers, all or none", "transaction": "run these steps, all or none",
            "asset": "add asset {asset} with {decimals} decimals",
            "freeze": "freeze account {account}", "unfreeze": "unfreeze account {account}",
+           "annotate": "change the metadata of account {account}; an empty value removes its key",
            "close_period": "close the books through {day}", "reopen_period": "reopen the books from {day}",
            "add": "add member {member} as a {role} with key {key}", "promote": "make member number {number} a voter",
            "remove": "remove member {member}", "rekey": "change the key of member {member} to {key}",
@@ -1782,7 +1982,14 @@ def action_of(operation: Operation) -> str:
     if word := {"transfer": "transfer", "credit": "deposit", "debit": "withdraw", "pending": "hold"}.get(verb):
         return f"{word} {movement(*arguments[:3])}"
     if verb == "post":
-        return f"capture {arguments[1] or 'all'} of hold {arguments[0]}"
+        partial = " as a partial capture, keeping the rest held" if "final" in fields else ""
+        return f"capture {arguments[1] or 'all'} of hold {arguments[0]}{partial}"
+    if verb == "adjust":
+        id_, amount, _ = arguments
+        return f"adjust hold {id_} to {amount}" if amount else f"adjust the expiry of hold {id_}"
+    if verb == "draw":
+        what = f"draw {arguments.amount}" if arguments.amount else "sweep all that is available"
+        return f"{what} to {arguments.target} from {', then '.join(arguments.sources)}"
     if verb == "void":
         return f"void hold {arguments[0]}"
     if fields.get("op") == "reverse":
@@ -1818,7 +2025,9 @@ def effect_fact(step: Operation, effect: dict) -> tuple[str, str]:
         return "refunded", f"{text} (part {effect['part']} of {step.arguments[0]})"
     if step.verb == "void":
         return "released", f"{amount_of(effect)} that {effect['from']} had on hold for {effect['to']}"
-    return "captured", text
+    if "final" in step.json:
+        text += " (nothing is left: the hold has ended)" if effect["part"] else " (the hold stays open)"
+    return {"draw": "drawn", "adjust": "now held"}.get(step.verb, "captured"), text
 
 def operation_facts(operation: Operation, prefix: str = "", executed: int | None = None) -> Facts:
     """A request or an original, with its legs, steps and metadata. The prefix stands before each action."""
@@ -1832,8 +2041,10 @@ def operation_facts(operation: Operation, prefix: str = "", executed: int | None
                   for number, (source, target, amount) in enumerate(arguments[1].arguments[1])][::-1]
     elif verb == "transaction":
         for number, step in enumerate(arguments[1].steps):
-            facts += action_facts(f"step {number}", prefix + action_of(step), step.json, executed)
-            facts += [effect_fact(step, effect) for effect in fields.get("effects", []) if effect["step"] == number]
+            forced = "FORCED " if "force" in step.json else ""
+            facts += action_facts(f"step {number}", prefix + forced + action_of(step), step.json, executed)
+            effects = [effect_fact(step, effect) for effect in fields.get("effects", []) if effect["step"] == number]
+            facts += effects or ([("drawn", "nothing")] if step.verb == "draw" and executed is not None else [])
     elif verb == "attest":
         facts += [("as of", f"block {arguments[1]}; a balance proof at that height shows what was counted")]
         facts += [("total", f"{count} account{'s' * (count != 1)}: {positive} positive, {negative} negative")
@@ -1844,6 +2055,8 @@ def operation_facts(operation: Operation, prefix: str = "", executed: int | None
 def state_of(entry: Entry) -> str:
     if entry.outcome != "committed":
         return f"refused: {REASONS.get(entry.outcome, entry.outcome.replace('_', ' '))}"
+    if any("force" in step for step in entry.json.get("steps", [])):
+        return FORCED
     return "committed: a hold, not yet a payment" if entry.verb == "pending" else "committed"
 
 def value_date(day: str | None, time: int) -> str:
@@ -1865,17 +2078,21 @@ def entry_facts(entry: Entry, time: int) -> Facts:
     if verbs & set(DATED):
         facts += [("value date", value_date(entry.json.get("date"), time))]
     facts += operation_facts(entry.operation, *(("", time) if is_committed else ("not executed: ", None)))
+    if (limit := limit_of(entry.json)) is not None:
+        most = f"at most {' and '.join(map(str, limit))}" if limit else "nothing"
+        facts += [("limit", f"{most} may move where no amount is stated")]
     for id_, original in originals.items():
         dated = [("value date", original.json["date"])] if "date" in original.json else []
         facts += [("original", f"{id_}, {label}: {text}") for label, text in dated + operation_facts(original)]
     facts += [("request id", entry.id), ("author", entry.by or "not recorded"), ("recorded", utc(time))]
     if verb in ("post", "void"):  # in a transaction, the effects say the rest
         what = "the accounts" if verb == "post" and arguments[1] else "the amount and the accounts"
-        facts += [("not shown", f"{what}: see the receipt that created hold {arguments[0]}")]
+        facts += [("not shown", f"{what}: see the receipts that created and changed hold {arguments[0]}")]
     if is_committed and verbs & set(DATED) - {"reverse"}:
         facts += [("not shown", "whether it was refunded later")]
-    if is_committed and "pending" in verbs:
-        facts += [("not shown", "whether a hold was later captured, voided or expired")]
+    is_partial = any("final" in step for step in entry.json.get("steps", []))
+    if is_committed and (is_partial or verbs & {"pending", "adjust"}):
+        facts += [("not shown", "whether a hold was later adjusted, captured, voided or expired")]
     if verb == "attest":
         facts += [("not shown", "accounts under other names, and whether reserves back these balances"),
                   ("not shown", "totals by value date: a payment counts from when it is recorded")]
@@ -1895,9 +2112,9 @@ def balance_facts(account: str, balance: str, overdraft: str, time: int) -> Fact
             ("not shown", "the balance by value date: a payment counts from when it is recorded")]
 
 def with_facts(result: str, facts: Facts) -> str:
-    """A refusal stands even before the result line, whose "ok" says only that the proof is valid."""
-    refusal = [facts[0][1]] if facts[0][1].startswith("refused") else []
-    return "\n".join([*refusal, result, "", *(f"{label:<10} {text}" for label, text in facts)])
+    """A refusal or force stands even before the result line, whose "ok" says only that the proof is valid."""
+    warning = [facts[0][1]] if facts[0][1].startswith(("refused", FORCED)) else []
+    return "\n".join([*warning, result, "", *(f"{label:<10} {text}" for label, text in facts)])
 
 # ---- Receipts, balance proofs, consistency proofs
 

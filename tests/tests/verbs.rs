@@ -2,6 +2,7 @@
 
 mod facts;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -64,9 +65,25 @@ fn every_verb_passes_all_three_verifiers() -> Result<()> {
 }
 
 #[test]
+fn python_executes_random_transactions_as_the_ledger_does() -> Result<()> {
+    let seed = raftbank_tests::seed(1);
+    let ledger = SampleLedger::random(seed, if raftbank_tests::long() { 1_000 } else { 100 })?;
+    let outcomes = BTreeSet::from_iter(ledger.requests().map(|(.., entry)| entry.outcome.code()));
+    ensure!(outcomes.len() >= 15, "seed {seed}: {outcomes:?}");
+    let dir = tempfile::tempdir()?;
+    let export: String = ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
+    ensure!(Export::new(export.as_bytes()).collect::<Result<Vec<_>, _>>()? == ledger.blocks, "seed {seed}");
+    fs::write(dir.path().join("chain.jsonl"), export)?;
+    if let Some((exit, printed)) = run("python3", "verifier/verify.py", dir.path(), &["export", "chain.jsonl"]) {
+        ensure!(exit == Some(0), "seed {seed}: {printed}");
+    }
+    Ok(())
+}
+
+#[test]
 fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
     let dir = workspace().join("tests/vectors");
-    for name in ["version", "verb", "outcome", "header"] {
+    for name in ["version", "verb", "outcome", "header", "step"] {
         let file = format!("newer-receipt-{name}.txt");
         let error = Receipt::parse(&fs::read_to_string(dir.join(&file))?).err();
         ensure!(error.as_ref().is_some_and(|error| error.is_newer()), "{file}: {error:?}");
@@ -78,8 +95,9 @@ fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
 #[test]
 fn python_and_javascript_match_the_manifest_on_transactions_and_attestations() -> Result<()> {
     let mut cases = vectors::cases()?;
-    cases.retain(|case| case.args[1].contains("market-receipt") || case.args[1].contains("attested-receipt"));
-    ensure!(cases.len() > 15);
+    let kinds = ["market-receipt", "attested-receipt", "bad-wallet-receipt"];
+    cases.retain(|case| kinds.iter().any(|kind| case.args[1].contains(kind)));
+    ensure!(cases.len() > 40);
     for case in cases {
         let arguments = Vec::from_iter(case.args.iter().map(String::as_str));
         let words = if case.exit == 0 { "" } else { "not valid" };

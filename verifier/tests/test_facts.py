@@ -33,7 +33,7 @@ class Facts(Case):
         hold = ("committed", "pending", "h", "alice", "bob", 7, 60_000, False)
         self.assertIn("state      committed: a hold, not yet a payment", printed(hold))
         self.assertIn("expires    1970-01-02 00:01:00.000 UTC", printed(hold))
-        self.assertIn("not shown  the amount and the accounts: see the receipt that created hold h",
+        self.assertIn("not shown  the amount and the accounts: see the receipts that created and changed hold h",
                       printed(hold, ("committed", "post", "c", "h")))
 
     def test_memo_stays_in_its_quotes(self):

@@ -124,10 +124,10 @@ impl Proven {
                 raftbank_proofs::origin(cluster_id)
             );
             let Some((_, state)) = self.facts.first() else { return result };
-            // A refusal is printed first, because "proven" only says that the proof is valid.
-            let refusal = state.starts_with("refused").then(|| out.red(state));
+            // A refusal or force is printed first, because "proven" only says that the proof is valid.
+            let warning = (state.starts_with("refused") || state == facts::FORCED).then(|| out.red(state));
             let facts = self.facts.iter().map(|(label, text)| format!("{label:<10} {text}"));
-            Vec::from_iter(refusal.into_iter().chain([result, String::new()]).chain(facts)).join("\n")
+            Vec::from_iter(warning.into_iter().chain([result, String::new()]).chain(facts)).join("\n")
         });
     }
 }

@@ -92,6 +92,7 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     super::attestations::all(&mut vectors)?;
     super::blinding::all(&mut vectors)?;
     super::market::all(&mut vectors)?;
+    super::wallet::all(&mut vectors)?;
     Ok((vectors.files, vectors.cases))
 }
 

@@ -15,25 +15,25 @@ use super::money::{account, eur, genesis, leg, money, open, pay, post, request, 
 const NOW_MS: u64 = 40 * 86_400_000;
 const KEYS: &str = "market-keys.txt";
 
-fn transaction(id: &str, steps: Vec<Result<Step>>, originals: &[&Request]) -> Result<Request> {
+pub(super) fn transaction(id: &str, steps: Vec<Result<Step>>, originals: &[&Request]) -> Result<Request> {
     let originals = originals.iter().copied().map(Original::of).collect();
     let transaction = Transaction::new(steps.into_iter().collect::<Result<_>>()?, originals);
     request(id, "kim", Ok(Operation::Transaction(Box::new(transaction))))
 }
 
-fn transfer(from: &str, to: &str, amount: &str) -> Result<Step> {
+pub(super) fn transfer(from: &str, to: &str, amount: &str) -> Result<Step> {
     leg(from, to, amount).map(Step::Transfer)
 }
 
-fn hold(id: &str, amount: &str, four_eyes: bool) -> Result<Step> {
+pub(super) fn hold(id: &str, amount: &str, four_eyes: bool) -> Result<Step> {
     Ok(Step::Hold { id: RequestId::parse(id)?, leg: leg("alice", "shop", amount)?, timeout_ms: 900_000, four_eyes })
 }
 
-fn capture(hold: &str, amount: Option<&str>) -> Result<Step> {
+pub(super) fn capture(hold: &str, amount: Option<&str>) -> Result<Step> {
     Ok(Step::Post { hold: RequestId::parse(hold)?, amount: amount.map(money).transpose()?, memo: "shipped".into() })
 }
 
-fn refund(of: &str, step: Option<u8>, amount: Option<&str>) -> Result<Step> {
+pub(super) fn refund(of: &str, step: Option<u8>, amount: Option<&str>) -> Result<Step> {
     let (request, amount) = (RequestId::parse(of)?, amount.map(money).transpose()?);
     Ok(Step::Refund { request, step, amount, memo: String::new(), force: false })
 }
@@ -130,7 +130,7 @@ impl SampleLedger {
     }
 
     /// The receipt of the request with this id, and the request itself if the receipt has only its hash.
-    fn receipt_of(&self, id: &str) -> Result<(String, Option<String>)> {
+    pub(super) fn receipt_of(&self, id: &str) -> Result<(String, Option<String>)> {
         let (height, index, entry) =
             self.requests().find(|(_, _, entry)| entry.request.id.as_str() == id).context("a request")?;
         let receipt = self.receipt(height, index, self.blocks.len());

@@ -8,7 +8,9 @@ mod levels;
 mod market;
 mod members;
 mod money;
+mod random;
 mod two_phase;
+mod wallet;
 mod witnesses;
 
 use std::collections::BTreeMap;

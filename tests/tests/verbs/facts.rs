@@ -55,7 +55,9 @@ fn all_agree(dir: &Path, calls: &[Vec<String>]) -> Result<()> {
         }
         for printed in python.get(number).into_iter().chain([&rust]) {
             ensure!(!printed.contains(|c| c != '\n' && is_invisible(c)), "{printed:?}");
-            assert_eq!(printed.starts_with("refused: "), facts(printed)?.starts_with("state      refused: "));
+            for warning in ["refused: ", "committed: FORCED"] {
+                assert_eq!(printed.starts_with(warning), facts(printed)?.starts_with(&format!("state      {warning}")));
+            }
         }
     }
     Ok(())
@@ -71,6 +73,15 @@ fn verifiers_agree_on_the_published_vectors() -> Result<()> {
     // Each case starts a JavaScript runtime, and the next test covers every verb.
     let sample = cases.into_iter().step_by(if raftbank_tests::long() { 1 } else { 4 });
     all_agree(&workspace().join("tests/vectors"), &Vec::from_iter(sample.map(|case| case.args)))
+}
+
+/// `verifier/tests/test_wallet.py` has the expected rows.
+#[test]
+fn verifiers_agree_on_draws_adjustments_and_forced_steps() -> Result<()> {
+    let mut cases = vectors::cases()?;
+    cases.retain(|case| case.args[1].starts_with("wallet-receipt"));
+    ensure!(cases.len() > 12, "{}", cases.len());
+    all_agree(&workspace().join("tests/vectors"), &Vec::from_iter(cases.into_iter().map(|case| case.args)))
 }
 
 #[test]

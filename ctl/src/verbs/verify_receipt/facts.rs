@@ -4,14 +4,17 @@
 use raftbank_client::text::visible;
 use raftbank_client::when;
 use raftbank_ledger::{
-    Account, AccountState, Asset, Day, Effect, Entry, Leg, MemberChange, Metadata, Money, Operation, Original, Outcome,
-    Step, movements,
+    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, MemberChange, Metadata, Money, Operation,
+    Original, Outcome, Step, movements,
 };
 
 use crate::describe;
 
 /// A label and its text. Neither has a line break or a control character.
 pub type Fact = (String, String);
+
+/// The state of a committed request with a forced step.
+pub const FORCED: &str = "committed: FORCED, regardless of funds and freezes";
 
 fn fact(label: &str, text: impl Into<String>) -> Fact {
     (label.to_owned(), text.into())
@@ -35,11 +38,12 @@ pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
         None => vec![request.verb()],
     };
     let has = |some: &[&str]| some.iter().any(|kind| kinds.contains(kind));
-    let pays = has(&["transfer", "credit", "debit", "linked", "post"]);
+    let pays = has(&["transfer", "credit", "debit", "linked", "post", "draw"]);
     if pays || has(&["reverse"]) {
         rows.push("value date", value_date(request.date, time_ms));
     }
     rows.operation(operation, &request.metadata);
+    rows.facts.extend(request.limit.as_deref().map(of_limit));
     let originals: Vec<&Original> = match operation {
         Operation::Reverse { original, .. } => vec![original],
         Operation::Transaction(transaction) => transaction.originals.iter().collect(),
@@ -50,11 +54,14 @@ pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
     rows.push("author", request.by.as_ref().map_or("not recorded", |author| author.as_str()));
     rows.push("recorded", utc(time_ms));
 
+    let is_partial = |step: &Step| matches!(step, Step::PartialPost { .. });
+    let leaves_hold = has(&["pending", "hold", "adjust"])
+        || request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_partial));
     let not_shown = [
         hold_not_shown(operation),
         (is_committed && pays).then(|| "whether it was refunded later".to_owned()),
-        (is_committed && has(&["pending", "hold"]))
-            .then(|| "whether a hold was later captured, voided or expired".to_owned()),
+        (is_committed && leaves_hold)
+            .then(|| "whether a hold was later adjusted, captured, voided or expired".to_owned()),
         has(&["attest"]).then(|| "accounts under other names, and whether reserves back these balances".to_owned()),
         has(&["attest"]).then(|| "totals by value date: a payment counts from when it is recorded".to_owned()),
         (!is_committed && !originals.is_empty()).then(|| "whether the original is in the ledger as quoted".to_owned()),
@@ -82,6 +89,7 @@ pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64)
 fn state(Entry { request, outcome }: &Entry) -> String {
     let reason = match outcome.code() {
         "committed" if request.verb() == "pending" => return "committed: a hold, not yet a payment".to_owned(),
+        "committed" if request.operation.is_forced() => return FORCED.to_owned(),
         "committed" => return "committed".to_owned(),
         "unknown_pending" => "unknown hold",
         "already_posted" => "the hold was already captured",
@@ -93,6 +101,8 @@ fn state(Entry { request, outcome }: &Entry) -> String {
         "exceeds_original" => "more than is left to refund",
         "same_author" => "a second person must approve",
         "date_ahead" => "the value date is too far ahead",
+        "four_eyes_hold" => "a hold that needs approval cannot be raised or extended",
+        "exceeds_limit" => "more than the request's limit",
         code => code,
     };
     format!("refused: {}", reason.replace('_', " "))
@@ -114,7 +124,13 @@ fn hold_not_shown(operation: &Operation) -> Option<String> {
         Operation::Post { pending, .. } | Operation::Void { pending } => ("the amount and the accounts", pending),
         _ => return None,
     };
-    Some(format!("{what}: see the receipt that created hold {hold}"))
+    Some(format!("{what}: see the receipts that created and changed hold {hold}"))
+}
+
+fn of_limit(limit: &AmountLimit) -> Fact {
+    let amounts = Vec::from_iter(limit.amounts().iter().map(Money::to_string));
+    let most = if amounts.is_empty() { "nothing".to_owned() } else { format!("at most {}", amounts.join(" and ")) };
+    fact("limit", format!("{most} may move where no amount is stated"))
 }
 
 fn of_original(Original { id, date, metadata, operation }: &Original) -> Vec<Fact> {
@@ -157,9 +173,7 @@ impl Rows {
             }
             Operation::Transaction(transaction) => {
                 for (number, step) in transaction.steps.iter().enumerate() {
-                    self.step(&format!("step {number}"), step);
-                    let effects = transaction.effects.iter().filter(|effect| usize::from(effect.step) == number);
-                    self.facts.extend(effects.map(|effect| of_effect(step, effect)));
+                    self.step(&format!("step {number}"), step, transaction.effects_of(number));
                 }
             }
             Operation::Attest(attestation) => {
@@ -175,16 +189,23 @@ impl Rows {
         }
     }
 
-    fn step(&mut self, label: &str, step: &Step) {
-        if let Step::Refund { request, step, amount, memo, .. } = step {
-            let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
-            let step = step.map(|step| format!("step {step} of ")).unwrap_or_default();
-            self.action(label, &format!("refund {amount} of {step}{request}"));
-            self.memo(memo);
-        } else if let Some(operation) = step.operation() {
-            let id = if let Step::Hold { id, .. } = step { format!(" as {id}") } else { String::new() };
-            self.action(label, &(action(&operation) + &id));
-            self.terms(&operation);
+    fn step(&mut self, label: &str, step: &Step, effects: &[Effect]) {
+        self.action(label, &format!("{}{}", if step.is_forced() { "FORCED " } else { "" }, step_action(step)));
+        match (step.operation(), step) {
+            (Some(operation), _) => self.terms(&operation),
+            (None, Step::Adjust { timeout_ms: Some(timeout_ms), .. }) => self.expiry(*timeout_ms),
+            (None, _) => self.memo(step.memo()),
+        }
+        self.facts.extend(effects.iter().map(|effect| of_effect(step, effect)));
+        if matches!(step, Step::Draw { .. }) && effects.is_empty() && self.executed_ms.is_some() {
+            self.push("drawn", "nothing");
+        }
+    }
+
+    fn expiry(&mut self, timeout_ms: u64) {
+        match self.executed_ms {
+            Some(time_ms) => self.push("expires", utc(time_ms.saturating_add(timeout_ms))),
+            None => self.push("timeout", format!("{timeout_ms} ms")),
         }
     }
 
@@ -195,10 +216,7 @@ impl Rows {
     /// The fields that [`action`] leaves out.
     fn terms(&mut self, operation: &Operation) {
         if let Operation::Pending { timeout_ms, four_eyes, .. } = operation {
-            match self.executed_ms {
-                Some(time_ms) => self.push("expires", utc(time_ms.saturating_add(*timeout_ms))),
-                None => self.push("timeout", format!("{timeout_ms} ms")),
-            }
+            self.expiry(*timeout_ms);
             if *four_eyes {
                 self.push("approval", "a second person must capture the hold");
             }
@@ -226,7 +244,35 @@ fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fac
     match step {
         Step::Refund { request, .. } => fact("refunded", format!("{text} (part {part} of {request})")),
         Step::Void { .. } => fact("released", format!("{amount} that {from} had on hold for {to}")),
+        Step::Draw { .. } => fact("drawn", text),
+        Step::Adjust { .. } => fact("now held", text),
+        Step::PartialPost { .. } if *part == 0 => fact("captured", format!("{text} (the hold stays open)")),
+        Step::PartialPost { .. } => fact("captured", format!("{text} (nothing is left: the hold has ended)")),
         _ => fact("captured", text),
+    }
+}
+
+fn step_action(step: &Step) -> String {
+    match step {
+        Step::ForcedTransfer(Leg { from, to, amount, .. }) => format!("transfer {}", movement(*amount, from, to)),
+        Step::Hold { id, leg, .. } => format!("hold {} as {id}", movement(leg.amount, &leg.from, &leg.to)),
+        Step::PartialPost { hold, amount, .. } => {
+            format!("capture {amount} of hold {hold} as a partial capture, keeping the rest held")
+        }
+        Step::Adjust { hold, amount: Some(amount), .. } => format!("adjust hold {hold} to {amount}"),
+        Step::Adjust { hold, amount: None, .. } => format!("adjust the expiry of hold {hold}"),
+        Step::Refund { request, step, amount, .. } => {
+            let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
+            let step = step.map(|step| format!("step {step} of ")).unwrap_or_default();
+            format!("refund {amount} of {step}{request}")
+        }
+        Step::Draw { from, to, amount, .. } => {
+            let what = amount.map_or("sweep all that is available".to_owned(), |amount| format!("draw {amount}"));
+            format!("{what} to {to} from {}", Vec::from_iter(from.iter().map(Account::as_str)).join(", then "))
+        }
+        Step::Transfer(_) | Step::Post { .. } | Step::Void { .. } | Step::Open { .. } => {
+            step.operation().as_ref().map(action).unwrap_or_default()
+        }
     }
 }
 
@@ -261,7 +307,9 @@ fn action(operation: &Operation) -> String {
         Operation::Close { account } => format!("close account {account}"),
         Operation::Freeze { account } => format!("freeze account {account}"),
         Operation::Unfreeze { account } => format!("unfreeze account {account}"),
-        Operation::Annotate { account } => format!("change the metadata of account {account}"),
+        Operation::Annotate { account } => {
+            format!("change the metadata of account {account}; an empty value removes its key")
+        }
         Operation::ClosePeriod { through } => format!("close the books through {through}"),
         Operation::ReopenPeriod { from } => format!("reopen the books from {from}"),
         Operation::Attest(attestation) => match attestation.prefix.as_str() {

@@ -20,7 +20,8 @@ function row(name, value) {
   const [dt, dd] = ["dt", "dd"].map(tag => document.createElement(tag));
   dt.textContent = name;
   dd.textContent = visible(value);
-  if (name === "value date" && /LATER|EARLIER/.test(value)) dd.className = "notice";
+  const isForced = name.startsWith("step ") && /^(not executed: )?FORCED /.test(value);
+  if (isForced || (name === "value date" && /LATER|EARLIER/.test(value))) dd.className = "notice";
   return [dt, dd];
 }
 
@@ -40,7 +41,7 @@ async function check() {
     const proven = await receipt(textIn("receipt"), textIn("keys"), textIn("request"));
     const { request, height, index, time, signers } = proven, [[, state], ...facts] = factsOf(proven);
     const title = `${state[0].toUpperCase()}${state.slice(1)}. The receipt is valid.`;
-    say(request.outcome === "committed" ? "good" : "open", title, [
+    say(request.outcome === "committed" && state !== FORCED ? "good" : "open", title, [
       ...facts,
       ["local time", new Date(Number(time)).toLocaleString()],
       ["block", `${height}, request ${index}`],

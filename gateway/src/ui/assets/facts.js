@@ -14,7 +14,10 @@ const REASONS = {
   exceeds_original: "more than is left to refund",
   same_author: "a second person must approve",
   date_ahead: "the value date is too far ahead",
+  four_eyes_hold: "a hold that needs approval cannot be raised or extended",
+  exceeds_limit: "more than the request's limit",
 };
+const FORCED = "committed: FORCED, regardless of funds and freezes";
 /** The end of the year 9999. */
 const TIME_MAX = 253_402_300_799_999n;
 const INVISIBLE = /[\p{Cc}\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/gu;
@@ -60,7 +63,11 @@ const ACTIONS = {
   linked: () => "make these transfers, all or none",
   pending: of => `hold ${movement(of, of.from, of.to)}`,
   hold: of => `${ACTIONS.pending(of)} as ${of.id}`,
-  post: of => `capture ${of.amount ? money(of) : "all"} of hold ${of.pending ?? of.hold}`,
+  post: of => `capture ${of.amount ? money(of) : "all"} of hold ${of.pending ?? of.hold}`
+    + (of.final === false ? " as a partial capture, keeping the rest held" : ""),
+  adjust: of => of.amount ? `adjust hold ${of.hold} to ${money(of)}` : `adjust the expiry of hold ${of.hold}`,
+  draw: of => (of.amount ? `draw ${money(of)}` : "sweep all that is available")
+    + ` to ${of.to} from ${of.sources.join(", then ")}`,
   void: of => `void hold ${of.pending ?? of.hold}`,
   member: of => MEMBER_ACTIONS[of.change](of),
   overdraft: of => `set the overdraft limit of ${account(of)} to ${of.overdraft}`,
@@ -77,6 +84,7 @@ const ACTIONS = {
   transaction: () => "run these steps, all or none",
   freeze: of => `freeze account ${of.account}`,
   unfreeze: of => `unfreeze account ${of.account}`,
+  annotate: of => `change the metadata of account ${of.account}; an empty value removes its key`,
   close_period: of => `close the books through ${of.day}`,
   reopen_period: of => `reopen the books from ${of.day}`,
   attest: of => `sum the balances of all accounts${of.prefix && ` whose names start with "${of.prefix}"`}`,
@@ -84,7 +92,7 @@ const ACTIONS = {
 
 /** The rows of a request, leg or step, without its parts. `time` is given if it was executed then. */
 function actionRows(label, of, { prefix, time }) {
-  const rows = [[label, prefix + ACTIONS[of.verb ?? of.op ?? "transfer"](of)]];
+  const rows = [[label, prefix + (of.force ? "FORCED " : "") + ACTIONS[of.verb ?? of.op ?? "transfer"](of)]];
   if (of.timeout_ms) {
     const end = (time ?? 0n) + BigInt(of.timeout_ms);
     rows.push(time === undefined ? ["timeout", `${end} ms`] : ["expires", utcTime(end < U64 ? end : U64)]);
@@ -98,7 +106,21 @@ function effectRow(step, effect) {
   const text = movement(effect, effect.from, effect.to);
   if (step.op === "reverse") return ["refunded", `${text} (part ${effect.part} of ${step.request})`];
   if (step.op === "void") return ["released", `${money(effect)} that ${effect.from} had on hold for ${effect.to}`];
-  return ["captured", text];
+  if (step.final === false) {
+    return ["captured", `${text} (${effect.part ? "nothing is left: the hold has ended" : "the hold stays open"})`];
+  }
+  return [{ draw: "drawn", adjust: "now held" }[step.op] ?? "captured", text];
+}
+
+function stepRows(step, number, effects, how) {
+  const rows = effects.filter(effect => effect.step === number).map(effect => effectRow(step, effect));
+  if (step.op === "draw" && !rows.length && how.time !== undefined) rows.push(["drawn", "nothing"]);
+  return [...actionRows(`step ${number}`, step, how), ...rows];
+}
+
+function limitRow(amounts) {
+  const most = amounts.length ? `at most ${amounts.map(money).join(" and ")}` : "nothing";
+  return ["limit", `${most} may move where no amount is stated`];
 }
 
 function attestedRows({ as_of, totals }) {
@@ -118,10 +140,7 @@ function operationRows(of, how) {
     ...actionRows("action", of, how),
     ...refundedLegs?.reverse() ?? [],
     ...(of.transfers ?? []).flatMap((leg, number) => actionRows(`leg ${number}`, leg, how)),
-    ...(of.steps ?? []).flatMap((step, number) => [
-      ...actionRows(`step ${number}`, step, how),
-      ...(of.effects ?? []).filter(effect => effect.step === number).map(effect => effectRow(step, effect)),
-    ]),
+    ...(of.steps ?? []).flatMap((step, number) => stepRows(step, number, of.effects ?? [], how)),
     ...of.verb === "attest" ? attestedRows(of) : [],
     ...sortedKeys(of.metadata ?? {}).map(key => ["metadata", `${quoted(key)} = ${quoted(of.metadata[key])}`]),
   ];
@@ -132,8 +151,9 @@ function originalRows(id, of) {
   return rows.map(([label, text]) => ["original", `${id}, ${label}: ${text}`]);
 }
 
-function stateOf({ outcome, verb }) {
+function stateOf({ outcome, verb, steps }) {
   if (outcome !== "committed") return `refused: ${REASONS[outcome] ?? outcome.replaceAll("_", " ")}`;
+  if (steps?.some(step => step.force)) return FORCED;
   return verb === "pending" ? "committed: a hold, not yet a payment" : "committed";
 }
 
@@ -146,11 +166,12 @@ function valueDate(date, time) {
 /** What a reader might take as proven, and is not. */
 function notShown(request, kinds, originals) {
   const has = (...some) => some.some(kind => kinds.includes(kind)), isCommitted = request.outcome === "committed";
-  const where = `see the receipt that created hold ${request.pending}`;
+  const where = `see the receipts that created and changed hold ${request.pending}`;
+  const leavesHold = has("pending", "hold", "adjust") || request.steps?.some(step => step.final === false);
   return [
     request.pending && `${request.amount ? "the accounts" : "the amount and the accounts"}: ${where}`,
-    isCommitted && has("transfer", "credit", "debit", "linked", "post") && "whether it was refunded later",
-    isCommitted && has("pending", "hold") && "whether a hold was later captured, voided or expired",
+    isCommitted && has("transfer", "credit", "debit", "linked", "post", "draw") && "whether it was refunded later",
+    isCommitted && leavesHold && "whether a hold was later adjusted, captured, voided or expired",
     has("attest") && "accounts under other names, and whether reserves back these balances",
     has("attest") && "totals by value date: a payment counts from when it is recorded",
     !isCommitted && originals.length && "whether the original is in the ledger as quoted",
@@ -168,6 +189,7 @@ function factsOf({ request, time }) {
     ...cause ? [["refused at", cause]] : [],
     ...kinds.some(kind => DATED.includes(kind)) ? [["value date", valueDate(request.date, time)]] : [],
     ...operationRows(request, how),
+    ...request.limit ? [limitRow(request.limit)] : [],
     ...originals.flatMap(original => originalRows(original.id, original)),
     ["request id", request.id],
     ["author", request.by || "not recorded"],

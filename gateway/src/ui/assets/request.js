@@ -7,10 +7,10 @@ const OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account
   "unknown_member", "key_in_use", "votes_already", "change_under_way", "last_voter", "too_many_members",
   "nothing_to_sign", "reserved_key", "asset_mismatch", "unknown_asset", "asset_exists", "no_assets", "too_many_assets",
   "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author", "date_ahead",
-  "account_frozen", "period_closed", "period_not_past", "hold_id_taken"];
-const DATED = ["transfer", "credit", "debit", "linked", "post", "reverse"];
+  "account_frozen", "period_closed", "period_not_past", "hold_id_taken", "four_eyes_hold", "exceeds_limit"];
+const DATED = ["transfer", "credit", "debit", "linked", "post", "reverse", "draw"];
 const REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"];
-const STEPS_MAX = 128, NO_STEP = 255, HAS_METADATA = 0x80;
+const STEPS_MAX = 128, SOURCES_MAX = 8, NO_STEP = 255, HAS_METADATA = 0x80;
 
 /** An object whose members are taken one after the other. None may be left. */
 class Members {
@@ -42,6 +42,15 @@ class Members {
   }
   flag(key) {
     return [Number(this.take(key, "boolean"))];
+  }
+  /** Whether it has a flag that is written only with this value. */
+  marked(key, value) {
+    need(!this.has(key) || this.take(key, "boolean") === value, `"${key}" must be ${value} or absent`);
+    return this.has(key);
+  }
+  timeout() {
+    need(this.source.timeout_ms !== 0, "invalid timeout_ms: 0");
+    return this.integer("timeout_ms", 8, 31_622_400_000);
   }
   text(key, most) {
     const text = this.take(key);
@@ -112,7 +121,7 @@ class Members {
 const transfer = of => [of.name("from"), of.name("to"), of.amount(), of.memo()];
 const cash = of => [of.name("account"), of.amount(), of.memo()];
 const terms = of => [of.name("account"), of.terms()];
-const hold = of => [...transfer(of), of.integer("timeout_ms", 8, 31_622_400_000), of.flag("four_eyes")];
+const hold = of => [...transfer(of), of.timeout(), of.flag("four_eyes")];
 const stepNumber = of => of.integer("step", 1, STEPS_MAX - 1);
 const member = of => sized(1, of.matching(NODE, "member"));
 const CHANGES = {
@@ -124,18 +133,38 @@ const CHANGES = {
   refound: of => [of.integer("number", 2, 65_535), of.hash("identity")],
 };
 
-/** A step starts with the number of the verb that does the same. */
+/** The bytes of each step, its kind first. */
 const STEPS = {
-  transfer: of => [[2], ...transfer(of)],
+  open: of => [[1], ...terms(of)],
+  transfer: of => [[of.marked("force", true) ? 64 : 2], ...transfer(of)],
   hold: of => [[7], of.name("id"), ...hold(of)],
-  post: of => [[8], of.name("hold"), of.amountOrAll(), of.memo()],
+  post(of) {
+    const isPartial = of.marked("final", false);
+    return [[isPartial ? 67 : 8], of.name("hold"), isPartial ? of.amount() : of.amountOrAll(), of.memo()];
+  },
   void: of => [[9], of.name("hold")],
-  reverse: of => [[14], of.name("request"), of.has("step") ? stepNumber(of) : [NO_STEP], of.amountOrAll(), of.memo()],
+  reverse(of) {
+    const kind = of.marked("force", true) ? 65 : 14, part = of.has("step") ? stepNumber(of) : [NO_STEP];
+    return [[kind], of.name("request"), part, of.amountOrAll(), of.memo()];
+  },
+  draw(of) {
+    const sources = of.take("sources", "object"), count = Array.isArray(sources) ? sources.length : 0;
+    need(count >= 1 && count <= SOURCES_MAX, `a draw must have 1 to ${SOURCES_MAX} sources`);
+    const names = sources.map(source => new Members({ source }).name("source"));
+    need(new Set([...sources, of.source.to]).size === count + 1, "a draw names an account twice");
+    const emptied = of.has("amount") ? sources.slice(0, -1) : sources;
+    need(!emptied.some(source => /^world(:|$)/.test(source)), "a draw would empty a world account");
+    return [[66, count], ...names, of.name("to"), of.amountOrAll(), of.memo()];
+  },
+  adjust(of) {
+    need(of.has("amount") || of.has("timeout_ms"), "an adjust step has neither an amount nor a timeout");
+    return [[68], of.name("hold"), of.amountOrAll(), of.has("timeout_ms") ? of.timeout() : number(8, 0)];
+  },
 };
 
 function step(of) {
   const op = of.take("op");
-  need(Object.hasOwn(STEPS, op), `${shown(op)} is not a kind of step`);
+  positionIn(Object.keys(STEPS), op, "op");
   return STEPS[op](of);
 }
 
@@ -185,6 +214,7 @@ const VERBS = {
   close_period: of => [of.day("day")],
   reopen_period: of => [of.day("day")],
   attest: of => [of.take("prefix") ? of.name("prefix") : [0]],
+  annotate: of => [of.name("account")],
 };
 
 /** The sums of one asset in an attestation. They can exceed any amount. */
@@ -201,12 +231,14 @@ function total(of) {
   return [of.asset(positive.decimals), of.integer("accounts", 8, 2 ** 32 - 1), positive.bytes, negative.bytes];
 }
 
+const isByAsset = items => items.every((item, at) => !at || (items[at - 1].asset ?? "") < (item.asset ?? ""));
+
 /** What follows an attestation's prefix: its height and its totals. */
 function attested(of) {
   const totals = of.take("totals", "object");
   need(Array.isArray(totals) && totals.length <= 256, '"totals" must have at most 256 items');
-  const rows = totals.flatMap(each => allOf(new Members(each), total)), codes = totals.map(each => each.asset ?? "");
-  need(codes.every((code, at) => !at || codes[at - 1] < code), "the totals are not in order of asset code");
+  const rows = totals.flatMap(each => allOf(new Members(each), total));
+  need(isByAsset(totals), "the totals are not in order of asset code");
   return [of.integer("as_of", 8, Number.MAX_SAFE_INTEGER), number(2, totals.length), ...rows];
 }
 
@@ -224,6 +256,16 @@ function trailer(of) {
     of.list("effects", 2, 65_535, effect),
     ...of.has("failure") ? allOf(new Members(of.take("failure", "object")), failure) : [[NO_STEP]],
   ];
+}
+
+/** The amounts of a request's limit. Unlike other lists, an empty one is written. */
+function limit(of) {
+  need(["post", "transaction"].includes(of.source.verb), "this kind of request cannot have a limit");
+  const amounts = of.take("limit", "object");
+  need(Array.isArray(amounts) && amounts.length <= 255, '"limit" must have at most 255 items');
+  const bytes = amounts.map(each => allOf(new Members(each), it => it.amount()));
+  need(isByAsset(amounts), "the limit is not in order of asset code");
+  return [[amounts.length], ...bytes];
 }
 
 /** The keys of an object in the order of their UTF-8 bytes, which is not JavaScript's order of strings. */
@@ -282,6 +324,7 @@ function requestOf(text, header) {
   const outcome = positionIn(OUTCOMES, of.take("outcome"), "outcome"), [verb, ...rest] = operation(of);
   if (source.verb === "transaction") rest.push(...trailer(of));
   if (source.verb === "attest") rest.push(...attested(of));
+  if (of.has("limit")) rest.push(...limit(of));
   of.end();
   return { source, entry: joined([sized(4, joined([verb, id, by, ...rest])), [outcome]]) };
 }

@@ -3,8 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{
-    Account, Asset, Author, Day, Entry, Hash, Leg, MemberChange, MemberKey, MemberNumber, Metadata, Money, NodeName,
-    Operation, Original, Outcome, Request, RequestId, TRANSACTION_BYTES_MAX, Verb,
+    Account, AmountLimit, Asset, Author, Day, Entry, Hash, Leg, MemberChange, MemberKey, MemberNumber, Metadata, Money,
+    NodeName, Operation, Original, Outcome, Request, RequestId, TRANSACTION_BYTES_MAX, Verb,
 };
 use serde_json::{Map, Value};
 
@@ -203,7 +203,11 @@ impl<'v> Fields<'v> {
         };
         let request = Request::new(self.id("id")?, self.operation()?).map_err(malformed)?;
         let request = request.by(by).dated(self.date()?).map_err(malformed)?;
-        let request = request.with_metadata(self.metadata()?).map_err(malformed)?;
+        let mut request = request.with_metadata(self.metadata()?).map_err(malformed)?;
+        if self.object.contains_key("limit") {
+            let limit = AmountLimit::new(self.list("limit", Self::money)?).map_err(malformed)?;
+            request = request.with_limit(limit).map_err(malformed)?;
+        }
         let code = self.text("outcome")?;
         let outcomes = || (0..=u8::MAX).map_while(|byte| Outcome::from_byte(byte).ok());
         let outcome = outcomes().find(|outcome| outcome.code() == code);

@@ -39,7 +39,7 @@ fn step_json(step: &Step) -> Value {
     match step {
         Step::Transfer(_) | Step::ForcedTransfer(_) => {}
         Step::Draw { from, to, .. } => {
-            object["from"] = from.iter().map(Account::as_str).collect();
+            object["sources"] = from.iter().map(Account::as_str).collect();
             object["to"] = json!(to.as_str());
         }
         Step::PartialPost { hold, amount, memo } => {
@@ -105,27 +105,46 @@ impl Fields<'_> {
         u8::try_from(self.number(field)?).map_err(|_| self.invalid(field))
     }
 
+    /// The flags `force` and `final` count by their presence. Another value than the canonical one shows in the spelling.
     fn step(&self) -> Result<Step, ProofError> {
+        let has = |field| self.object.contains_key(field);
         Ok(match self.text("op")? {
+            "transfer" if has("force") => Step::ForcedTransfer(self.leg()?),
             "transfer" => Step::Transfer(self.leg()?),
             "hold" => {
                 let (timeout_ms, four_eyes) = (self.number("timeout_ms")?, self.flag("four_eyes")?);
                 Step::Hold { id: self.id("id")?, leg: self.leg()?, timeout_ms, four_eyes }
             }
+            "post" if has("final") => {
+                Step::PartialPost { hold: self.id("hold")?, amount: self.money()?, memo: self.memo()? }
+            }
             "post" => Step::Post { hold: self.id("hold")?, amount: self.money_or_all()?, memo: self.memo()? },
             "void" => Step::Void { hold: self.id("hold")? },
             "reverse" => {
-                let step = self.object.contains_key("step").then(|| self.byte("step")).transpose()?;
-                Step::Refund {
-                    request: self.id("request")?,
-                    step,
-                    amount: self.money_or_all()?,
-                    memo: self.memo()?,
-                    force: false,
-                }
+                let (request, step) = (self.id("request")?, has("step").then(|| self.byte("step")).transpose()?);
+                Step::Refund { request, step, amount: self.money_or_all()?, memo: self.memo()?, force: has("force") }
             }
-            _ => return Err(self.invalid("op")),
+            "draw" => {
+                let (from, to) = (self.sources().ok_or_else(|| self.invalid("sources"))?, self.account("to")?);
+                Step::Draw { from, to, amount: self.money_or_all()?, memo: self.memo()? }
+            }
+            "adjust" => {
+                let timeout_ms = has("timeout_ms").then(|| self.number("timeout_ms")).transpose()?;
+                Step::Adjust { hold: self.id("hold")?, amount: self.money_or_all()?, timeout_ms }
+            }
+            "open" => {
+                let (account, asset, overdraft) = self.terms()?;
+                Step::Open { account, asset, overdraft }
+            }
+            _ => {
+                let known = ["transfer", "hold", "post", "void", "reverse", "draw", "adjust", "open"];
+                return Err(self.unknown("op", known));
+            }
         })
+    }
+
+    fn sources(&self) -> Option<Vec<Account>> {
+        self.object.get("sources")?.as_array()?.iter().map(|name| Account::parse(name.as_str()?).ok()).collect()
     }
 
     fn quoted(&self) -> Result<Original, ProofError> {
