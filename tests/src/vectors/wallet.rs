@@ -1,5 +1,5 @@
-//! Vectors of draws, adjustable holds, forced and open steps, annotations and amount limits: a chain with their refusals
-//! and refunds, its receipts, and forgeries.
+//! Vectors of draws, adjustable holds, forced and open steps, annotations and amount limits: a chain with their
+//! refusals and refunds, its receipts, and forgeries.
 
 use anyhow::{Context, Result, ensure};
 use raftbank_ledger::{

@@ -105,7 +105,7 @@ impl Fields<'_> {
         u8::try_from(self.number(field)?).map_err(|_| self.invalid(field))
     }
 
-    /// The flags `force` and `final` count by their presence. Another value than the canonical one shows in the spelling.
+    /// The flags `force` and `final` count by their presence. The check of the spelling rejects a wrong value.
     fn step(&self) -> Result<Step, ProofError> {
         let has = |field| self.object.contains_key(field);
         Ok(match self.text("op")? {
