@@ -7,18 +7,27 @@ mod blame;
 mod blinding;
 mod chain;
 mod controls;
+mod draws;
+mod force;
 mod format;
+mod generator;
 mod history;
+mod hold_changes;
 mod holds;
 mod hostile;
 mod levels;
+mod limits;
 mod members;
 mod model;
 mod money;
+mod onboarding;
+mod properties;
 mod resolving;
 mod rules;
 mod transaction_format;
 mod transactions;
+mod wallet;
+mod wallet_format;
 
 use std::collections::BTreeMap;
 

@@ -239,11 +239,11 @@ fn canonical_bytes_of_linked_transfers_and_holds() {
         assert_eq!(hex(&request("x", operation).encode()), bytes);
     }
     let bytes: Vec<u8> = Refusal::all().map(|refusal| Outcome::Refused(refusal).byte()).collect();
-    assert_eq!(bytes, (1..=33).collect::<Vec<u8>>());
+    assert_eq!(bytes, (1..=35).collect::<Vec<u8>>());
     for refusal in Refusal::all().map(Outcome::Refused) {
         assert_eq!(Outcome::from_byte(refusal.byte()), Ok(refusal));
     }
-    assert!(Outcome::from_byte(34).is_err());
+    assert!(Outcome::from_byte(36).is_err());
     let key = pending_key(&RequestId::parse("p").unwrap());
     assert_eq!(key, Hash::of(&[b"raftbank/pending/1\n", b"p"]));
 }
@@ -254,8 +254,15 @@ fn out_of_range_requests_are_rejected() {
     let linked = |count: usize| Operation::Linked { legs: vec![leg("a", "b", 1); count] };
     for (count, is_valid) in [(0, false), (1, false), (2, true), (128, true), (129, false)] {
         assert_eq!(Request::new(id(), linked(count)).is_ok(), is_valid, "{count} legs");
-        let raw =
-            Request { metadata: Default::default(), id: id(), by: None, date: None, operation: linked(count) }.encode();
+        let raw = Request {
+            metadata: Default::default(),
+            id: id(),
+            by: None,
+            date: None,
+            operation: linked(count),
+            limit: None,
+        }
+        .encode();
         assert_eq!(Request::decode(&raw).is_ok(), is_valid, "{count} legs as bytes");
     }
     for (timeout_ms, is_valid) in [(0, false), (1, true), (TIMEOUT_MS_MAX, true), (TIMEOUT_MS_MAX + 1, false)] {
@@ -265,6 +272,7 @@ fn out_of_range_requests_are_rejected() {
             by: None,
             date: None,
             operation: pending("a", "b", 1, timeout_ms),
+            limit: None,
         }
         .encode();
         assert_eq!(Request::decode(&raw).is_ok(), is_valid, "{timeout_ms} ms");
@@ -291,6 +299,7 @@ fn hold_encoding_matches_the_format() {
         to: account("b"),
         amount: amount(9),
         posted: 7,
+        partial: 0,
         ended_by: Some(RequestId::parse("q").unwrap()),
         not_by: Some(Author::parse("al").unwrap()),
     };
@@ -395,6 +404,7 @@ impl Model {
             | Operation::Unfreeze { .. }
             | Operation::ClosePeriod { .. }
             | Operation::Attest(_)
+            | Operation::Annotate { .. }
             | Operation::ReopenPeriod { .. } => unreachable!("none is made here"),
             Operation::Linked { legs } => {
                 let before = self.balances.clone();

@@ -121,7 +121,7 @@ fn any_request() -> impl Strategy<Value = Request> {
 }
 
 fn any_block() -> impl Strategy<Value = Block> {
-    let entry = (any_request(), 0_u8..34)
+    let entry = (any_request(), 0_u8..36)
         .prop_map(|(request, outcome)| Entry { request, outcome: Outcome::from_byte(outcome).unwrap() });
     let hashes = any::<[[u8; 32]; 4]>().prop_map(|hashes| hashes.map(Hash));
     (vec(entry, 0..3), any::<[u64; 4]>(), hashes, "[a-zA-Z0-9._-]{1,32}", any::<u8>()).prop_map(
@@ -155,7 +155,7 @@ fn any_block() -> impl Strategy<Value = Block> {
 /// A valid verb and id, followed by noise.
 fn nearly_a_request() -> impl Strategy<Value = Vec<u8>> {
     (
-        prop_oneof![0_u8..21, 0x80_u8..0x95],
+        prop_oneof![0_u8..23, 0x80_u8..0x97],
         vec(prop_oneof![2 => Just(0_u8), 1 => 0_u8..4, 2 => any::<u8>(), 2 => Just(b'a')], 0..60),
     )
         .prop_map(|(verb, rest)| [&[verb, 1, b'x', 0, 0, 0, 0, 0], &rest[..]].concat())

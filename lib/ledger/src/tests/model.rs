@@ -1,58 +1,83 @@
-//! Random transactions, refunds and controls, checked against an independent model and against every other way to reach
-//! a state: on top of an uncommitted block, after evictions, by replay and from a snapshot.
+//! An independent model of the rules of money, in one asset. [`super::properties`] compares the ledger with it.
 
 use std::collections::BTreeSet;
 
-use super::archive::{fetch, restored};
-use super::transactions::{NOW_MS, finalized, hold, id, post_step, refund, transaction};
+use super::transactions::NOW_MS;
 use super::*;
 
-const NAMES: [&str; 3] = ["alice", "bob", "world"];
-
 type Refused = &'static str;
-/// The id of a payment or hold, and the number of a step or leg.
-type Key = (RequestId, u8);
+/// The id of a payment or hold, the number of a step or leg, and the position of a draw's source.
+type Key = (RequestId, u8, usize);
+/// Payer, payee and amount.
+pub(super) type Move = (Account, Account, u64);
 
 #[derive(Clone)]
-struct Hold {
-    leg: Leg,
-    expires_ms: u64,
-    ended: Option<Refused>,
+pub(super) struct Hold {
+    from: Account,
+    to: Account,
+    /// The author of a four-eyes hold.
+    maker: Option<Author>,
+    pub amount: u64,
+    pub captured: u64,
+    pub expires_ms: u64,
+    pub ended: Option<Refused>,
+}
+
+/// Something that a payment moved, or a hold that it placed.
+#[derive(Clone)]
+struct Part {
+    step: u8,
+    /// The remainders that its refunds come out of. A capture has its own and its hold's.
+    keys: Vec<Key>,
+    /// Whether a refund of the whole payment includes it.
+    is_in_whole: bool,
 }
 
 /// Counts down the refundable remainder, where the ledger counts up. A refused request is undone by dropping a copy.
 #[derive(Clone, Default)]
-struct Model {
-    time_ms: u64,
-    balances: BTreeMap<Account, i128>,
-    holds: BTreeMap<RequestId, Hold>,
+pub(super) struct Model {
+    pub time_ms: u64,
+    /// Balance and overdraft limit.
+    pub accounts: BTreeMap<Account, (i128, u64)>,
+    pub frozen: BTreeSet<Account>,
+    pub holds: BTreeMap<RequestId, Hold>,
+    /// The money that the current block has moved, in order.
+    pub moves: Vec<Move>,
     /// Payer, payee and the refundable remainder.
-    left: BTreeMap<Key, (Account, Account, u64)>,
-    /// For each committed payment: its steps or legs, and whether a refund of the whole includes them.
-    parts: BTreeMap<RequestId, Vec<(u8, Key, bool)>>,
+    left: BTreeMap<Key, Move>,
+    parts: BTreeMap<RequestId, Vec<Part>>,
     ids: BTreeSet<RequestId>,
-    frozen: BTreeSet<Account>,
-    closed: BTreeSet<Day>,
+    closed_accounts: BTreeSet<Account>,
+    closed_days: BTreeSet<Day>,
 }
 
 fn ensure(holds: bool, refusal: Refused) -> Result<(), Refused> {
     if holds { Ok(()) } else { Err(refusal) }
 }
 
+pub(super) fn units(money: Money) -> u64 {
+    money.amount.get()
+}
+
 /// The days that requests name. The last one is today.
-fn days() -> impl Iterator<Item = Day> {
+pub(super) fn days() -> impl Iterator<Item = Day> {
     (0..=4).map(|day| Day::of(NOW_MS - (4 - day) * 86_400_000))
 }
 
 impl Model {
-    fn begin(&mut self, time_ms: u64) {
-        self.time_ms = time_ms;
+    pub fn of(state: &State) -> Self {
+        let accounts = state.accounts().map(|(name, state)| (name.clone(), (state.balance, state.overdraft())));
+        Self { accounts: accounts.collect(), ..Self::default() }
+    }
+
+    pub fn begin(&mut self, time_ms: u64) {
+        (self.time_ms, self.moves) = (time_ms, Vec::new());
         for hold in self.holds.values_mut().filter(|hold| hold.expires_ms <= time_ms) {
             hold.ended.get_or_insert("pending_expired");
         }
     }
 
-    fn execute(&mut self, request: &Request) -> &'static str {
+    pub fn execute(&mut self, request: &Request) -> &'static str {
         if !self.ids.insert(request.id.clone()) {
             return "id_reused";
         }
@@ -60,21 +85,31 @@ impl Model {
         copy.apply(request).map(|()| *self = copy).err().unwrap_or("committed")
     }
 
-    fn apply(&mut self, Request { id, date, operation, .. }: &Request) -> Result<(), Refused> {
-        ensure(date.is_none_or(|date| !self.closed.contains(&date)), "period_closed")?;
+    pub fn held(&self, account: &Account) -> i128 {
+        let open = self.holds.values().filter(|hold| hold.ended.is_none() && hold.from == *account);
+        open.map(|hold| i128::from(hold.amount)).sum()
+    }
+
+    fn apply(&mut self, request @ Request { id, date, operation, limit, .. }: &Request) -> Result<(), Refused> {
+        ensure(date.is_none_or(|date| !self.closed_days.contains(&date)), "period_closed")?;
+        let mut allowance = limit.as_ref().map_or(u64::MAX, |limit| limit.amounts().first().copied().map_or(0, units));
         let steps = match operation.clone() {
             Operation::Transfer { from, to, amount, memo } => vec![Step::Transfer(Leg { from, to, amount, memo })],
             Operation::Linked { legs } => legs.into_iter().map(Step::Transfer).collect(),
-            Operation::Pending { from, to, amount, timeout_ms, memo, .. } => {
+            Operation::Open { account, asset, overdraft } => vec![Step::Open { account, asset, overdraft }],
+            Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
                 self.ids.remove(id);
-                vec![Step::Hold { id: id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes: false }]
+                vec![Step::Hold { id: id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes }]
             }
-            Operation::Post { pending, amount, memo } => vec![Step::Post { hold: pending, amount, memo }],
+            Operation::Post { pending, amount, memo } => {
+                ensure(self.open_hold(&pending)?.amount <= allowance || amount.is_some(), "exceeds_limit")?;
+                vec![Step::Post { hold: pending, amount, memo }]
+            }
             Operation::Void { pending } => vec![Step::Void { hold: pending }],
             Operation::Reverse { original, amount, memo } => {
                 let parts = self.parts.get(&original.id).ok_or("unknown_request")?;
                 if let Operation::Linked { legs } = &original.operation {
-                    let is_whole = |((_, key, _), leg): (&(u8, Key, bool), &Leg)| self.left[key].2 == units(leg.amount);
+                    let is_whole = |(part, leg): (&Part, &Leg)| self.remainder(part) == units(leg.amount);
                     ensure(parts.iter().zip(legs).all(is_whole), "exceeds_original")?;
                 }
                 vec![Step::Refund { request: original.id, step: None, amount, memo, force: false }]
@@ -84,270 +119,210 @@ impl Model {
         };
         let mut parts = Vec::new();
         for (number, step) in (0..).zip(steps) {
-            let moves_money = step.moves_money();
-            parts.extend(self.step((id.clone(), number), step)?.map(|key| (number, key, moves_money)));
+            let is_unstated = matches!(
+                step,
+                Step::Post { amount: None, .. } | Step::Refund { amount: None, .. } | Step::Draw { amount: None, .. }
+            );
+            let (before, is_in_whole) = (self.moves.len(), !matches!(step, Step::Hold { .. }));
+            let paid = self.step(request, number, step)?;
+            parts.extend(paid.into_iter().map(|keys| Part { step: number, keys, is_in_whole }));
+            if is_unstated {
+                let moved = self.moves[before..].iter().map(|(.., units)| units).sum();
+                allowance = allowance.checked_sub(moved).ok_or("exceeds_limit")?;
+            }
         }
-        // A hold that is left open belongs to the whole.
-        for (_, (hold, _), is_in_whole) in &mut parts {
-            *is_in_whole = *is_in_whole || self.holds[&*hold].ended.is_none();
+        // A hold that is left untouched belongs to the whole, with whatever is captured of it later.
+        for part in parts.iter_mut().filter(|part| !part.is_in_whole) {
+            let hold = &self.holds[&part.keys[0].0];
+            part.is_in_whole = hold.ended.is_none() && hold.captured == 0;
         }
         self.parts.entry(id.clone()).or_insert(parts);
         Ok(())
     }
 
     fn control(&mut self, operation: &Operation) -> Result<(), Refused> {
+        if let Some(account) = operation.managed_account() {
+            ensure(self.accounts.contains_key(account) && !account.is_world(), "unknown_account")?;
+            let is_annotation = matches!(operation, Operation::Annotate { .. });
+            ensure(is_annotation || !self.closed_accounts.contains(account), "account_closed")?;
+        }
         match operation {
-            Operation::Freeze { account } | Operation::Unfreeze { account } if account.is_world() => {
-                return Err("unknown_account");
-            }
+            Operation::Annotate { .. } => {}
             Operation::Freeze { account } => _ = self.frozen.insert(account.clone()),
             Operation::Unfreeze { account } => _ = self.frozen.remove(account),
+            Operation::Overdraft { account, overdraft, .. } => self.accounts.get_mut(account).unwrap().1 = *overdraft,
+            Operation::Close { account } => {
+                ensure((self.accounts[account].0, self.held(account)) == (0, 0), "not_empty")?;
+                self.closed_accounts.insert(account.clone());
+            }
             Operation::ClosePeriod { through: day } | Operation::ReopenPeriod { from: day }
                 if Some(*day) == days().last() =>
             {
                 return Err("period_not_past");
             }
-            Operation::ClosePeriod { through } => self.closed.extend(days().filter(|day| day <= through)),
-            Operation::ReopenPeriod { from } => self.closed.retain(|day| day < from),
+            Operation::ClosePeriod { through } => self.closed_days.extend(days().filter(|day| day <= through)),
+            Operation::ReopenPeriod { from } => self.closed_days.retain(|day| day < from),
+            // The level record.
+            Operation::Put { .. } => {}
             other => unreachable!("{other:?}"),
         }
         Ok(())
     }
 
-    /// Returns the key under which the step can be refunded.
-    fn step(&mut self, key: Key, step: Step) -> Result<Option<Key>, Refused> {
+    /// Returns the [`Part::keys`] of each part that the step adds to its payment.
+    fn step(&mut self, request: &Request, number: u8, step: Step) -> Result<Vec<Vec<Key>>, Refused> {
+        let (key, is_forced) = ((request.id.clone(), number, 0), matches!(step, Step::ForcedTransfer(_)));
         match step {
-            Step::Transfer(Leg { from, to, amount, .. }) => {
-                self.check(&from, &to, units(amount))?;
-                self.book(&from, &to, units(amount));
-                self.left.insert(key.clone(), (from, to, units(amount)));
-                Ok(Some(key))
+            Step::Transfer(Leg { from, to, amount, .. }) | Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
+                self.pay(&from, &to, units(amount), is_forced)?;
+                return Ok(vec![vec![self.refundable(key)]]);
             }
-            Step::Hold { id, leg, timeout_ms, .. } => {
+            Step::Draw { from, to, amount, .. } => return self.draw(key, &from, &to, amount.map(units)),
+            Step::Hold { id, leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes } => {
                 ensure(self.ids.insert(id.clone()), "hold_id_taken")?;
-                self.check(&leg.from, &leg.to, units(leg.amount))?;
-                let key = (id.clone(), 0);
-                self.left.insert(key.clone(), (leg.from.clone(), leg.to.clone(), 0));
-                self.parts.insert(id.clone(), vec![(0, key.clone(), true)]);
-                self.holds.insert(id, Hold { leg, expires_ms: self.time_ms + timeout_ms, ended: None });
-                Ok(Some(key))
+                self.check(&from, &to, units(amount))?;
+                let key = (id.clone(), 0, 0);
+                self.left.insert(key.clone(), (from.clone(), to.clone(), 0));
+                self.parts.insert(id.clone(), vec![Part { step: 0, keys: vec![key.clone()], is_in_whole: true }]);
+                let (maker, expires_ms) = (request.by.clone().filter(|_| four_eyes), self.time_ms + timeout_ms);
+                let hold = Hold { from, to, maker, amount: units(amount), captured: 0, expires_ms, ended: None };
+                self.holds.insert(id, hold);
+                return Ok(vec![vec![key]]);
             }
-            Step::Post { hold, amount, .. } => {
-                let Leg { from, to, amount: all, .. } = self.end(&hold, "already_posted")?;
-                let posted = units(amount.unwrap_or(all));
-                ensure(posted <= units(all), "exceeds_pending")?;
-                ensure(!self.frozen.contains(&from), "account_frozen")?;
-                self.book(&from, &to, posted);
-                self.left.insert((hold.clone(), 0), (from, to, posted));
-                Ok(Some((hold, 0)))
-            }
-            Step::Void { hold } => self.end(&hold, "already_voided").map(|_| None),
-            Step::Refund { request, step, amount, .. } => self.refund(&request, step, amount).map(|()| None),
-        }
-    }
-
-    fn refund(&mut self, id: &RequestId, step: Option<u8>, amount: Option<Money>) -> Result<(), Refused> {
-        let mut total = 0;
-        for (number, key, is_in_whole) in self.parts.get(id).ok_or("unknown_request")?.clone().into_iter().rev() {
-            let (from, to, left) = self.left[&key].clone();
-            let back = amount.map_or(left, units);
-            if back > 0 && step.map_or(is_in_whole, |step| step == number) {
-                ensure(back <= left, "exceeds_original")?;
-                self.check(&to, &from, back)?;
-                self.book(&to, &from, back);
-                self.left.insert(key, (from, to, left - back));
-                total += back;
+            Step::Post { hold, amount, .. } => return self.capture(request, key, hold, amount, true),
+            Step::PartialPost { hold, amount, .. } => return self.capture(request, key, hold, Some(amount), false),
+            Step::Adjust { hold, amount, timeout_ms } => self.adjust(hold, amount, timeout_ms)?,
+            Step::Void { hold } => self.open_hold(&hold)?.ended = Some("already_voided"),
+            Step::Refund { request, step, amount, force, .. } => self.refund(&request, step, amount, force)?,
+            Step::Open { account, overdraft, .. } => {
+                let is_free = self.closed_accounts.remove(&account) || !self.accounts.contains_key(&account);
+                ensure(is_free, "account_exists")?;
+                self.accounts.insert(account, (0, overdraft));
             }
         }
-        ensure(total > 0, "exceeds_original")
+        Ok(Vec::new())
     }
 
-    fn end(&mut self, id: &RequestId, how: Refused) -> Result<Leg, Refused> {
+    fn draw(
+        &mut self,
+        (id, step, _): Key,
+        sources: &[Account],
+        to: &Account,
+        mut missing: Option<u64>,
+    ) -> Result<Vec<Vec<Key>>, Refused> {
+        let mut parts = Vec::new();
+        for (position, from) in sources.iter().enumerate() {
+            self.check_parties(from, to)?;
+            let available = (self.accounts[from].0 - self.held(from)).max(0) as u64;
+            let share = match missing {
+                Some(missing) if sources.last() == Some(from) => missing,
+                Some(missing) => missing.min(available),
+                None => available,
+            };
+            if share > 0 {
+                self.pay(from, to, share, false)?;
+                parts.push(vec![self.refundable((id.clone(), step, position))]);
+                missing = missing.map(|missing| missing - share);
+            }
+        }
+        Ok(parts)
+    }
+
+    fn capture(
+        &mut self,
+        request: &Request,
+        key: Key,
+        id: RequestId,
+        amount: Option<Money>,
+        is_final: bool,
+    ) -> Result<Vec<Vec<Key>>, Refused> {
+        let mut hold = self.open_hold(&id)?.clone();
+        let captured = amount.map_or(hold.amount, units);
+        ensure(hold.maker.is_none() || hold.maker != request.by, "same_author")?;
+        ensure(captured <= hold.amount, "exceeds_pending")?;
+        self.check_parties(&hold.from, &hold.to)?;
+        ensure(!self.frozen.contains(&hold.from), "account_frozen")?;
+        // The funds are reserved, even if the payer has fallen into debt since.
+        self.pay(&hold.from, &hold.to, captured, true)?;
+        hold.captured += captured;
+        if is_final || captured == hold.amount {
+            hold.ended = Some("already_posted");
+        } else {
+            hold.amount -= captured;
+        }
+        self.holds.insert(id.clone(), hold);
+        self.left.get_mut(&(id.clone(), 0, 0)).unwrap().2 += captured;
+        Ok(vec![vec![self.refundable(key), (id, 0, 0)]])
+    }
+
+    fn adjust(&mut self, id: RequestId, amount: Option<Money>, timeout_ms: Option<u64>) -> Result<(), Refused> {
+        let old = self.open_hold(&id)?.clone();
+        let amount = amount.map_or(old.amount, units);
+        let expires_ms = timeout_ms.map_or(old.expires_ms, |timeout_ms| self.time_ms + timeout_ms);
+        if amount > old.amount || expires_ms > old.expires_ms {
+            ensure(old.maker.is_none(), "four_eyes_hold")?;
+            ensure(!self.frozen.contains(&old.from), "account_frozen")?;
+        }
+        if amount > old.amount {
+            self.check(&old.from, &old.to, amount - old.amount)?;
+        }
+        self.holds.insert(id, Hold { amount, expires_ms, ..old });
+        Ok(())
+    }
+
+    fn refund(&mut self, id: &RequestId, step: Option<u8>, amount: Option<Money>, force: bool) -> Result<(), Refused> {
+        let mut parts = self.parts.get(id).ok_or("unknown_request")?.clone();
+        parts.retain(|part| step.map_or(part.is_in_whole, |step| step == part.step));
+        let most: u64 = parts.iter().map(|part| self.remainder(part)).sum();
+        let mut owed = amount.map_or(most, units);
+        ensure((1..=most).contains(&owed), "exceeds_original")?;
+        for part in parts.iter().rev() {
+            let ((from, to, _), back) = (self.left[&part.keys[0]].clone(), self.remainder(part).min(owed));
+            if back > 0 {
+                self.pay(&to, &from, back, force)?;
+                part.keys.iter().for_each(|key| self.left.get_mut(key).unwrap().2 -= back);
+                owed -= back;
+            }
+        }
+        Ok(())
+    }
+
+    fn remainder(&self, part: &Part) -> u64 {
+        part.keys.iter().map(|key| self.left[key].2).min().unwrap()
+    }
+
+    /// Makes the last move refundable under this key.
+    fn refundable(&mut self, key: Key) -> Key {
+        self.left.insert(key.clone(), self.moves.last().unwrap().clone());
+        key
+    }
+
+    fn open_hold(&mut self, id: &RequestId) -> Result<&mut Hold, Refused> {
         let hold = self.holds.get_mut(id).ok_or("unknown_pending")?;
-        hold.ended.replace(how).map_or(Ok(hold.leg.clone()), Err)
+        hold.ended.map_or(Ok(hold), Err)
+    }
+
+    fn check_parties(&self, from: &Account, to: &Account) -> Result<(), Refused> {
+        ensure(from != to, "same_account")?;
+        ensure(self.accounts.contains_key(from) && self.accounts.contains_key(to), "unknown_account")?;
+        ensure(!self.closed_accounts.contains(from) && !self.closed_accounts.contains(to), "account_closed")
     }
 
     fn check(&self, from: &Account, to: &Account, units: u64) -> Result<(), Refused> {
-        ensure(from != to, "same_account")?;
+        self.check_parties(from, to)?;
         ensure(!self.frozen.contains(from), "account_frozen")?;
-        ensure(from.is_world() || self.balances[from] - self.held(from) >= units.into(), "insufficient_funds")
+        let (balance, overdraft) = self.accounts[from];
+        ensure(
+            from.is_world() || balance + i128::from(overdraft) - self.held(from) >= units.into(),
+            "insufficient_funds",
+        )
     }
 
-    fn book(&mut self, from: &Account, to: &Account, units: u64) {
-        *self.balances.get_mut(from).unwrap() -= i128::from(units);
-        *self.balances.get_mut(to).unwrap() += i128::from(units);
-    }
-
-    fn held(&self, account: &Account) -> i128 {
-        let open = self.holds.values().filter(|hold| hold.ended.is_none() && hold.leg.from == *account);
-        open.map(|hold| i128::from(units(hold.leg.amount))).sum()
-    }
-}
-
-fn units(money: Money) -> u64 {
-    money.amount.get()
-}
-
-/// Generates requests that refer to recent ones, so that holds and payments are hit in several ways.
-struct Generator {
-    seed: u64,
-    sent: Vec<Request>,
-    holds: Vec<String>,
-}
-
-impl Generator {
-    fn below(&mut self, bound: usize) -> usize {
-        self.seed = self.seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.seed >> 33) as usize % bound
-    }
-
-    fn units(&mut self, most: usize) -> u64 {
-        1 + self.below(most) as u64
-    }
-
-    /// Returns 0, which means the full amount, or a small amount.
-    fn part(&mut self) -> u64 {
-        self.below(2) as u64 * self.units(8)
-    }
-
-    fn leg(&mut self) -> Leg {
-        let from = self.below(3);
-        leg(NAMES[from], NAMES[(from + 1 + self.below(2)) % 3], self.units(25))
-    }
-
-    fn recent_hold(&mut self) -> String {
-        let back = self.below(4);
-        self.holds.iter().rev().nth(back).cloned().unwrap_or("none".into())
-    }
-
-    fn recent(&mut self) -> Option<Request> {
-        let back = self.below(8);
-        self.sent.iter().rev().nth(back).cloned()
-    }
-
-    fn step(&mut self, own: &str, originals: &mut Vec<Request>) -> Step {
-        match self.below(12) {
-            0..2 => {
-                let name = if self.below(8) == 0 { self.recent_hold() } else { format!("{own}.{}", self.holds.len()) };
-                self.holds.push(name.clone());
-                hold(&name, self.leg(), self.units(200))
-            }
-            2..4 => post_step(&self.recent_hold(), self.part()),
-            4 => Step::Void { hold: id(&self.recent_hold()) },
-            5 => refund(&self.recent_hold(), None, self.part()),
-            6..10 => {
-                let Some(old) = self.recent() else { return Step::Transfer(self.leg()) };
-                let step = self.below(5).checked_sub(2).map(|step| step as u8);
-                let step = refund(old.id.as_str(), step, self.part());
-                originals.push(old);
-                step
-            }
-            _ => Step::Transfer(self.leg()),
-        }
-    }
-
-    fn operation(&mut self, own: &str) -> Option<Operation> {
-        let (Leg { from, to, amount, memo }, day) = (self.leg(), days().nth(self.below(5))?);
-        Some(match self.below(40) {
-            0 => Operation::Freeze { account: from },
-            1..5 => Operation::Unfreeze { account: from },
-            5 => Operation::ClosePeriod { through: day },
-            6 => Operation::ReopenPeriod { from: day },
-            7..9 => Operation::Transfer { from, to, amount, memo },
-            9..12 => Operation::Linked { legs: vec![self.leg(), self.leg()] },
-            12..14 => {
-                self.holds.push(own.into());
-                pending(from.as_str(), to.as_str(), units(amount), self.units(200))
-            }
-            14..16 => post(&self.recent_hold(), self.part()),
-            16..22 => {
-                let original = Box::new(Original::of(&self.recent()?));
-                let amount = (!original.has_parts()).then(|| super::amount(self.units(8)));
-                Operation::Reverse { original, amount, memo }
-            }
-            _ => {
-                let mut originals = Vec::new();
-                let steps = (0..self.units(3)).map(|_| self.step(own, &mut originals)).collect();
-                transaction(steps, &Vec::from_iter(&originals))
-            }
-        })
-    }
-
-    /// Draws again until the request is well-formed.
-    fn request(&mut self) -> Request {
-        let own = format!("r{}", self.sent.len());
-        loop {
-            let holds = self.holds.len();
-            let (date, pairs) = (days().nth(self.below(20)), self.below(2));
-            let metadata = Metadata::new((0..pairs).map(|_| ("order", own.clone()))).unwrap();
-            let made = self.operation(&own).map(|operation| Request::new(id(&own), operation)?.dated(date));
-            if let Some(Ok(request)) = made {
-                self.sent.push(request.with_metadata(metadata).unwrap());
-                return self.sent[self.sent.len() - 1].clone();
-            }
-            self.holds.truncate(holds);
-        }
-    }
-}
-
-/// Returns each request's verb and outcome.
-fn run(seed: u64) -> Vec<(&'static str, &'static str)> {
-    let (mut leader, first) = finalized();
-    let balances = NAMES.map(|name| (account(name), leader.balance(&account(name)).unwrap())).into();
-    let mut model = Model { balances, ..Model::default() };
-    let mut generator = Generator { seed, sent: Vec::new(), holds: Vec::new() };
-    let (mut follower, mut archive) = (leader.clone(), leader.clone());
-    let (mut blocks, mut seen, mut uncommitted) = (vec![first], Vec::new(), None::<(Header, Executed)>);
-    for round in 0..30 {
-        let batch = Vec::from_iter((0..generator.units(5)).map(|_| generator.request()));
-        model.begin(NOW_MS + 10 * round);
-        let expected = Vec::from_iter(batch.iter().map(|request| model.execute(request)));
-        let (block, decisions) = push_at(&mut leader, model.time_ms, batch.clone());
-        assert_eq!(outcomes(&decisions), expected, "seed {seed}: {batch:#?}");
-        for (account, balance) in &model.balances {
-            let found = (leader.balance(account), leader.pendings().held(account), leader.is_frozen(account));
-            assert_eq!(found, (Some(*balance), model.held(account), model.frozen.contains(account)), "seed {seed}");
-        }
-        seen.extend(batch.iter().map(Request::verb).zip(expected));
-
-        // The follower checks each block before it commits the previous one, and evicts now and then.
-        let block = follower.read_block(&block.encode()).unwrap();
-        let fetched = fetch(&archive, follower.lookup(batch.iter()));
-        let under = Vec::from_iter(uncommitted.iter().map(|(header, executed)| (header, executed)));
-        let executed = follower.check_with(&fetched, &under, &block).unwrap();
-        if let Some((header, executed)) = uncommitted.replace((block.header.clone(), executed)) {
-            follower.commit(executed, &header).unwrap();
-        }
-        blocks.push(block);
-        if generator.below(3) == 0 {
-            archive = replayed(&blocks[..blocks.len() - 1]).unwrap();
-            follower.evict(archive.tip().height);
-        }
-    }
-    assert_same(&replayed(&blocks).unwrap(), &leader);
-    assert_movements_add_up(&blocks, &leader);
-    let restored = restored(&blocks, blocks.len() / 2);
-    assert_eq!((restored.tip(), restored.closed_through()), (leader.tip(), leader.closed_through()), "seed {seed}");
-    seen
-}
-
-/// Statements are built from the entries alone, so the recorded effects must explain every balance.
-fn assert_movements_add_up(blocks: &[Block], state: &State) {
-    let mut balances = BTreeMap::from(NAMES.map(|name| (account(name), fresh().balance(&account(name)).unwrap())));
-    for entry in blocks.iter().flat_map(|block| &block.entries).filter(|entry| entry.outcome == Outcome::Committed) {
-        let hold = entry.request.operation.ended_hold().and_then(|id| state.pendings().get(id));
-        postings(&entry.request.operation, hold, |account, change| *balances.get_mut(account).unwrap() += change);
-    }
-    assert!(balances.iter().all(|(account, balance)| state.balance(account) == Some(*balance)), "{balances:?}");
-}
-
-#[test]
-fn ledger_agrees_with_the_model_however_its_state_is_reached() {
-    let seen = BTreeSet::from_iter((0..raftbank_codec::hostile::cases(120)).flat_map(|seed| run(seed.into())));
-    let transactions = "committed insufficient_funds exceeds_original unknown_request unknown_pending already_posted \
-                        already_voided pending_expired exceeds_pending account_frozen period_closed hold_id_taken";
-    let others = [("reverse", "committed"), ("reverse", "exceeds_original"), ("post", "account_frozen")];
-    for case in transactions.split(' ').map(|outcome| ("transaction", outcome)).chain(others) {
-        assert!(seen.contains(&case), "never seen: {case:?}");
+    fn pay(&mut self, from: &Account, to: &Account, units: u64, force: bool) -> Result<(), Refused> {
+        if force { self.check_parties(from, to) } else { self.check(from, to, units) }?;
+        self.accounts.get_mut(from).unwrap().0 -= i128::from(units);
+        self.accounts.get_mut(to).unwrap().0 += i128::from(units);
+        self.moves.push((from.clone(), to.clone(), units));
+        Ok(())
     }
 }
