@@ -1,6 +1,7 @@
 """The daily work of support and accounting, on the data of a marketplace."""
 
 import market
+import wallet
 from case import Case
 from market import BUYER, SELLER, day
 
@@ -15,11 +16,14 @@ PAGES = {
     "accounts": ("/accounts", "1,250,000.00 USD"),
     "holds": ("/holds", "Awaiting approval"),
     "approvals": ("/approvals", "Weekly payout"),
+    "approval": ("/holds/review?hold=order-1045", "Balance afterwards"),
+    "stay": ("/request?id=stay-214", "240.00 EUR is still held"),
+    "draw": ("/request?id=dinner-88", "Source 2 of 2"),
     "refund": ("/refund?payment=capture-1044", "Up to 1,000.00 EUR"),
     "refund-review": ("/refund/review?id=r&payment=capture-1044&scope=all", "Confirm refund"),
     "pay": ("/pay", "Value date"),
     "pay-review": (f"/pay/review?id=p&from={BUYER}&to={SELLER}&amount=1200&memo=Deposit&date={day(3)}", "Confirm"),
-    "month-end": ("/month-end", "Trial balance"),
+    "month-end": (f"/month-end?at={day(0)}", "wallet:*"),
     "totals": ("/totals?prefix=seller:", "Positive"),
     "period": (f"/period?how=close&day={day(-30)}", "will be declined"),
 }
@@ -29,6 +33,7 @@ class Console(Case):
     @classmethod
     def setUpClass(cls) -> None:
         market.fill(cls.bank)
+        wallet.fill(cls.bank)
 
     def token(self, name: str, role: str) -> str:
         return self.bank.httpd("token", "add", name, "--role", role).strip()
@@ -60,12 +65,32 @@ class Console(Case):
         browser.says("1,100.00 EUR refunded")
         browser.says("100.00 EUR", ".timeline li:last-child")
 
+    def test_one_night_of_a_stay_is_refunded_with_its_fee(self) -> None:
+        browser = self.browser
+        self.go("/request?id=stay-214")
+        browser.click(".headline a[href^='/refund']")
+        browser.says("Choose the one to refund")
+        browser.click("[aria-label='Refund night-2']")
+        browser.click("[name=scope][value=all]")
+        browser.says("Confirm refund")
+        market.write(self.bank, "requests/night-2/reverse", "goodwill", {"step": 0, "amount": "20"})
+        browser.click("form[method=post] button.main")
+        browser.says("has changed", "#changed")
+        browser.click("form[method=post] button.main")
+        browser.says("100.00 EUR", ".headline")
+        browser.says("3.60 EUR", "table")
+
     def test_an_approver_starts_at_the_queue(self) -> None:
         browser = self.browser
         self.log_in(self.token("treasury", "approve"))
         browser.says("Approvals", "h1")
         self.shoot("market-approver")
         browser.click("[aria-label='Approve payout-33']")
+        browser.says("Balance afterwards")
+        market.write(self.bank, "holds/payout-33/adjust", "lower-33", {"amount": "280"})
+        browser.click("form[method=post] button.main")
+        browser.says("changed from 300.00 EUR to 280.00 EUR")
+        browser.click("form[method=post] button.main")
         browser.says("Captured", "#state")
         browser.says("by treasury", ".timeline")
 

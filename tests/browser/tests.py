@@ -166,7 +166,7 @@ class Page(Case):
             for button, path in pages.items():
                 self.go(path)
                 self.assertEqual(button in browser.text("main"), button in offered, f"{name}: {button}")
-        browser.click("[name=how][value=post] ~ button")
+        self.confirm()
         browser.says("1 was captured")
 
     def test_names_and_dates_stay_whole_on_a_phone(self):
@@ -230,7 +230,7 @@ class Page(Case):
         hold = self.pay(**{"from": "alice"}, to="shop", amount="20", how="hold")
         self.go("/holds")
         browser.click(f"td a[href='/request?id={hold}']")
-        browser.click("[name=how][value=post] ~ button")
+        self.confirm()
         browser.says("20 was captured")
         self.assertEqual(self.balance("shop"), before + 20)
         browser.click("a[href^='/refund']")

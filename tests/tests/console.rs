@@ -1,5 +1,8 @@
 //! The web UI as a console for support and accounting, checked in the HTML that the gateway serves.
 
+mod reviews;
+mod wallets;
+
 use std::io::{Read, Write};
 
 use raftbank_client::ledger::Day;
@@ -57,6 +60,11 @@ impl Market {
         let mut hold = json!({ "from": "buyer", "to": "seller", "amount": amount, "expires_in_s": 3_600 });
         (hold["memo"], hold["four_eyes"]) = (json!(format!("Walnut desk {id}")), json!(four_eyes));
         self.write("holds", id, hold);
+    }
+
+    #[track_caller]
+    fn steps(&self, id: &str, steps: Value) {
+        self.write("transactions", id, json!({ "steps": steps }));
     }
 
     fn token(&self, name: &str, rights: &str) -> String {
@@ -258,10 +266,17 @@ async fn an_account_shows_declined_and_future_payments_and_can_be_frozen() {
 async fn a_month_is_reported_closed_and_reopened() {
     let market = Market::start().await;
     market.get("/month-end?at=2020-01-31").has(&[
-        "buyer 5,000.00 EUR",
-        "Total EUR 4,005,000.00 -4,005,000.00 0.00",
+        "buyer 5,000.00 5,000.00",
+        "accounts 4,005,000.00 -4,005,000.00 0.00",
         "No period is closed",
     ]);
+    for (account, amount) in [("shop:a:cash", "7"), ("shop:a:tips", "2"), ("shop:b", "1")] {
+        market.write("accounts", account, json!({ "account": account }));
+        market.write("credits", &format!("for-{account}"), json!({ "account": account, "amount": amount }));
+    }
+    let all = market.get(&format!("/month-end?at={}", when::today()));
+    let shops = market.get(&all.has(&["shop:* 3 accounts 10.00 10.00 shop:a:cash 7.00"]).link("shop:*").unwrap());
+    shops.has(&["shop:a:* 2 accounts 9.00 9.00", "shop:b 1.00 1.00 Total EUR 3 accounts 10.00"]).lacks(&["buyer"]);
     assert!(market.get("/trial-balance.csv?at=2020-01-31").html.contains("buyer,5000.00,EUR"));
     let journal = market.get("/export?format=hledger&from=2020-01-01&to=2020-01-31").html;
     assert!(journal.contains("top-up") && !journal.contains("capture-17"), "{journal}");
@@ -318,7 +333,8 @@ async fn each_role_lands_on_its_work_and_sees_only_its_buttons_and_accounts() {
     let approver = market.token("second", "--role approve");
     let queue = market.get_as(&approver, "/approvals");
     queue.has(&["2,000.00 EUR buyer → seller Walnut desk large Requested by admin"]);
-    assert_eq!(market.confirm(&approver, &queue, "/end", "").state(), "Captured");
+    let review = market.get_as(&approver, "/holds/review?hold=large");
+    assert_eq!(market.confirm(&approver, &review, "/end", "").state(), "Captured");
     market.get_as(&approver, "/approvals").has(&["Nothing awaits approval"]);
 }
 

@@ -41,7 +41,7 @@ async fn show(visitor: Visitor, Query(params): Query<StatementParams>) -> Result
     let (asset, is_closed) = (now.state.asset, now.state.is_closed());
     let body = html! {
         @if is_frozen {
-            p.says.bad role="status" { "This account is frozen. Money can come in, but nothing can leave it." }
+            p.says.bad role="status" { "This account is frozen. Money can come in, but only a forced payment can leave it." }
         }
         section.card {
             div.row {

@@ -7,9 +7,9 @@ use axum::extract::{Query, State};
 use axum::response::Redirect;
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::account as name;
 use raftbank_client::api::AccountQuery;
-use raftbank_client::ledger::{Account, AccountState, Operation};
+use raftbank_client::ledger::Operation;
+use raftbank_client::{AccountPage, account as name};
 use serde::Deserialize;
 
 use super::amounts::{balance, grouped};
@@ -60,7 +60,7 @@ async fn list(
                 label { "Name contains" input name="find" value=(find); }
                 button { "Filter" }
             }
-            @if found.rows.is_empty() { p.faint { "No matching accounts." } } @else { (table(&visitor, &found.rows)) }
+            @if found.rows.is_empty() { p.faint { "No matching accounts." } } @else { (table(&visitor, &found)) }
             @if let Some((last, _)) = found.rows.last() && found.more > 0 {
                 p {
                     a href=(url("/accounts", &[("find", &find), ("after", last.as_str())])) { "Next" }
@@ -99,11 +99,15 @@ async fn open(Submitted(visitor, OpenForm { id, account, asset }): Submitted<Ope
 }
 
 /// Accounts with their balances.
-pub fn table(visitor: &Visitor, rows: &[(Account, AccountState)]) -> Markup {
+pub fn table(visitor: &Visitor, AccountPage { rows, frozen, .. }: &AccountPage) -> Markup {
     html! { div.table { table {
         thead { tr { th { "Account" } th.number { "Balance" } } }
         tbody { @for (name, state) in rows { tr {
-            th scope="row" { (account(visitor, name)) @if state.is_closed() { " " (badge("plain", "Closed")) } }
+            th scope="row" {
+                (account(visitor, name))
+                @if frozen.contains(name) { " " (badge("bad", "Frozen")) }
+                @if state.is_closed() { " " (badge("plain", "Closed")) }
+            }
             td.number { (balance(state.asset, state.balance)) }
         } } }
     } } }

@@ -3,10 +3,10 @@
 use maud::{Markup, html};
 use raftbank_client::Moved;
 use raftbank_client::bodies::EntryBody;
-use raftbank_client::ledger::{Account, Day, Entry, EntryLine, LineKind, Operation, Outcome, Verb};
+use raftbank_client::ledger::{Account, Day, Entry, EntryLine, LineKind, Operation, Outcome, Step, Verb};
 
 use super::amounts::money;
-use super::layout::{account, badge, count, note, request, text, time};
+use super::layout::{account, badge, count, forced, note, request, text, time};
 use super::session::Visitor;
 
 /// The most lines of one request that a list shows.
@@ -25,11 +25,18 @@ pub fn visible_lines<'a>(visitor: &Visitor, moved: &'a Moved) -> Vec<EntryLine<'
 pub fn kind(operation: &Operation) -> &'static str {
     match operation.kind() {
         Verb::Transaction if operation.steps().all(|step| step.kind == LineKind::Refund) => LineKind::Refund.label(),
-        Verb::Transaction => "Transaction",
+        Verb::Transaction => {
+            if let [only] = steps_of(operation) {
+                step_kind(only)
+            } else {
+                "Transaction"
+            }
+        }
         Verb::Linked => "Linked transfer",
         Verb::Open => "Open account",
         Verb::Close => "Close account",
         Verb::Overdraft => "Change overdraft",
+        Verb::Annotate => "Change metadata",
         Verb::Freeze => "Freeze",
         Verb::Unfreeze => "Unfreeze",
         Verb::ClosePeriod => "Close period",
@@ -43,11 +50,34 @@ pub fn kind(operation: &Operation) -> &'static str {
     }
 }
 
+/// The type of a step, as pages name it.
+pub fn step_kind(step: &Step) -> &'static str {
+    match step {
+        Step::Draw { amount: None, .. } => "Sweep",
+        Step::Open { .. } => "Open account",
+        _ => step.summary().kind.label(),
+    }
+}
+
+/// The steps of a transaction. Other requests have none.
+pub fn steps_of(operation: &Operation) -> &[Step] {
+    if let Operation::Transaction(all) = operation { &all.steps } else { &[] }
+}
+
 /// The subject of a request that has no lines.
 pub fn subject(visitor: &Visitor, entry: &Entry) -> Markup {
     let operation = &entry.request.operation;
     if let Some(name) = operation.managed_account() {
         return account(visitor, name);
+    }
+    let mut managed =
+        Vec::from_iter(operation.managed_accounts().filter(|name| visitor.caller.token.rights.sees(name)));
+    managed.dedup();
+    if !managed.is_empty() {
+        return html! {
+            @for (at, name) in managed.iter().take(LISTED_MAX).enumerate() { @if at > 0 { ", " } (account(visitor, name)) }
+            @if managed.len() > LISTED_MAX { " and " (managed.len() - LISTED_MAX) " more" }
+        };
     }
     if let Some(id) = operation.single_step().and_then(|step| step.related) {
         return request(id.as_str());
@@ -72,10 +102,18 @@ pub fn parties(visitor: &Visitor, from: &Account, to: &Account) -> Markup {
 /// The first few lines of a request, or else its subject.
 pub fn summary(visitor: &Visitor, moved: &Moved) -> Markup {
     let lines = visible_lines(visitor, moved);
+    let is_mixed = lines.iter().any(|line| line.kind != lines[0].kind);
     html! {
         @if lines.is_empty() { div { (subject(visitor, &moved.entry)) } }
         @for line in lines.iter().take(LISTED_MAX) {
-            div.flow { span { (parties(visitor, &line.from, &line.to)) } span.number { (money(line.amount)) } }
+            div.flow {
+                span {
+                    (parties(visitor, &line.from, &line.to))
+                    @if is_mixed && line.kind != LineKind::Transfer { " " (badge("plain", line.kind.label())) }
+                    @if line.is_forced { " " (forced()) }
+                }
+                span.number { @if line.kind == LineKind::Adjust { "to " } (money(line.amount)) }
+            }
         }
         @if lines.len() > LISTED_MAX { span.faint { "and " (lines.len() - LISTED_MAX) " more" } }
     }

@@ -1,28 +1,25 @@
-//! Open holds, the queue of those that await approval, and the buttons that end them.
+//! Open holds, and the queue of those that await approval.
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Query;
-use axum::response::Redirect;
-use axum::routing::{get, post};
+use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::ledger::{Account, Operation, Pending, RequestId};
-use raftbank_client::{account as name, request_id};
+use raftbank_client::account as name;
+use raftbank_client::ledger::{Account, Pending, RequestId};
 use serde::Deserialize;
 
 use super::activity::parties;
-use super::amounts::money;
+use super::amounts::{balance, money};
 use super::error_page::ErrorPage;
-use super::form_id::fresh_id;
-use super::layout::{account, badge, guard, hidden, note, page, time, url};
-use super::session::{Submitted, Visitor};
+use super::hold_actions::buttons;
+use super::layout::{account, badge, note, page, time, url};
+use super::session::Visitor;
 use crate::api::holds::open_holds;
-use crate::api::{lookup, write};
 use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Hold;
-use crate::tokens::Token;
 
 /// The page size. Each hold's memo costs a read of the block that placed it.
 const ROWS_MAX: usize = 50;
@@ -40,14 +37,6 @@ struct HoldsParams {
     id: String,
 }
 
-#[derive(Deserialize)]
-struct EndForm {
-    id: String,
-    hold: String,
-    /// `post` or `void`.
-    how: String,
-}
-
 /// One page of holds with their memos.
 struct Listing {
     rows: Vec<(RequestId, Pending, String)>,
@@ -55,7 +44,7 @@ struct Listing {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/holds", get(list)).route("/approvals", get(approvals)).route("/end", post(end))
+    Router::new().route("/holds", get(list)).route("/approvals", get(approvals))
 }
 
 async fn list(
@@ -74,14 +63,14 @@ async fn list(
             }
             @if rows.is_empty() { p.faint { "No open holds." } } @else {
                 div.table { table.holds {
-                    thead { tr { th { "Details" } th.number { "Amount" } th { "Expires" } } }
+                    thead { tr { th { "Details" } th.number { "Amount held" } th { "Expires" } } }
                     tbody { @for (id, hold, memo) in &rows { tr {
                         td.name {
                             (parties(&visitor, &hold.from, &hold.to))
                             @if hold.not_by.is_some() { " " (badge("open", "Awaiting approval")) }
                             (note(id.as_str(), memo))
                         }
-                        td.number { (money(hold.amount)) }
+                        td.number { (money(hold.amount)) (captured(hold)) }
                         td data-label="Expires" { (time(hold.expires_ms)) }
                     } } }
                 } }
@@ -97,10 +86,10 @@ async fn approvals(
     Query(HoldsParams { ms, id, .. }): Query<HoldsParams>,
 ) -> Result<Markup, ErrorPage> {
     let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
-    let mut buttons = Vec::new();
+    let mut actions = Vec::new();
     for (id, hold, _) in &rows {
         let hold = Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() };
-        buttons.push(actions(&visitor, id, &hold, true));
+        actions.push(buttons(&visitor, id, &hold, true));
     }
     let body = html! {
         @if !rows.is_empty() {
@@ -110,10 +99,10 @@ async fn approvals(
         } @else {
             p.says { "Nothing awaits approval." }
         }
-        @for ((id, hold, memo), buttons) in rows.iter().zip(&buttons) {
+        @for ((id, hold, memo), actions) in rows.iter().zip(&actions) {
             article.card.approval {
                 div.name {
-                    h2 { (money(hold.amount)) }
+                    h2 { (money(hold.amount)) " " (captured(hold)) }
                     p { (parties(&visitor, &hold.from, &hold.to)) }
                     (note(id.as_str(), memo))
                     p.faint {
@@ -121,12 +110,17 @@ async fn approvals(
                         "expires " (time(hold.expires_ms))
                     }
                 }
-                (buttons)
+                (actions)
             }
         }
         (next_link("/approvals", "", next))
     };
     Ok(page(&visitor, "/approvals", "Approvals", &body))
+}
+
+/// What partial captures have taken of a hold so far.
+fn captured(hold: &Pending) -> Markup {
+    html! { @if hold.posted > 0 { span.faint { (balance(hold.amount.asset, hold.posted.into())) " captured" } } }
 }
 
 fn next_link(path: &str, account: &str, next: Option<(u64, String)>) -> Markup {
@@ -161,46 +155,4 @@ async fn listing(
     };
     let rows = holds.into_iter().map(with_memo).collect();
     Ok(Listing { rows, next })
-}
-
-async fn end(Submitted(visitor, EndForm { id, hold, how }): Submitted<EndForm>) -> Result<Redirect, ErrorPage> {
-    let (id, pending) = (request_id(&id)?, request_id(&hold)?);
-    let hold = lookup::hold(&visitor.caller, &pending).await?;
-    let to = format!("/request?id={pending}");
-    let operation = match how.as_str() {
-        "post" => Operation::Post { pending, amount: None, memo: String::new() },
-        _ => Operation::Void { pending },
-    };
-    write::send(&visitor.caller, id, None, operation, Some(&hold)).await?;
-    Ok(Redirect::to(&to))
-}
-
-/// The buttons that end a hold, if it is open and the visitor may. In a list, their names include its id.
-pub fn actions(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) -> Markup {
-    let Token { name, rights, .. } = &*visitor.caller.token;
-    let check = |operation| rights.check(&operation, Some(hold));
-    let post = check(Operation::Post { pending: id.clone(), amount: None, memo: String::new() });
-    let is_own = hold.pending.not_by.as_ref() == Some(name);
-    let (accept, refuse) = match hold.pending.not_by {
-        None => ("Capture", "Void"),
-        Some(_) => ("Approve", if is_own { "Withdraw" } else { "Reject" }),
-    };
-    let choices = [
-        ("post", accept, "main", !is_own && post.is_ok()),
-        ("void", refuse, "", check(Operation::Void { pending: id.clone() }).is_ok()),
-    ];
-    html! { @if hold.pending.is_open() { div.row {
-        @for (how, label, class, _) in choices.into_iter().filter(|choice| choice.3) {
-            form method="post" action="/end" {
-                (guard(visitor))
-                (hidden(&[("id", &fresh_id(visitor)), ("hold", id.as_str()), ("how", how)]))
-                button.(class) aria-label=[is_listed.then(|| format!("{label} {id}"))] { (label) }
-            }
-        }
-        @if is_own {
-            p.faint { "You requested this, so someone else must approve it." }
-        } @else if let Err(denied) = &post && choices[1].3 {
-            p.faint.sentence { (denied) "." }
-        }
-    } } }
 }

@@ -106,6 +106,11 @@ pub fn badge(tone: &str, words: &str) -> Markup {
     html! { span.badge.(tone) { (words) } }
 }
 
+/// The mark of a payment that ignored its payer's funds and freeze.
+pub fn forced() -> Markup {
+    badge("bad", "Forced")
+}
+
 /// Metadata as rows of a `dl`. Each value leads to everything else that has it.
 pub fn metadata(metadata: &Metadata) -> Markup {
     pairs(metadata.iter())

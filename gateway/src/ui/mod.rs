@@ -6,11 +6,11 @@
 //! - `document`, `layout`, `error_page`, `amounts`, `activity`: shared markup. `session`: login and CSRF protection.
 //! - `overview`, `chart`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
 //! - `payments`, `search`, `chain`: finding requests. `payment_summary`, `payment_state`: the amount and state of one.
-//! - `payment`, `timeline`: its page.
+//! - `payment`, `movements`, `hold_history`, `timeline`: its page.
 //! - `receipts`, `check`: receipts and their verifier.
 //! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
-//! - `pay`, `refund`, `review`, `holds`: moving money. `form_id`: the idempotency keys of forms.
-//! - `month_end`, `period`, `totals`: trial balance, exports, closing the books, and attestations.
+//! - `pay`, `refund`, `review`, `holds`, `hold_actions`: moving money. `form_id`: the idempotency keys of forms.
+//! - `month_end`, `trial_balance`, `period`, `totals`: reports, closing the books, and attestations.
 
 mod account;
 mod accounts;
@@ -24,10 +24,13 @@ mod document;
 mod error_page;
 mod fault_controls;
 mod form_id;
+mod hold_actions;
+mod hold_history;
 mod holds;
 mod layout;
 mod month;
 mod month_end;
+mod movements;
 mod overview;
 mod pay;
 mod payment;
@@ -45,6 +48,7 @@ mod status_poller;
 mod timeline;
 mod topology;
 mod totals;
+mod trial_balance;
 
 use std::sync::Arc;
 
@@ -80,10 +84,12 @@ pub fn router() -> Router<Arc<App>> {
         .merge(payment::router())
         .merge(refund::router())
         .merge(month_end::router())
+        .merge(trial_balance::router())
         .merge(period::router())
         .merge(totals::router())
         .merge(pay::router())
         .merge(holds::router())
+        .merge(hold_actions::router())
         .merge(check::router())
         .merge(document::assets())
         .layer(axum::Extension(crate::api::input::BodyLimit(FORM_BYTES_MAX)))

@@ -15,7 +15,7 @@ use super::amounts::{check_typed, ungrouped};
 use super::error_page::{ErrorPage, problem_alert};
 use super::form_id::{FormId, fresh_id, id_after};
 use super::layout::{hidden, page, request, url};
-use super::review::{Reviewed, already_submitted, review};
+use super::review::{Confirmation, Review, already_submitted};
 use super::session::{Submitted, Visitor};
 use crate::api::input::{Amount, day};
 use crate::api::payments::money_between;
@@ -111,11 +111,14 @@ async fn review_page(
     if is_done {
         return edit(visitor, Query(payment)).await;
     }
-    let confirm = if ["hold", "eyes"].contains(&&*payment.how) { "Confirm hold" } else { "Confirm transfer" };
-    let reviewed = Reviewed { form: "/pay", action: "/pay", fields: &payment.fields(), confirm };
-    let body = async { review(&visitor, &payment.write(&app, &visitor).await?, reviewed).await };
-    Ok(match body.await {
-        Ok(body) => page(&visitor, "/pay", "Review transfer", &body).into_response(),
+    let label = if ["hold", "eyes"].contains(&&*payment.how) { "Confirm hold" } else { "Confirm transfer" };
+    let fields = &payment.fields();
+    let confirmation = Confirmation { action: "/pay", fields, label, back: ("Edit", &url("/pay", fields)) };
+    let review = async { Review::of(&payment.write(&app, &visitor).await?).await };
+    Ok(match review.await {
+        Ok(review) => {
+            page(&visitor, "/pay", "Review transfer", &review.draw(&visitor, &html! {}, &confirmation)).into_response()
+        }
         Err(problem) => (problem.code(), form(&visitor, &payment, &problem_alert(&problem))).into_response(),
     })
 }

@@ -8,22 +8,26 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::ledger::{EntryLine, LineKind, Outcome, Pending, RequestId, StepSummary};
-use raftbank_client::{ApiError, Moved, RefundablePart, Shown};
+use raftbank_client::ledger::{EntryLine, LineKind, Operation, Outcome, Pending, RequestId};
+use raftbank_client::{ApiError, Shown};
 use serde::Deserialize;
 
-use super::activity::{self, kind, parties, visible_lines};
+use super::activity::{self, kind, visible_lines};
 use super::amounts::{balance, money};
 use super::error_page::ErrorPage;
-use super::layout::{badge, count, metadata, page, pairs, request, text, time, url};
-use super::payment_state::PaymentState;
+use super::hold_history::HoldHistory;
+use super::layout::{count, forced, metadata, page, pairs, request, time, url};
+use super::movements::Movements;
 use super::payment_summary::PaymentSummary;
 use super::session::Visitor;
 use super::timeline::timeline;
-use super::{holds, refund, totals};
+use super::{hold_actions, refund, totals};
 use crate::api::lookup::shown;
 use crate::app::App;
 use crate::rights::{Denied, Hold};
+
+/// The most holds of one request whose history its page tells.
+const EXPLAINED_MAX: usize = 3;
 
 #[derive(Deserialize)]
 struct PaymentParams {
@@ -59,34 +63,45 @@ async fn payment(
         }
     }
     let holds = holds_of(&visitor, &shown, &lines).await?;
+    let mut histories = Vec::new();
+    for (id, hold) in holds.iter().take(EXPLAINED_MAX) {
+        histories.push(HoldHistory::read(&visitor, id, hold).await?);
+    }
     let rights = &visitor.caller.token.rights;
     let mut parts = shown.refundable.clone();
     parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
-    let state = PaymentSummary::read(&visitor, &moved, &lines).await?.state;
-    let timeline = timeline(&visitor, &shown, &moved, &holds).await?;
+    let PaymentSummary { amounts, state, is_forced, .. } = PaymentSummary::read(&visitor, &moved, &lines).await?;
+    let timeline = timeline(&visitor, &shown, &moved, &holds, &histories).await?;
     let is_committed = entry.outcome == Outcome::Committed;
-    // A declined transaction may have other steps, which have no amounts.
-    let is_whole = is_committed || own.transaction().is_none_or(|all| all.steps.len() == 1);
     let mut actions = html! {};
     if is_committed && let [(id, hold)] = &holds[..] {
         let hold = Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() };
-        actions = holds::actions(&visitor, id, &hold, false);
+        actions = hold_actions::buttons(&visitor, id, &hold, false);
     }
+    let mut captures = None;
+    if let Some(own) = histories.iter().find(|history| history.id.as_str() == id && history.captures().next().is_some())
+    {
+        captures = Some(own.captures_table(&visitor, own.captures().count() > 1).await?);
+    }
+    let movements =
+        Movements { visitor: &visitor, moved: &moved, lines: &lines, parts: &parts, holds: &holds, is_step };
     let body = html! {
         section.card.state.(state.tone) {
-            div.row {
-                p.big #state { (state.name) }
-                @if let [line] = &lines[..] && is_whole { p.big.amount { (money(line.amount)) } }
+            div.headline {
+                @for amount in &amounts { p.big.amount { (money(*amount)) } }
+                p.badge.(state.tone) #state { (state.name) }
+                @if is_forced { (forced()) }
+                @if is_committed { (refund::button(&visitor, id, &shown)) }
             }
             @if !state.detail.is_empty() { p.sentence { (state.detail) } }
+            @if is_committed { (explanation(&own.operation, &lines, id, &histories)) }
             (actions)
-            @if is_committed { (refund::button(&visitor, id, &parts)) }
         }
-        @if !lines.is_empty() || own.transaction().is_some() {
+        @if let Some(captures) = captures { section.card #captures { h2 { "Captures" } (captures) } }
+        @if let Some(table) = movements.table() {
             section.card {
                 h2 { "Movements" }
-                @if !lines.is_empty() { (lines_table(&visitor, &moved, &lines, &parts, &holds)) }
-                @if !is_committed { (steps_without_movements(&visitor, &moved)) }
+                (table)
                 @if hidden_lines > 0 && !is_step && !rights.is_confined() {
                     p.faint { "Not shown: " (count(hidden_lines as u64, "movement")) " between other accounts." }
                 }
@@ -127,7 +142,22 @@ async fn payment(
     Ok(page(&visitor, "/payments", &title, &body).into_response())
 }
 
-/// The holds that these lines place or end, as they are now.
+/// What the state leaves unsaid about a committed request. `id` is that of the page.
+fn explanation(operation: &Operation, lines: &[EntryLine<'_>], id: &str, histories: &[HoldHistory<'_>]) -> Markup {
+    let is_draw = operation.has_steps() && operation.steps().all(|step| step.kind == LineKind::Draw);
+    html! {
+        @for history in histories { p.name {
+            @if history.id.as_str() != id { "Hold " (request(history.id.as_str())) ": " }
+            (history.sentence())
+        } }
+        @if lines.iter().any(|line| line.is_forced) {
+            p { "A forced payment goes through even if it overdraws the payer, or the payer is frozen." }
+        }
+        @if is_draw && lines.is_empty() { p { "Nothing was available to sweep." } }
+    }
+}
+
+/// The holds that these lines place, adjust or end, as they are now.
 async fn holds_of(
     visitor: &Visitor,
     shown: &Shown,
@@ -158,60 +188,5 @@ fn inherited_metadata(visitor: &Visitor, lines: &[EntryLine<'_>]) -> Markup {
     html! { @for (id, inherited) in sources {
         h2 { "Metadata of " (request(id.as_str())) }
         dl { (pairs(inherited)) }
-    } }
-}
-
-fn lines_table(
-    visitor: &Visitor,
-    moved: &Moved,
-    lines: &[EntryLine<'_>],
-    parts: &[RefundablePart],
-    holds: &[(RequestId, Pending)],
-) -> Markup {
-    let operation = &moved.entry.request.operation;
-    // The numbers of a refund's own steps would be taken for those of the payment.
-    let has_steps = operation.has_steps() && operation.steps().any(|step| step.kind != LineKind::Refund);
-    let refunded = |line: &EntryLine<'_>| {
-        let part = parts.iter().find(|part| lines.len() == 1 || usize::from(part.step) == line.step)?;
-        (part.refunded > 0).then(|| balance(part.amount.asset, part.refunded.into()))
-    };
-    let placed = |line: &EntryLine<'_>| {
-        let hold = holds.iter().find(|(id, _)| line.kind == LineKind::Hold && line.hold == Some(id));
-        hold.filter(|_| lines.len() > 1).map(|(_, hold)| PaymentState::of_hold(hold))
-    };
-    html! { div.table { table.stacked {
-        thead { tr { th { "Type" } th { "From → to" } th.number { "Amount" } } }
-        tbody { @for line in lines { tr {
-            td.lead {
-                @if has_steps { span.step { "Step " (line.step) } " " }
-                (line.kind.label())
-                @if let Some(id) = line.related() {
-                    @if line.kind == LineKind::Hold { " " } @else { " of " }
-                    (request(id.as_str()))
-                    @if let Some(step) = line.refunded_step { ", step " (step) }
-                }
-                @if let Some(state) = placed(line) { " " (badge(state.tone, state.name)) }
-            }
-            td.name {
-                (parties(visitor, &line.from, &line.to))
-                @if !line.memo.is_empty() { span.faint { (text(line.memo)) } }
-            }
-            td.number {
-                (money(line.amount))
-                @if let Some(refunded) = refunded(line) { span.faint { (refunded) " refunded" } }
-            }
-        } } }
-    } } }
-}
-
-/// A declined transaction records no amounts for its captures, voids and refunds.
-fn steps_without_movements(visitor: &Visitor, moved: &Moved) -> Markup {
-    let (own, token) = (&moved.entry.request, &visitor.caller.token);
-    let may_see = token.rights.sees_all() || token.is_author(own.by.as_ref(), moved.time_ms);
-    let steps = own.transaction().filter(|_| may_see).into_iter().flat_map(|all| &all.steps).map(|step| step.summary());
-    html! { @for (number, StepSummary { kind, related }) in steps.enumerate() {
-        @if let Some(id) = related.filter(|_| kind != LineKind::Hold) {
-            p { span.step { "Step " (number) } " " (kind.label()) " of " (request(id.as_str())) ", with no recorded amount" }
-        }
     } }
 }

@@ -1,6 +1,11 @@
-//! The form that refunds a payment, or some of its steps or legs: fill it in, review it, confirm it.
+//! Refunds: choose the capture of a hold, fill in the form, review it, confirm it.
+//!
+//! A confirmation moves the amounts that its review showed. If what is left of the payment has changed since, it leads
+//! to a new review instead, because somebody else may just have made the same refund.
 
-use std::collections::BTreeMap;
+mod form;
+mod remainder;
+
 use std::sync::Arc;
 
 use axum::Router;
@@ -8,205 +13,155 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::bodies::{Amount, NewStep};
-use raftbank_client::ledger::Balance;
-use raftbank_client::{RefundablePart, request_id};
-use serde::Deserialize;
+use raftbank_client::{Hold, Shown, request_id};
 
-use super::amounts::{balance, check_typed, money, ungrouped};
+use self::form::{RefundForm, reviewed_amounts};
+use self::remainder::Remainder;
+use super::activity::parties;
+use super::amounts::balance;
 use super::error_page::{ErrorPage, problem_alert};
 use super::form_id::{FormId, fresh_id, id_after};
-use super::layout::{hidden, page, request, url};
-use super::pay::{date_input, refusal};
-use super::review::{Reviewed, already_submitted, review};
+use super::hold_history::HoldHistory;
+use super::layout::{page, request, text, url};
+use super::pay::refusal;
+use super::review::{Confirmation, Review, already_submitted};
 use super::session::{Submitted, Visitor};
-use crate::api::input::day;
 use crate::api::lookup::shown;
-use crate::api::write::{Refund, Write};
 use crate::app::App;
 use crate::problem::Problem;
-
-/// With a step's number, the name of the field for its amount.
-const STEP: &str = "step-";
-
-/// The form as it was filled in.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct RefundForm {
-    /// The refund's id. It is in the form and in its URL, so a form that is sent twice refunds once.
-    id: String,
-    payment: String,
-    /// The amount, if the payment has one movement. Empty for all that is left.
-    amount: String,
-    /// If the payment has several movements: `all` for all that is left, or `steps` for the amounts of its steps.
-    scope: String,
-    memo: String,
-    date: String,
-    #[serde(flatten)]
-    others: BTreeMap<String, String>,
-}
 
 pub fn router() -> Router<Arc<App>> {
     Router::new().route("/refund", get(edit)).route("/refund/review", get(review_page)).route("/back", post(refund))
 }
 
-/// The link to the form, if the visitor may refund any of these parts of a payment.
-pub fn button(visitor: &Visitor, payment: &str, parts: &[RefundablePart]) -> Markup {
-    html! { @if parts.iter().any(|part| is_offered(visitor, part)) {
-        div.row { a.button href=(url("/refund", &[("payment", payment)])) { "Refund" } }
+/// The link to the form, if the visitor may refund any part of a payment.
+pub fn button(visitor: &Visitor, payment: &str, shown: &Shown) -> Markup {
+    html! { @if Remainder::of(payment, shown, &visitor.caller.token.rights).offered().next().is_some() {
+        a.button href=(url("/refund", &[("payment", payment)])) { "Refund" }
     } }
-}
-
-fn left(part: &RefundablePart) -> Balance {
-    Balance::from(part.amount) - Balance::from(part.refunded)
-}
-
-fn is_offered(visitor: &Visitor, part: &RefundablePart) -> bool {
-    left(part) > 0 && visitor.caller.token.rights.may_refund(&part.from, &part.to)
-}
-
-impl RefundForm {
-    fn fields(&self) -> Vec<(&str, &str)> {
-        let Self { id, payment, amount, scope, memo, date, .. } = self;
-        let own =
-            [("id", id), ("payment", payment), ("amount", amount), ("scope", scope), ("memo", memo), ("date", date)];
-        let steps = self.others.iter().filter(|(name, _)| name.starts_with(STEP));
-        let all = own.into_iter().chain(steps.map(|(name, value)| (name.as_str(), value)));
-        all.map(|(name, value)| (name, value.as_str())).collect()
-    }
-
-    async fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
-        let (id, payment) = (request_id(&self.id)?, request_id(&self.payment)?);
-        let (date, memo) = (day(Some(self.date.trim()).filter(|date| !date.is_empty()))?, self.memo.trim().to_owned());
-        let read = |text: &str| Some(Amount(ungrouped(text).into_owned())).filter(|amount| !amount.0.is_empty());
-        let step = |(name, text): (&String, &String)| Some((name.strip_prefix(STEP)?.parse().ok()?, read(text)?));
-        let amounts: BTreeMap<u8, Amount> = self.others.iter().filter_map(step).collect();
-        let parts = shown(&visitor.caller, &self.payment).await?.refundable;
-        // The error would tell the asset of a foreign step.
-        for part in parts.iter().filter(|part| visitor.caller.token.rights.may_refund(&part.from, &part.to)) {
-            let typed = amounts.get(&part.step).map_or(self.amount.trim(), |amount| &amount.0);
-            check_typed(typed, part.amount.asset)?;
-        }
-        match (self.scope == "steps", amounts.is_empty()) {
-            (true, true) => Err(Problem::usage("bad_amount", "enter an amount for at least one movement")),
-            (false, false) => {
-                Err(Problem::usage("bad_amount", "to refund everything, clear the amounts of the single movements"))
-            }
-            (false, true) => {
-                let refund = Refund { payment, step: None, amount: read(&self.amount), asset: None, memo };
-                Write::refund(&visitor.caller, id, date, refund).await
-            }
-            (true, false) => {
-                // The last one first: a seller gets the fee back before repaying the buyer.
-                let steps = amounts.into_iter().rev().map(|(step, amount)| NewStep::Reverse {
-                    request: payment.to_string(),
-                    step: Some(step),
-                    amount: Some(amount),
-                    asset: None,
-                    memo: memo.clone(),
-                    force: false,
-                });
-                Write::transaction(&visitor.caller, id, date, &Vec::from_iter(steps)).await
-            }
-        }
-    }
-
-    /// A problem names a step of the refund, but the form has those of the payment.
-    fn renumbered(&self, problem: Problem) -> Problem {
-        let filled = self.others.iter().filter(|(_, amount)| !amount.trim().is_empty());
-        let mut steps = Vec::from_iter(filled.filter_map(|(name, _)| name.strip_prefix(STEP)?.parse::<usize>().ok()));
-        steps.sort_unstable();
-        match problem.step.and_then(|step| steps.iter().rev().nth(step)) {
-            Some(step) => problem.without_step().in_step(*step),
-            None => problem,
-        }
-    }
 }
 
 async fn edit(visitor: Visitor, Query(form): Query<RefundForm>) -> Result<Response, ErrorPage> {
     if form.id.is_empty() {
-        return Ok(
-            Redirect::to(&url("/refund", &RefundForm { id: fresh_id(&visitor), ..form }.fields())).into_response()
-        );
+        return Ok(Redirect::to(&url("/refund", &form.with_id(fresh_id(&visitor)).fields())).into_response());
     }
-    let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&form.id)?.as_str()).await;
-    if is_done {
-        let notice = already_submitted(&id, &url("/refund", &[("payment", &form.payment)]), "Refund more");
-        return Ok(page(&visitor, "/payments", "Refund", &notice).into_response());
-    }
-    Ok(draw(&visitor, &RefundForm { id, ..form }, &html! {}).await?.into_response())
-}
-
-async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result<Response, ErrorPage> {
-    let FormId { id, is_done } = FormId::resolve(&visitor, &form.id).await;
-    let form = RefundForm { id, ..form };
-    if is_done || form.id.is_empty() {
-        return edit(visitor, Query(form)).await;
-    }
-    let fields = form.fields();
-    let reviewed = Reviewed { form: "/refund", action: "/back", fields: &fields, confirm: "Confirm refund" };
-    let body = async { review(&visitor, &form.write(&visitor).await?, reviewed).await };
-    Ok(match body.await.map_err(|problem| form.renumbered(problem)) {
-        Ok(body) => page(&visitor, "/payments", &format!("Review refund of {}", form.payment), &body).into_response(),
-        Err(problem) => (problem.code(), draw(&visitor, &form, &problem_alert(&problem)).await?).into_response(),
+    Ok(match open(&visitor, form).await? {
+        Ok((form, remainder)) => form.draw(&visitor, &remainder, &html! {}).into_response(),
+        Err(instead) => instead,
     })
 }
 
-async fn refund(Submitted(visitor, form): Submitted<RefundForm>) -> Result<Response, ErrorPage> {
-    let sent = async { form.write(&visitor).await?.send().await };
-    let Err(problem) = sent.await.map_err(|problem| form.renumbered(problem)) else {
-        return Ok(Redirect::to(&url("/request", &[("id", &form.id)])).into_response());
+/// The form under its first unspent key, and what is left of its payment. Or else the response that replaces it.
+async fn open(visitor: &Visitor, form: RefundForm) -> Result<Result<(RefundForm, Remainder), Response>, Problem> {
+    let FormId { id, is_done } = FormId::resolve(visitor, request_id(&form.id)?.as_str()).await;
+    if is_done {
+        let notice = already_submitted(&id, &url("/refund", &[("payment", &form.payment)]), "Refund more");
+        return Ok(Err(page(visitor, "/payments", "Refund", &notice).into_response()));
+    }
+    let shown = shown(&visitor.caller, &form.payment).await?;
+    if let Some(hold) = shown.hold.as_ref().filter(|hold| hold.id.as_str() == form.payment)
+        && let Some(response) = choose_capture(visitor, hold).await?
+    {
+        return Ok(Err(response));
+    }
+    let remainder = Remainder::of(&form.payment, &shown, &visitor.caller.token.rights);
+    Ok(Ok((form.with_id(id), remainder)))
+}
+
+/// A refund of the hold itself would keep whatever was paid along with a capture. `None` if it has no capture.
+async fn choose_capture(visitor: &Visitor, hold: &Hold) -> Result<Option<Response>, Problem> {
+    let history = HoldHistory::read(visitor, &hold.id, &hold.pending).await?;
+    let captures = Vec::from_iter(history.captures().map(|row| row.entry.request.id.as_str()));
+    match captures[..] {
+        [] => return Ok(None),
+        [only] if history.has_all_captures() => {
+            return Ok(Some(Redirect::to(&url("/refund", &[("payment", only)])).into_response()));
+        }
+        _ => {}
+    }
+    let table = history.captures_table(visitor, true).await?;
+    let body = html! { section.card {
+        p { "Hold " (request(hold.id.as_str())) " was captured in parts. Choose the one to refund." }
+        (table)
+    } };
+    Ok(Some(page(visitor, "/payments", "Refund", &body).into_response()))
+}
+
+async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result<Response, ErrorPage> {
+    if form.id.is_empty() {
+        return edit(visitor, Query(form)).await;
+    }
+    let (mut form, remainder) = match open(&visitor, form).await? {
+        Ok(opened) => opened,
+        Err(instead) => return Ok(instead),
     };
-    let form = RefundForm { id: id_after(&visitor, &form.id, &problem), ..form };
-    // In an outage the form cannot be drawn, and what happened to the refund matters more than why.
-    match draw(&visitor, &form, &refusal(&problem)).await {
-        Ok(page) => Ok((problem.code(), page).into_response()),
-        Err(_) => Err(problem.into()),
+    let notice = html! { @if form.is_stale(&remainder) { (changed(&form.payment, &remainder)) } };
+    form.seen = remainder.fingerprint();
+    let mut review = match async { Review::of(&form.write(&visitor, &remainder).await?).await }.await {
+        Ok(review) => review,
+        Err(problem) => {
+            let problem = form.renumbered(problem, &remainder);
+            let notice = html! { (notice) (problem_alert(&problem)) };
+            return Ok((problem.code(), form.draw(&visitor, &remainder, &notice)).into_response());
+        }
+    };
+    review.warnings = review.warnings.iter().filter_map(|warning| for_the_console(warning)).collect();
+    let (back, reviewed) = (url("/refund", &form.fields()), reviewed_amounts(&review.entry));
+    let fields = &[form.fields(), vec![("reviewed", reviewed.as_str())]].concat();
+    let confirmation = Confirmation { action: "/back", fields, label: "Confirm refund", back: ("Edit", &back) };
+    let body = html! { (notice) (review.draw(&visitor, &kept(&visitor, &remainder, &review), &confirmation)) };
+    Ok(page(&visitor, "/payments", &format!("Review refund of {}", form.payment), &body).into_response())
+}
+
+/// A warning about a later capture ends with advice for the command line. One about a capture that is yet to come does
+/// not apply, because the confirmation states its amounts.
+fn for_the_console(warning: &str) -> Option<String> {
+    match warning.split_once("; to refund only one step") {
+        Some((what, _)) if what.contains("whatever is captured later") => None,
+        Some((what, _)) => Some(format!("{what}. To leave that alone, choose Edit and enter the amounts")),
+        None => Some(warning.to_owned()),
     }
 }
 
-async fn draw(visitor: &Visitor, form: &RefundForm, notice: &Markup) -> Result<Markup, Problem> {
-    let parts = shown(&visitor.caller, &form.payment).await?.refundable;
-    let offered = Vec::from_iter(parts.iter().filter(|part| is_offered(visitor, part)));
-    let may_refund_all = parts.iter().all(|part| left(part) == 0 || is_offered(visitor, part));
-    let field = |part: &RefundablePart, name: &str, value: &str| {
-        html! { label {
-            span.name {
-                @if parts.len() > 1 { span.step { "Step " (part.step) } " " }
-                span.name { (part.to) } " → " span.name { (part.from) }
-            }
-            span.faint { "Up to " (balance(part.amount.asset, left(part))) " of " (money(part.amount)) }
-            input name=(name) value=(value) inputmode="decimal" autocomplete="off";
-        } }
-    };
-    let body = html! {
-        (notice)
-        @if offered.is_empty() {
-            p.says { "Nothing is left of " (request(&form.payment)) " that your token may refund." }
-        } @else {
-            form.card.narrow action="/refund/review" { div.fields {
-                (hidden(&[("id", &form.id), ("payment", &form.payment)]))
-                p { "Refund of " (request(&form.payment)) }
-                @if let [part] = &parts[..] {
-                    (field(part, "amount", &form.amount))
-                    p.faint { "Leave the amount empty to refund all that is left." }
-                } @else {
-                    fieldset {
-                        legend { "Amounts to refund" }
-                        @for part in &offered {
-                            @let name = format!("{STEP}{}", part.step);
-                            (field(part, &name, form.others.get(&name).map_or("", String::as_str)))
-                        }
-                    }
-                }
-                label { "Memo" input name="memo" value=(form.memo) maxlength="256"; }
-                (date_input(visitor, &form.date))
-                div.row { @if parts.len() == 1 { button.main { "Review" } } @else {
-                    button.main name="scope" value="steps" { "Review" }
-                    @if may_refund_all { button name="scope" value="all" { "Review a full refund" } }
-                } }
-            } }
+fn changed(payment: &str, remainder: &Remainder) -> Markup {
+    html! { p.says.open #changed role="status" {
+        "What is left to refund of " (request(payment)) " has changed since you saw it"
+        @if let [step] = &remainder.steps[..] { ", and is now " (balance(step.asset, step.left)) }
+        ". This refund has not been made. Check that it is still due."
+    } }
+}
+
+/// The rows of a review for the movements that the refund leaves alone, such as a fee.
+fn kept(visitor: &Visitor, remainder: &Remainder, review: &Review) -> Markup {
+    let lines = review.entry.lines(&[]);
+    let is_refunded =
+        |number: u8| lines.iter().any(|line| line.refunded_step.is_none_or(|step| step == usize::from(number)));
+    html! { @for step in remainder.steps.iter().filter(|step| step.left > 0 && !is_refunded(step.number)) {
+        dt { "Not refunded" }
+        dd {
+            (balance(step.asset, step.left))
+            @if let [payer] = &step.payers[..] { ", " (parties(visitor, payer, &step.payee)) }
+            @if !step.memo.is_empty() { " " span.faint { (text(&step.memo)) } }
         }
+    } }
+}
+
+async fn refund(Submitted(visitor, form): Submitted<RefundForm>) -> Result<Response, ErrorPage> {
+    let read = async || {
+        let shown = shown(&visitor.caller, &form.payment).await?;
+        Ok::<_, Problem>(Remainder::of(&form.payment, &shown, &visitor.caller.token.rights))
     };
-    Ok(page(visitor, "/payments", "Refund", &body))
+    let remainder = read().await?;
+    // A form that is sent twice has changed the remainder itself.
+    if form.is_stale(&remainder) && !FormId::resolve(&visitor, &form.id).await.is_done {
+        return Ok(Redirect::to(&url("/refund/review", &form.fields())).into_response());
+    }
+    let Err(problem) = async { form.write(&visitor, &remainder).await?.send().await }.await else {
+        return Ok(Redirect::to(&url("/request", &[("id", &form.id)])).into_response());
+    };
+    let problem = form.renumbered(problem, &remainder);
+    // In an outage the form cannot be drawn, and what happened to the refund matters more than why.
+    let Ok(remainder) = read().await else { return Err(problem.into()) };
+    let retry = form.clone().with_id(id_after(&visitor, &form.id, &problem));
+    Ok((problem.code(), retry.draw(&visitor, &remainder, &refusal(&problem))).into_response())
 }

@@ -91,10 +91,10 @@ async fn search(
                 (table(&visitor, &exact_rows))
             }
         }
-        @if let Some(AccountPage { rows, more, .. }) = &named {
+        @if let Some(named @ AccountPage { more, .. }) = &named {
             section.card {
                 h2 { "Accounts" }
-                (accounts::table(&visitor, rows))
+                (accounts::table(&visitor, named))
                 @if *more > 0 {
                     p { a href=(url("/accounts", &[("find", q)])) { (grouped(&more.to_string())) " more" } }
                 }
@@ -166,9 +166,10 @@ async fn by_name(app: &App, visitor: &Visitor, q: &str) -> Result<Option<Account
     let is_exact = |name: &Account| name.as_str().eq_ignore_ascii_case(q);
     if page.more > 0 && !page.rows.iter().any(|(name, _)| is_exact(name)) {
         let patterns = vec![q.to_owned(), q.to_lowercase(), q.to_uppercase()];
-        let exact = app.accounts(AccountQuery { patterns, ..any }, rights).await?.rows;
-        page.more = page.more.saturating_sub(exact.len() as u64);
-        page.rows.extend(exact);
+        let exact = app.accounts(AccountQuery { patterns, ..any }, rights).await?;
+        page.more = page.more.saturating_sub(exact.rows.len() as u64);
+        page.rows.extend(exact.rows);
+        page.frozen.extend(exact.frozen);
     }
     page.rows.sort_by_key(|(name, _)| !is_exact(name));
     Ok(Some(page).filter(|page| !page.rows.is_empty()))

@@ -17,7 +17,7 @@ use super::amounts::{balance, change, grouped, number};
 use super::balance_chart;
 use super::document::download;
 use super::error_page::ErrorPage;
-use super::layout::{account, badge, count, hidden, note, url};
+use super::layout::{account, badge, count, forced, hidden, note, url};
 use super::month::{Month, date_field, day_at, ordinal};
 use super::payment_state::PaymentState;
 use super::session::Visitor;
@@ -207,8 +207,14 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
                     span.good[posting.change > 0] { (change(asset, posting.change)) }
                 } @else if let Some(amount) = posting.amount.filter(|_| posting.outcome != Outcome::Committed) {
                     s.faint { (number(amount.asset, amount.into())) }
-                } @else if let Some(hold) = hold {
-                    span.faint { (number(asset, hold.amount.into())) @if hold.is_open() { " held" } }
+                } @else if let Some(placed) = posting.holds {
+                    @let held = hold.filter(|hold| hold.is_open()).map(|hold| hold.amount);
+                    span.faint { (number(asset, placed.into())) @if held == Some(placed) { " held" } }
+                    @if let Some(held) = held.filter(|held| *held != placed) {
+                        span.faint { (number(asset, held.into())) " held now" }
+                    }
+                } @else if let Some(held) = posting.amount.filter(|_| posting.kind == Some(LineKind::Adjust)) {
+                    span.faint { "to " (number(asset, held.into())) }
                 }
             }
             td.number.running { @if posting.change != 0 { (number(asset, posting.balance)) } }
@@ -227,18 +233,23 @@ fn badges(posting: &Posting, hold: Option<&Pending>) -> Markup {
         let tone = if state.tone == "open" { "open" } else { "plain" };
         return badge(tone, &format!("Hold, {}", state.name.to_lowercase()));
     }
+    let is_committed = posting.outcome == Outcome::Committed;
     let kind = match (posting.verb, posting.kind) {
         (_, Some(LineKind::Transfer | LineKind::Deposit | LineKind::Withdrawal)) => "",
+        (_, Some(LineKind::Draw)) if posting.amount.is_none() && is_committed => "Sweep, nothing moved",
+        (_, Some(LineKind::Open)) | ("open", _) if !is_committed => "Open account",
         (_, Some(kind)) => kind.label(),
         ("open", _) => "Account opened",
         ("close", _) => "Account closed",
         ("overdraft", _) => "Overdraft changed",
+        ("annotate", _) => "Metadata changed",
         ("freeze", _) => "Frozen",
         ("unfreeze", _) => "Unfrozen",
         _ => "",
     };
     html! {
         @if !kind.is_empty() { (badge("plain", kind)) " " }
+        @if posting.is_forced { (forced()) " " }
         @if let Outcome::Refused(why) = posting.outcome { (badge("bad", "Declined")) span.faint.sentence { (why) } }
         @if let Some((amount, _)) = &posting.returned { (badge("open", &format!("{} refunded", grouped(amount)))) }
     }
