@@ -33,15 +33,16 @@ const ROLES: &str = "\
 A token can have several roles. Every role except `metrics` can also read the token's accounts (default: all).
   metrics  read /metrics and nothing else; every other role includes it
   read     read balances, statements and events
-  spend    for a customer or seller: pay from the accounts and refund payments they received; post its own holds,
-           and void those and incoming ones; see only its own steps of a transaction; get only blinded proofs
-  pay      for your own services: pay from the accounts, refund payments they received, post or void their holds, set
-           value dates, and open or reopen accounts
+  spend    for a customer or seller: pay from the accounts and refund payments they received; post and adjust its own
+           holds, and void those and incoming ones; see only its own steps of a transaction; get only blinded proofs
+  pay      for your own services: pay from the accounts, refund payments they received, post, adjust or void their
+           holds, set value dates, and open or reopen accounts
   cash     deposit and withdraw money, through the `world` account
-  approve  post or void four-eyes holds created by another token, including payouts and top-ups
+  approve  post, lower or void four-eyes holds created by another token, including payouts and top-ups
   audit    read everything, regardless of --account
-  operate  set overdrafts, freeze and close accounts, close and reopen periods, attest totals; use a development
-           cluster's fault controls
+  operate  set overdrafts, freeze, close and annotate accounts, close and reopen periods, attest totals; use a
+           development cluster's fault controls
+  force    with pay or cash: force a transfer or refund, which may overdraw an account and ignores a freeze
 
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:

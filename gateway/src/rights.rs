@@ -1,9 +1,11 @@
 //! Authorization: pure, and decided in one place.
 //!
-//! This file decides what a token may read, `operation` and `transaction` what it may write, and `redaction` what is
-//! removed from the responses to a restricted token.
+//! This file decides what a token may read, `operation` and `transaction` what it may write, `budget` how much, and
+//! `redaction` and `draws` what is removed from the responses to a restricted token.
 
+mod budget;
 mod denied;
+mod draws;
 mod limit;
 mod operation;
 mod redaction;
@@ -16,12 +18,14 @@ mod transaction;
 use raftbank_client::Found;
 use raftbank_client::ledger::{Account, EntryLine, Prefix, Request};
 
+pub use self::budget::{Budget, Refunded};
 pub use self::denied::Denied;
+pub use self::draws::{draw_behind, involves_draw};
 pub use self::limit::Limit;
 pub use self::operation::Hold;
 pub use self::role::Role;
 pub use self::scope::Scope;
-pub use self::transaction::Refunded;
+pub use self::transaction::is_by_id;
 
 /// The permissions of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +46,12 @@ impl Rights {
     pub fn validate(&self, [roles, accounts, up_to]: [&str; 3]) -> Result<(), String> {
         if self.has(Role::Spend) && self.has(Role::Pay) {
             return Err(format!("{roles}: pay would lift the restrictions of spend; choose one of them"));
+        }
+        if self.has(Role::Spend) && self.has(Role::Force) {
+            return Err(format!("{roles}: force would let a spend token overdraw its accounts and ignore a freeze"));
+        }
+        if self.has(Role::Force) && !self.may_pay() {
+            return Err(format!("{roles}: force permits no payment by itself; add pay or cash"));
         }
         if self.has(Role::Spend) && self.accounts.is_empty() {
             return Err(format!("the spend role needs {accounts}, or the token could spend everyone's money"));
@@ -85,7 +95,7 @@ impl Rights {
     /// Whether a request with these lines concerns an account that it may read.
     pub fn sees_request(&self, request: &Request, lines: &[EntryLine<'_>]) -> bool {
         lines.iter().any(|line| self.sees_line(line))
-            || request.operation.managed_account().is_some_and(|account| self.sees(account))
+            || request.operation.managed_accounts().any(|account| self.sees(account))
             || request.attestation().is_some_and(|attestation| self.sees_prefix(&attestation.prefix))
     }
 
@@ -100,7 +110,7 @@ impl Rights {
     }
 
     /// Whether it sees only its own steps of a request, and neither metadata nor author of control requests. Other
-    /// restricted tokens see the whole of any request that touches their accounts.
+    /// restricted tokens see the whole of any request that touches their accounts, apart from its draws.
     pub fn is_confined(&self) -> bool {
         self.has(Role::Spend) && !self.sees_all()
     }
@@ -108,10 +118,15 @@ impl Rights {
     /// Checks that it may get the receipt of a request that it can read. `is_own`: the token wrote the request.
     ///
     /// # Errors
-    /// It is confined, and the receipt would show what is redacted elsewhere, or let it guess the block's other requests.
+    /// The receipt would show what is redacted elsewhere, or let a confined token guess the block's other requests.
     pub fn check_receipt(&self, found: &Found, is_own: bool) -> Result<(), Denied> {
         // `found.entry` may be redacted already; a receipt has the entry as it is in the block.
         let entry = &found.block.entries[found.index as usize];
+        let mut shown = entry.request.clone();
+        self.redact_draws(&mut shown);
+        if shown != entry.request {
+            return Err(Denied::HiddenSources);
+        }
         if self.is_confined() && (found.block.blinding.is_none() || self.redacts(entry, is_own)) {
             return Err(Denied::Spend(
                 "gets no receipt of a request that has hidden parts, or whose block is not blinded",

@@ -41,9 +41,14 @@ pub struct Answer {
 impl Gateway {
     /// Starts a gateway for all nodes, and waits until it is ready.
     pub async fn start(cluster: &Cluster) -> Result<Self> {
+        Self::start_at(cluster, &cluster.sockets()).await
+    }
+
+    /// Starts a gateway that reaches the nodes through these sockets.
+    pub async fn start_at(cluster: &Cluster, nodes: &[PathBuf]) -> Result<Self> {
         let address = free_address()?;
         let (config, log) = (cluster.file("httpd.toml"), cluster.file("httpd.log"));
-        let (tokens, nodes, relay) = (cluster.file("tokens.toml"), cluster.sockets(), cluster.relay_socket());
+        let (tokens, relay) = (cluster.file("tokens.toml"), cluster.relay_socket());
         fs::write(
             &config,
             format!(

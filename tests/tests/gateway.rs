@@ -12,7 +12,8 @@ use raftbank_tests::load;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 
-const ROLES: [&str; 6] = ["read", "pay", "cash", "approve", "audit", "operate"];
+/// `force` needs a second role. The tests of `spend` are in `http/`, because it needs accounts too.
+const ROLES: [&str; 8] = ["read", "pay", "cash", "approve", "audit", "operate", "pay,force", "cash,force"];
 const ALL: &str = "read pay cash approve audit operate";
 
 async fn start() -> (Cluster, Gateway) {
@@ -52,6 +53,12 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
         fields["id"] = json!(format!("step-{from}-ROLE"));
         step("hold", fields)
     };
+    let forced = |mut body: Value| {
+        body["force"] = json!(true);
+        body
+    };
+    let draw = |from: &[&str], to: &str| step("draw", json!({ "from": from, "to": to, "amount": "1" }));
+    let part = || Some(json!({ "amount": "1", "final": false }));
     let day = || Some(json!({ "day": "2020-01-31" }));
     vec![
         ("POST /v1/accounts", Some(json!({ "account": "new-ROLE" })), "pay cash operate"),
@@ -84,6 +91,21 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
         ("POST /v1/transactions", step("void", json!({ "hold": "eyes" })), "approve"),
         ("POST /v1/transactions", step("reverse", json!({ "request": "paid" })), "pay"),
         ("POST /v1/transactions", step("reverse", json!({ "request": "cashed" })), "cash"),
+        ("POST /v1/transactions", draw(&["a0", "a2"], "a1"), "pay"),
+        ("POST /v1/transactions", draw(&["a0"], "world"), "cash"),
+        ("POST /v1/transactions", draw(&["a0", "world"], "a1"), ""),
+        ("POST /v1/transactions?dry_run=true", step("draw", json!({ "from": ["a0"], "to": "a1" })), "pay"),
+        ("POST /v1/transactions", step("open", json!({ "account": "step-ROLE" })), "pay cash operate"),
+        ("POST /v1/transactions", step("open", json!({ "account": "step-ROLE", "overdraft": "5" })), "operate"),
+        ("POST /v1/holds/plain/post", part(), "pay"),
+        ("POST /v1/holds/eyes/post", part(), "approve"),
+        ("POST /v1/holds/plain/adjust", Some(json!({ "amount": "1" })), "pay"),
+        ("POST /v1/holds/eyes/adjust", Some(json!({ "amount": "1" })), "approve"),
+        ("POST /v1/transfers", Some(forced(transfer("a0", "a1", 1))), "pay,force"),
+        ("POST /v1/transfers", Some(forced(transfer("a0", "world", 1))), "cash,force"),
+        ("POST /v1/requests/paid/reverse", Some(forced(json!({}))), "pay,force"),
+        ("POST /v1/requests/cashed/reverse", Some(forced(json!({}))), "cash,force"),
+        ("POST /v1/accounts/a3/metadata", Some(json!({ "metadata": { "k": "v" } })), "operate"),
         ("POST /v1/transfers?dry_run=true", Some(transfer("a0", "a1", 1)), "pay"),
         ("POST /v1/accounts/a3/freeze", nothing(), "operate"),
         ("POST /v1/accounts/a3/unfreeze", nothing(), "operate"),
@@ -144,7 +166,8 @@ async fn each_role_is_permitted_exactly_its_endpoints() {
     let (_cluster, gateway) = start_with(Plan { level: 3, ..Plan::new(1) }).await;
     prepare(&gateway);
     let arguments: Vec<[&str; 2]> = ROLES.iter().map(|role| ["--role", *role]).collect();
-    let names: Vec<(&str, &[&str])> = ROLES.iter().zip(&arguments).map(|(role, args)| (*role, &args[..])).collect();
+    let names = ROLES.map(|role| role.replace(',', "-"));
+    let names: Vec<(&str, &[&str])> = names.iter().zip(&arguments).map(|(name, args)| (&**name, &args[..])).collect();
     let secrets = tokens(&gateway, &names);
     let mut wrong = Vec::new();
     for (at, (what, body, permitted)) in endpoints().into_iter().enumerate() {
@@ -154,12 +177,12 @@ async fn each_role_is_permitted_exactly_its_endpoints() {
             gateway.ask(token, what, &[("idempotency-key", &id)], body.as_ref()).unwrap()
         };
         assert_eq!(["", "raftbank_wrong"].map(|token| ask(token, "nobody").status), [401, 401], "{what}");
-        for (role, secret) in ROLES.iter().zip(&secrets) {
-            let response = ask(secret, role);
+        for ((role, secret), (name, _)) in ROLES.iter().zip(&secrets).zip(&names) {
+            let response = ask(secret, name);
             // Each transfer of a batch has its own status.
             let status = response.json["results"][0]["status"].as_u64().unwrap_or(response.status.into());
             assert!(status < 500, "{what} by {role}: {response:?}");
-            if (status != 403) != permitted.split(' ').any(|allowed| allowed == *role) {
+            if (status != 403) != permitted.split_whitespace().any(|allowed| role.starts_with(allowed)) {
                 wrong.push(format!("{what} by {role}: {}", response.text));
             }
         }

@@ -143,7 +143,7 @@ pub async fn asset_to_open(
 
 /// List accounts with their balances.
 ///
-/// With `at`, this is the trial balance at that point.
+/// With `at`, this is the trial balance at that point, and does not say which accounts are frozen.
 #[utoipa::path(get, path = "/v1/accounts", tag = "accounts", params(Accounts),
     responses((status = 200, description = "Accounts, sorted by name.", body = AccountsPage), Problems))]
 async fn list(
@@ -162,13 +162,18 @@ async fn list(
         patterns: Vec::from_iter(prefix.as_ref().map(|prefix| format!("{prefix}*"))),
         ..AccountQuery::default()
     };
-    let AccountPage { height, rows, more, sums, .. } = match at {
+    let AccountPage { height, rows, more, sums, frozen } = match at {
         None => app.accounts(query, rights).await?,
         Some(at) => accounts_at(&caller, &query, prefix.as_ref().map_or("", Account::as_str), at).await?,
     };
     let next = rows.last().filter(|_| more > 0).map(|(name, _)| name.to_string());
     let sums = if rights.sees_all() { sums } else { BTreeMap::new() };
-    Ok(Json(AccountsPage { page: AccountsBody::from(&TrialBalance { height, rows, sums }), next }))
+    let balances = TrialBalance { height, rows, sums };
+    let mut page = AccountsBody::from(&balances);
+    for (body, (name, _)) in page.accounts.iter_mut().zip(&balances.rows) {
+        body.frozen = frozen.contains(name).then_some(true);
+    }
+    Ok(Json(AccountsPage { page, next }))
 }
 
 /// One page of the trial balance at a point in the past.
@@ -209,7 +214,7 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
     let (client, lookup) = (caller.client(), |error| Problem::from(error).of_lookup());
     let Some(at) = moment(at.as_deref())? else {
         let mut body = BalanceBody::from(&client.account_details(&account, false).await.map_err(lookup)?);
-        // An account's metadata is that of the request that opened it.
+        // An account's metadata comes from control requests.
         body.metadata.take_if(|_| caller.token.rights.is_confined());
         return Ok(json(&body, None));
     };

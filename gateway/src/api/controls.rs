@@ -1,4 +1,4 @@
-//! Controls for operators: freezing and closing accounts, overdrafts, and the closed accounting period.
+//! Controls for operators: freezing, closing and annotating accounts, overdrafts, and the closed accounting period.
 
 use std::sync::Arc;
 
@@ -26,6 +26,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(unfreeze))
         .routes(routes!(close_account))
         .routes(routes!(set_overdraft))
+        .routes(routes!(annotate))
         .routes(routes!(period))
         .routes(routes!(close_period))
         .routes(routes!(reopen_period))
@@ -48,6 +49,14 @@ pub struct NewOverdraft {
     pub overdraft: Amount,
     /// Up to 16 pairs of text.
     #[serde(default)]
+    pub metadata: NewMetadata,
+}
+
+/// Changes to an account's metadata.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Annotation {
+    /// The keys to set. An empty value removes its key.
     pub metadata: NewMetadata,
 }
 
@@ -147,6 +156,28 @@ async fn overdraft(caller: &Caller, id: &RequestId, account: Account, text: &str
     caller.may(id, &Operation::Overdraft { account: account.clone(), asset: Asset::NONE, overdraft: 0 }, None)?;
     let asset = caller.client().asset_of(&account, None).await.map_err(|error| Problem::from(error).of_lookup())?;
     Ok(Operation::Overdraft { account, asset, overdraft: money::overdraft(text, asset)? })
+}
+
+/// Change an account's metadata.
+///
+/// Sets the given keys, removes those with an empty value, and keeps the others. An account has up to 16. Requires the
+/// `operate` role and feature level 3.
+#[utoipa::path(post, path = "/v1/accounts/{account}/metadata", tag = "accounts", request_body = Annotation,
+    params(Name, WriteParams), responses(Writes))]
+async fn annotate(
+    caller: Caller,
+    mode: Mode,
+    Segment(name): Segment,
+    Key(id): Key,
+    Body(body): Body<Annotation>,
+) -> Result<Done, Problem> {
+    let operation = Operation::Annotate { account: account(&name)? };
+    if body.metadata.0.is_empty() {
+        return Err(
+            Problem::usage("bad_metadata", "metadata must have at least one key to set or remove").of(id.as_str())
+        );
+    }
+    run(&caller, mode, id, operation, body.metadata).await
 }
 
 /// Get the closed period.

@@ -17,6 +17,8 @@ const CODES: &str = "\
     no_quorum not_found not_permitted not_proven not_reversible not_sent not_signed outcome_unknown overloaded reply_too_long \
     slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unreachable \
     no_witnesses not_witnessed other_cluster unsupported upgrade_required user_lookup_timeout wrong_asset wrong_keys wrong_method wrong_socket";
+/// The verbs that only events have.
+const EVENT_VERBS: &str = "expire draw partial_post adjust";
 const HOLD_STATUSES: &str = "pending posted voided expired";
 
 /// The part of the document that belongs to no route.
@@ -33,7 +35,7 @@ const HOLD_STATUSES: &str = "pending posted voided expired";
     security(("token" = [])),
     tags(
         (name = "payments", description = "Transfers, transactions, deposits, withdrawals and refunds."),
-        (name = "holds", description = "Holds (pending transfers): reserve funds, then post or void them."),
+        (name = "holds", description = "Holds (pending transfers): reserve funds, then post, adjust or void them."),
         (name = "accounts", description = "Accounts, balances and statements."),
         (name = "reports", description = "Search, exports and the closed period."),
         (name = "chain", description = "Blocks, requests, events and cluster status."),
@@ -70,8 +72,7 @@ pub fn document(description: &OpenApi) -> String {
 
     let schemas = &mut document["components"]["schemas"];
     let refusals = Vec::from_iter(Refusal::all().map(Refusal::code)).join(" ");
-    // `expire` is only in events.
-    let verbs = Vec::from_iter(Verb::ALL.iter().map(|verb| verb.name()).chain(["expire"])).join(" ");
+    let verbs = Vec::from_iter(Verb::ALL.iter().map(|verb| verb.name()).chain([EVENT_VERBS])).join(" ");
     let (codes, outcomes) = (format!("{refusals} {CODES}"), format!("committed {refusals}"));
     for (schema, field, values) in [
         ("Problem", "code", codes.as_str()),
@@ -81,7 +82,7 @@ pub fn document(description: &OpenApi) -> String {
         ("ReceiptBody", "outcome", &outcomes),
         ("OperationBody", "verb", &verbs),
         ("PostingBody", "verb", &verbs),
-        ("StepBody", "op", "transfer hold post void reverse"),
+        ("StepBody", "op", "transfer hold post void reverse draw adjust open"),
         ("HeldBody", "status", HOLD_STATUSES),
         ("HoldBody", "status", HOLD_STATUSES),
         ("StatusBody", "role", "leader follower candidate learner"),

@@ -4,7 +4,8 @@
 //! once. No per-client state is kept: missed events are read from the blocks again.
 //!
 //! Version 1 of the stream, the default, carries data only in ledger events, because released clients treat all data as
-//! one. Version 2 adds the named events `ready` and `unavailable`, and block hashes in the ids.
+//! one. Version 2 adds the named events `ready` and `unavailable`, and block hashes in the ids. In either, a
+//! stream that does not follow the chain ends with the named event `caught_up`.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -58,6 +59,9 @@ struct Subscription {
     from: Option<u64>,
     /// Stream only the events that concern this account.
     account: Option<String>,
+    /// If false, stream only up to the ledger's current height, then send a `caught_up` event with that `height` and a
+    /// cursor, and close. Default: true.
+    follow: Option<bool>,
 }
 
 /// Stream ledger events.
@@ -85,7 +89,7 @@ async fn events(
         }
         caller => caller?,
     };
-    let (version, Checked(Query(Subscription { from, account: name }))) = (version?, query?);
+    let (version, Checked(Query(Subscription { from, account: name, follow }))) = (version?, query?);
     let account = name.as_deref().map(account).transpose()?;
     account.iter().try_for_each(|account| caller.see(account))?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
@@ -106,6 +110,7 @@ async fn events(
         feed: Arc::clone(&app.events),
         next: start.next(),
         last_block: start.after.and_then(|after| Some((after.position.height, after.hash?))),
+        until: (follow == Some(false)).then_some(start.head),
         failing_since: None,
         outage,
         caller,
@@ -115,6 +120,9 @@ async fn events(
     let preamble = futures_util::stream::once(async { Ok::<_, Infallible>(preamble) });
     let events = unfold(Some(subscriber), |subscriber| async {
         let mut subscriber = subscriber?;
+        if let Some(event) = subscriber.caught_up() {
+            return Some((Ok(event.into()), None));
+        }
         Some(match subscriber.next_chunk().await? {
             Ok(part) => (Ok(part), Some(subscriber)),
             Err(problem) => (Ok(subscriber.version.closing_event(&problem).into()), None),
@@ -191,6 +199,8 @@ struct Subscriber {
     next: Position,
     /// Height and hash of the block that it is in, or has just left.
     last_block: Option<(u64, Hash)>,
+    /// The height after which the stream ends.
+    until: Option<u64>,
     /// When reading the next block started to fail.
     failing_since: Option<Instant>,
     head: watch::Receiver<u64>,
@@ -200,15 +210,37 @@ struct Subscriber {
 }
 
 impl Subscriber {
+    /// The last event of a stream that has passed `until`. Its cursor spares the next poll the blocks that held nothing
+    /// for this subscriber.
+    fn caught_up(&self) -> Option<String> {
+        let height = self.until.filter(|until| *until < self.next.height)?;
+        let hash = self.last_block.map(|(_, hash)| hash).filter(|_| self.version == Version::Two);
+        let cursor = Cursor { hash, ..Cursor::end_of(height) };
+        Some(format!("id: {cursor}\nevent: caught_up\ndata: {}\n\n", json!({ "height": height })))
+    }
+
     /// Returns the next chunk, or the reason why the stream ends. `None` if the token was revoked or has expired, or
     /// the gateway is stopping.
     async fn next_chunk(&mut self) -> Option<Result<Bytes, Problem>> {
-        let Self { feed, caller, account, version, next, last_block, failing_since, head, outage, tokens, stopping } =
-            self;
+        let until = self.until.unwrap_or(u64::MAX);
+        let Self {
+            feed,
+            caller,
+            account,
+            version,
+            next,
+            last_block,
+            failing_since,
+            head,
+            outage,
+            tokens,
+            stopping,
+            ..
+        } = self;
         let part = async {
             let heartbeat = Instant::now() + HEARTBEAT;
             // Heartbeats are also due while it scans blocks that hold nothing for this token.
-            while Instant::now() < heartbeat {
+            while Instant::now() < heartbeat && next.height <= until {
                 if timeout_at(heartbeat, head.wait_for(|head| *head >= next.height)).await.is_err() {
                     break;
                 }

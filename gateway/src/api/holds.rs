@@ -1,10 +1,10 @@
-//! Holds: funds are reserved first, and captured or released later.
+//! Holds: funds are reserved first, and captured, adjusted or released later.
 
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use raftbank_client::bodies::{HoldsBody, NewMetadata, null_as_default};
+use raftbank_client::bodies::{HoldsBody, NewMetadata, NewStep, null_as_default};
 use raftbank_client::ledger::{Account, Operation, RequestId};
 use raftbank_client::{Held, account, money, request_id};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ use crate::problem::Problem;
 
 /// The routes of holds.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
-    OpenApiRouter::new().routes(routes!(hold, list)).routes(routes!(post)).routes(routes!(void))
+    OpenApiRouter::new().routes(routes!(hold, list)).routes(routes!(post)).routes(routes!(adjust)).routes(routes!(void))
 }
 
 /// A hold (pending transfer) to create.
@@ -60,8 +60,11 @@ pub struct NewHold {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Posting {
-    /// The amount to post; the remainder is released. If absent or `null`: the full amount.
+    /// The amount to post. If absent or `null`: all that is held.
     pub amount: Option<Amount>,
+    /// If false, the remainder stays held instead of being released. That needs an `amount`, and feature level 3.
+    #[serde(rename = "final")]
+    pub is_final: Option<bool>,
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Replaces the hold's memo. Up to 256 bytes of UTF-8.
@@ -71,6 +74,22 @@ pub struct Posting {
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
+    /// Up to 16 pairs of text.
+    #[serde(default)]
+    pub metadata: NewMetadata,
+}
+
+/// The new terms of a hold: an amount, an expiry, or both.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Adjustment {
+    /// The amount to hold from now on, apart from what was posted already.
+    pub amount: Option<Amount>,
+    /// The expected asset, such as `EUR`. If the hold is in a different asset, nothing is executed.
+    pub asset: Option<String>,
+    /// Seconds from now until the hold expires, up to 366 days.
+    #[schema(minimum = 1, maximum = 31622400)]
+    pub expires_in_s: Option<u64>,
     /// Up to 16 pairs of text.
     #[serde(default)]
     pub metadata: NewMetadata,
@@ -165,8 +184,8 @@ pub async fn open_holds(
 
 /// Post a hold.
 ///
-/// Transfers all or part of the reserved funds, and releases the rest. A `spend` token can post only an ordinary hold
-/// that it created.
+/// Transfers all or part of the reserved funds, and releases the rest unless `final` is false. A `spend` token can post
+/// only an ordinary hold that it created.
 #[utoipa::path(post, path = "/v1/holds/{id}/post", tag = "holds", request_body = Posting,
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
 async fn post(
@@ -177,11 +196,35 @@ async fn post(
     Body(body): Body<Posting>,
 ) -> Result<Done, Problem> {
     let (pending, date) = (request_id(&hold)?, day(body.date.as_deref())?);
+    if body.is_final == Some(false) {
+        let Posting { amount, is_final, asset, memo, metadata, .. } = body;
+        let steps = [NewStep::Post { hold, amount, asset, memo, is_final }];
+        return Write::transaction(&caller, id, date, &steps).await?.with_metadata(metadata)?.run(mode).await;
+    }
     let hold = lookup::hold(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
     let amount = body.amount.map(|amount| money::read(&amount.0, hold.pending.amount.asset)).transpose()?;
-    let operation = Operation::Post { pending, amount, memo: body.memo };
+    let operation = Operation::Post { pending: pending.clone(), amount, memo: String::new() };
     write::check_asset(&caller, &id, body.asset.as_deref(), &operation, Some(&hold))?;
-    Write::new(&caller, id, date, operation, Some(&hold))?.with_metadata(body.metadata)?.run(mode).await
+    let write = Write::post(&caller, id, date, (pending, &hold), amount, body.memo).await?;
+    write.with_metadata(body.metadata)?.run(mode).await
+}
+
+/// Adjust a hold.
+///
+/// Raises, lowers, extends or shortens an open hold under the same id. Neither a four-eyes hold nor a hold on a frozen
+/// account can be raised or extended. A `spend` token can adjust only a hold that it created. Needs feature level 3.
+#[utoipa::path(post, path = "/v1/holds/{id}/adjust", tag = "holds", request_body = Adjustment,
+    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
+async fn adjust(
+    caller: Caller,
+    mode: Mode,
+    Segment(hold): Segment,
+    Key(id): Key,
+    Body(body): Body<Adjustment>,
+) -> Result<Done, Problem> {
+    let Adjustment { amount, asset, expires_in_s, metadata } = body;
+    let steps = [NewStep::Adjust { hold, amount, asset, expires_in_s }];
+    Write::transaction(&caller, id, None, &steps).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Void a hold.

@@ -11,13 +11,15 @@ use crate::caller::Caller;
 use crate::problem::Problem;
 use crate::rights::{Denied, Hold};
 
-/// A request that the caller may see, without the author and metadata that it may not.
+/// A request that the caller may see, without the parts that it may not.
 ///
 /// # Errors
 /// It does not exist, or the caller has no access to it.
 pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
-    let denied = || Denied::Id(format!("request {id} involves only accounts that your token has no access to")).into();
-    visible(caller, id).await?.ok_or_else(denied)
+    let denied = || Denied::Id(format!("request {id} involves only accounts that your token has no access to"));
+    let mut found = visible(caller, id).await?.ok_or_else(denied)?;
+    caller.token.rights.redact_control(&mut found.entry.request);
+    Ok(found)
 }
 
 /// As [`found`], with its hold and refunds.
@@ -28,7 +30,9 @@ pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
     let id = request_id(id)?;
     let found = found(caller, &id).await?;
     let _permit = caller.report()?;
-    Ok(Shown { found, ..caller.client().show(&id, |_, _| {}).await? })
+    let mut shown = Shown { found, ..caller.client().show(&id, |_, _| {}).await? };
+    caller.token.rights.redact_refundable(&mut shown);
+    Ok(shown)
 }
 
 /// Whether the caller may see a request that was found under `id`: it is about one of its accounts, or its own.
@@ -44,15 +48,15 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
     if let Some(id) = request.operation.ended_hold_of_single_verb() {
         holds.extend(any_hold(caller, id).await?.map(|hold| RelatedHold::new(id.clone(), hold)));
     }
-    let mut lines = found.entry.lines(&holds);
+    let lines = found.entry.lines(&holds);
     // The id of a transaction's hold leads to the transaction, of which a confined token sees only some steps.
     if rights.is_confined() && request.id != *id {
-        lines.retain(|line| line.hold == Some(id));
+        return Ok(lines.iter().any(|line| line.hold == Some(id) && rights.sees_line(line)));
     }
     Ok(rights.sees_request(request, &lines))
 }
 
-/// The hold that the caller wants to post or void, in any status.
+/// The hold that the caller wants to post, adjust or void, in any status.
 ///
 /// # Errors
 /// It does not exist, or the caller has no access to it.
@@ -91,15 +95,13 @@ pub async fn check_refundable(caller: &Caller, id: &RequestId, step: Option<u8>)
     if sees_all { Ok(()) } else { Err(caller.deny(Denied::Foreign)) }
 }
 
-/// `None` if the caller has no access to it.
+/// `None` if the caller has no access to it. It is not redacted.
 async fn visible(caller: &Caller, id: &RequestId) -> Result<Option<Found>, Problem> {
-    let mut found = match caller.look_up(id).await {
+    let found = match caller.look_up(id).await {
         Err(error) if error.code == "unknown_request" && !caller.may_learn_is_unused(id) => return Ok(None),
         found => found.map_err(|error| Problem::from(error).of_lookup())?,
     };
-    let has_access = has_access(caller, id, &found).await?;
-    caller.token.rights.redact_control(&mut found.entry.request);
-    Ok(has_access.then_some(found))
+    Ok(has_access(caller, id, &found).await?.then_some(found))
 }
 
 async fn any_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, Problem> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use raftbank_client::bodies::{NewMetadata, null_as_default};
+use raftbank_client::bodies::{NewMetadata, NewStep, null_as_default};
 use raftbank_client::ledger::{Account, LEGS_MAX, Leg, Money, Operation, RequestId};
 use raftbank_client::{money, request_id};
 use serde::Deserialize;
@@ -50,6 +50,9 @@ pub struct Transfer {
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
+    /// If true, it may overdraw the payer, even a frozen one. Needs the `force` role and feature level 3.
+    #[serde(default, deserialize_with = "null_as_default")]
+    pub force: bool,
     /// Up to 16 pairs of text.
     #[serde(default)]
     pub metadata: NewMetadata,
@@ -124,6 +127,9 @@ pub struct Reversal {
     /// first. Needs feature level 2.
     #[schema(maximum = 127)]
     pub step: Option<u8>,
+    /// If true, it may overdraw the account that repays, even a frozen one. Needs the `force` role and feature level 3.
+    #[serde(default, deserialize_with = "null_as_default")]
+    pub force: bool,
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Free text, up to 256 bytes of UTF-8.
@@ -169,6 +175,12 @@ async fn transfer(
     Body(body): Body<Transfer>,
 ) -> Result<Done, Problem> {
     let date = day(body.date.as_deref())?;
+    if body.force {
+        let Transfer { from, to, amount, asset, memo, metadata, force, .. } = body;
+        let steps = [NewStep::Transfer { from, to, amount, asset, memo, force }];
+        // Boxed, so that the rare path does not enlarge the future of every payment.
+        return Box::pin(Write::transaction(&caller, id, date, &steps)).await?.with_metadata(metadata)?.run(mode).await;
+    }
     let (from, to, amount) = money_between(&app, &caller, &id, &body.from, &body.to, &body.amount).await?;
     let operation = Operation::Transfer { from, to, amount, memo: body.memo };
     write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
@@ -268,7 +280,12 @@ async fn reverse(
     Body(body): Body<Reversal>,
 ) -> Result<Done, Problem> {
     let (payment, date) = (request_id(&payment)?, day(body.date.as_deref())?);
-    let Reversal { amount, step, asset, memo, metadata, .. } = body;
-    let refund = Refund { payment, step, amount, asset, memo };
-    Write::refund(&caller, id, date, refund).await?.with_metadata(metadata)?.run(mode).await
+    let Reversal { amount, step, force, asset, memo, metadata, .. } = body;
+    let write = if force {
+        let step = NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo, force };
+        Write::transaction(&caller, id, date, &[step]).await?
+    } else {
+        Write::refund(&caller, id, date, Refund { payment, step, amount, asset, memo }).await?
+    };
+    write.with_metadata(metadata)?.run(mode).await
 }

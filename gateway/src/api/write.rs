@@ -1,18 +1,22 @@
 //! The path of every write: it is authorized by its effect, sent or dry-run under its id, and its outcome becomes the
 //! response.
 
+use std::borrow::Cow;
+
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
-use raftbank_client::ledger::{Day, Operation, Request, RequestId, Step};
-use raftbank_client::{Culprit, Prepared, WriteOptions, WriteReport, money};
+use raftbank_client::ledger::{
+    AmountLimit, Day, LEVEL_KEY, Money, Operation, Request, RequestId, Step, Transaction, WALLET_LEVEL,
+};
+use raftbank_client::{ApiError, Culprit, NodeClient, Prepared, WriteOptions, WriteReport, money};
 
 use super::json::json;
 use super::query::Mode;
 use super::{lookup, transactions};
 use crate::caller::Caller;
 use crate::problem::Problem;
-use crate::rights::Hold;
+use crate::rights::{Hold, is_by_id};
 
 /// A write that committed: 201, or 200 for a duplicate or a dry run.
 pub struct Done(pub WrittenBody);
@@ -30,6 +34,8 @@ pub struct Write<'a> {
     caller: &'a Caller,
     /// The request.
     pub request: Request,
+    /// What the token's limit leaves for the amounts that the request does not state.
+    limit: Option<AmountLimit>,
     /// Whether it is a refund without an amount.
     is_remainder: bool,
     /// The caller did not write it as a transaction, so a step number would only confuse.
@@ -64,7 +70,32 @@ impl<'a> Write<'a> {
         hold: Option<&Hold>,
     ) -> Result<Self, Problem> {
         caller.may(&id, &operation, hold).map_err(|problem| problem.of(id.as_str()))?;
-        Self::authorized(caller, id, date, operation)
+        let is_open_ended = matches!(operation, Operation::Post { amount: None, .. });
+        let limit = hold.filter(|_| is_open_ended).and_then(|hold| caller.token.rights.limit_of_post(&hold.pending));
+        Ok(Self { limit, ..Self::authorized(caller, id, date, operation)? })
+    }
+
+    /// A single post. Unlike [`Write::new`], it lets a retry through after the hold has outgrown the token's limit.
+    ///
+    /// # Errors
+    /// As [`Write::new`]. Or no node responds.
+    pub async fn post(
+        caller: &'a Caller,
+        id: RequestId,
+        date: Option<Day>,
+        (pending, hold): (RequestId, &Hold),
+        amount: Option<Money>,
+        memo: String,
+    ) -> Result<Self, Problem> {
+        let step = Step::Post { hold: pending.clone(), amount, memo: memo.clone() };
+        let holds = [(pending.clone(), hold.pending.clone())].into();
+        let as_step = Prepared { transaction: Transaction::new(vec![step], Vec::new()), holds };
+        let limit = async {
+            caller.may_post(&id, hold)?;
+            caller.within_limit(&id, &as_step).await
+        };
+        let limit = limit.await.map_err(|problem| problem.without_step().of(id.as_str()))?;
+        Ok(Self { limit, ..Self::authorized(caller, id, date, Operation::Post { pending, amount, memo })? })
     }
 
     /// A transaction from its steps.
@@ -91,8 +122,11 @@ impl<'a> Write<'a> {
         date: Option<Day>,
         prepared: Prepared,
     ) -> Result<Self, Problem> {
-        caller.may_transact(&id, &prepared).await.map_err(|problem| problem.of(id.as_str()))?;
-        Self::authorized(caller, id, date, Operation::Transaction(Box::new(prepared.transaction)))
+        let in_request = |problem: Problem| problem.of(id.as_str());
+        caller.may_transact(&id, &prepared).await.map_err(in_request)?;
+        let limit = caller.within_limit(&id, &prepared).await.map_err(in_request)?;
+        let operation = Operation::Transaction(Box::new(prepared.transaction));
+        Ok(Self { limit, ..Self::authorized(caller, id, date, operation)? })
     }
 
     /// A refund: the single verb where that can do it, so that it works at feature level 1, and else a transaction.
@@ -124,7 +158,7 @@ impl<'a> Write<'a> {
         caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied).of(id.as_str()))?;
         let request = raftbank_client::request(id.clone(), date, operation);
         let request = request.map_err(|error| Problem::from(error).of(id.as_str()))?;
-        Ok(Self { caller, request, is_remainder: false, hides_step: false })
+        Ok(Self { caller, request, limit: None, is_remainder: false, hides_step: false })
     }
 
     /// Adds metadata.
@@ -166,13 +200,18 @@ impl<'a> Write<'a> {
 
     /// Runs the client's write pipeline, and removes what the caller may not see.
     async fn execute(&self, is_dry_run: bool) -> Result<WriteReport, Problem> {
-        let Self { caller, request, is_remainder, .. } = self;
+        let Self { caller, request, limit, is_remainder, .. } = self;
         let in_request = |problem: Problem| {
             let problem = problem.of(request.id.as_str());
             if is_dry_run { problem.of_dry_run() } else { problem }
         };
         let options = WriteOptions { is_dry_run, is_remainder: *is_remainder, has_generated_id: false };
-        let mut report = caller.client().execute(request, options).await.map_err(|error| in_request(error.into()))?;
+        let (client, mut sent) = (caller.client(), Cow::Borrowed(request));
+        if let Some(limit) = limit {
+            // Boxed, so that the rare path does not enlarge the future of every payment.
+            sent = Box::pin(limited(&client, request, limit)).await.map_err(in_request)?;
+        }
+        let mut report = client.execute(&sent, options).await.map_err(|error| in_request(error.into()))?;
         if let Err(problem) = Problem::unless_committed(&report.written) {
             return Err(in_request(problem.blaming(&self.visible(report.culprit))));
         }
@@ -192,8 +231,25 @@ impl<'a> Write<'a> {
     }
 }
 
-fn is_by_id(step: &Step) -> bool {
-    !matches!(step, Step::Transfer(_) | Step::Hold { .. })
+/// The request with its limit, if the chain's feature level allows one.
+async fn limited<'r>(
+    client: &NodeClient,
+    request: &'r Request,
+    limit: &AmountLimit,
+) -> Result<Cow<'r, Request>, Problem> {
+    // The level never decreases, so any node can vouch for a high one, but only a quorum for a low one.
+    if !takes_limits(client, true).await? && !takes_limits(client, false).await? {
+        return Ok(Cow::Borrowed(request));
+    }
+    let limited = request.clone().with_limit(limit.clone());
+    limited.map(Cow::Owned).map_err(|error| Problem::usage("bad_argument", error.to_string()))
+}
+
+async fn takes_limits(client: &NodeClient, local: bool) -> Result<bool, ApiError> {
+    match client.get(LEVEL_KEY, local).await {
+        Err(error) if error.code == "unknown_key" => Ok(false),
+        found => Ok(String::from_utf8_lossy(&found?.value).parse().is_ok_and(|level: u32| level >= WALLET_LEVEL)),
+    }
 }
 
 /// [`Write::new`] and [`Write::send`] in one.

@@ -10,7 +10,7 @@ use raftbank_client::ledger::{Account, Block, Hash, Pending, Prefix, RequestId};
 use raftbank_client::{ApiError, NodeClient};
 use serde_json::json;
 
-use super::body::{self, EventBody};
+use super::body::{self, Described, EventBody, Private};
 use super::cursor::Cursor;
 use super::holds::{self, Holds};
 use crate::position::Position;
@@ -43,22 +43,30 @@ struct Event {
     /// The JSON of a transaction's metadata, which belongs into `data`. Its steps share one copy.
     metadata: Option<Arc<str>>,
     accounts: Vec<Account>,
-    /// See [`EventBody::inheriting`].
-    inheriting: Vec<usize>,
+    private: Option<Box<Private>>,
     /// The prefix of an attestation. Tokens that cover it receive the event.
     prefix: Option<Box<Prefix>>,
+    /// For a step: how many steps of its transaction follow it.
+    steps_after: Option<usize>,
+    /// It is a step that opens an account, so `metadata` is that account's.
+    opens: bool,
 }
 
 impl Event {
+    fn is_for(&self, rights: &Rights, only: Option<&Account>) -> bool {
+        let sees = rights.sees_all()
+            || self.accounts.iter().any(|account| rights.sees(account))
+            || self.prefix.as_ref().is_some_and(|prefix| rights.sees_prefix(prefix));
+        sees && only.is_none_or(|only| self.accounts.contains(only))
+    }
+
     /// The shared JSON, or a redacted copy of it.
     fn data_for(&self, rights: &Rights) -> Cow<'_, str> {
-        if !rights.is_confined() && (rights.sees_all() || self.inheriting.is_empty()) {
+        if !rights.is_confined() && (rights.sees_all() || self.private.is_none()) {
             return Cow::Borrowed(&self.data);
         }
         let mut body: EventBody = serde_json::from_str(&self.data).expect("it was serialized from one");
-        self.inheriting.iter().for_each(|index| rights.redact_hold_memo(&mut body.movements[*index]));
-        rights.redact_entry(&mut body.entry, false);
-        rights.redact_legs(&mut body.movements);
+        body.redact(self.private.as_deref(), rights);
         Cow::Owned(serde_json::to_string(&body).unwrap_or_default())
     }
 }
@@ -119,18 +127,21 @@ impl Events {
             if part.len() >= PART_BYTES {
                 return (part, Position { height: self.height, index });
             }
-            let sees = rights.sees_all()
-                || event.accounts.iter().any(|account| rights.sees(account))
-                || event.prefix.as_ref().is_some_and(|prefix| rights.sees_prefix(prefix));
-            if sees && only.is_none_or(|only| event.accounts.contains(only)) {
-                let cursor =
-                    Cursor { position: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
-                let data = event.data_for(rights);
-                let _ = match event.metadata.as_ref().zip(data.strip_suffix('}')) {
-                    Some((metadata, open)) => write!(part, "id: {cursor}\ndata: {open},\"metadata\":{metadata}}}\n\n"),
-                    None => write!(part, "id: {cursor}\ndata: {data}\n\n"),
-                };
+            if !event.is_for(rights, only) {
+                continue;
             }
+            let cursor =
+                Cursor { position: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
+            let data = event.data_for(rights);
+            let _ = write!(part, "id: {cursor}\ndata: {}", data.strip_suffix('}').unwrap_or(&data));
+            if let Some(count) = event.steps_after {
+                let later = &self.all[index as usize + 1..][..count];
+                let _ = write!(part, ",\"last\":{}", !later.iter().any(|step| step.is_for(rights, only)));
+            }
+            if let Some(metadata) = event.metadata.as_ref().filter(|_| !(event.opens && rights.is_confined())) {
+                let _ = write!(part, ",\"metadata\":{metadata}");
+            }
+            part.push_str("}\n\n");
         }
         (part, Position { height: self.height + 1, index: 0 })
     }
@@ -139,11 +150,9 @@ impl Events {
     pub fn bytes(&self) -> usize {
         let each = |event: &Event| {
             let shared = event.metadata.as_ref().map_or(0, |metadata| metadata.len() / Arc::strong_count(metadata));
-            size_of::<Event>()
-                + event.data.capacity()
-                + shared
-                + size_of_val(&*event.accounts)
-                + size_of_val(&*event.inheriting)
+            // It may hold a copy of the request.
+            let private = event.private.as_ref().map_or(0, |_| size_of::<Private>() + event.data.len());
+            size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts) + private
         };
         size_of::<Self>() + self.all.iter().map(each).sum::<usize>()
     }
@@ -161,8 +170,10 @@ impl Events {
                 data: "x".repeat(bytes),
                 metadata: None,
                 accounts: Vec::new(),
-                inheriting: Vec::new(),
+                private: None,
                 prefix: None,
+                steps_after: None,
+                opens: false,
             }],
         }
     }
@@ -172,14 +183,17 @@ impl Events {
 fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Events {
     let header = &block.header;
     let mut all = Vec::with_capacity(expired.len() + block.entries.len());
-    let mut push = |(body, accounts): (EventBody, Vec<Account>), metadata, prefix| {
+    let mut push = |Described { body, accounts, private }, metadata, prefix| {
         let data = serde_json::to_string(&body).unwrap_or_default();
-        all.push(Event { data, metadata, accounts, inheriting: body.inheriting, prefix });
+        let private = (private != Private::default()).then(|| Box::new(private));
+        let steps_after = body.step.zip(body.step_count).map(|(step, count)| count - step - 1);
+        let opens = body.entry.operation.verb == "open";
+        all.push(Event { data, metadata, accounts, private, prefix, steps_after, opens });
     };
     expired.iter().for_each(|(id, hold)| push(body::of_expiry(header, id, hold), None, None));
     for entry in &block.entries {
         let (request, events) = (&entry.request, body::of_entry(header, entry, holds));
-        let has_steps = events.iter().any(|(body, _)| body.step.is_some());
+        let has_steps = events.iter().any(|event| event.body.step.is_some());
         let metadata = has_steps.then(|| pairs(&request.metadata)).flatten();
         let metadata: Option<Arc<str>> = metadata.map(|pairs| json!(pairs).to_string().into());
         let prefix = request.attestation().map(|attestation| Box::new(attestation.prefix.clone()));

@@ -3,24 +3,30 @@
 //! A committed transaction has one event per step, as its single verb would yield it. Consumers that predate
 //! transactions deduplicate by `id` and leg, so every step needs an id of its own. A hold has one. Any other step gets
 //! `TRANSACTION/STEP`, which is no request's id.
+//!
+//! An event must be the same whenever it is read, but the state has a hold only as it is now. So only the events that
+//! place or end a hold describe it. Those of partial captures and adjustments say what the entry records.
 
 use std::collections::BTreeSet;
 
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
-    Account, Entry, EntryLine, Header, HoldRef, LineKind, Metadata, Outcome, Pending, Request, RequestId, Step,
+    Account, Entry, EntryLine, Header, HoldRef, LineKind, Operation, Outcome, Pending, RelatedHold, Request, RequestId,
+    Step, Transaction,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
 use super::holds::Holds;
+use crate::rights::{Rights, draw_behind, involves_draw};
 
 /// A ledger event.
 #[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct EventBody {
     /// The request. For an expired hold: the hold's id and the verb `expire`. For a step of a committed transaction:
-    /// the step as its single verb, with the id `TRANSACTION/STEP`, or a hold's own id.
+    /// the step as its single verb, with the id `TRANSACTION/STEP`, or a hold's own id. Steps that have no single verb
+    /// are `draw`, `adjust`, and `partial_post` for a capture that leaves its hold open.
     #[serde(flatten)]
     pub entry: EntryBody,
     /// Height of the block.
@@ -29,7 +35,7 @@ pub struct EventBody {
     pub time_ms: u64,
     /// Every movement of money that the request caused.
     pub movements: Vec<LegBody>,
-    /// The hold that was created, posted or voided, or that expired.
+    /// The hold as it was created, or as it ended: posted, voided or expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<HoldBody>,
     /// Id of the transaction that this is a step of.
@@ -38,19 +44,63 @@ pub struct EventBody {
     /// Zero-based index of the step in that transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<usize>,
-    /// The indexes of the movements that inherit their memo from a hold, which not every subscriber may read.
-    #[serde(skip)]
-    pub(super) inheriting: Vec<usize>,
+    /// The number of steps of the transaction, or of legs of the linked transfer. A `spend` token does not get it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step_count: Option<usize>,
+    /// Only on a step: whether it is the last one of its transaction in this stream, which may skip some.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last: Option<bool>,
+    /// True for a forced transfer or refund; absent otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forced: Option<bool>,
 }
 
-/// The event of a hold that expired, and the accounts that it concerns.
-pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending) -> (EventBody, Vec<Account>) {
+/// An event, and what decides who sees how much of it.
+pub(super) struct Described {
+    pub body: EventBody,
+    /// The accounts that it concerns.
+    pub accounts: Vec<Account>,
+    pub private: Private,
+}
+
+/// The parts of an event that not every restricted token may read.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Private {
+    /// The indexes of the movements that inherit their memo from a hold.
+    inheriting: Vec<usize>,
+    /// The indexes of the movements of a draw, or of its refund.
+    drawn: Vec<usize>,
+    /// A refused transaction that names the sources of a draw.
+    refused: Option<Entry>,
+}
+
+impl EventBody {
+    /// Removes what a token may not see.
+    pub(super) fn redact(&mut self, private: Option<&Private>, rights: &Rights) {
+        if let Some(Private { inheriting, drawn, refused }) = private {
+            if let Some(mut entry) = refused.clone() {
+                rights.redact_control(&mut entry.request);
+                self.entry = EntryBody::from(&entry);
+            }
+            inheriting.iter().for_each(|index| rights.redact_hold_memo(&mut self.movements[*index]));
+            let movements = std::mem::take(&mut self.movements).into_iter().enumerate();
+            let shown = movements.filter(|(index, movement)| !drawn.contains(index) || rights.sees_movement(movement));
+            self.movements = shown.map(|(_, movement)| movement).collect();
+        }
+        rights.redact_entry(&mut self.entry, false);
+        rights.redact_legs(&mut self.movements);
+        self.step_count.take_if(|_| rights.is_confined());
+    }
+}
+
+/// The event of a hold that expired.
+pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending) -> Described {
     let body = EventBody { hold: Some(HoldBody::new(id, hold)), ..plain(header, bare_entry(id, "expire")) };
-    (body, vec![hold.from.clone(), hold.to.clone()])
+    Described { body, accounts: vec![hold.from.clone(), hold.to.clone()], private: Private::default() }
 }
 
-/// The events of an entry, each with the accounts that it concerns. Those of steps lack the transaction's metadata.
-pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<(EventBody, Vec<Account>)> {
+/// The events of an entry. Those of steps lack the transaction's metadata and `last`.
+pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Described> {
     let (request, is_committed) = (&entry.request, entry.outcome == Outcome::Committed);
     let find = |id: &RequestId| holds.get(id).filter(|_| is_committed);
     let mut lines = Vec::new();
@@ -65,20 +115,33 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<(Ev
     }
     let inherits =
         |line: &EntryLine<'_>| !line.memo.is_empty() && without_memo.contains(&(line.step, line.refunded_step));
-    let event = |entry: EntryBody, lines: &[EntryLine<'_>]| {
+    let step_count = request.operation.has_steps().then(|| request.operation.steps().count());
+    let event = |body: EntryBody, lines: &[EntryLine<'_>]| {
         let hold = lines.first().and_then(|line| {
-            // As it was after this step, whatever became of it since.
-            let (id, status) = line.hold.zip(line.kind.hold_status())?;
-            Some(HoldBody::new(id, &Pending { status, ..find(id)?.0.clone() }))
+            let id = line.hold?;
+            match line.kind {
+                LineKind::Hold => Some(HoldBody::new(id, &RelatedHold::placed_by(entry, id, header.time_ms)?.pending)),
+                kind if kind.ends_hold() => Some(HoldBody::new(id, &find(id)?.0)),
+                _ => None,
+            }
         });
         let moved = || lines.iter().filter(|line| line.moved);
+        let indexes = |is_wanted: &dyn Fn(&EntryLine<'_>) -> bool| {
+            Vec::from_iter(moved().enumerate().filter(|(_, line)| is_wanted(line)).map(|(index, _)| index))
+        };
+        let drawn = indexes(&|line| request.transaction().is_some_and(|all| is_drawn(all, line)));
         let movements = moved().map(LegBody::from).collect();
-        let inheriting = moved().enumerate().filter(|(_, line)| inherits(line)).map(|(index, _)| index).collect();
-        let accounts = lines.iter().flat_map(EntryLine::accounts).chain(request.operation.managed_account());
-        (EventBody { movements, hold, inheriting, ..plain(header, entry) }, accounts.cloned().collect())
+        Described {
+            body: EventBody { movements, hold, step_count, ..plain(header, body) },
+            accounts: lines.iter().flat_map(EntryLine::accounts).cloned().collect(),
+            private: Private { inheriting: indexes(&inherits), drawn, refused: None },
+        }
     };
     let Some(transaction) = request.transaction().filter(|_| is_committed) else {
-        return vec![event(EntryBody::from(entry), &lines)];
+        let mut event = event(EntryBody::from(entry), &lines);
+        event.accounts.extend(request.operation.managed_accounts().cloned());
+        event.private.refused = involves_draw(request).then(|| entry.clone());
+        return vec![event];
     };
     let mut rest = &lines[..];
     let events = transaction.steps.iter().enumerate().map(|(number, step)| {
@@ -86,34 +149,63 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<(Ev
         (own, rest) = rest.split_at(rest.partition_point(|line| line.step == number));
         let placed = own.first().filter(|line| line.kind == LineKind::Hold).and_then(|line| line.hold);
         let id = placed.map_or_else(|| format!("{}/{number}", request.id), ToString::to_string);
-        let (body, accounts) = event(EntryBody { id, ..as_single_verb(request, step, own) }, own);
-        (EventBody { transaction: Some(request.id.to_string()), step: Some(number), ..body }, accounts)
+        let mut event = event(EntryBody { id, ..as_single_verb(request, transaction, step, own) }, own);
+        match step {
+            Step::Open { account, .. } => event.accounts.push(account.clone()),
+            Step::Draw { from, to, .. } if own.is_empty() => event.accounts.extend(from.iter().chain([to]).cloned()),
+            _ => {}
+        }
+        let body = &mut event.body;
+        (body.transaction, body.step) = (Some(request.id.to_string()), Some(number));
+        body.forced = step.is_forced().then_some(true);
+        event
     });
     events.collect()
 }
 
+/// Whether a line is that of a draw, or of its refund.
+fn is_drawn(transaction: &Transaction, line: &EntryLine<'_>) -> bool {
+    draw_behind(transaction, &transaction.steps[line.step], line.refunded_step.unwrap_or(0)).is_some()
+}
+
 /// A committed step in the JSON of its single verb.
-fn as_single_verb(Request { id, by, date, .. }: &Request, step: &Step, lines: &[EntryLine<'_>]) -> EntryBody {
-    if let Some(operation) = step.operation() {
-        let request = Request {
-            id: id.clone(),
-            by: by.clone(),
-            date: *date,
-            metadata: Metadata::default(),
-            operation,
-            limit: None,
-        };
+fn as_single_verb(request: &Request, transaction: &Transaction, step: &Step, lines: &[EntryLine<'_>]) -> EntryBody {
+    let Request { id, by, date, .. } = request;
+    // Released consumers take `post` for the end of a hold.
+    let is_partial = lines.first().is_some_and(|line| line.kind == LineKind::PartialCapture);
+    let operation = match step {
+        Step::ForcedTransfer(leg) => Step::Transfer(leg.clone()).operation(),
+        Step::PartialPost { hold, amount, memo } if !is_partial => {
+            Some(Operation::Post { pending: hold.clone(), amount: Some(*amount), memo: memo.clone() })
+        }
+        step => step.operation(),
+    };
+    if let Some(operation) = operation {
+        let (metadata, limit) = Default::default();
+        let request = Request { id: id.clone(), by: by.clone(), date: *date, metadata, operation, limit };
         return EntryBody::from(&Entry { request, outcome: Outcome::Committed });
     }
-    // A single refund embeds its original, which here could be a whole transaction of other people's steps.
-    let mut body = bare_entry(id, step.op());
+    let mut body = bare_entry(id, if is_partial { "partial_post" } else { step.op() });
     body.by = by.as_ref().map(ToString::to_string).unwrap_or_default();
-    body.operation.date = date.map(|date| date.to_string());
-    body.operation.memo = Some(step.memo().to_owned());
-    body.operation.reverses = lines.first().and_then(|line| line.refunds).map(ToString::to_string);
-    if let [only] = lines {
-        let LegBody { amount, asset, .. } = only.into();
-        (body.operation.amount, body.operation.asset) = (Some(amount), asset);
+    let fields = &mut body.operation;
+    fields.date = date.map(|date| date.to_string());
+    fields.memo = step.moves_money().then(|| step.memo().to_owned());
+    match step {
+        Step::Draw { to, .. } => fields.to = Some(to.to_string()),
+        // A single refund embeds its original, which here could be a whole transaction of other people's steps.
+        Step::Refund { request, .. } => fields.reverses = Some(request.to_string()),
+        Step::Adjust { timeout_ms, .. } => fields.timeout_ms = *timeout_ms,
+        _ => {}
+    }
+    // An amount that is there for only one source would tell a source whether there were others.
+    if let [only] = lines
+        && !is_drawn(transaction, only)
+    {
+        let LegBody { from, to, amount, asset, .. } = only.into();
+        (fields.amount, fields.asset) = (Some(amount), asset);
+        if only.kind != LineKind::Refund {
+            (fields.from, fields.to, fields.pending) = (Some(from), Some(to), only.hold.map(ToString::to_string));
+        }
     }
     body
 }
@@ -124,14 +216,6 @@ fn bare_entry(id: &RequestId, verb: &str) -> EntryBody {
 }
 
 fn plain(&Header { height, time_ms, .. }: &Header, entry: EntryBody) -> EventBody {
-    EventBody {
-        entry,
-        height,
-        time_ms,
-        movements: Vec::new(),
-        hold: None,
-        transaction: None,
-        step: None,
-        inheriting: Vec::new(),
-    }
+    let (movements, hold, transaction, step, step_count, last, forced) = Default::default();
+    EventBody { entry, height, time_ms, movements, hold, transaction, step, step_count, last, forced }
 }

@@ -22,6 +22,13 @@ pub struct Cursor {
     pub hash: Option<Hash>,
 }
 
+impl Cursor {
+    /// After the last event of a block.
+    pub fn end_of(height: u64) -> Self {
+        Self { position: Position { height, index: END }, hash: None }
+    }
+}
+
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.position)?;
@@ -58,12 +65,11 @@ impl Start {
     /// `unknown_cursor`: the position is not in this chain. Or no quorum answers.
     pub async fn find(client: &NodeClient, last: Option<Cursor>, from: Option<u64>) -> Result<Self, Problem> {
         let head = client.newest_height().await?;
-        let end_of = |height| Cursor { position: Position { height, index: END }, hash: None };
         let Cursor { position, hash: stated } = match (last, from) {
             (Some(last), _) => last,
             (None, Some(0)) => return Ok(Self { head, after: None }),
-            (None, Some(from)) => end_of(from - 1),
-            (None, None) => end_of(head),
+            (None, Some(from)) => Cursor::end_of(from - 1),
+            (None, None) => Cursor::end_of(head),
         };
         if let (None, Some(from)) = (last, from)
             && mistaken_height(from, head).is_some()

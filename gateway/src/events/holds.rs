@@ -3,19 +3,19 @@
 use std::collections::{BTreeSet, HashMap};
 
 use raftbank_client::api::{FailKind, HELD_ROWS_MAX};
-use raftbank_client::ledger::{Block, Outcome, Pending, RequestId};
+use raftbank_client::ledger::{Block, LineKind, Outcome, Pending, RequestId};
 use raftbank_client::{ApiError, NodeClient};
 
 /// Holds by id, each with its memo if a movement inherits that.
 pub(super) type Holds = HashMap<RequestId, (Pending, String)>;
 
-/// The holds that a block places, captures, voids or refunds.
+/// The holds that a block captures, adjusts, voids or refunds.
 pub(super) async fn of_block(node: &NodeClient, block: &Block) -> Result<Holds, ApiError> {
     let committed = || block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed);
     let mut ids = BTreeSet::new();
     for entry in committed() {
         ids.extend(entry.request.operation.ended_hold_of_single_verb());
-        entry.for_each_line(|_| None, |line| ids.extend(line.hold));
+        entry.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind != LineKind::Hold)));
     }
     let mut holds = Holds::new();
     for part in Vec::from_iter(ids).chunks(HELD_ROWS_MAX) {

@@ -33,6 +33,12 @@ pub enum Denied {
     /// Too much for the steps of a transaction together.
     #[error("the steps total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
     StepsLimit(Money),
+    /// A draw without an amount, by a token that has a limit.
+    #[error("your token has a limit per request, so a draw must state its amount")]
+    Sweep,
+    /// The receipt of a request whose draws are redacted.
+    #[error("this receipt would show sources of a draw that your token has no access to")]
+    HiddenSources,
     /// It affects every account, and the token is restricted to some.
     #[error("this request affects all accounts, but your token is restricted to some")]
     Restricted,
@@ -60,8 +66,12 @@ impl Denied {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Role(_) | Self::Spend(_) | Self::Unblinded(_) | Self::Never(_) => "not_permitted",
-            Self::Account(_) | Self::Prefix(_) | Self::Foreign | Self::Restricted => "account_not_permitted",
-            Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::LinkedLimit(_) | Self::StepsLimit(_) => "above_limit",
+            Self::Account(_) | Self::Prefix(_) | Self::Foreign | Self::HiddenSources | Self::Restricted => {
+                "account_not_permitted"
+            }
+            Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::LinkedLimit(_) | Self::StepsLimit(_) | Self::Sweep => {
+                "above_limit"
+            }
             Self::Id(_) => "id_not_permitted",
             Self::Revoked => "unauthorized",
         }

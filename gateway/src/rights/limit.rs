@@ -1,6 +1,6 @@
 //! The most that a token may move in one request.
 
-use raftbank_client::ledger::{Amount, AmountError, Asset, Money};
+use raftbank_client::ledger::{Amount, AmountError, Asset};
 use serde::{Deserialize, Serialize};
 
 /// An amount of one asset, as in `500:EUR`, or of any asset: `500` is 500.00 EUR as well as 500 JPY.
@@ -31,12 +31,12 @@ impl Limit {
     }
 }
 
-/// Whether `limits` allow this sum. An asset that none of them applies to is not allowed, so a misspelt code
-/// lifts nothing.
-pub(super) fn allow(limits: &[Limit], sum: Money) -> bool {
+/// The most that `limits` allow of an asset, in minor units. An asset that none of them applies to is not allowed, so
+/// a misspelt code lifts nothing.
+pub(super) fn most(limits: &[Limit], asset: Asset) -> u64 {
     let of = |code: Option<&str>| limits.iter().find(|limit| limit.asset.as_deref() == code);
-    let limit = of(Some(sum.asset.code())).or_else(|| of(None));
-    limits.is_empty() || limit.is_some_and(|limit| sum.amount.get() <= limit.units(sum.asset))
+    let limit = of(Some(asset.code())).or_else(|| of(None));
+    if limits.is_empty() { u64::MAX } else { limit.map_or(0, |limit| limit.units(asset)) }
 }
 
 /// The number and the asset code, in either order.

@@ -7,7 +7,7 @@ use raftbank_client::ledger::{Account, Amount, Day, Money, Movement, Operation, 
 
 use super::{Denied, Rights, Role, limit};
 
-/// A hold that a token wants to post or void.
+/// A hold that a token wants to post, adjust or void.
 #[derive(Clone, Debug)]
 pub struct Hold {
     /// The hold.
@@ -32,12 +32,17 @@ impl Rights {
         [Role::Pay, Role::Cash, Role::Operate].into_iter().any(|role| self.has(role))
     }
 
+    /// Whether it may force the transfers and refunds that it may make.
+    pub fn may_force(&self) -> bool {
+        self.has(Role::Force)
+    }
+
     /// Whether it may choose value dates.
     pub fn may_date(&self) -> bool {
         !self.has(Role::Spend)
     }
 
-    /// Whether it may freeze, unfreeze and close this account, and change its overdraft.
+    /// Whether it may freeze, unfreeze, annotate and close this account, and change its overdraft.
     pub fn may_operate(&self, account: &Account) -> bool {
         self.has(Role::Operate) && self.covers(account)
     }
@@ -83,16 +88,10 @@ impl Rights {
     /// The reason for the denial.
     pub fn check(&self, operation: &Operation, hold: Option<&Hold>) -> Result<(), Denied> {
         match operation {
-            Operation::Open { account, overdraft: 0, .. } => {
-                if !self.may_open() {
-                    return Err(Denied::Role(Role::Pay));
-                }
-                self.cover(account)
-            }
-            Operation::Open { account, .. }
-            | Operation::Overdraft { account, .. }
-            | Operation::Close { account }
+            Operation::Open { account, overdraft, .. } => self.check_open(account, *overdraft),
+            Operation::Overdraft { account, .. }
             | Operation::Annotate { account }
+            | Operation::Close { account }
             | Operation::Freeze { account }
             | Operation::Unfreeze { account } => {
                 self.need(Role::Operate)?;
@@ -118,14 +117,28 @@ impl Rights {
                 if self.covers_all() { Ok(()) } else { Err(Denied::Restricted) }
             }
             Operation::Attest(attestation) => self.check_attest(&attestation.prefix),
-            // Its steps cannot be judged without their holds: see `check_transaction`.
+            // Its steps cannot be judged without their holds: see `check_steps`.
             Operation::Transaction(_) => Err(Denied::Never(operation.verb())),
             Operation::Put { .. } | Operation::Member(_) | Operation::Asset(_) => Err(Denied::Never(operation.verb())),
         }
     }
 
-    /// A hold is a guarantee to the payee, so `spend` cannot end somebody else's by posting a cent of it.
-    pub(super) fn check_post(&self, Hold { pending, is_own }: &Hold) -> Result<(), Denied> {
+    /// Opening also reopens, and sets the account's metadata.
+    pub(super) fn check_open(&self, account: &Account, overdraft: u64) -> Result<(), Denied> {
+        if overdraft > 0 {
+            self.need(Role::Operate)?;
+        } else if !self.may_open() {
+            return Err(Denied::Role(Role::Pay));
+        }
+        self.cover(account)
+    }
+
+    /// Checks that it may post a hold, apart from its limit. A hold is a guarantee to the payee, so `spend` cannot end
+    /// somebody else's by posting a cent of it.
+    ///
+    /// # Errors
+    /// The reason for the denial.
+    pub fn check_post(&self, Hold { pending, is_own }: &Hold) -> Result<(), Denied> {
         match self.check_end(pending) {
             Err(_) if self.has(Role::Spend) && pending.not_by.is_none() => match is_own {
                 true => self.check_payment(&pending.from, &pending.to),
@@ -135,8 +148,27 @@ impl Rights {
         }
     }
 
-    /// Whoever created a hold may withdraw it, and with `spend` the payee may waive it.
-    pub(super) fn check_void(&self, Hold { pending, is_own }: &Hold) -> Result<(), Denied> {
+    /// Checks that it may adjust a hold, apart from its limit.
+    ///
+    /// Whether a step raises or lowers the hold is known only at execution, so it needs the rights for both: to place the
+    /// hold, and to void it. The ledger never lets a four-eyes hold grow.
+    ///
+    /// # Errors
+    /// The reason for the denial.
+    pub fn check_adjust(&self, hold: &Hold) -> Result<(), Denied> {
+        if self.has(Role::Spend) && !hold.is_own {
+            return Err(Denied::Spend("can adjust only a hold that it created"));
+        }
+        self.check_void(hold)?;
+        let Pending { from, to, not_by, .. } = &hold.pending;
+        if not_by.is_some() { Ok(()) } else { self.check_payment(from, to) }
+    }
+
+    /// Checks that it may void a hold. Whoever created it may withdraw it, and with `spend` the payee may waive it.
+    ///
+    /// # Errors
+    /// The reason for the denial.
+    pub fn check_void(&self, Hold { pending, is_own }: &Hold) -> Result<(), Denied> {
         let spends = self.has(Role::Spend);
         match self.check_end(pending) {
             Err(_) if spends && !pending.to.is_world() && self.covers(&pending.to) => Ok(()),
@@ -190,7 +222,7 @@ impl Rights {
     }
 
     pub(super) fn check_sum(&self, sum: Money, above: fn(Money) -> Denied) -> Result<(), Denied> {
-        if limit::allow(&self.up_to, sum) { Ok(()) } else { Err(above(sum)) }
+        if sum.amount.get() <= limit::most(&self.up_to, sum.asset) { Ok(()) } else { Err(above(sum)) }
     }
 
     fn cover(&self, account: &Account) -> Result<(), Denied> {

@@ -1,8 +1,8 @@
 //! Removes from a response what a [confined](Rights::is_confined) token may not see. Other restricted tokens
-//! lose only what a line inherits from a hold that they may not read.
+//! lose only what a line inherits from a hold that they may not read, and the other sources of a [draw](super::draws).
 
 use raftbank_client::bodies::{EntryBody, LegBody, OperationBody, PostingBody, RequestBody};
-use raftbank_client::ledger::{Entry, EntryLine, Metadata, Operation, Request};
+use raftbank_client::ledger::{Entry, EntryLine, LineKind, Metadata, Operation, Request, Step};
 use raftbank_client::{Moved, Posting};
 
 use super::Rights;
@@ -12,19 +12,25 @@ fn is_control(verb: &str) -> bool {
     !["transfer", "credit", "debit", "linked", "pending", "post", "void", "reverse", "transaction"].contains(&verb)
 }
 
+/// A transaction that only opens accounts is a control request like the single verb.
+fn only_opens<'a>(mut ops: impl Iterator<Item = &'a str>) -> bool {
+    ops.all(|op| op == "open")
+}
+
 impl Rights {
     /// Whether it may see money that moves between these accounts.
     fn sees_either(&self, from: &str, to: &str) -> bool {
         self.sees_name(from) || self.sees_name(to)
     }
 
-    /// Removes the author and metadata of a control request. Returns whether it did.
-    pub fn redact_control(&self, request: &mut Request) -> bool {
-        let redacts = self.is_confined() && is_control(request.verb());
-        if redacts {
+    /// Removes the author and metadata of a control request, and the other sources of draws. Every recorded request
+    /// passes through here before anything is shown of it.
+    pub fn redact_control(&self, request: &mut Request) {
+        let opens = request.transaction().is_some_and(|all| only_opens(all.steps.iter().map(Step::op)));
+        if self.is_confined() && (opens || is_control(request.verb())) {
             (request.by, request.metadata) = (None, Metadata::default());
         }
-        redacts
+        self.redact_draws(request);
     }
 
     /// The lines of a row. Those between other accounts have only the memo that the entry itself records, because a
@@ -50,10 +56,15 @@ impl Rights {
         }
     }
 
+    /// Whether it may read the payer or the payee of a movement.
+    pub fn sees_movement(&self, movement: &LegBody) -> bool {
+        self.sees_either(&movement.from, &movement.to)
+    }
+
     /// Redacts the lines of a history or statement.
     pub fn redact_postings(&self, postings: &mut [Posting]) {
         for posting in postings.iter_mut().filter(|_| self.is_confined()) {
-            if is_control(posting.verb) {
+            if is_control(posting.verb) || posting.kind == Some(LineKind::Open) {
                 (posting.by, posting.metadata) = Default::default();
             }
             // The ledger keeps one latest refund for all steps, which may be that of a foreign step.
@@ -81,7 +92,8 @@ impl Rights {
             return;
         }
         let operation = &mut entry.operation;
-        if is_control(&operation.verb) {
+        let opens = operation.steps.as_ref().is_some_and(|steps| only_opens(steps.iter().map(|step| &*step.op)));
+        if opens || is_control(&operation.verb) {
             (entry.by, operation.metadata) = Default::default();
         }
         operation.originals = None;
@@ -122,13 +134,17 @@ impl Rights {
     }
 
     fn redact_steps(&self, operation: &mut OperationBody) {
-        let OperationBody { steps: Some(steps), effects, failure, .. } = operation else { return };
+        let OperationBody { steps: Some(steps), effects, failure, limit, .. } = operation else { return };
         effects.iter_mut().for_each(|effects| effects.retain(|effect| self.sees_either(&effect.from, &effect.to)));
         (0..=u8::MAX).zip(steps.iter_mut()).for_each(|(index, step)| step.index = Some(index));
-        steps.retain(|step| match (&step.from, &step.to) {
-            (Some(from), Some(to)) => self.sees_either(from, to),
-            _ => effects.iter().flatten().any(|effect| Some(effect.step) == step.index),
+        let count = steps.len();
+        steps.retain(|step| {
+            let named = [&step.from, &step.to, &step.account].into_iter().flatten();
+            named.chain(step.sources.iter().flatten()).any(|account| self.sees_name(account))
+                || effects.iter().flatten().any(|effect| Some(effect.step) == step.index)
         });
+        // It is what the stated amounts of all steps have left of a token's limit.
+        limit.take_if(|_| steps.len() < count);
         effects.take_if(|effects| effects.is_empty());
         failure.take_if(|failure| !steps.iter().any(|step| step.index == Some(failure.step)));
         failure.iter_mut().for_each(|failure| _ = failure.account.take_if(|account| !self.sees_name(account)));

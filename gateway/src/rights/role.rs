@@ -21,9 +21,11 @@ pub enum Role {
     Approve,
     /// Read everything, regardless of the token's account restrictions.
     Audit,
-    /// Grant overdrafts, freeze and close accounts, close and reopen periods, attest totals, and inject faults in a
-    /// development cluster.
+    /// Grant overdrafts, freeze, close and annotate accounts, close and reopen periods, attest totals, and inject
+    /// faults in a development cluster.
     Operate,
+    /// With `pay` or `cash`: force a transfer or refund, which may overdraw an account and ignores a freeze.
+    Force,
     /// Read `/metrics` and nothing else. Every other role includes it.
     Metrics,
 }
@@ -48,6 +50,7 @@ impl Display for Role {
             Self::Approve => "approve",
             Self::Audit => "audit",
             Self::Operate => "operate",
+            Self::Force => "force",
             Self::Metrics => "metrics",
         })
     }

@@ -269,7 +269,11 @@ fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_a_limit_per_asset
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     let spend = AddArgs { roles: vec![Role::Spend], expires: Some("1h".to_owned()), ..args("new", Some("new:")) };
-    for new in [spend, AddArgs { up_to: vec!["5:EUR".to_owned()], ..args("new", Some("new:")) }] {
+    let force = AddArgs { roles: vec![Role::Pay, Role::Force], ..args("new", Some("new:")) };
+    for roles in [vec![Role::Force], vec![Role::Spend, Role::Force]] {
+        assert!(add(&path, AddArgs { roles, ..force.clone() }).unwrap_err().to_string().contains("force"));
+    }
+    for new in [spend, force, AddArgs { up_to: vec!["5:EUR".to_owned()], ..args("new", Some("new:")) }] {
         let old_secret = add(&path, new.clone()).unwrap();
         let secret = renew(&path, "new", false, None).unwrap().unwrap();
         assert!(works(&path, &secret) && works(&path, &old_secret));

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::api::HELD_ROWS_MAX;
 use raftbank_client::ledger::{
-    Amount, Entry, EntryLine, LineKind, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
-    Returned,
+    Account, Amount, Entry, EntryLine, LineKind, Money, Original, Outcome, Pending, RefundBalance, Refundable,
+    RequestId, Returned, SOURCES_MAX,
 };
 use raftbank_client::{ApiError, Culprit, Moved, NodeClient, headline_amounts, principal_lines, when};
 
@@ -77,7 +77,13 @@ impl Progress {
         let original = Original::of(&entry.request);
         let parts = original.refundable(None);
         let of_line = |line: &EntryLine<'_>| {
+            let total = self.totals.get(&entry.request.id).filter(|_| line.kind == LineKind::Draw);
+            let sources = total.map(|total| sources(total, line, lines));
             let part = match line.hold.filter(|_| line.kind == LineKind::Hold) {
+                None if line.kind == LineKind::Draw => (
+                    u8::try_from(line.step).ok()?,
+                    Refundable::Drawn { from: sources.as_ref()?, to: &line.to, memo: "" },
+                ),
                 Some(hold) => (u8::try_from(line.step).ok()?, Refundable::Hold(hold)),
                 None => parts.iter().find(|(step, _)| usize::from(*step) == line.step)?.clone(),
             };
@@ -88,6 +94,20 @@ impl Progress {
         };
         lines.iter().map(|line| of_line(line).unwrap_or_default()).collect()
     }
+}
+
+/// The sources of the draw of `line` at the positions that `total` refers to. A restricted token's entry lacks the
+/// sources that it may not see, so the lines are matched by amount, and the payee stands in for the others.
+fn sources(total: &Returned, line: &EntryLine<'_>, lines: &[EntryLine<'_>]) -> Vec<Account> {
+    let mut sources = vec![line.to.clone().into_owned(); SOURCES_MAX];
+    let mut drawn = total.drawn.iter().filter(|drawn| usize::from(drawn.step) == line.step);
+    for line in lines.iter().filter(|other| other.step == line.step) {
+        let position = drawn.find(|drawn| drawn.amount == line.amount).map(|drawn| usize::from(drawn.source));
+        if let Some(source) = position.and_then(|position| sources.get_mut(position)) {
+            *source = line.from.clone().into_owned();
+        }
+    }
+    sources
 }
 
 impl PaymentSummary {

@@ -13,11 +13,38 @@ use serde_json::{Value, json};
 use super::{Api, hold, linked, op, steps, transfer, with};
 
 /// Requests and holds that concern only other people.
-const FOREIGN: [&str; 11] =
-    ["sums", "paid", "paid:refund", "refused", "cash", "held", "eyes", "ended", "theirs", "other-hold", "other-freeze"];
+const FOREIGN: [&str; 14] = [
+    "sums",
+    "paid",
+    "paid:refund",
+    "refused",
+    "cash",
+    "held",
+    "eyes",
+    "ended",
+    "theirs",
+    "other-hold",
+    "other-freeze",
+    "other-note",
+    "their-wallet",
+    "their-sweep",
+];
 /// Requests with a step or leg of `ada`, and control requests for that account.
-const SHARED: [&str; 10] =
-    ["mixed", "mixed:refund", "mixed:part", "cart", "cart:refund", "failed", "own-hold", "ada", "freeze", "unfreeze"];
+const SHARED: [&str; 13] = [
+    "mixed",
+    "mixed:refund",
+    "mixed:part",
+    "cart",
+    "cart:refund",
+    "failed",
+    "own-hold",
+    "ada",
+    "freeze",
+    "unfreeze",
+    "note",
+    "wallet",
+    "signup",
+];
 
 fn leaks(text: &str) -> bool {
     ["secret", ".77", "USD"].iter().any(|marker| text.contains(marker))
@@ -81,6 +108,29 @@ async fn with_foreign_data() -> Api {
     {
         control(&format!("/v1/accounts/{account}/{verb}"), id, json!({}));
     }
+    control("/v1/accounts/ada/metadata", "note", json!({}));
+    control("/v1/accounts/other/metadata", "other-note", json!({}));
+    let open = |account: &str| json!({ "op": "open", "account": account, "asset": "EUR" });
+    control("/v1/transactions", "signup", steps([open("ada:new"), open("secret:new")]));
+    let wallet = |account: &str| {
+        vec![
+            open(account),
+            json!({ "op": "draw", "from": ["secret:a", "other"], "to": "secret:zq", "amount": "2.77" }),
+            json!({ "op": "adjust", "hold": "held", "amount": "7.77" }),
+            json!({ "op": "post", "hold": "held", "amount": "1.77", "final": false }),
+        ]
+    };
+    api.commit("/v1/transactions", "their-wallet", &steps(wallet("secret:b")));
+    api.commit(
+        "/v1/transactions",
+        "wallet",
+        &steps([wallet("secret:c"), vec![op("transfer", transfer("a0", "ada", "6"))]].concat()),
+    );
+    api.commit(
+        "/v1/transactions",
+        "their-sweep",
+        &steps([json!({ "op": "draw", "from": ["secret:b"], "to": "secret:c" })]),
+    );
     control("/v1/attestations", "sums", json!({ "prefix": "" }));
     api.commit("/v1/transfers", "last", &transfer("a0", "eve", "4"));
     api.commit("/v1/transfers", "last-ada", &transfer("a0", "ada", "4"));
@@ -93,8 +143,14 @@ fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
     let pay = |amount: &str| transfer(account, "a0", amount);
     let by_id = || [vec![json!({})], each(&|amount| json!({ "amount": amount }))].concat();
     let refunds = || [by_id(), Vec::from_iter((0..6).map(|step| json!({ "step": step, "amount": "0.001" })))].concat();
+    let too = |bodies: Vec<Value>, field: &str, value: bool| {
+        let mut changed = bodies[..bodies.len().min(4)].to_vec();
+        changed.iter_mut().for_each(|body| body[field] = json!(value));
+        [bodies, changed].concat()
+    };
+    let forced_too = |bodies| too(bodies, "force", true);
     match path.rsplit('/').next().unwrap() {
-        "transfers" => each(&pay),
+        "transfers" => forced_too(each(&pay)),
         "holds" => each(&|amount| hold(account, "a0", amount)),
         "linked" => Vec::from_iter(each(&pay).into_iter().map(|leg| json!({ "transfers": [leg, leg] }))),
         "batch" => Vec::from_iter(each(&pay).into_iter().map(|row| json!({ "transfers": [with(row, "id", "k:row")] }))),
@@ -102,13 +158,18 @@ fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
         "accounts" => vec![json!({ "account": account }), json!({ "account": account, "overdraft": "0.001" })],
         "overdraft" => vec![json!({ "overdraft": "0.001" })],
         "attestations" => vec![json!({ "prefix": account }), json!({ "prefix": "" })],
-        "post" => by_id(),
-        "reverse" => refunds(),
+        "metadata" => vec![json!({ "metadata": { "k": "v" } })],
+        "post" => too(by_id(), "final", false),
+        "adjust" => by_id(),
+        "reverse" => forced_too(refunds()),
         "transactions" => {
             let mut all = vec![op("void", json!({ "hold": id }))];
             all.extend(by_id().into_iter().map(|body| op("post", with(body, "hold", id))));
             all.extend(refunds().into_iter().map(|body| op("reverse", with(body, "request", id))));
             all.extend(each(&pay).into_iter().map(|body| op("transfer", body)));
+            all.extend(each(&|amount| json!({ "op": "draw", "from": [account], "to": "a0", "amount": amount })));
+            all.push(json!({ "op": "draw", "from": [account], "to": "a0" }));
+            all.extend(each(&|amount| json!({ "op": "open", "account": account, "overdraft": amount })));
             Vec::from_iter(all.into_iter().map(|step| steps([step])))
         }
         "close" | "reopen" if path.contains("period") => vec![json!({ "day": "2020-01-01" })],
@@ -215,7 +276,7 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
     let api = with_foreign_data().await;
     let description = api.get("/openapi.json").json;
     assert!(sweep(&api, &api.add_token("auditor --role audit"), &[("paid", "other")]).len() > 10, "leaks are noticed");
-    for (name, roles) in [("spender", "spend"), ("staff", "read,pay,cash,approve,operate")] {
+    for (name, roles) in [("spender", "spend"), ("staff", "read,pay,cash,approve,operate,force")] {
         let token = api.add_token(&format!("{name} --role {roles} --account nobody:*"));
         assert_eq!(sweep(&api, &token, &FOREIGN.map(|id| (id, "other"))), [""; 0], "{roles}");
 
@@ -230,7 +291,7 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
             }))
         };
         let usual = responses("paid", "other");
-        for id in ["refused", "cash", "theirs", "sums", "eyes", "voided"] {
+        for id in ["refused", "cash", "theirs", "sums", "eyes", "voided", "their-wallet"] {
             let found = responses(id, "missing");
             assert_eq!(found.len(), usual.len());
             found.iter().zip(&usual).for_each(|(found, usual)| assert_eq!(found, usual, "{roles}: {id}"));
@@ -270,7 +331,7 @@ async fn foreign_lines_inherit_nothing_from_their_holds() {
 #[tokio::test]
 async fn spend_token_sees_only_its_own_steps() {
     let api = with_foreign_data().await;
-    let ada = api.add_token("ada --role spend --account ada --ids k:");
+    let ada = api.add_token("ada --role spend --account ada --account ada:new --ids k:");
     let targets = Vec::from_iter(SHARED.into_iter().chain(["other-hold"]).map(|id| (id, "ada")));
     assert_eq!(sweep(&api, &ada, &targets), [""; 0]);
     let received = events(&api, &ada, "last-ada");
@@ -288,9 +349,17 @@ async fn spend_token_sees_only_its_own_steps() {
     assert_eq!(api.get_as(&ada, "/v1/requests/k:unused").status, 404);
 
     let search = |query: &str| api.get_as(&ada, &format!("/v1/search?limit=1&{query}")).json;
-    for guess in
-        ["q=zq", "q=41.77", "amount=41.77", "q=other-hold", "q=held", "meta=case:secret-zq", "by=secret-officer"]
-    {
+    for guess in [
+        "q=zq",
+        "q=41.77",
+        "amount=41.77",
+        "q=other-hold",
+        "q=held",
+        "meta=case:secret-zq",
+        "by=secret-officer",
+        "q=secret:c",
+        "q=secret:new",
+    ] {
         assert_eq!(search(guess), search("q=wrong"), "{guess}");
     }
     assert!(!browse(&api, &ada, "GET /search?q=secret-zq", "").contains("Freeze"));
@@ -305,6 +374,50 @@ async fn spend_token_sees_only_its_own_steps() {
     let whole = api.add_token("till --role pay --account ada");
     assert!(leaks(&api.get_as(&whole, "/v1/requests/mixed").text), "pay keeps its rights");
     assert_eq!(api.get_as(&whole, "/v1/requests/mixed/receipt").status, 200);
+}
+
+#[tokio::test]
+async fn a_draw_hides_its_other_sources() {
+    let api = Api::upgraded(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
+    for account in ["promo", "secret:cash", "secret:empty", "shop"] {
+        api.commit("/v1/accounts", account, &json!({ "account": account }));
+    }
+    let fund = |account: &str, amount: &str| api.commit("/v1/transfers", amount, &transfer("a0", account, amount));
+    let draw = |from: &[&str], to: &str, amount: Option<&str>| {
+        steps([json!({ "op": "draw", "from": from, "to": to, "amount": amount })])
+    };
+    // What `promo` must not learn: the source before it, its balance, and the total.
+    fund("secret:cash", "5.77");
+    fund("promo", "50");
+    api.commit("/v1/transactions", "order", &draw(&["secret:cash", "promo"], "a1", Some("9.77")));
+    api.commit("/v1/requests/order/reverse", "back", &json!({ "amount": "5.77" }));
+    let refused = draw(&["promo", "secret:cash"], "a1", Some("999.77"));
+    assert_eq!(api.post("/v1/transactions", "short", &refused).json["account"], "secret:cash");
+    // What `shop` must not learn: a source that gave nothing or caused a refusal, and that a draw was a sweep.
+    api.commit("/v1/transactions", "swept", &draw(&["secret:empty", "promo"], "shop", None));
+    api.commit("/v1/transactions", "nothing", &draw(&["secret:empty", "promo"], "shop", None));
+    api.commit("/v1/requests/swept/reverse", "swept-back", &json!({ "amount": "1" }));
+    api.commit("/v1/accounts/secret:cash/freeze", "freeze", &json!({}));
+    let refused = draw(&["secret:cash", "promo"], "shop", Some("2"));
+    assert_eq!(api.post("/v1/transactions", "frozen", &refused).code(), "account_frozen");
+    api.commit("/v1/transactions", "whole", &draw(&["promo"], "shop", Some("1")));
+
+    for (account, role) in [("promo", "spend"), ("promo", "pay"), ("shop", "spend"), ("shop", "pay")] {
+        let token = api.add_token(&format!("{account}-{role} --role {role} --account {account}"));
+        let ids = ["order", "back", "short", "swept", "nothing", "swept-back", "frozen"];
+        assert_eq!(sweep(&api, &token, &ids.map(|id| (id, account))), [""; 0], "{account} {role}");
+        let events = Value::from(api.poll(&token, "from=0", None).0).to_string();
+        assert!(!leaks(&events) && events.contains("nothing/0") && events.contains("frozen"), "{events}");
+
+        let swept = api.get_as(&token, "/v1/requests/swept").json;
+        let (step, effect) = (&swept["steps"][0], &swept["effects"][0]);
+        assert_eq!(json!([step["sources"], step["amount"], effect["part"]]), json!([["promo"], "50.00", 0]));
+        let receipt = |id: &str| api.get_as(&token, &format!("/v1/requests/{id}/receipt")).status;
+        assert_eq!(["swept", "swept-back", "whole"].map(receipt), [403, 403, 200]);
+    }
+    let owner = api.add_token("owner --role spend --account promo --account secret:*");
+    assert_eq!(api.get_as(&owner, "/v1/requests/order").json["effects"], api.get("/v1/requests/order").json["effects"]);
+    assert_eq!(api.get_as(&owner, "/v1/requests/order/receipt").status, 200);
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ mod description;
 mod disclosure;
 mod events;
 mod input;
+mod limits;
 mod mistakes;
 mod refusals;
 mod reports;
@@ -15,6 +16,9 @@ mod streaming;
 mod tokens_file;
 mod totals;
 mod transactions;
+mod wallets;
+
+use std::io::{Read, Write};
 
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::gateway::{Answer, Gateway};
@@ -67,6 +71,27 @@ impl Api {
         let response = self.post(path, id, body);
         assert_eq!(response.status, 201, "{path} {id}: {}", response.text);
         response.json
+    }
+
+    /// The status of a write, with the code if it is a problem.
+    fn outcome(&self, token: &str, path: &str, id: &str, body: &Value) -> String {
+        let response = self.gateway.write(token, path, id, body).unwrap();
+        format!("{} {}", response.status, response.code()).trim_end().to_owned()
+    }
+
+    /// The events up to now, and the cursor after them.
+    fn poll(&self, token: &str, query: &str, cursor: Option<&str>) -> (Vec<Value>, String) {
+        let (mut stream, mut text) = (self.gateway.connect().unwrap(), String::new());
+        let cursor = cursor.map(|cursor| format!("last-event-id: {cursor}\r\n")).unwrap_or_default();
+        let headers = format!("authorization: Bearer {token}\r\nevent-stream-version: 2\r\n{cursor}");
+        write!(stream, "GET /v1/events?follow=false&{query} HTTP/1.0\r\n{headers}\r\n").unwrap();
+        stream.read_to_string(&mut text).unwrap();
+        let (events, end) = text.rsplit_once("\nid: ").unwrap();
+        let (cursor, end) = end.split_once('\n').unwrap();
+        assert_eq!(end, format!("event: caught_up\ndata: {{\"height\":{}}}\n\n", self.height()));
+        // The first is `ready`.
+        let events = events.lines().filter_map(|line| line.strip_prefix("data: ")).skip(1);
+        (events.map(|data| data.parse().unwrap()).collect(), cursor.to_owned())
     }
 
     fn height(&self) -> u64 {

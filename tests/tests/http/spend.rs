@@ -1,17 +1,9 @@
 //! The rights and limits of a `spend` token.
 
 use raftbank_tests::cluster::Plan;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Api, hold, op, steps, transfer, with};
-
-impl Api {
-    /// The status of a write, with the code if it is a problem.
-    fn outcome(&self, token: &str, path: &str, id: &str, body: &Value) -> String {
-        let response = self.gateway.write(token, path, id, body).unwrap();
-        format!("{} {}", response.status, response.code()).trim_end().to_owned()
-    }
-}
 
 #[tokio::test]
 async fn a_hold_binds_the_customer_and_only_its_creator_posts_it() {
