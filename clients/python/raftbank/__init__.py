@@ -6,6 +6,7 @@ from .answers import (
     Effect,
     Event,
     Hold,
+    HoldChange,
     Match,
     Movement,
     Page,
@@ -21,11 +22,11 @@ from .answers import (
 )
 from .bank import Bank
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
-from .inputs import Amount, NewHold, Post, Refund, Step, Transfer, Void
+from .inputs import Adjust, Amount, Draw, NewHold, Open, Post, Refund, Step, Sweep, Transfer, Void
 
 __all__ = [
-    "Account", "Amount", "Balance", "Bank", "BankError", "Committed", "Effect", "Event", "Hold", "IdReused", "Match",
-    "Movement", "NewHold", "NotExecuted", "Page", "Post", "Posting", "RecordedStep", "Refund", "Refundable", "Refused",
-    "Request", "Statement", "StatementPage", "Status", "Step", "Total", "Transfer", "TrialBalance", "Unknown", "Void",
-    "WrongUsage",
+    "Account", "Adjust", "Amount", "Balance", "Bank", "BankError", "Committed", "Draw", "Effect", "Event", "Hold",
+    "HoldChange", "IdReused", "Match", "Movement", "NewHold", "NotExecuted", "Open", "Page", "Post", "Posting",
+    "RecordedStep", "Refund", "Refundable", "Refused", "Request", "Statement", "StatementPage", "Status", "Step",
+    "Sweep", "Total", "Transfer", "TrialBalance", "Unknown", "Void", "WrongUsage",
 ]

@@ -13,13 +13,14 @@ _hints: Callable[[Any], dict[str, Any]] = functools.cache(typing.get_type_hints)
 
 @dataclass(frozen=True)
 class Effect:
-    """Money that a step of a transaction posted or refunded, or that a void released."""
+    """Money that a step of a transaction drew, posted or refunded, that a void released, or that is now held."""
 
     step: int
     from_: str
     to: str
     amount: Decimal
     asset: Optional[str] = None
+    forced: bool = False
 
 
 @dataclass(frozen=True)
@@ -42,7 +43,7 @@ class Committed:
     duplicate: bool  # an earlier call with the same id had already committed it
     balances: Mapping[str, Decimal] = field(default_factory=dict)  # current balances of the affected accounts
     dry_run: bool = False  # nothing was recorded
-    effects: list[Effect] = field(default_factory=list)  # of a transaction's posts, voids and refunds
+    effects: list[Effect] = field(default_factory=list)  # of draws, adjustments, posts, voids and refunds
     warnings: list[str] = field(default_factory=list)  # allowed, but probably mistakes
     as_of: Optional[int] = None  # of an attestation: the height whose state was summed
     totals: list[Total] = field(default_factory=list)  # of an attestation
@@ -57,6 +58,7 @@ class Account:
     asset: Optional[str] = None
     overdraft: Optional[str] = None  # an amount, or "unlimited"
     closed: bool = False
+    frozen: bool = False  # not reported for the past
 
 
 @dataclass(frozen=True)
@@ -65,7 +67,6 @@ class Balance(Account):
 
     held: Decimal = Decimal(0)  # reserved by open holds
     available: Decimal = Decimal(0)  # the amount that can be spent
-    frozen: bool = False
     metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
 
 
@@ -87,6 +88,19 @@ class Movement:
     amount: Decimal
     memo: str = ""
     asset: Optional[str] = None
+    forced: bool = False
+
+
+@dataclass(frozen=True)
+class HoldChange:
+    """A capture or an adjustment of a hold."""
+
+    id: str  # of its request
+    op: str  # "post" or "adjust"
+    amount: Decimal  # what was captured, or held after the adjustment
+    height: int
+    time_ms: int
+    expires_ms: Optional[int] = None  # the expiry that an adjustment set
 
 
 @dataclass(frozen=True)
@@ -96,25 +110,34 @@ class Hold(Movement):
     id: str = ""
     status: str = ""  # "pending", "posted", "voided" or "expired"
     expires_ms: int = 0
-    posted: Optional[Decimal] = None  # how much was captured; set by `Bank.request`
+    posted: Optional[Decimal] = None  # the sum of its captures; set by `Bank.request` and `Bank.holds`
     not_by: Optional[str] = None  # of a four-eyes hold: its author, who may not post it
+    held: Optional[Decimal] = None  # what it reserves now; once it has ended, `amount` is what it reserved last
+    changes: list[HoldChange] = field(default_factory=list, hash=False)  # the latest 200; set by `Bank.request`
+    more_changes: bool = False  # older ones were omitted
 
 
 @dataclass(frozen=True)
 class RecordedStep:
     """A step of a recorded transaction. Its `op` determines which optional fields are set."""
 
-    op: str  # "transfer", "hold", "post", "void" or "reverse"
+    op: str  # "transfer", "draw", "hold", "adjust", "post", "void", "reverse" or "open"
     id: Optional[str] = None  # of the hold that it creates
     from_: Optional[str] = None
     to: Optional[str] = None
     amount: Optional[Decimal] = None  # None for "everything": see `Request.effects`
     asset: Optional[str] = None
     memo: str = ""
-    hold: Optional[str] = None  # the hold that it posts or voids
+    hold: Optional[str] = None  # the hold that it adjusts, posts or voids
     request: Optional[str] = None  # the payment that it refunds
     step: Optional[int] = None  # the step or leg of that payment
     index: Optional[int] = None  # its own position; set for a `spend` token, which sees only its own steps
+    sources: list[str] = field(default_factory=list)  # of a draw, in the order in which they pay
+    final: bool = True  # false for a post that keeps the rest held
+    force: bool = False
+    timeout_ms: Optional[int] = None  # the time until expiry that a hold or an adjustment sets
+    account: Optional[str] = None  # the account that it opens
+    overdraft: Optional[str] = None  # of that account
 
 
 @dataclass(frozen=True)
@@ -153,11 +176,12 @@ class Request:
     day: Optional[str] = None  # the day that it closes or reopens
     metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
     steps: list[RecordedStep] = field(default_factory=list)  # of a transaction
-    effects: list[Effect] = field(default_factory=list)  # of its posts, voids and refunds
+    effects: list[Effect] = field(default_factory=list)  # of its draws, adjustments, posts, voids and refunds
     refundable: list[Refundable] = field(default_factory=list)  # set by `Bank.request`
     prefix: Optional[str] = None  # of an attestation: the start of the names of the accounts that it sums
     as_of: Optional[int] = None  # the height whose state it describes
     totals: list[Total] = field(default_factory=list)  # its sums
+    forced: bool = False
 
     @property
     def returned_amount(self) -> Optional[Decimal]:
@@ -177,6 +201,10 @@ class Event(Request):
     movements: list[Movement] = field(default_factory=list)  # all money that it moved
     transaction: Optional[str] = None  # the id of the transaction that it is a step of
     step: Optional[int] = None
+    step_count: Optional[int] = None  # of its transaction or linked transfers; not sent to `spend` tokens
+    last: Optional[bool] = None  # of a step: whether this stream has no further step of its transaction
+    pending: Optional[str] = None  # the hold that it adjusts, posts or voids
+    timeout_ms: Optional[int] = None  # the time from `time_ms` until expiry that a hold or an adjustment sets
 
 
 @dataclass(frozen=True)
@@ -216,6 +244,7 @@ class Posting:
     returned: Optional[Decimal] = None
     leg: Optional[int] = None  # its leg of linked transfers, or its step of a transaction
     metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
+    forced: bool = False
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,23 @@ from .answers import Committed, read
 from .asking import ask_many
 from .client import guarded, segment, write_target
 from .errors import Refused
-from .inputs import Amount, Day, Metadata, Step, Transfer, amount_text, leg_json, step_json, transfer_json, when_text
+from .inputs import (
+    Amount,
+    Day,
+    Draw,
+    Metadata,
+    Sources,
+    Step,
+    Sweep,
+    Transfer,
+    amount_text,
+    flag_json,
+    leg_json,
+    step_json,
+    transfer_json,
+    unforced,
+    when_text,
+)
 from .reports import Reports
 
 __all__ = ["Amount", "Bank", "Transfer"]
@@ -37,10 +53,31 @@ class Bank(Reports):
 
     def transfer(self, from_: str, to: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
                  asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
-                 dry_run: bool = False) -> Committed:
-        """Transfers money between two accounts."""
-        body = transfer_json(Transfer(from_, to, amount, memo, asset=asset))
+                 force: bool = False, dry_run: bool = False) -> Committed:
+        """Transfers money between two accounts.
+
+        With `force`, which needs the role `force`, it may overdraw the payer and ignores a freeze.
+        """
+        body = transfer_json(Transfer(from_, to, amount, memo, asset=asset, force=force))
         return self._write("transfers", body, id, metadata, dry_run, date)
+
+    def draw(self, from_: Sources, to: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
+             asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
+             dry_run: bool = False) -> Committed:
+        """Pays an amount from up to 8 accounts in order. The result's `effects` say what each of them gave.
+
+        Only the last may use its overdraft. A refund goes to the last one first.
+        """
+        return self.transaction([Draw(from_, to, amount, memo, asset)], id=id, date=date, metadata=metadata,
+                                dry_run=dry_run)
+
+    def sweep(self, from_: Sources, to: str, memo: str = "", *, id: Optional[str] = None, asset: Optional[str] = None,
+              date: Optional[Day] = None, metadata: Optional[Metadata] = None, dry_run: bool = False) -> Committed:
+        """Moves whatever is available in up to 8 accounts, without their overdrafts.
+
+        The result's `effects` say what moved, and are empty if there was nothing. A retry returns the same effects.
+        """
+        return self.transaction([Sweep(from_, to, memo, asset)], id=id, date=date, metadata=metadata, dry_run=dry_run)
 
     def transfers(self, transfers: Iterable[Transfer], *, dry_run: bool = False) -> list[Union[Committed, Refused]]:
         """Submits a batch and returns each transfer's outcome, in order. Much faster than one call per transfer.
@@ -48,7 +85,7 @@ class Bank(Reports):
         Any error other than a refusal is raised, and the other transfers may have committed. Retry the whole batch;
         after a `WrongUsage`, first fix the transfer that it names. A dry run takes up to 128 transfers.
         """
-        rows = [guarded(transfer_json(each), dry_run) for each in transfers]
+        rows = [guarded(transfer_json(unforced(each)), dry_run) for each in transfers]
         if any("id" not in row for row in rows):
             raise ValueError("every transfer in a batch needs an id")
         # One part of a dry run would not see what the parts before it did.
@@ -60,27 +97,29 @@ class Bank(Reports):
     def linked(self, transfers: Iterable[Transfer], *, id: Optional[str] = None, date: Optional[Day] = None,
                metadata: Optional[Metadata] = None, dry_run: bool = False) -> Committed:
         """Executes several transfers atomically. Each sees the balances left by the previous ones."""
-        body = {"transfers": [leg_json(each, "linked") for each in transfers]}
+        body = {"transfers": [leg_json(unforced(each), "linked") for each in transfers]}
         return self._write("transfers/linked", body, id, metadata, dry_run, date)
 
     def transaction(self, steps: Iterable[Step], *, id: Optional[str] = None, date: Optional[Day] = None,
                     metadata: Optional[Metadata] = None, dry_run: bool = False) -> Committed:
-        """Executes 1 to 128 steps in order, all or none: `Transfer`, `NewHold`, `Post`, `Void` and `Refund`.
+        """Executes 1 to 128 steps in order, all or none.
 
-        An error names the `step` at fault, from 0.
+        A step is a `Transfer`, `Draw`, `Sweep`, `NewHold`, `Adjust`, `Post`, `Void`, `Refund` or `Open`. An error names
+        the `step` at fault, from 0.
         """
         body = {"steps": [step_json(each) for each in steps]}
         return self._write("transactions", body, id, metadata, dry_run, date)
 
     def refund(self, payment: str, amount: Optional[Amount] = None, memo: str = "", *, step: Optional[int] = None,
                id: Optional[str] = None, asset: Optional[str] = None, date: Optional[Day] = None,
-               metadata: Optional[Metadata] = None, dry_run: bool = False) -> Committed:
+               metadata: Optional[Metadata] = None, force: bool = False, dry_run: bool = False) -> Committed:
         """Refunds part of a payment or, if `amount` is omitted, all that has not been refunded yet.
 
         `step` selects one step of a transaction or one leg of linked transfers, from 0. Refunds can never total more
-        than the original payment.
+        than the original payment. `force` is for chargebacks, and works as in `transfer`.
         """
-        body = {"amount": amount_text(amount), "memo": memo, "asset": asset, "step": step}
+        body = {"amount": amount_text(amount), "memo": memo, "asset": asset, "step": step,
+                "force": flag_json(force, False)}
         return self._write(f"requests/{segment(payment)}/reverse", body, id, metadata, dry_run, date)
 
     reverse = refund
@@ -111,10 +150,20 @@ class Bank(Reports):
 
     def post(self, hold: str, amount: Optional[Amount] = None, memo: str = "", *, id: Optional[str] = None,
              asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
-             dry_run: bool = False) -> Committed:
-        """Posts (captures) a hold in full or in part, and releases the remainder."""
-        body = {"amount": amount_text(amount), "memo": memo, "asset": asset}
+             final: bool = True, dry_run: bool = False) -> Committed:
+        """Posts (captures) a hold in full or in part, and releases the remainder.
+
+        With `final=False`, which needs an amount, the remainder stays held and can be posted later.
+        """
+        body = {"amount": amount_text(amount), "memo": memo, "asset": asset, "final": flag_json(final, True)}
         return self._write(f"holds/{segment(hold)}/post", body, id, metadata, dry_run, date)
+
+    def adjust(self, hold: str, amount: Optional[Amount] = None, seconds: Optional[int] = None, *,
+               id: Optional[str] = None, asset: Optional[str] = None, metadata: Optional[Metadata] = None,
+               dry_run: bool = False) -> Committed:
+        """Sets the amount that an open hold still reserves, the `seconds` from now until it expires, or both."""
+        body = {"amount": amount_text(amount), "expires_in_s": seconds, "asset": asset}
+        return self._write(f"holds/{segment(hold)}/adjust", body, id, metadata, dry_run)
 
     def void(self, hold: str, *, id: Optional[str] = None, metadata: Optional[Metadata] = None,
              dry_run: bool = False) -> Committed:
@@ -128,6 +177,11 @@ class Bank(Reports):
         """Opens an account. Pass `asset` if the ledger has several. `overdraft` is an amount or "unlimited"."""
         body = {"account": account, "asset": asset, "overdraft": amount_text(overdraft)}
         return self._write("accounts", body, id, metadata, dry_run)
+
+    def annotate(self, account: str, metadata: Metadata, *, id: Optional[str] = None,
+                 dry_run: bool = False) -> Committed:
+        """Sets the given keys of an account's metadata. An empty value removes its key; other keys stay."""
+        return self._write(f"accounts/{segment(account)}/metadata", {}, id, metadata, dry_run)
 
     def close_account(self, account: str, *, id: Optional[str] = None, metadata: Optional[Metadata] = None,
                       dry_run: bool = False) -> Committed:

@@ -10,7 +10,7 @@ from contextlib import closing
 from typing import Any, Optional
 
 from .asking import PAUSE_MAX_S, PAUSE_S
-from .errors import WrongUsage
+from .errors import NotExecuted, WrongUsage
 from .gateways import Gateways
 from .link import CHUNK_BYTES, NoAnswer, NotSent, Untrusted, read_object
 
@@ -18,10 +18,15 @@ EVENT_BYTES_MAX = 16 << 20
 log = logging.getLogger("raftbank")
 
 
-def follow(gateways: Gateways, path: str, after: Optional[str],
-           silence: float) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Events with their ids, for ever. A connection that says nothing for `silence` seconds is given up."""
+def follow(gateways: Gateways, path: str, after: Optional[str], silence: float,
+           timeout: Optional[float] = None) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Events with their ids, until the gateway sends `caught_up`.
+
+    A connection that says nothing for `silence` seconds is given up. Reconnecting is given up after `timeout` seconds
+    without an event.
+    """
     pause, without_hash, attempt = PAUSE_S, None, 0
+    failing_since: Optional[float] = None
     while True:
         cursor, without_hash = without_hash or after, None
         try:
@@ -35,8 +40,10 @@ def follow(gateways: Gateways, path: str, after: Optional[str],
                     after = id or after
                     if name == "unavailable":
                         why = str(data.get("detail"))
+                    elif name == "caught_up":
+                        return
                     elif name == "message":
-                        pause = PAUSE_S
+                        pause, failing_since = PAUSE_S, None
                         yield id, data
         except WrongUsage as error:
             # Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
@@ -50,6 +57,9 @@ def follow(gateways: Gateways, path: str, after: Optional[str],
             raise WrongUsage(str(error), "untrusted_certificate") from error
         except (NotSent, NoAnswer, OSError, http.client.HTTPException) as error:
             why = str(error) or type(error).__name__
+        failing_since = failing_since or time.monotonic()
+        if timeout is not None and time.monotonic() - failing_since >= timeout:
+            raise NotExecuted(f"the event stream did not catch up: {why}", "unreachable")
         attempt += 1
         log.info("reconnecting the event stream: %s", why)
         time.sleep(pause * random.uniform(0.5, 1))

@@ -1,7 +1,7 @@
 """What callers pass: amounts, dates, transfers and the steps of a transaction, and their JSON."""
 import datetime
 import reprlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Any, Optional, Union
@@ -11,13 +11,16 @@ Day = Union[datetime.date, str]
 # A value date, a time, a relative time such as "-7d", or a block height.
 When = Union[datetime.date, datetime.datetime, str, int]
 Metadata = Mapping[str, str]
+# One account, or several in the order in which they pay.
+Sources = Union[str, Sequence[str]]
 
 
 @dataclass(frozen=True)
 class Transfer:
     """A transfer in a batch, a leg of linked transfers, or a step of a transaction.
 
-    Only in a batch does it have an `id` (required), a `date` and `metadata` of its own.
+    Only in a batch does it have an `id` (required), a `date` and `metadata` of its own. Only as a step can it have
+    `force`; see `Bank.transfer`.
     """
 
     from_: str
@@ -28,6 +31,28 @@ class Transfer:
     asset: Optional[str] = None
     date: Optional[Day] = None
     metadata: Optional[Metadata] = field(default=None, hash=False)
+    force: bool = False
+
+
+@dataclass(frozen=True)
+class Draw:
+    """A step that pays an amount from up to 8 accounts in order. Only the last may use its overdraft."""
+
+    from_: Sources
+    to: str
+    amount: Amount
+    memo: str = ""
+    asset: Optional[str] = None
+
+
+@dataclass(frozen=True)
+class Sweep:
+    """A step that moves whatever is available in up to 8 accounts, which may be nothing. It uses no overdraft."""
+
+    from_: Sources
+    to: str
+    memo: str = ""
+    asset: Optional[str] = None
 
 
 @dataclass(frozen=True)
@@ -46,11 +71,22 @@ class NewHold:
 
 @dataclass(frozen=True)
 class Post:
-    """A step that posts (captures) a hold in full or in part, and releases the remainder."""
+    """A step that posts (captures) a hold in full or in part. The remainder is released, unless `final` is false."""
 
     hold: str
     amount: Optional[Amount] = None
     memo: str = ""
+    asset: Optional[str] = None
+    final: bool = True
+
+
+@dataclass(frozen=True)
+class Adjust:
+    """A step that sets the amount that a hold still reserves, the `seconds` from now until it expires, or both."""
+
+    hold: str
+    amount: Optional[Amount] = None
+    seconds: Optional[int] = None
     asset: Optional[str] = None
 
 
@@ -70,9 +106,19 @@ class Refund:
     memo: str = ""
     step: Optional[int] = None
     asset: Optional[str] = None
+    force: bool = False
 
 
-Step = Union[Transfer, NewHold, Post, Void, Refund]
+@dataclass(frozen=True)
+class Open:
+    """A step that opens an account, which later steps may use. The account gets the transaction's metadata."""
+
+    account: str
+    asset: Optional[str] = None
+    overdraft: Optional[Amount] = None
+
+
+Step = Union[Transfer, Draw, Sweep, NewHold, Adjust, Post, Void, Refund, Open]
 
 
 def present(body: Mapping[str, Any]) -> dict[str, Any]:
@@ -80,11 +126,24 @@ def present(body: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in body.items() if value is not None}
 
 
+def flag_json(value: bool, default: bool) -> Optional[bool]:
+    """None for the default, so that an older gateway rejects only the requests that it would get wrong."""
+    if not isinstance(value, bool):  # "false" is true, and would overdraw an account
+        raise TypeError(f"expected True or False, but got {reprlib.repr(value)}: nothing was sent")
+    return None if value is default else value
+
+
 def transfer_json(transfer: Transfer) -> dict[str, Any]:
     return present({"id": None if transfer.id is None else checked_id(transfer.id), "from": transfer.from_,
                     "to": transfer.to, "amount": amount_text(transfer.amount), "memo": transfer.memo,
                     "asset": transfer.asset, "date": when_text(transfer.date),
-                    "metadata": metadata_json(transfer.metadata)})
+                    "metadata": metadata_json(transfer.metadata), "force": flag_json(transfer.force, False)})
+
+
+def unforced(transfer: Transfer) -> Transfer:
+    if transfer.force:
+        raise ValueError("batches and linked transfers cannot be forced: use transfer() or transaction()")
+    return transfer
 
 
 def leg_json(transfer: Transfer, method: str) -> dict[str, Any]:
@@ -101,17 +160,37 @@ def step_json(step: Step) -> dict[str, Any]:
         return {"op": "transfer", **leg_json(step, "transaction")}
     if isinstance(step, Void):
         return {"op": "void", "hold": step.hold}
+    if isinstance(step, Open):
+        return present({"op": "open", "account": step.account, "asset": step.asset,
+                        "overdraft": amount_text(step.overdraft)})
+    if isinstance(step, Adjust):
+        return present({"op": "adjust", "hold": step.hold, "amount": amount_text(step.amount),
+                        "expires_in_s": step.seconds, "asset": step.asset})
+    if isinstance(step, (Draw, Sweep)):
+        return _draw_json(step)
     body: dict[str, Any]
     if isinstance(step, NewHold):
         body = {"op": "hold", "id": checked_id(step.id), "from": step.from_, "to": step.to,
                 "expires_in_s": step.seconds, "four_eyes": step.four_eyes}
     elif isinstance(step, Post):
-        body = {"op": "post", "hold": step.hold}
+        body = {"op": "post", "hold": step.hold, "final": flag_json(step.final, True)}
     elif isinstance(step, Refund):
-        body = {"op": "reverse", "request": step.payment, "step": step.step}
+        body = {"op": "reverse", "request": step.payment, "step": step.step, "force": flag_json(step.force, False)}
     else:
-        raise TypeError(f"{reprlib.repr(step)} is not a step: pass a Transfer, NewHold, Post, Void or Refund")
+        raise TypeError(f"{reprlib.repr(step)} is not a step: pass a Transfer, Draw, Sweep, NewHold, Adjust, Post, "
+                        "Void, Refund or Open")
     return present({**body, "amount": amount_text(step.amount), "memo": step.memo, "asset": step.asset})
+
+
+def _draw_json(step: Union[Draw, Sweep]) -> dict[str, Any]:
+    amount = amount_text(step.amount) if isinstance(step, Draw) else None
+    if isinstance(step, Draw) and amount is None:  # the gateway would empty the accounts
+        raise TypeError("a draw needs an amount; to move all that is available, use a sweep")
+    if not isinstance(step.from_, Sequence):  # a set has another order in the process that retries
+        raise TypeError(f"{reprlib.repr(step.from_)} is neither an account nor a list of accounts")
+    sources = [step.from_] if isinstance(step.from_, str) else list(step.from_)
+    return present({"op": "draw", "from": sources, "to": step.to, "amount": amount, "memo": step.memo,
+                    "asset": step.asset})
 
 
 def metadata_json(metadata: Optional[Metadata]) -> Optional[dict[str, str]]:

@@ -22,7 +22,7 @@ from .answers import (
 )
 from .client import Client, segment, target
 from .errors import WrongUsage
-from .events import follow
+from .events import follow as stream_events
 from .inputs import Amount, Metadata, When, amount_text, metadata_json, when_text
 
 T = TypeVar("T")
@@ -178,19 +178,23 @@ class Reports(Client):
         return read(Status, self._ask("status"))
 
     def events(self, after: Optional[str] = None, *, from_: int = 0, silence: float = 30.0,
-               account: Optional[str] = None) -> Iterator[Event]:
+               account: Optional[str] = None, follow: bool = True) -> Iterator[Event]:
         """Streams events indefinitely, each once and in chain order, reconnecting as needed.
 
         `after` is the `cursor` of the last event you processed. If it is None, the stream starts at block `from_`. A
         connection that is idle for `silence` seconds is replaced; the gateway sends a keep-alive every 10 seconds.
         With `account`, only the events that concern it are sent.
 
+        With `follow=False`, it stops once it has caught up: after a whole block, and after every write acknowledged
+        before the iteration began. It then raises `NotExecuted` if reconnecting fails for the client's `timeout`.
+
         Raises `WrongUsage` with the code `unknown_cursor` if the cursor is not in this ledger, as after a restore
         from a backup.
         """
         if after == "":  # what a file has that was cut off: all events once more would be a bad surprise
             raise ValueError("`after` is empty: pass a cursor, or None to start at block `from_`")
-        events = follow(self._gateways, target("events", {"from": from_, "account": account}), after, silence)
+        path = target("events", {"from": from_, "account": account, "follow": None if follow else "false"})
+        events = stream_events(self._gateways, path, after, silence, None if follow else self._timeout)
         return (read(Event, {"date": _day(body), **body, "cursor": cursor}) for cursor, body in events)
 
     def _proof(self, path: str, field: str, query: Mapping[str, Any], witnessed: bool) -> str:

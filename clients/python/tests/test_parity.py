@@ -17,8 +17,10 @@ from raftbank import Bank
 # example because it is positional there.
 WRITE = "id idempotency-key id, meta metadata metadata, dry-run dry_run dry_run"
 MONEY = f"{WRITE}, date date date, memo memo memo, asset asset asset"
+DRAW = f"{WRITE}, date date date, memo - memo, asset - asset, - - from_, - - to"
 SPAN = "from from from_, to to to"
 PARTIES = "- from from_, - to to, - amount amount"
+FORCE = "force force force"
 ACCOUNT = "- account account"
 WITNESSED = "- witnessed witnessed"  # the gateway has the cosignatures; bankctl takes them with --checkpoint
 
@@ -29,19 +31,26 @@ ABILITIES = [
     ("overdraft", "POST /accounts/{account}/overdraft", "set_overdraft", f"{WRITE}, {ACCOUNT}, - overdraft overdraft"),
     ("freeze", "POST /accounts/{account}/freeze", "freeze", f"{WRITE}, {ACCOUNT}"),
     ("unfreeze", "POST /accounts/{account}/unfreeze", "unfreeze", f"{WRITE}, {ACCOUNT}"),
+    ("annotate", "POST /accounts/{account}/metadata", "annotate", f"{WRITE}, {ACCOUNT}"),
     ("credit", "POST /credits", "credit", f"{MONEY}, {ACCOUNT}, - amount amount"),
     ("debit", "POST /debits", "debit", f"{MONEY}, {ACCOUNT}, - amount amount"),
-    ("transfer", "POST /transfers", "transfer", f"{MONEY}, {PARTIES}"),
+    ("transfer", "POST /transfers", "transfer", f"{MONEY}, {PARTIES}, {FORCE}"),
     ("transfer", "POST /transfers/batch", "transfers",
      "batch transfers transfers, dry-run dry_run dry_run, from - -"),
     ("linked", "POST /transfers/linked", "linked",
      f"{WRITE}, date date date, - transfers transfers, memo - -, from - -"),
     ("transaction", "POST /transactions", "transaction", f"{WRITE}, date date date, - steps steps"),
-    ("reverse", "POST /requests/{id}/reverse", "refund", f"{MONEY}, - id payment, - amount amount, step step step"),
+    # Over HTTP, a draw is only a step.
+    ("draw", "POST /transactions", "draw", f"{DRAW}, - - amount"),
+    ("sweep", "POST /transactions", "sweep", DRAW),
+    ("reverse", "POST /requests/{id}/reverse", "refund",
+     f"{MONEY}, - id payment, - amount amount, step step step, {FORCE}"),
     ("transfer", "POST /holds", "hold",
      f"{WRITE}, {PARTIES}, memo memo memo, asset asset asset, pending expires_in_s seconds, "
      "four-eyes four_eyes four_eyes"),
-    ("post", "POST /holds/{id}/post", "post", f"{MONEY}, - id hold, amount amount amount"),
+    ("post", "POST /holds/{id}/post", "post", f"{MONEY}, - id hold, amount amount amount, partial final final"),
+    ("adjust", "POST /holds/{id}/adjust", "adjust",
+     f"{WRITE}, - id hold, - amount amount, asset asset asset, pending expires_in_s seconds"),
     ("void", "POST /holds/{id}/void", "void", f"{WRITE}, - id hold"),
     ("pending", "GET /holds", "holds", ACCOUNT),
     ("period", "GET /period", "period", ""),
@@ -69,7 +78,7 @@ ABILITIES = [
        f"- q text, account account account, amount amount amount, - by by, meta meta metadata, {SPAN}")
       for method in ("search", "search_page")],
     ("export", "GET /export", "export", f"format format format, {SPAN}"),
-    ("watch", "GET /events", "events", f"{ACCOUNT}, - from from_"),
+    ("watch", "GET /events", "events", f"{ACCOUNT}, - from from_, - follow follow"),
     ("status", "GET /status", "status", ""),
 ]
 
