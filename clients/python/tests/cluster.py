@@ -2,6 +2,7 @@
 
 The programs are looked for in RAFTBANK_BIN, else in target/release. Without them these tests are skipped.
 """
+import json
 import os
 import pathlib
 import sys
@@ -10,7 +11,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests"))
-from launcher import DevCluster
+from launcher import TIMEOUT_S, DevCluster, Process, succeeded, wait_for
 
 PROGRAMS = pathlib.Path(os.environ.get("RAFTBANK_BIN", ROOT / "target/release")).resolve()
 NEEDED = ("bankctl", "raftbankd", "raftbank-relayd", "raftbank-httpd")
@@ -42,6 +43,12 @@ class Cluster(DevCluster):
         self._folder.cleanup()
 
     file = property(DevCluster.description)
+
+    def kill_leader(self):
+        """Kills the leader, and returns its name."""
+        leader = wait_for("a leader", lambda: json.loads(self.bankctl("-o", "json", "status"))["leader"])
+        self.bankctl("dev", "kill", leader, "--dir", self.dir)
+        return leader
 
     def add_token(self, name, *flags):
         """Creates a token, and returns its secret."""

@@ -1,14 +1,11 @@
 """The marketplace example on a real cluster that loses its leader, and the guide that describes it."""
-import csv
-import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 import unittest
-from decimal import Decimal
 
+import hledger
 from cluster import ROOT, Cluster, needs_programs
 from examples import buyer, marketplace
 from raftbank import Bank
@@ -32,8 +29,7 @@ class Marketplace(unittest.TestCase):
                 for line in marketplace.month(bank, approver):
                     printed.append(line)
                     if line.startswith("hold"):
-                        killed = json.loads(cluster.bankctl("-o", "json", "status"))["leader"]
-                        cluster.bankctl("dev", "kill", killed, "--dir", cluster.dir)
+                        killed = cluster.kill_leader()
                 self.assertEqual(printed, PRINTED)
                 self.assertNotEqual(bank.status().leader, killed)
                 books = {row.account: row.balance for row in bank.accounts()}
@@ -46,12 +42,4 @@ class Marketplace(unittest.TestCase):
             again = subprocess.check_output([sys.executable, marketplace.__file__], cwd=cluster.dir.parent,
                                             env=environment, text=True, timeout=120)
             self.assertEqual(again.splitlines(), PRINTED)
-
-            if not shutil.which("hledger"):
-                self.skipTest("hledger is not installed")
-            journal = cluster.dir.parent / "november.journal"
-            report = subprocess.check_output(["hledger", "--strict", "-f", journal, "balance", "-N", "-O", "csv"],
-                                             text=True, timeout=60)
-            counted = {row["account"]: Decimal(row["balance"].removesuffix(" EUR"))
-                       for row in csv.DictReader(report.splitlines())}
-            self.assertEqual(counted, books)
+            self.assertEqual(hledger.balances(cluster.dir.parent / "november.journal"), books)
