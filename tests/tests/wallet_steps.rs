@@ -191,7 +191,7 @@ fn sweeps_can_be_rerun(bank: &Bank) -> Result<()> {
     assert_eq!(effects(&bank.json("sweep tenant revenue --id month")?), ["tenant revenue 7.00"]);
     // The step states no asset in which the amount could be read.
     assert_eq!(effects(&bank.json("refund month 0.50 --asset EUR")?), ["revenue tenant 0.50"]);
-    assert_eq!(bank.refused("refund empty")?, "exceeds_original");
+    assert_eq!(bank.refused("refund empty")?, "not_reversible");
     Ok(())
 }
 
@@ -210,6 +210,7 @@ fn holds_change_under_one_id(bank: &Bank) -> Result<()> {
     let changes = ["raise adjust 150.00", "night-1 post 60.00", "night-2 post 50.00"];
     assert_eq!(rows(&hold["changes"], "id op amount"), changes);
     assert_eq!(hold["changes"][0]["expires_ms"], hold["expires_ms"]);
+    assert_contains(&bank.text("history card")?, &["adjusts stay to 150.00 EUR", "posts part of stay"]);
 
     bank.text("transfer card hotel 5 --pending 1h --four-eyes --id approval")?;
     assert_eq!(bank.refused("adjust approval 6")?, "four_eyes_hold");
@@ -229,7 +230,9 @@ fn captures_are_refunded_separately(bank: &Bank) -> Result<()> {
     assert_eq!(rows(&bank.json("show night-2")?["reversals"], "id amount"), ["second 50.00"]);
 
     bank.text("refund stay 45 --id goodwill")?;
-    assert_eq!(rows(&bank.json("show night-1")?["refundable"], "amount refunded"), ["60.00 45.00"]);
+    let shown = bank.json("show night-1")?;
+    assert_eq!(rows(&shown["refundable"], "amount refunded"), ["60.00 45.00"]);
+    assert_eq!(rows(&shown["reversals"], "id amount"), ["goodwill 45.00"]);
     assert_eq!(effects(&bank.json("refund night-1 --id first-night")?), ["hotel card 15.00"]);
     let reversals = ["second 50.00", "goodwill 45.00", "first-night 15.00"];
     assert_eq!(rows(&bank.json("show stay")?["reversals"], "id amount"), reversals);

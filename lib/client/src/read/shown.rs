@@ -54,6 +54,8 @@ pub struct RefundablePart {
     pub refunded: u64,
     /// The payment or hold under which its refunds are counted, or both, each with its latest refund.
     counted: Vec<(RequestId, RequestId)>,
+    /// Whether it is one of several captures of a hold.
+    is_one_of_several: bool,
 }
 
 impl RefundablePart {
@@ -136,12 +138,19 @@ impl NodeClient {
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Vec<(String, String)>, ApiError> {
         let last_refunds = BTreeMap::from_iter(parts.iter().flat_map(|part| &part.counted).cloned());
+        // A hold's refunds include those of its other captures, which do not concern one of several.
+        let whole = parts.iter().filter(|part| !part.is_one_of_several);
+        let whole = BTreeSet::from_iter(whole.flat_map(|part| &part.counted).map(|(id, _)| id));
         let mut refunds = BTreeMap::new();
         for (id, last) in &last_refunds {
             let mut rows = self.rows(NodeRequest::Refunds { payment: id.to_string() }, &mut progress).await?;
             while let Ok(moved) = rows.next().await? {
                 let refund = &moved.entry.request.id;
-                if let Some(amount) = refunded_by(&moved, |id| last_refunds.contains_key(id)) {
+                let is_wanted = |line: &EntryLine<'_>| {
+                    let hold = line.hold.filter(|hold| whole.contains(hold) || !names_capture(&moved, line));
+                    line.refunds.into_iter().chain(hold).any(|id| last_refunds.contains_key(id))
+                };
+                if let Some(amount) = refunded_by(&moved, is_wanted) {
                     refunds.insert((moved.height, moved.index), (refund.to_string(), amount));
                 }
                 if refund == last {
@@ -186,6 +195,7 @@ fn refundable_parts(
                 amount: Money { amount, asset: balance.asset },
                 refunded: paid - owed.get(payer).map_or(0, |owed| owed.amount.get()),
                 counted: counted.clone(),
+                is_one_of_several: balance.caps.len() > 1,
             });
         }
     }
@@ -193,11 +203,17 @@ fn refundable_parts(
     movements
 }
 
-/// The amount that a request refunds of the payments and holds that `is_wanted` accepts.
-fn refunded_by(moved: &Moved, is_wanted: impl Fn(&RequestId) -> bool) -> Option<String> {
-    let counts =
-        |line: &EntryLine<'_>| line.refunds.is_some_and(|id| is_wanted(id) || line.hold.is_some_and(&is_wanted));
-    let lines = Vec::from_iter(moved.lines().into_iter().filter(|line| line.moved && counts(line)));
+/// Whether a line refunds one capture, rather than its hold.
+fn names_capture(moved: &Moved, line: &EntryLine<'_>) -> bool {
+    let original = moved.entry.request.transaction().zip(line.refunds).and_then(|(refund, id)| refund.original(id));
+    let step = original.and_then(|original| original.operation.steps().nth(line.refunded_step.unwrap_or(0)));
+    step.is_some_and(|step| step.kind.captures())
+}
+
+/// The amount that a request refunds in the lines that `is_wanted` accepts.
+fn refunded_by(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -> bool) -> Option<String> {
+    let counts = |line: &EntryLine<'_>| line.moved && line.refunds.is_some() && is_wanted(line);
+    let lines = Vec::from_iter(moved.lines().into_iter().filter(counts));
     // A single verb refunds all legs of a linked transfer at once.
     if lines.first()?.refunded_step.is_some() && !moved.entry.request.operation.has_steps() {
         return Some("all".to_owned());
