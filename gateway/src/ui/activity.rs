@@ -42,7 +42,6 @@ pub fn kind(operation: &Operation) -> &'static str {
         Verb::ClosePeriod => "Close period",
         Verb::ReopenPeriod => "Reopen period",
         Verb::Attest => "Attestation",
-        Verb::Annotate => "Metadata changed",
         Verb::Asset => "Add asset",
         Verb::Member => "Membership change",
         Verb::Put => "Set key",

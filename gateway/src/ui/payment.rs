@@ -13,7 +13,7 @@ use raftbank_client::{ApiError, Shown};
 use serde::Deserialize;
 
 use super::activity::{self, kind, visible_lines};
-use super::amounts::{balance, money};
+use super::amounts::money;
 use super::error_page::ErrorPage;
 use super::hold_history::HoldHistory;
 use super::layout::{count, forced, metadata, page, pairs, request, time, url};
