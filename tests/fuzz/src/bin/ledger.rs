@@ -3,7 +3,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use raftbank_codec::hostile::assert_one_spelling;
-use raftbank_ledger::{AccountState, Assets, Block, Entry, Members, Pending, Request, State, header_hash_of};
+use raftbank_ledger::{AccountState, Assets, Block, Entry, Members, Pending, Request, Returned, State, header_hash_of};
 
 fuzz_target!(|bytes: &[u8]| {
     assert_one_spelling(bytes, |bytes| Some(Request::decode(bytes).ok()?.encode()));
@@ -12,6 +12,7 @@ fuzz_target!(|bytes: &[u8]| {
     assert_one_spelling(bytes, |bytes| Some(AccountState::decode(bytes).ok()?.encode()));
     assert_one_spelling(bytes, |bytes| Some(Assets::decode(bytes).ok()?.encode()));
     assert_one_spelling(bytes, |bytes| Some(Pending::decode(bytes).ok()?.encode()));
+    assert_one_spelling(bytes, |bytes| Some(Returned::decode(bytes).ok()?.encode()));
     let Ok(block) = Block::decode(bytes) else { return };
     assert_eq!(block.encode(), bytes);
     assert_eq!(header_hash_of(bytes), Ok(block.hash()));
