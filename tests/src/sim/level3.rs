@@ -51,7 +51,9 @@ fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
         (0..4, _) => Some(draw(rng)),
         (4, _) => Some(Step::ForcedTransfer(leg(rng))),
         (5, _) if rng.chance(500) => {
-            let (account, asset, overdraft) = terms(rng);
+            let (usual, asset, overdraft) = terms(rng);
+            // The usual accounts are soon all open.
+            let account = if rng.chance(500) { usual } else { account(rng.range(ACCOUNTS, 4 * ACCOUNTS)) };
             Some(Step::Open { account, asset, overdraft })
         }
         (6..9, Some((hold, all))) => {
@@ -65,7 +67,7 @@ fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
             let timeout_ms = (amount.is_none() || rng.chance(300)).then(|| rng.pick(&[1, 300, 120_000]));
             Some(Step::Adjust { hold, amount, timeout_ms })
         }
-        (6..14, _) => Some(draft.place_hold(rng)),
+        (6..14, _) => Some(draft.place_hold(rng, 300)),
         (14..18, _) => {
             let (old, force) = (pick(rng, draft.old), rng.chance(300));
             old.and_then(|old| level2::refund(rng, draft, old, force))
@@ -84,9 +86,10 @@ fn draw(rng: &mut Rng) -> Step {
     if rng.chance(500) {
         from.reverse();
     }
-    let amount = match rng.below(4) {
+    let amount = match rng.below(5) {
         0 => None,
         1 => Some(money(rng, payee)),
+        2 => Some(Money { amount: Amount::new(rng.range(1, 100)).expect("above zero"), asset: asset_of(payee) }),
         _ => Some(Money { amount: Amount::new(rng.range(800, 1_400)).expect("above zero"), asset: asset_of(payee) }),
     };
     Step::Draw { from, to: account(payee), amount, memo: String::new() }

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use raftbank_ledger::{Block, Engine, Genesis, LEVEL_MAX, NodeName, Request, State};
+use raftbank_ledger::{Block, Engine, Genesis, LEVEL_MAX, NodeName, Outcome, Request, State};
 use raftbank_proofs::block_json;
 
 use super::archive::SEEDS_WITHOUT_ARCHIVE;
@@ -55,7 +55,12 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
         for round in 0..100 {
             let first = sent.len();
             for _ in 0..rng.range(1, 8) {
-                let recent = Vec::from_iter(sent.iter().rev().take(8));
+                // Mostly requests that committed, or nearly every reference would be refused.
+                let with_refused = rng.chance(100);
+                let is_usable = |old: &&Request| {
+                    with_refused || state.request(&old.id).is_some_and(|record| record.outcome == Outcome::Committed)
+                };
+                let recent = Vec::from_iter(sent.iter().rev().filter(is_usable).take(6));
                 let write = if rng.chance(600) { level3::write } else { level2::write };
                 let request = write(&mut rng, "c", sent.len() as u64, &recent);
                 let attests = |request: &Request| request.attestation().is_some();
