@@ -109,7 +109,9 @@ pub enum NewStep {
         from: Sources,
         /// The account to credit.
         to: String,
-        /// If absent or `null`: all that is available without an overdraft, which may be nothing.
+        /// If absent: all that is available without an overdraft, which may be nothing. `null` is refused.
+        #[serde(default, deserialize_with = "not_null")]
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
         amount: Option<Amount>,
         /// The expected asset.
         asset: Option<String>,
@@ -186,6 +188,12 @@ mod schemas {
     }
 }
 
+/// A price that the caller forgot to set must not empty a wallet.
+fn not_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Amount>, D::Error> {
+    let amount = Option::deserialize(deserializer)?;
+    amount.map(Some).ok_or_else(|| Error::custom("a draw's amount is null; to sweep, leave the field out"))
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, from_value, json};
@@ -202,9 +210,10 @@ mod tests {
 
     #[test]
     fn misspelled_or_misplaced_fields_are_rejected() {
-        let cases: [(Value, &str); 6] = [
+        let cases: [(Value, &str); 7] = [
             // Ignoring it would turn the draw into a sweep.
             (json!({ "op": "draw", "from": "a", "to": "b", "amout": "1" }), "unknown field `amout`"),
+            (json!({ "op": "draw", "from": "a", "to": "b", "amount": null }), "amount is null"),
             (json!({ "op": "draw", "from": 7, "to": "b" }), "an account name or a list"),
             (json!({ "op": "draw", "from": "a", "to": "b", "force": true }), "unknown field `force`"),
             (json!({ "op": "post", "hold": "h", "final": "false" }), "expected a boolean"),

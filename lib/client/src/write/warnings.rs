@@ -86,8 +86,8 @@ fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) ->
                 _ => continue,
             };
             warnings.push(format!(
-                "refunding all of {request} also returns {what} from the hold {id}, which its step {number} placed; \
-                 to refund only one step, name it: \"step\": {own}, or --step {own}"
+                "refunding all of {request} also returns {what} from the hold {id}, which its step {number} placed, \
+                 as far as that is not refunded yet; to refund only one step, name it: \"step\": {own}, or --step {own}"
             ));
         }
     }
