@@ -15,7 +15,7 @@ PAGES = {
     "accounts": ("/accounts", "alice"),
     "account": ("/account?name=alice", "Balance"),
     "empty": ("/account?name=alice&month=2020-01", "No activity"),
-    "payments": ("/payments", "Author"),
+    "payments": ("/payments", "Download CSV"),
     "block": ("/block?height=0", "State root"),
     "pay": ("/pay", "Memo"),
     "holds": ("/holds", "Amount"),
@@ -68,7 +68,7 @@ class Page(Case):
         self.assertNotIn("alice", browser.text())
         for path, says in {"/account?name=alice": "no access to account",
                            "/block?height=0": "requires the audit role",
-                           "/payments": "restricted to certain accounts",
+                           "/payments?account=alice": "no access to account",
                            "/pay": "not allowed to make transfers"}.items():
             self.go(path)
             browser.says(says)

@@ -1,5 +1,6 @@
 //! The web UI as a console for support and accounting, checked in the HTML that the gateway serves.
 
+mod payments;
 mod reviews;
 mod wallets;
 
@@ -219,7 +220,7 @@ async fn search_finds_anything_in_any_case_and_pages_without_gaps() {
         ("SELLER", "Accounts Account Balance seller 1,080.00 EUR"),
         ("so-17", "Metadata “ so-17 ”"),
         ("c-BUYER", "Open account buyer"),
-        ("walnut+DESK", "buyer → seller"),
+        ("DESK+walnut", "1,200.00 EUR Captured Hold buyer seller"),
         ("5,000.00", "Deposit"),
         ("nothing+%3Cb%3E", "No request matches “ nothing &lt;b&gt; ”"),
     ] {
@@ -351,7 +352,7 @@ async fn the_forms_of_the_first_release_work_at_level_1() {
     market.get("/request?id=p&refund=more").has(&["Up to 5 of 9"]);
     market.confirm(&market.admin, &market.get("/refund/review?id=more&payment=p"), "/back", "");
     assert_eq!(market.get("/request?id=p").state(), "Refunded");
-    market.get("/search?q=A1").has(&["a1 1,000,000", "a0 → a1 9"]);
+    market.get("/search?q=A1").has(&["a1 1,000,000", "9 Refunded Transfer a0 a1"]);
     market.get("/month-end").has(&["No period is closed", "Trial balance"]);
     market.confirm(&market.admin, &market.get("/account?name=a0"), "/freeze", "frozen=true").has(&["upgrade"]);
 }

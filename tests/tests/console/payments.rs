@@ -1,0 +1,151 @@
+//! The list of payments: its rows, filters and download, and what a restricted token learns from them.
+
+use serde_json::{Value, json};
+
+use super::{Market, Page, between};
+
+impl Page {
+    /// The ids of the rows of its tables of payments.
+    fn ids(&self) -> Vec<&str> {
+        Vec::from_iter(self.html.split("<td class=\"memo\">").skip(1).map(|cell| between(cell, "?id=", "\"")))
+    }
+}
+
+impl Market {
+    fn transact(&self, id: &str, steps: Value) {
+        self.write("transactions", id, json!({ "steps": steps }));
+    }
+
+    /// The ids that a filter lists, which must be those of its download too.
+    #[track_caller]
+    fn listed(&self, token: &str, query: &str) -> String {
+        let page = self.get_as(token, &format!("/payments?{query}"));
+        let file = self.get_as(token, &page.link("Download CSV").unwrap()).html;
+        let ids = file.lines().skip(1).map(|row| row.split(',').nth(2).unwrap());
+        assert_eq!(page.ids(), Vec::from_iter(ids), "{query}");
+        page.ids().join(" ")
+    }
+}
+
+/// The market, with one payment of most kinds and states.
+async fn wallets() -> Market {
+    let mut market = Market::start().await;
+    market.admin = market.token("owner", "--role pay,cash,operate,force");
+    market.transact("join", json!([{ "op": "open", "account": "promo", "asset": "EUR" }]));
+    market.write("credits", "bonus", json!({ "account": "promo", "amount": "5", "memo": "=1+1" }));
+    let draw =
+        json!({ "op": "draw", "from": ["promo", "buyer"], "to": "seller", "amount": "15.07", "memo": "Trekking tent" });
+    market.write("transactions", "tent", json!({ "steps": [draw], "metadata": { "order": "ORD-7" } }));
+    market.transact("tent-back", json!([{ "op": "reverse", "request": "tent", "amount": "10.07" }]));
+    market.transact("sweep", json!([{ "op": "draw", "from": ["promo"], "to": "fees" }]));
+    market.hold("stay", "100", false);
+    market.transact("raise", json!([{ "op": "adjust", "hold": "stay", "amount": "150" }]));
+    market.transact("night", json!([{ "op": "post", "hold": "stay", "amount": "60", "final": false }]));
+    market.hold("gone", "7", false);
+    market.transact("void", json!([{ "op": "void", "hold": "gone" }]));
+    market.hold("large", "1500", true);
+    market.write("transfers", "declined", json!({ "from": "fees", "to": "buyer", "amount": "9000" }));
+    market.transact("charge", json!([{ "op": "reverse", "request": "capture-17", "step": 1, "force": true }]));
+    market
+}
+
+#[tokio::test]
+async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on() {
+    let market = wallets().await;
+    let listed = |query: &str| market.listed(&market.admin, &format!("currency=EUR&{query}"));
+    let all = "charge declined large gone night stay tent-back tent bonus capture-17 top-up";
+    assert!(listed("").starts_with(all), "{}", listed(""));
+    market.get("/payments").has(&[
+        "120.00 EUR Completed Refund Forced fees seller Commission",
+        "9,000.00 EUR Declined Transfer fees buyer",
+        "1,500.00 EUR Awaiting approval Hold",
+        "7.00 EUR Voided Hold",
+        "60.00 EUR Captured Partial capture",
+        "150.00 EUR Partly captured Hold",
+        "15.07 EUR Partly refunded Draw buyer +1 seller Trekking tent",
+        "1,200.00 EUR Partly refunded Capture buyer seller +1 Walnut desk order-17",
+    ]);
+    for (query, ids) in [
+        ("type=hold", "large gone stay order-17"),
+        ("type=capture", "night capture-17"),
+        ("type=forced", "charge"),
+        ("type=adjust", "raise"),
+        ("state=declined", "declined"),
+        ("state=partly_refunded", "tent capture-17"),
+        ("state=awaiting_approval", "large"),
+        ("state=captured&type=hold", "order-17"),
+        ("min=15,07&max=15.07", "tent"),
+        ("min=121&max=1,200", "stay capture-17"),
+        ("account=promo", "tent bonus"),
+        ("from=2020-01-01&to=2020-01-31", "top-up"),
+        ("q=tent+15.07", "tent"),
+        ("q=1,500.00+EUR", "large"),
+        ("q=order:ord-7", "tent-back tent"),
+        ("q=tent&type=deposit", ""),
+    ] {
+        assert_eq!(listed(query), ids, "{query}");
+    }
+    assert_eq!(market.listed(&market.admin, "type=all&account=promo"), "sweep tent bonus join");
+    for q in ["15.07+EUR", "tent+15.07", "15,07"] {
+        assert_eq!(market.get(&format!("/search?q={q}")).ids(), ["tent"], "{q}");
+        let found = market.gateway.ask(&market.admin, &format!("GET /v1/search?q={q}"), &[], None).unwrap().json;
+        assert_eq!(found["requests"][0]["id"], "tent", "{q}");
+    }
+    assert_eq!(market.get("/search?q=order:ORD-7").has(&["Metadata “ order:ORD-7 ”"]).ids(), ["tent-back", "tent"]);
+    let find = |text| market.cluster.ctl(0).json(&["find", text]).unwrap()["payments"].as_array().unwrap().len();
+    assert_eq!(["desk 1,200.00 eur", "order:SO-17", "desk 1200"].map(find), [1, 2, 0]);
+
+    let file = market.get("/payments.csv?account=promo&from=2020-01-01");
+    assert!(file.head.contains("payments-from-2020-01-01.csv") && file.html.starts_with("\u{feff}date,"), "{file:?}");
+    for row in [",tent,draw,partly_refunded,15.07,EUR,10.07,buyer promo,seller,Trekking tent,owner,", ",'=1+1,"] {
+        assert!(file.html.contains(row), "{}", file.html);
+    }
+    for (query, why) in [
+        ("min=12+EUR", "Min. amount: &quot;12 EUR&quot; is not an amount"),
+        ("min=2&max=1", "minimum amount 2 is above the maximum 1"),
+        ("to=yesterday", "To date: invalid date"),
+        ("from=2020-02-01&to=2020-01-01", "after their end"),
+        ("account=%3Cb%3E", "Account:"),
+        ("currency=USD", "use one of EUR"),
+        ("state=lost", "unknown state"),
+        ("before=x", "invalid cursor"),
+    ] {
+        let page = market.get(&format!("/payments?{query}"));
+        assert_eq!(page.has(&[why, "Min. amount"]).status, 400, "{query}");
+        assert_eq!(market.get(&format!("/payments.csv?{query}")).has(&[why]).status, 400, "{query}");
+    }
+    market.get("/payments?account=sell").has(&["There is no account sell"]);
+
+    for (name, role) in [("reader", "read"), ("spender", "spend")] {
+        let buyer = market.token(name, &format!("--role {role} --account buyer"));
+        let page = market.get_as(&buyer, "/payments?type=all");
+        // Neither the refund of the fee nor the other source of the draw shows.
+        page.has(&["1,200.00 EUR Captured Capture buyer seller Walnut", "10.07 EUR Refunded Draw buyer seller"]);
+        assert_eq!(market.get_as(&buyer, "/request?id=tent").state(), "Refunded");
+        for text in [page.html, market.get_as(&buyer, "/payments.csv?type=all").html] {
+            assert!(["promo", "Commission", "15.07", "120.00"].iter().all(|foreign| !text.contains(foreign)), "{text}");
+        }
+        for guess in ["q=promo", "q=Commission", "q=15.07", "min=120&max=120", "type=forced", "state=partly_refunded"] {
+            assert_eq!(market.listed(&buyer, guess), "", "{guess}");
+        }
+        for path in ["/payments?account=fees", "/payments?account=nobody", "/payments.csv?account=fees"] {
+            assert_eq!(market.get_as(&buyer, path).status, 403, "{path}");
+        }
+    }
+
+    // More than one page examines when only the gateway can test the filter.
+    let row = |at| json!({ "id": format!("t{at}"), "from": "buyer", "to": "fees", "amount": if at < 60 { "0.02" } else { "0.01" } });
+    market.write("transfers/batch", "batch", json!({ "transfers": Vec::from_iter((0..5_700).map(row)) }));
+    let stopped = market.get("/payments?state=partly_refunded");
+    stopped.has(&["No payment matches so far", "The search stopped early"]);
+    let rest = market.get(&stopped.link("Search further back").unwrap());
+    assert_eq!(rest.lacks(&["stopped early"]).ids(), ["tent", "capture-17"]);
+    assert_eq!(market.get("/payments?type=forced").ids(), ["charge"], "the node skips the others");
+    let first = market.get("/payments?min=0.02&max=0.02");
+    let second = market.get(&first.link("Older").unwrap());
+    let file = market.get(&second.link("Download CSV").unwrap()).html;
+    let ids = Vec::from_iter(file.lines().skip(1).map(|row| row.split(',').nth(2).unwrap()));
+    assert_eq!((ids.len(), second.link("Older")), (60, None));
+    assert_eq!([first.ids(), second.ids()].concat(), ids);
+    assert_eq!(market.get("/payments.csv?account=fees&max=1").html.lines().count(), 5_701);
+}
