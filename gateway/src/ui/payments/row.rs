@@ -67,7 +67,9 @@ impl Row {
             (_, None) => activity::kind(&request.operation),
         };
         let (payers, payees) = main.map(|main| parties(main, &principal_lines(lines))).unwrap_or_default();
-        let memos = main.into_iter().chain(lines).map(|line| line.memo).chain(step.map(Step::memo));
+        // The memo of a fee that the payee pays says nothing about the sale.
+        let of_payer = lines.iter().filter(|line| main.is_some_and(|main| main.from == line.from));
+        let memos = main.into_iter().chain(of_payer).map(|line| line.memo).chain(step.map(Step::memo));
         let metadata = main.map_or_else(|| request.metadata.iter().collect(), |line| line.metadata(&request.metadata));
         Self {
             is_payment: kind.is_some(),
