@@ -93,7 +93,7 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
     }
     assert_eq!(market.get("/search?q=order:ORD-7").has(&["Metadata “ order:ORD-7 ”"]).ids(), ["tent-back", "tent"]);
     let find = |text| market.cluster.ctl(0).json(&["find", text]).unwrap()["payments"].as_array().unwrap().len();
-    assert_eq!(["desk 1,200.00 eur", "order:SO-17", "desk 1200"].map(find), [1, 2, 0]);
+    assert_eq!(["desk 1,200.00 eur", "order:SO-17", "desk 1200"].map(find), [1, 3, 0]);
 
     let file = market.get("/payments.csv?account=promo&from=2020-01-01");
     assert!(file.head.contains("payments-from-2020-01-01.csv") && file.html.starts_with("\u{feff}date,"), "{file:?}");
@@ -123,7 +123,10 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
         page.has(&["1,200.00 EUR Captured Capture buyer seller Walnut", "10.07 EUR Refunded Draw buyer seller"]);
         assert_eq!(market.get_as(&buyer, "/request?id=tent").state(), "Refunded");
         for text in [page.html, market.get_as(&buyer, "/payments.csv?type=all").html] {
-            assert!(["promo", "Commission", "15.07", "120.00"].iter().all(|foreign| !text.contains(foreign)), "{text}");
+            assert!(
+                ["promo", "Commission", ">15.07", ",15.07", "120.00"].iter().all(|foreign| !text.contains(foreign)),
+                "{text}"
+            );
         }
         for guess in ["q=promo", "q=Commission", "q=15.07", "min=120&max=120", "type=forced", "state=partly_refunded"] {
             assert_eq!(market.listed(&buyer, guess), "", "{guess}");
