@@ -384,7 +384,11 @@ async fn a_draw_hides_its_other_sources() {
     }
     let fund = |account: &str, amount: &str| api.commit("/v1/transfers", amount, &transfer("a0", account, amount));
     let draw = |from: &[&str], to: &str, amount: Option<&str>| {
-        steps([json!({ "op": "draw", "from": from, "to": to, "amount": amount })])
+        let mut step = json!({ "op": "draw", "from": from, "to": to });
+        if let Some(amount) = amount {
+            step["amount"] = amount.into();
+        }
+        steps([step])
     };
     // What `promo` must not learn: the source before it, its balance, and the total.
     fund("secret:cash", "5.77");
