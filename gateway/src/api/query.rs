@@ -12,10 +12,10 @@ use crate::problem::Problem;
 /// `order` and `q` are left out: they are common tags, and ignoring them cannot change what a request does.
 const MEANINGFUL: &str = "\
     account accounts after amount amounts asof asset assets at batch before by check checkpoint currency cursor date day \
-    decimals dry dryrun expires expiresin expiresins force format foureyes from height hold id idempotencykey idprefix \
-    lasteventid leg limit local memo meta metadata minheight offset old output overdraft page pending prefix preview proof \
-    reverses simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate \
-    witnessed";
+    decimals dry dryrun expires expiresin expiresins final follow force format foureyes from height hold id \
+    idempotencykey idprefix lasteventid leg limit local memo meta metadata minheight offset old output overdraft page \
+    partial pending prefix preview proof reverses simulate since stale step steps test timeout timeoutms to transfers \
+    until validate validateonly valuedate witnessed";
 
 /// Rejects a query string with any meaningful parameter.
 pub struct NoQuery;
