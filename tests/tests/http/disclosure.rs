@@ -47,7 +47,9 @@ const SHARED: [&str; 13] = [
 ];
 
 fn leaks(text: &str) -> bool {
-    ["secret", ".77", "USD"].iter().any(|marker| text.contains(marker))
+    // Random hashes in base64 contain any three letters now and then.
+    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"+/".contains(c));
+    text.contains("secret") || text.contains(".77") || words.any(|word| word == "USD")
 }
 
 /// The foreign accounts are `secret:*` and `other`. They hold USD, whereas `ada` holds EUR.
