@@ -103,8 +103,12 @@ impl World {
                 other => violated!("the ledger of {:?} is wrong: {other:?}", machine.id),
             }
             for height in 0..=process.node.state().tip().height {
-                let Ok(Some(bytes)) = process.reader.block(height) else {
-                    violated!("{:?} has no block {height}", machine.id)
+                let bytes = match process.reader.block(height) {
+                    Ok(Some(bytes)) => bytes,
+                    // The cluster need not be idle, so the newest blocks may be committed and not yet on this disk.
+                    // A gap before them has failed the check above.
+                    Ok(None) => break,
+                    Err(error) => violated!("{:?} cannot read block {height}: {error}", machine.id),
                 };
                 let Ok(block) = Block::decode(&bytes) else { violated!("{:?} cannot read {height}", machine.id) };
                 self.only_what_was_asked(&block)?;
