@@ -92,6 +92,14 @@ impl World {
 
     /// Checks the invariants that hold even with a traitor.
     pub(super) fn survived(&mut self) -> Result<(), Violation> {
+        // A hold may just have expired, and its block can commit before a follower's own disk has it.
+        for _ in 0..100 {
+            let mut processes = self.machines.iter().filter_map(|machine| machine.process.as_ref());
+            if processes.all(|process| matches!(process.reader.block(process.node.state().tip().height), Ok(Some(_)))) {
+                break;
+            }
+            self.run_for(10_000)?;
+        }
         for machine in self.machines.iter().filter(|machine| !machine.gone) {
             let Some(process) = machine.process.as_ref() else { violated!("{:?} is down in the end", machine.id) };
             let (_, _, term) = process.node.role();
@@ -103,12 +111,8 @@ impl World {
                 other => violated!("the ledger of {:?} is wrong: {other:?}", machine.id),
             }
             for height in 0..=process.node.state().tip().height {
-                let bytes = match process.reader.block(height) {
-                    Ok(Some(bytes)) => bytes,
-                    // The cluster need not be idle, so the newest blocks may be committed and not yet on this disk.
-                    // A gap before them has failed the check above.
-                    Ok(None) => break,
-                    Err(error) => violated!("{:?} cannot read block {height}: {error}", machine.id),
+                let Ok(Some(bytes)) = process.reader.block(height) else {
+                    violated!("{:?} has no block {height}", machine.id)
                 };
                 let Ok(block) = Block::decode(&bytes) else { violated!("{:?} cannot read {height}", machine.id) };
                 self.only_what_was_asked(&block)?;
