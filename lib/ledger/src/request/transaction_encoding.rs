@@ -121,7 +121,9 @@ impl Step {
                 amount: money_or_all(reader)?,
                 timeout_ms: Some(reader.u64("timeout")?).filter(|timeout_ms| *timeout_ms != 0),
             },
-            _ => return Err(DecodeError::field("step", format!("{byte} is not a kind of step"))),
+            // As for a verb: zeroed bytes are damage.
+            (_, 0) => return Err(DecodeError::field("step", "must not be 0")),
+            _ => return Err(DecodeError::newer("kind of step", byte)),
         })
     }
 }
