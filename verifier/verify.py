@@ -1216,6 +1216,9 @@ class Bank:
         # By id: the digest of each request, None if it was refused; pending transfers; what went back, and by which id.
         self.requests, self.pendings, self.returned = {}, {}, {}
         self.drawn = {}  # by the id of a transaction: step, position of the source and amount of each share
+        # By the id of a hold with partial posts: start, end and remainder of the captures that refunds by its id cover,
+        # and the last such refund. The offsets of partial posts are in self.drawn.
+        self.covered = {}
         # (end, id) of those pending transfers whose money is held, in order; and how much that is, by account.
         self.due, self.held = [], {}
         self.level = 1
@@ -1439,6 +1442,16 @@ class Bank:
             return refusal
         self.returned[id_] = part, by
         self.touched.add(("returned", id_))
+        if payment.verb == "pending":
+            self.cover(id_, amount.units, by)
+
+    def cover(self, hold: str, units: int, by: str) -> None:
+        """Charges a refund by a hold's id, which its total already counts, to its oldest captures."""
+        held, (start, end, left, _) = self.pendings[hold], self.covered.get(hold, (0, 0, 0, ""))
+        if held.partial and units <= left:
+            self.covered[hold] = start + units, end, left - units, by
+        elif held.partial:
+            self.covered[hold] = end + units - left, held.posted, held.posted - self.returned[hold][0], by
 
     def freeze(self, account: str, is_frozen: bool) -> str | None:
         if refusal := self.own(account):
@@ -1498,7 +1511,14 @@ class Bank:
     def pay(self, source: str, target: str, amount: Money, force: bool = False) -> dict | None:
         """A transfer that a step makes. Returns its refusal, as blame does."""
         self.save(self.accounts, source, target)
-        return self.blame(self.transfers([(source, target, amount)], force), source, target, amount)
+        refusal = self.transfers([(source, target, amount)], force)
+        if force and refusal == "balance_overflow" and self.is_too_deep(source, amount):
+            return {"refusal": refusal, "account": source}
+        return self.blame(refusal, source, target, amount)
+
+    def is_too_deep(self, source: str, amount: Money) -> bool:
+        debt = amount.units + self.held.get(source, 0) - self.account(source).balance
+        return debt > I63 and not self.is_world(source)
 
     def draw(self, sources: list[str], target: str, amount: Money | None, effects: list[tuple]) -> dict | None:
         asset, taken = (amount or self.account(target) or Money(0, NO_ASSET)).asset, 0
@@ -1548,6 +1568,14 @@ class Bank:
         effects.append((int("final" in step.json and held.status == "posted"), *leg))
         return self.blame(refusal, *leg)
 
+    def offset(self, id_: str, number: int, part: str | tuple) -> int | None:
+        """The sum of the captures before this part, if it is a capture of a hold with partial posts."""
+        if not isinstance(part, Capture) or not self.pendings[part.hold].partial:
+            return None
+        if not part.amount:
+            return self.pendings[part.hold].partial
+        return sum(before.units for step, _, before in self.drawn.get(id_, []) if step == number)
+
     def paid(self, id_: str, number: int, part: str | tuple, place: int | None) -> tuple[str, list, list]:
         """The payee of a part; its payers with their amounts; and key, place and ceiling of each of its totals.
         place: the part's number if its payment's total is kept by part."""
@@ -1560,9 +1588,10 @@ class Bank:
         hold = part if isinstance(part, str) else part.hold
         held = self.pendings[hold]
         units, totals = held.posted, [(hold, None, held.posted)]
-        if isinstance(part, Capture) and held.partial:
+        if (offset := self.offset(id_, number, part)) is not None:
             units = part.amount.units if part.amount else held.posted - held.partial
-            totals.append((id_, place, units))
+            start = self.covered.get(hold, (0,))[0]
+            totals.append((id_, place, offset + units - max(offset, start)))
         return held.target, [(held.source, held.amount._replace(units=units))], totals
 
     def remainder(self, key: str, place: int | None, ceiling: int) -> int:
@@ -1591,7 +1620,11 @@ class Bank:
         for number, part in parts:
             is_by_part = payment and payment.verb in ("linked", "transaction")
             target, shares, totals = self.paid(id_, number, part, number if is_by_part else None)
-            left = min(self.remainder(*total) for total in totals)
+            left = max(min(self.remainder(*total) for total in totals), 0)
+            hold = totals[0][0] if isinstance(part, (str, Capture)) else None
+            offset, (start, end_covered, shared, last) = self.offset(id_, number, part), self.covered.get(hold, [0] * 4)
+            is_covered = offset is not None and offset < end_covered
+            left = min(left, shared) if is_covered else left
             if not shares or not (asked or left):
                 continue
             if asked and asked.asset != shares[0][1].asset:
@@ -1609,6 +1642,11 @@ class Bank:
                     effects.append((number, target, source, share._replace(units=back)))
             for key, place, _ in totals:
                 self.count_refund(key, place, units, entry.id)
+            self.save(self.covered, hold)
+            if is_covered:
+                self.covered[hold] = start, end_covered, shared - units, last
+            elif hold and offset is None:
+                self.cover(hold, units, entry.id)
         return None if effects else {"refusal": "exceeds_original"}
 
     def transaction(self, entry: Entry, time: int) -> tuple[str | None, dict]:
@@ -1617,6 +1655,8 @@ class Bank:
         limit, unstated, drawn = limit_of(entry.json), [], []
         for number, step in enumerate(entry.arguments[1].steps):
             effects = []
+            if "final" in step.json and (held := self.pendings.get(step.arguments[0])) and held.posted:
+                drawn.append((number, 0, held.amount._replace(units=held.posted)))
             failure = self.step(entry, step, time, effects)
             if not failure and step.verb in ("post", "reverse", "draw") and "amount" not in step.json:
                 unstated += [amount for *_, amount in effects]
@@ -1686,6 +1726,8 @@ class Bank:
             return state_leaf(pending_key(of), held.encode())._replace(has_ended=held.status != "pending")
         part, by, *parts = self.returned[of]
         value = struct.pack(">Q", part) + sized("B", by) + struct.pack(f">{len(parts)}Q", *parts)
+        if covered := self.covered.get(of):
+            value += struct.pack(">QQQ", *covered[:3]) + sized("B", covered[3])
         if drawn := self.drawn.get(of):
             shares = b"".join(bytes([step, position]) + share.encode() for step, position, share in drawn)
             value = struct.pack(">QH", U64, len(drawn)) + shares + value

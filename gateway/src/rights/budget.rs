@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::Prepared;
 use raftbank_client::ledger::{
-    Amount, AmountLimit, Asset, Leg, Money, Pending, PendingStatus, RefundBalance, RefundCap, Refundable, RequestId,
-    Returned, Step, Transaction,
+    Amount, AmountLimit, Asset, Leg, Money, Pending, PendingStatus, RefundBalance, Refundable, RequestId, Returned,
+    Step, Transaction,
 };
 
 use super::{Denied, Rights, limit};
@@ -41,13 +41,12 @@ struct Sums {
 struct Tally<'a> {
     rights: &'a Rights,
     transaction: &'a Transaction,
-    refunded: &'a Refunded,
     /// As the earlier steps leave them.
+    refunded: Refunded,
+    /// Likewise.
     holds: BTreeMap<RequestId, Pending>,
     /// The holds whose amount an earlier step has stated and counted.
     counted: BTreeSet<&'a RequestId>,
-    /// What earlier steps refund under each cap.
-    refunding: BTreeMap<(&'a RequestId, Option<usize>), u64>,
     sums: BTreeMap<Asset, Sums>,
     /// The first excess that the current step has caused.
     excess: Option<Denied>,
@@ -62,8 +61,8 @@ impl Rights {
     /// Counts steps that have passed [`Rights::check_steps`].
     pub fn budget(&self, prepared: &Prepared, refunded: &Refunded) -> Budget {
         let (transaction, holds) = (&prepared.transaction, prepared.holds.clone());
-        let (counted, refunding, sums) = Default::default();
-        let mut tally = Tally { rights: self, transaction, refunded, holds, counted, refunding, sums, excess: None };
+        let ((counted, sums), refunded) = (Default::default(), refunded.clone());
+        let mut tally = Tally { rights: self, transaction, refunded, holds, counted, sums, excess: None };
         let mut excess = None;
         for (number, step) in transaction.steps.iter().enumerate() {
             tally.step(step);
@@ -161,18 +160,11 @@ impl<'a> Tally<'a> {
             let posted = if hold.is_open() && hold.posted == 0 { hold.amount.amount.get() } else { hold.posted };
             Pending { posted, ..hold.clone() }
         });
-        let (original, refunded) = (self.transaction.original(request), self.refunded);
-        let balance = RefundBalance::of(original, part, |_| hold.as_ref(), |id| refunded.get(id));
-        let caps = balance.as_ref().map_or(&[][..], |balance| &balance.caps);
-        let left = |cap: &RefundCap<'a>| {
-            let earlier = self.refunding.get(&(cap.id, cap.position)).copied().unwrap_or(0);
-            cap.left(refunded.get(cap.id)).saturating_sub(earlier)
-        };
-        let units = stated.map_or(caps.iter().map(left).min().unwrap_or(0), |amount| amount.amount.get());
-        for cap in caps {
-            let earlier = self.refunding.entry((cap.id, cap.position)).or_default();
-            *earlier = earlier.saturating_add(units);
-        }
+        let original = self.transaction.original(request);
+        let balance = RefundBalance::of(original, part, |_| hold.as_ref(), |id| self.refunded.get(id));
+        let left = balance.as_ref().map_or(0, |balance| balance.left);
+        let units = stated.map_or(left, |amount| amount.amount.get());
+        balance.iter().for_each(|balance| balance.count(units, request, &mut self.refunded));
         match (stated, balance) {
             (Some(amount), _) => self.add_stated(amount, Denied::RefundOrPostLimit),
             (None, Some(balance)) => self.add_estimate(balance.asset, units),

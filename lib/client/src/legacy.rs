@@ -88,7 +88,7 @@ impl NodeClient {
             // The chain of a 0.2.0 node has no refunds of single steps or legs.
             Err(error) if error.code == UNSUPPORTED => {
                 let Some((amount, by)) = self.returned(ids).await?.pop().flatten() else { return Ok(None) };
-                Ok(Some(Returned { amount, by: request_id(&by)?, parts: Vec::new(), drawn: Vec::new() }))
+                Ok(Some(Returned::new(amount, request_id(&by)?)))
             }
             totals => Ok(totals?.pop().flatten()),
         }

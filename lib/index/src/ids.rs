@@ -80,7 +80,8 @@ impl View {
         } else {
             None
         };
-        let has_draws = !is_hold_step && request.operation.steps().any(|step| step.kind == LineKind::Draw);
+        let has_draws = !is_hold_step
+            && request.operation.steps().any(|step| matches!(step.kind, LineKind::Draw | LineKind::PartialCapture));
         let refund = match self.refund_total(id, height..=as_of)? {
             None if has_draws => self.drawn(id, height)?,
             total => total,
@@ -95,8 +96,8 @@ impl View {
         })
     }
 
-    /// What the draws of a transaction in this block took, unless that is nothing, or the block also refunds them.
-    fn drawn(&self, id: &RequestId, height: u64) -> Result<Option<Returned>, Error> {
+    /// See [`raftbank_query::Source::drawn`].
+    pub(crate) fn drawn(&self, id: &RequestId, height: u64) -> Result<Option<Returned>, Error> {
         let row = self.last_row_in(&keys::named(keys::DRAWN, id.as_str()), height, height..=height)?;
         row.map(|(_, row)| Returned::decode(&row).map_err(|_| Error::malformed("draw"))).transpose()
     }

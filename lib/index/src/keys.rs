@@ -18,7 +18,7 @@
 //! | `s` height | nothing: the block holds a signed voter change |
 //! | `t` height | the caller's note on the block |
 //! | `u` id, position | nothing: a refund of the payment |
-//! | `w` id, height | what the transaction's draws took: no leaf, so a start skips it. Its `r` rows repeat it |
+//! | `w` id, height | the transaction's draws and capture offsets: no leaf, so a start skips it. Its `r` rows repeat it |
 //!
 //! Every key belongs to one block or starts at one, so no key is ever rewritten and merging is a plain union.
 

@@ -119,6 +119,10 @@ impl Source for View {
         Ok(self.refund_total(payment, heights)?)
     }
 
+    fn drawn(&self, payment: &RequestId, height: u64) -> Result<Option<Returned>, QueryError> {
+        Ok(self.drawn(payment, height)?)
+    }
+
     fn changed_hold(&self, hold: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, QueryError> {
         Ok(self.changed_hold(hold, heights)?)
     }

@@ -84,13 +84,14 @@ pub use names::{Account, Author, NameError, NodeName, RequestId};
 pub use outcome::{Outcome, Refusal};
 pub use outline::{EntryOutline, Outline};
 pub use private::{Private, without_private};
-pub use refunds::{Drawn, Returned, returned_key};
+pub use refunds::{Covered, Drawn, Returned, returned_key};
 pub use registry::account_key;
 pub use remainder::Remainder;
 pub use request::{
-    AmountLimit, Effect, Failure, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, Line, MEMO_BYTES_MAX, METADATA_KEY_BYTES_MAX,
-    METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata, Operation, Original, RefundBalance, RefundCap, Refundable,
-    Request, SOURCES_MAX, STEPS_MAX, Step, TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX, Transaction, VALUE_BYTES_MAX,
+    AmountLimit, Effect, Failure, HoldShare, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, Line, MEMO_BYTES_MAX,
+    METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata, Operation, Original, RefundBalance,
+    RefundCap, Refundable, Request, SOURCES_MAX, STEPS_MAX, Step, TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX, Transaction,
+    VALUE_BYTES_MAX,
 };
 pub use smt::{Leaf, LeafKind, PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
 pub use state::{Delta, Replay, State, Tip};

@@ -1,13 +1,17 @@
 //! Refund totals. The state tree has a leaf for each payment that was refunded in part or in full.
 //!
-//! A refund quotes only a transaction's steps, which do not say what its draws took, so that is kept here too. Until
-//! the first refund it has no leaf and, like a finished hold, takes no memory once it is archived.
+//! A refund quotes only a transaction's steps, which say neither what its draws took nor where its partial posts lie
+//! among their hold's captures, so that is kept here too. Until the first refund it has no leaf and, like a finished
+//! hold, takes no memory once it is archived.
 
+mod covered;
+
+pub use self::covered::Covered;
 use crate::asset::Money;
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
 use crate::names::RequestId;
-use crate::request::STEPS_MAX;
+use crate::request::{HoldShare, RefundCap, STEPS_MAX};
 
 const RETURNED_DOMAIN: &[u8] = b"raftbank/returned/1\n";
 /// Starts the encoding of a total that has draws. No amount is that large.
@@ -24,23 +28,30 @@ pub struct Returned {
     /// The amount that transactions have refunded of each step or leg, without trailing zeros. The only capture of a
     /// hold counts under that hold alone.
     pub parts: Vec<u64>,
-    /// What the transaction's draws took, in order.
+    /// What the transaction's draws took, and the offsets of its partial posts, in order.
     pub drawn: Vec<Drawn>,
+    /// For a hold with partial captures, once a refund has named the hold itself.
+    pub covered: Option<Box<Covered>>,
 }
 
-/// Money that a draw took from one source.
+/// Money that a draw took from one source, or that earlier captures had taken from the hold of a partial post.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Drawn {
     /// The step, from 0.
     pub step: u8,
-    /// The position of the source, from 0.
+    /// The position of the source, from 0. For a partial post, 0.
     pub source: u8,
     /// The amount.
     pub amount: Money,
 }
 
 impl Returned {
-    /// False if it only records draws.
+    /// The total of a payment without steps or legs.
+    pub fn new(amount: u64, by: RequestId) -> Self {
+        Self { amount, by, parts: Vec::new(), drawn: Vec::new(), covered: None }
+    }
+
+    /// False if it has only [`Returned::drawn`].
     pub fn is_refunded(&self) -> bool {
         self.amount > 0 || !self.parts.is_empty()
     }
@@ -55,21 +66,34 @@ impl Returned {
         }
     }
 
-    /// The totals after one more refund.
-    pub(crate) fn after(before: Option<Self>, position: Option<usize>, units: u64, by: &RequestId) -> Self {
-        let (mut amount, mut parts, drawn) =
-            before.map_or_else(Default::default, |before| (before.amount, before.parts, before.drawn));
-        match position {
-            None => amount += units,
-            Some(position) => {
-                parts.resize(parts.len().max(position + 1), 0);
-                parts[position] += units;
-            }
-        }
-        Self { amount, by: by.clone(), parts, drawn }
+    /// The sum of the captures that preceded the partial post at this step.
+    pub(crate) fn offset(&self, step: u8) -> u64 {
+        self.drawn.iter().find(|drawn| drawn.step == step).map_or(0, |drawn| drawn.amount.amount.get())
     }
 
-    /// Canonical bytes, the value in the state tree: draws if any, amount, id of the latest refund, parts.
+    /// The total of `cap` after one more refund, of at least 1 and at most what the cap leaves.
+    pub(crate) fn after(before: Option<Self>, cap: &RefundCap<'_>, units: u64, by: &RequestId) -> Self {
+        let mut total = Self { by: by.clone(), ..before.unwrap_or_else(|| Self::new(0, by.clone())) };
+        match cap.position {
+            None => total.amount += units,
+            Some(position) => {
+                total.parts.resize(total.parts.len().max(position + 1), 0);
+                total.parts[position] += units;
+            }
+        }
+        match (cap.share, &mut total.covered) {
+            (Some(HoldShare::All), covered) => {
+                let hold = (cap.whole, cap.whole - total.amount);
+                *covered = Some(Box::new(Covered::after(covered.as_deref(), units, hold, by)));
+            }
+            (Some(HoldShare::Covered), Some(covered)) => covered.left -= units,
+            _ => {}
+        }
+        total
+    }
+
+    /// Canonical bytes, the value in the state tree: draws if any, amount, id of the latest refund, and then parts or
+    /// covered captures.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         if !self.drawn.is_empty() {
@@ -83,6 +107,7 @@ impl Returned {
         out.extend_from_slice(&self.amount.to_be_bytes());
         put_text8(&mut out, self.by.as_str());
         self.parts.iter().for_each(|part| out.extend_from_slice(&part.to_be_bytes()));
+        self.covered.iter().for_each(|covered| covered.encode_into(&mut out));
         out
     }
 
@@ -104,15 +129,18 @@ impl Returned {
         }
         let amount = reader.u64("amount")?;
         let by = RequestId::parse(reader.text8("refund")?).map_err(|error| DecodeError::field("refund", error))?;
+        // A total with parts has no amount.
+        let has_covered = amount > 0 && !reader.0.is_empty();
+        let covered = if has_covered { Some(Box::new(Covered::read(&mut reader)?)) } else { None };
         let mut parts = Vec::new();
-        while !reader.0.is_empty() && parts.len() < STEPS_MAX {
+        while amount == 0 && !reader.0.is_empty() && parts.len() < STEPS_MAX {
             parts.push(reader.u64("part")?);
         }
         reader.end()?;
         if parts.last() == Some(&0) {
             return Err(DecodeError::field("part", "the last one must not be 0"));
         }
-        Ok(Self { amount, by, parts, drawn })
+        Ok(Self { amount, by, parts, drawn, covered })
     }
 }
 

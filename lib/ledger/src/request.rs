@@ -15,7 +15,7 @@ pub use self::amount_limit::AmountLimit;
 pub use self::limits::{KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, MEMO_BYTES_MAX, TIMEOUT_MS_MAX, VALUE_BYTES_MAX};
 pub use self::metadata::{METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata};
 pub use self::operation::{Leg, Operation, Original};
-pub use self::refundable::{RefundBalance, RefundCap, Refundable};
+pub use self::refundable::{HoldShare, RefundBalance, RefundCap, Refundable};
 pub use self::step::{SOURCES_MAX, Step};
 pub use self::transaction::{Effect, Failure, Line, STEPS_MAX, TRANSACTION_BYTES_MAX, Transaction};
 

@@ -109,6 +109,10 @@ pub trait Source {
     /// `None` without a refund, even for a draw.
     fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error>;
 
+    /// The total with only the [`Returned::drawn`] of a transaction in this block. `None` if that is empty, or if the
+    /// block also refunds the transaction.
+    fn drawn(&self, payment: &RequestId, height: u64) -> Result<Option<Returned>, Error>;
+
     /// A hold after the last of `heights`, if one of those blocks ended, adjusted or partly captured it. Otherwise
     /// `None`, or the hold after an earlier change.
     fn changed_hold(&self, hold: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, Error>;

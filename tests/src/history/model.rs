@@ -192,7 +192,7 @@ impl Model {
                 if amount.is_none() {
                     check_limit(request, &[self.open_hold(pending.as_str())?.amount])?;
                 }
-                self.post(by, pending.as_str(), *amount)
+                self.post(by, (request.id.to_string(), 0, 0), pending.as_str(), *amount)
             }
             Operation::Void { pending } => self.void(pending.as_str()),
             Operation::Reverse { original, amount, .. } => self.reverse(original, *amount),

@@ -212,9 +212,39 @@ fn sweeps_and_chargebacks(script: &mut Script) -> Result<()> {
     script.commit(3_000)
 }
 
+/// Refunds by a hold's id between its captures, and across a capture that was refunded by its own.
+fn covered_captures(script: &mut Script) -> Result<()> {
+    let tour = request("tour", "kim", hold("tour", "50.00 EUR", false)?.operation().context("a hold"))?;
+    script.run("salary", "committed", [transfer("world:EUR", "alice", "200.00 EUR")])?;
+    script.add("committed", tour.clone());
+    script.run("day-1", "committed", [partial("tour", "3.00 EUR")])?;
+    script.run("back-tour", "committed", [refund("tour", None, None)])?;
+    let days = ["5.00 EUR", "4.00 EUR", "6.00 EUR"].map(|amount| partial("tour", amount));
+    script.run("days", "committed", days)?;
+    script.run("back-day-1", "exceeds_original", [refund("day-1", None, None)])?;
+    script.run("back-day-2", "committed", [refund("days", Some(0), None)])?;
+    script.add("committed", request("back-gap", "kim", reverse(&tour, Some("2.00 EUR")))?);
+    script.run("day-5", "committed", [partial("tour", "7.00 EUR")])?;
+    script.commit(3_000)?;
+
+    script.run("back-covered", "committed", [refund("tour", None, Some("4.00 EUR"))])?;
+    script.run("back-day-3-over", "exceeds_original", [refund("days", Some(1), Some("3.01 EUR"))])?;
+    script.run("back-day-3", "committed", [refund("days", Some(1), Some("3.00 EUR"))])?;
+    script.run("back-day-4-over", "exceeds_original", [refund("days", Some(2), Some("1.01 EUR"))])?;
+    script.run("last-day", "committed", [capture("tour", Some("8.00 EUR"))])?;
+    script.commit(3_000)?;
+
+    script.run("back-beyond", "committed", [refund("tour", None, Some("3.00 EUR"))])?;
+    script.run("back-day-5-over", "exceeds_original", [refund("day-5", None, Some("5.01 EUR"))])?;
+    script.run("back-last-day", "committed", [refund("last-day", None, Some("8.00 EUR"))])?;
+    script.commit(3_000)
+}
+
 pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
     let mut script = Script::new()?;
-    [onboarding, draws, holds, sweeps_and_chargebacks].iter().try_for_each(|part| part(&mut script))?;
+    [onboarding, draws, holds, sweeps_and_chargebacks, covered_captures]
+        .iter()
+        .try_for_each(|part| part(&mut script))?;
     vectors.file(KEYS, script.ledger.keys()?);
     let chain = vectors.file("wallet-chain.jsonl", export(&script.ledger.blocks));
     vectors.case(0, "draws, adjustable holds, forced and open steps, annotations and limits", &["export", &chain]);

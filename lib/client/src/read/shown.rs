@@ -49,8 +49,7 @@ pub struct RefundablePart {
     pub to: Account,
     /// The amount moved.
     pub amount: Money,
-    /// The amount refunded, in minor units. Refunds that name a hold count towards one of several captures only as far
-    /// as they reduce what is left of it.
+    /// The amount refunded, in minor units. Refunds that name a hold count towards its oldest captures.
     pub refunded: u64,
     /// The payment or hold under which its refunds are counted, or both, each with its latest refund.
     counted: Vec<(RequestId, RequestId)>,
@@ -83,7 +82,7 @@ impl NodeClient {
             } else {
                 sum.unwrap_or("part".to_owned())
             };
-            let parts = self.refunds(&refundable, progress).await?;
+            let parts = self.refunds(&refundable, (found.block.header.height, found.index), progress).await?;
             returned = Some(Returned { amount, by: parts.last().map(|(id, _)| id.clone()).unwrap_or_default(), parts });
         }
         Ok(Shown { found, hold, returned, refundable })
@@ -131,14 +130,15 @@ impl NodeClient {
         Ok(refundable_parts(original, &parts, &holds, &totals))
     }
 
-    /// The ids and amounts of all requests that refunded one of these parts.
+    /// The ids and amounts of all requests that refunded one of these parts, of the request at `paid_at`.
     async fn refunds(
         &self,
         parts: &[RefundablePart],
+        paid_at: (u64, u32),
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Vec<(String, String)>, ApiError> {
         let last_refunds = BTreeMap::from_iter(parts.iter().flat_map(|part| &part.counted).cloned());
-        // A hold's refunds include those of its other captures, which do not concern one of several.
+        // One of several captures is not concerned by the refunds of the others, nor by those that precede it.
         let whole = parts.iter().filter(|part| !part.is_one_of_several);
         let whole = BTreeSet::from_iter(whole.flat_map(|part| &part.counted).map(|(id, _)| id));
         let mut refunds = BTreeMap::new();
@@ -147,8 +147,10 @@ impl NodeClient {
             while let Ok(moved) = rows.next().await? {
                 let refund = &moved.entry.request.id;
                 let is_wanted = |line: &EntryLine<'_>| {
-                    let hold = line.hold.filter(|hold| whole.contains(hold) || !names_capture(&moved, line));
-                    line.refunds.into_iter().chain(hold).any(|id| last_refunds.contains_key(id))
+                    let may_reduce = || (moved.height, moved.index) >= paid_at && !names_capture(&moved, line);
+                    let hold = line.hold.filter(|hold| whole.contains(hold) || may_reduce());
+                    let payment = line.refunds.filter(|payment| line.hold != Some(payment));
+                    payment.into_iter().chain(hold).any(|id| last_refunds.contains_key(id))
                 };
                 if let Some(amount) = refunded_by(&moved, is_wanted) {
                     refunds.insert((moved.height, moved.index), (refund.to_string(), amount));
@@ -169,22 +171,17 @@ fn refundable_parts(
     holds: &BTreeMap<RequestId, Pending>,
     totals: &BTreeMap<RequestId, raftbank_ledger::Returned>,
 ) -> Vec<RefundablePart> {
-    let (mut movements, mut left_of_holds) = (Vec::new(), BTreeMap::new());
+    // The parts can share what is left of a hold, so each is what a refund of all of them would find.
+    let (mut movements, mut rest) = (Vec::new(), totals.clone());
     for part in parts {
-        let Some(mut balance) = RefundBalance::of(original, part, |id| holds.get(id), |id| totals.get(id)) else {
-            continue;
-        };
-        if let [_, of_hold] = &balance.caps[..] {
-            // Captures of one hold share what is left of it.
-            let shared = left_of_holds.entry(of_hold.id).or_insert_with(|| of_hold.left(totals.get(of_hold.id)));
-            balance.left = balance.left.min(*shared);
-            *shared -= balance.left;
+        let Some(balance) = RefundBalance::of(original, part, |id| holds.get(id), |id| rest.get(id)) else { continue };
+        balance.count(balance.left, &RequestId::BEFORE_ALL, &mut rest);
+        let own = &balance.caps[0];
+        let own_total = totals.get(own.id).filter(|total| total.of(own.position, balance.whole()) > 0);
+        let mut counted = Vec::from_iter(own_total.map(|total| (own.id.clone(), total.by.clone())));
+        if let Some(hold) = part.1.hold().filter(|_| balance.reduced_by.is_some()) {
+            counted.extend(totals.get(hold).map(|total| (hold.clone(), total.by.clone())));
         }
-        // The hold's refunds concern one of several captures only if they leave less than its own do.
-        let own_left = balance.caps.first().map(|own| own.left(totals.get(own.id)));
-        let caps = balance.caps.iter().take(if own_left == Some(balance.left) { 1 } else { 2 });
-        let caps = caps.filter(|cap| cap.left(totals.get(cap.id)) < cap.whole);
-        let counted = Vec::from_iter(caps.filter_map(|cap| Some((cap.id.clone(), totals.get(cap.id)?.by.clone()))));
         let owed = BTreeMap::from_iter(balance.split(balance.left));
         for (payer, paid) in balance.paid.iter().rev() {
             let Ok(amount) = Amount::new(*paid) else { continue };

@@ -130,6 +130,10 @@ impl Source for Counting {
         self.count().refund_total(payment, heights)
     }
 
+    fn drawn(&self, payment: &RequestId, height: u64) -> Result<Option<Returned>, Error> {
+        self.count().drawn(payment, height)
+    }
+
     fn changed_hold(&self, hold: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, Error> {
         self.count().changed_hold(hold, heights)
     }

@@ -8,7 +8,9 @@ use raftbank_api::{
     FailKind, NodeReply, NodeRequest, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow, ReportPart,
     ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, When,
 };
-use raftbank_ledger::{Account, Balance, Day, Genesis, Metadata, Operation, Original, Outcome, Refusal, Request};
+use raftbank_ledger::{
+    Account, Balance, Day, EntryLine, Genesis, Metadata, Operation, Original, Outcome, Refusal, Request,
+};
 use raftbank_query::{
     Error, Mentions, Moved, Payment, Position, Posting, Source, add_up, line_has_metadata, payments_of, post,
     related_holds,
@@ -126,9 +128,24 @@ fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span)
         let (units, by) = match posting.pending.as_ref().map(|hold| state.pendings().get(hold).unwrap()) {
             None => (own, &total.by),
             Some(hold) if hold.partial == 0 => (total.amount, &total.by),
-            // One of several captures. Refunds of the hold may leave less than its own refunds do.
-            Some(hold) if hold.posted - total.amount < paid - own => (paid - (hold.posted - total.amount), &total.by),
-            Some(_) => (own, state.returned(&posting.id).map_or(&total.by, |own| &own.by)),
+            // One of several captures, which refunds by the hold's id may have reduced.
+            Some(_) => {
+                let own_by = state.returned(&posting.id).map(|own| &own.by);
+                let is_capture =
+                    |line: &EntryLine<'_>| line.moved && line.kind.captures() && line.hold == posting.pending.as_ref();
+                let captures = model.requests.iter().flat_map(|booked| {
+                    let lines = booked.moved.lines().into_iter().filter(is_capture);
+                    lines.map(|line| ((&booked.moved.entry.request.id, line.step), line.amount.amount.get()))
+                });
+                let earlier = captures.take_while(|(capture, _)| *capture != (&posting.id, posting.leg.unwrap_or(0)));
+                let offset: u64 = earlier.map(|(_, units)| units).sum();
+                let covered = total.covered.as_ref().filter(|covered| offset < covered.end);
+                let left = covered.map_or(paid - own, |covered| {
+                    (offset + paid - own).saturating_sub(covered.start.max(offset)).min(covered.left)
+                });
+                let reduced = covered.filter(|_| left < paid - own && own_by != Some(&total.by));
+                (paid - left, reduced.map(|covered| &covered.by).or(own_by).unwrap_or(&total.by))
+            }
         };
         posting.returned = (units > 0).then(|| (units.to_string(), by.to_string()));
     }

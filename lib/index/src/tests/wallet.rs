@@ -136,7 +136,7 @@ fn each_capture_has_its_own_amount_metadata_and_refunds() {
     ];
     let expected = [
         "stay Hold 100 room=7",
-        "first PartialCapture 60 night=1 room=7 (6 back, late)",
+        "first PartialCapture 60 night=1 room=7 (8 back, goodwill)",
         "early Refund 5 night=1 room=7",
         "raise Adjust 90 room=7",
         "last Capture 90 bar=x room=7 (20 back, drinks)",
@@ -151,6 +151,19 @@ fn each_capture_has_its_own_amount_metadata_and_refunds() {
         assert_eq!(history(&chain, "shop", "stay"), expected);
         assert_eq!(["last", "stay"].map(|payment| refund_rest(&mut chain, payment)), [70, 52]);
         assert_eq!(history(&chain, "alice", "first")[0], "first PartialCapture 60 night=1 room=7 (60 back, rest-stay)");
+    }
+}
+
+#[test]
+fn refund_of_a_hold_shows_on_the_captures_before_it() {
+    let stay = hold("stay", 100);
+    let (first, second, third) = (capture_part("first", 30), capture_part("second", 20), capture_part("third", 40));
+    let requests = [stay.clone(), first, second, refund("both", &stay, 35, false), third];
+    for mut chain in chains(&requests) {
+        let captures = ["first PartialCapture 30 (30 back, both)", "second PartialCapture 20 (5 back, both)"];
+        let rest = ["both Refund 35", "third PartialCapture 40"];
+        assert_eq!(history(&chain, "shop", "first"), [captures, rest].concat());
+        assert_eq!(["third", "second"].map(|payment| refund_rest(&mut chain, payment)), [40, 15]);
     }
 }
 

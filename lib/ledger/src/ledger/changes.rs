@@ -104,7 +104,7 @@ impl Changes {
         self.holds().filter(|(_, hold)| !hold.is_open())
     }
 
-    /// The new totals of the payments that the block refunds, and of its transactions with draws.
+    /// The new totals of the payments that the block refunds, and of its transactions with [`Returned::drawn`].
     pub fn refunds(&self) -> impl Iterator<Item = (&RequestId, &Returned)> {
         self.refunds.iter()
     }
@@ -113,7 +113,8 @@ impl Changes {
     pub fn bytes(&self) -> usize {
         let values = self.values.iter().map(|(key, value)| size_of::<[Vec<u8>; 2]>() + key.len() + value.len());
         let refunds = self.refunds.values().map(|total| {
-            size_of::<(RequestId, Returned)>() + size_of_val(&total.parts[..]) + size_of_val(&total.drawn[..])
+            let covered = total.covered.as_deref().map_or(0, size_of_val);
+            size_of::<(RequestId, Returned)>() + size_of_val(&total.parts[..]) + size_of_val(&total.drawn[..]) + covered
         });
         let trees = values.chain(refunds).sum::<usize>()
             + self.holds.rows.len() * size_of::<(RequestId, Pending)>()

@@ -46,7 +46,10 @@ impl Overlay<'_> {
             (_, Some((from, to, _)), Some(amount)) => self.transfer(&to, &from, amount)?,
             _ => return Err(Refusal::UnknownRequest),
         }
-        let after = Returned { amount: before + part, by: by.clone(), parts: Vec::new(), drawn: Vec::new() };
+        let hold = self.holds.get(id).filter(|_| matches!(operation, Operation::Pending { .. }));
+        let cap =
+            hold.map_or(RefundCap { id, position: None, whole, share: None }, |hold| RefundCap::of_hold(id, hold));
+        let after = Returned::after(rules::refunded(self, id).cloned(), &cap, part, by);
         self.refunds.insert(id.clone(), after);
         Ok(())
     }
@@ -83,16 +86,11 @@ impl Overlay<'_> {
                 }
             }
             for (payer, share) in balance.split(units) {
-                self.attempt(&balance.payee, payer, share.asset, progress);
-                if force {
-                    self.force(&balance.payee, payer, share)
-                } else {
-                    self.transfer(&balance.payee, payer, share)
-                }?;
+                self.pay_step((&balance.payee, payer), share, force, progress)?;
                 progress.record(part.0, balance.payee.clone(), payer.clone(), share);
             }
-            for RefundCap { id, position, .. } in rules::counted(&balance.caps).iter().filter(|_| units > 0) {
-                let after = Returned::after(rules::refunded(self, id).cloned(), *position, units, by);
+            for cap @ RefundCap { id, .. } in rules::counted(&balance.caps).iter().filter(|_| units > 0) {
+                let after = Returned::after(rules::refunded(self, id).cloned(), cap, units, by);
                 progress.undo.push(Undo::Refund((*id).clone(), self.refunds.insert((*id).clone(), after)));
             }
         }

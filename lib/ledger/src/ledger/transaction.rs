@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::blame::at_fault;
 use super::hold_overlay::HoldUndo;
 use super::{Mode, Overlay, Slot, rules};
-use crate::amount::Balance;
+use crate::amount::{Amount, Balance};
 use crate::asset::{Asset, Money};
 use crate::holds::Pending;
 use crate::ids::IdRecord;
@@ -82,7 +82,7 @@ impl Overlay<'_> {
             return Err(refusal);
         }
         if !progress.drawn.is_empty() {
-            let total = Returned { amount: 0, by: request.id.clone(), parts: Vec::new(), drawn: progress.drawn };
+            let total = Returned { drawn: progress.drawn, ..Returned::new(0, request.id.clone()) };
             self.refunds.insert(request.id.clone(), total);
         }
         self.result = (progress.effects, None);
@@ -97,9 +97,8 @@ impl Overlay<'_> {
         progress: &mut RunningTransaction,
     ) -> Result<(), Refusal> {
         match step {
-            Step::Transfer(Leg { from, to, amount, .. }) => {
-                self.attempt(from, to, amount.asset, progress);
-                self.transfer(from, to, *amount)
+            Step::Transfer(Leg { from, to, amount, .. }) | Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
+                self.pay_step((from, to), *amount, step.is_forced(), progress)
             }
             Step::Hold { id, leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes } => {
                 self.take_hold_id(id, progress)?;
@@ -119,13 +118,11 @@ impl Overlay<'_> {
                 progress.record(0, from, to, amount);
                 Ok(())
             }
-            Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
-                self.attempt(from, to, amount.asset, progress);
-                self.force(from, to, *amount)
-            }
             Step::PartialPost { hold, amount, .. } => {
-                let Pending { from, to, .. } = self.open_hold(hold, Some(*amount), progress)?;
+                let Pending { from, to, posted, .. } = self.open_hold(hold, Some(*amount), progress)?;
                 let has_ended = self.post_part(request, hold, *amount)?;
+                let offset = Amount::new(posted).ok().map(|posted| Money { amount: posted, ..*amount });
+                progress.drawn.extend(offset.map(|amount| Drawn { step: progress.step, source: 0, amount }));
                 progress.record(has_ended.into(), from, to, *amount);
                 Ok(())
             }
@@ -172,6 +169,25 @@ impl Overlay<'_> {
         self.attempt(&hold.from, &hold.to, amount.unwrap_or(hold.amount).asset, progress);
         progress.undo.push(Undo::Hold(Box::new(self.holds.save(id, &hold.from))));
         Ok(hold)
+    }
+
+    /// Makes one transfer of a step.
+    pub(super) fn pay_step(
+        &mut self,
+        (from, to): (&Account, &Account),
+        amount: Money,
+        is_forced: bool,
+        progress: &mut RunningTransaction,
+    ) -> Result<(), Refusal> {
+        self.attempt(from, to, amount.asset, progress);
+        if !is_forced {
+            return self.transfer(from, to, amount);
+        }
+        let (result, payer) = (self.force(from, to, amount), self.slot(from));
+        if result == Err(Refusal::BalanceOverflow) && rules::is_too_deep(self, payer, amount) {
+            progress.attempt = Attempt::Account(from.clone());
+        }
+        result
     }
 
     /// Prepares for a payment that may be refused or undone.

@@ -1,5 +1,7 @@
 //! The parts of a payment that can be refunded, and what is left of each.
 
+use std::collections::BTreeMap;
+
 use super::{Leg, Operation, Original, Step, Transaction};
 use crate::amount::Amount;
 use crate::asset::{Asset, Money};
@@ -56,6 +58,8 @@ pub struct RefundBalance<'a> {
     pub caps: Vec<RefundCap<'a>>,
     /// What can still be refunded, in minor units.
     pub left: u64,
+    /// For one of several captures that refunds by the hold's id have reduced: the latest such refund of the hold.
+    pub reduced_by: Option<RequestId>,
 }
 
 /// A refund total, and the amount that it must not exceed.
@@ -65,8 +69,19 @@ pub struct RefundCap<'a> {
     pub id: &'a RequestId,
     /// As in [`Returned::of`].
     pub position: Option<usize>,
-    /// The amount that was paid, in minor units.
+    /// The most that the total may reach, in minor units. Usually the amount that was paid.
     pub whole: u64,
+    /// Set on the total of a hold with partial captures, if the refund changes its [`Covered`](crate::Covered).
+    pub share: Option<HoldShare>,
+}
+
+/// The captures of a hold that a refund comes out of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HoldShare {
+    /// All of them, the oldest first.
+    All,
+    /// One that an earlier refund by the hold's id has covered.
+    Covered,
 }
 
 impl<'a> Refundable<'a> {
@@ -87,8 +102,10 @@ impl<'a> RefundBalance<'a> {
     ) -> Option<Self> {
         let own = |whole| {
             let original = original?;
-            Some(RefundCap { id: &original.id, position: original.has_parts().then_some(usize::from(*number)), whole })
+            let position = original.has_parts().then_some(usize::from(*number));
+            Some(RefundCap { id: &original.id, position, whole, share: None })
         };
+        let mut reduced_by = None;
         let (paid, payee, asset, caps) = match part {
             Refundable::Moved { from, to, amount, .. } => {
                 let whole = amount.amount.get();
@@ -104,21 +121,48 @@ impl<'a> RefundBalance<'a> {
             }
             Refundable::Hold(id) | Refundable::PartialCapture { hold: id, .. } => {
                 let hold = holds(id)?;
-                let capture = match part {
-                    Refundable::PartialCapture { amount, .. } => Some(amount.amount.get()),
+                let of_hold = RefundCap::of_hold(id, hold);
+                let capture = original.and_then(|original| match part {
+                    Refundable::PartialCapture { amount, .. } => {
+                        Some((totals(&original.id).map_or(0, |total| total.offset(*number)), amount.amount.get()))
+                    }
                     // The only capture of a hold needs no total of its own.
-                    _ if hold.partial > 0 && original.is_some_and(|original| original.captures(*number)) => {
-                        Some(hold.posted - hold.partial)
+                    _ if hold.partial > 0 && original.captures(*number) => {
+                        Some((hold.partial, hold.posted - hold.partial))
                     }
                     _ => None,
+                });
+                let (paid, caps) = match capture {
+                    None => (hold.posted, vec![of_hold]),
+                    Some((offset, paid)) => {
+                        let (mut own, mut of_hold) = (own(paid)?, RefundCap { share: None, ..of_hold });
+                        if let Some(total) = totals(id)
+                            && let Some(covered) = total.covered.as_ref().filter(|covered| covered.includes(offset))
+                        {
+                            let uncharged = own.left(totals(own.id));
+                            own.whole = paid.saturating_sub(covered.start.saturating_sub(offset));
+                            of_hold.whole = total.amount.saturating_add(covered.left);
+                            of_hold.share = Some(HoldShare::Covered);
+                            let is_reduced = own.left(totals(own.id)).min(covered.left) < uncharged;
+                            reduced_by = is_reduced.then(|| covered.by.clone());
+                        }
+                        (paid, vec![own, of_hold])
+                    }
                 };
-                let of_hold = RefundCap { id, position: None, whole: hold.posted };
-                let caps = capture.and_then(own).into_iter().chain([of_hold]).collect();
-                (vec![(hold.from.clone(), capture.unwrap_or(hold.posted))], &hold.to, hold.amount.asset, caps)
+                (vec![(hold.from.clone(), paid)], &hold.to, hold.amount.asset, caps)
             }
         };
         let left = caps.iter().map(|cap: &RefundCap<'_>| cap.left(totals(cap.id))).min().unwrap_or(0);
-        Some(Self { paid, payee: payee.clone(), asset, caps, left })
+        Some(Self { paid, payee: payee.clone(), asset, caps, left, reduced_by })
+    }
+
+    /// Adds a refund of up to `units` to `totals`, as the ledger would.
+    pub fn count(&self, units: u64, by: &RequestId, totals: &mut BTreeMap<RequestId, Returned>) {
+        let units = units.min(self.left);
+        for cap in self.caps.iter().filter(|_| units > 0) {
+            let after = Returned::after(totals.remove(cap.id), cap, units, by);
+            totals.insert(cap.id.clone(), after);
+        }
     }
 
     /// The amount that was paid, in minor units.
@@ -144,7 +188,12 @@ impl<'a> RefundBalance<'a> {
     }
 }
 
-impl RefundCap<'_> {
+impl<'a> RefundCap<'a> {
+    /// The cap of a refund by a hold's id.
+    pub(crate) fn of_hold(id: &'a RequestId, hold: &Pending) -> Self {
+        Self { id, position: None, whole: hold.posted, share: (hold.partial > 0).then_some(HoldShare::All) }
+    }
+
     /// What this cap leaves, given the refunds under its id.
     pub fn left(&self, total: Option<&Returned>) -> u64 {
         self.whole.saturating_sub(total.map_or(0, |total| total.of(self.position, self.whole)))

@@ -61,7 +61,7 @@ fn force_skips_no_check_but_funds_and_freezes() {
     assert_eq!(chain.send(late), "period_closed");
     assert_eq!(chain.steps([forced(pay("bob", "alice", Amount::MAX))]), "balance_overflow alice");
     assert_eq!(chain.steps([forced(pay("bob", "world", Amount::MAX))]), "committed");
-    assert!(chain.steps([forced(pay("bob", "world", 41))]).starts_with("balance_overflow"));
+    assert_eq!(chain.steps([forced(pay("bob", "world", 41))]), "balance_overflow bob");
 }
 
 #[test]

@@ -66,11 +66,72 @@ fn refunds_of_captures_and_of_their_hold_share_one_total() {
     let original = Box::new(Original::of(&request("stay", pending("alice", "shop", 100, 100))));
     chain.verbs([Operation::Reverse { original, amount: Some(amount(45)), memo: String::new() }]);
     assert_eq!(chain.steps([refund("last", None, 21)]), "exceeds_original");
-    assert_eq!(chain.steps([refund("first", None, 0)]), "shop>alice 20");
+    assert_eq!(chain.steps([refund("last", None, 0)]), "shop>alice 20");
     for payment in ["first", "last", "stay"] {
         assert_eq!(chain.steps([refund(payment, None, 0)]), "exceeds_original");
     }
     assert_eq!(chain.balances(["alice", "shop"]), [200, 500]);
+}
+
+/// What a refund of the rest of each payment would return now.
+fn refundable<const N: usize>(chain: &Chain, payments: [&str; N]) -> [u64; N] {
+    payments.map(|payment| {
+        let mut trial = Chain { state: chain.state.clone(), blocks: chain.blocks.clone(), time_ms: chain.time_ms };
+        trial.steps([refund(payment, None, 0)]);
+        trial.assert_last_survives_eviction();
+        trial.last().request.transaction().unwrap().effects.iter().map(|effect| effect.amount.amount.get()).sum()
+    })
+}
+
+#[test]
+fn refund_of_a_hold_is_charged_to_its_oldest_captures() {
+    let stay = request("stay", pending("alice", "shop", 100, 100));
+    for is_verb in [false, true] {
+        let mut chain = hotel();
+        let refund_hold = |chain: &mut Chain, units| {
+            let original = Box::new(Original::of(&stay));
+            match is_verb {
+                true => {
+                    chain.verbs([Operation::Reverse { original, amount: Some(amount(units)), memo: String::new() }])
+                }
+                false => assert_eq!(chain.steps([refund("stay", None, units)]), format!("shop>alice {units}")),
+            }
+        };
+        chain.named("first", [post_part("stay", 30)]);
+        refund_hold(&mut chain, 30);
+        chain.named("second", [post_part("stay", 50)]);
+        assert_eq!(refundable(&chain, ["first", "second", "stay"]), [0, 50, 50]);
+        refund_hold(&mut chain, 10);
+        chain.named("last", [post_step("stay", 0)]);
+        assert_eq!(refundable(&chain, ["first", "second", "last", "stay"]), [0, 40, 20, 60]);
+        chain.steps([refund("second", None, 15)]);
+        refund_hold(&mut chain, 28);
+        assert_eq!(refundable(&chain, ["first", "second", "last", "stay"]), [0, 0, 17, 17]);
+    }
+}
+
+#[test]
+fn refund_of_a_hold_that_passes_a_refunded_capture_spares_later_ones() {
+    let mut chain = hotel();
+    for name in ["a", "b", "c"] {
+        chain.named(name, [post_part("stay", 20)]);
+    }
+    chain.steps([refund("a", None, 0), refund("stay", None, 10)]);
+    chain.named("later", [post_part("stay", 25)]);
+    // The 10 come out of whichever of `b` and `c` is refunded last.
+    assert_eq!(refundable(&chain, ["a", "b", "c", "later", "stay"]), [0, 20, 20, 25, 55]);
+    chain.steps([refund("c", None, 0)]);
+    assert_eq!(refundable(&chain, ["b", "later", "stay"]), [10, 25, 35]);
+    chain.steps([refund("stay", None, 0), post_part("stay", 5)]);
+    assert_eq!(refundable(&chain, ["a", "b", "c", "later", "stay"]), [0, 0, 0, 0, 5]);
+}
+
+#[test]
+fn refund_of_a_hold_between_two_captures_of_one_transaction_spares_the_second() {
+    let mut chain = hotel();
+    chain.named("both", [post_part("stay", 30), refund("stay", None, 0), post_part("stay", 50)]);
+    assert_eq!(chain.steps([refund("both", Some(0), 0)]), "exceeds_original");
+    assert_eq!(chain.steps([refund("both", Some(2), 0)]), "shop>alice 50");
 }
 
 #[test]
@@ -105,7 +166,7 @@ fn eviction_keeps_an_open_hold_and_counts_its_refunds() {
     evicted.evict(evicted.tip().height);
     assert_eq!((evicted.returned(&id("stay")), evicted.pendings().held(&account("alice"))), (None, 40));
     let steps = [post_part("stay", 5), refund("first", None, 0), adjust("stay", 1, 0)];
-    assert_eq!(chain.steps(steps), "alice>shop 5, shop>alice 15, alice>shop 1");
+    assert_eq!(chain.steps(steps), "alice>shop 5, shop>alice 10, alice>shop 1");
     chain.assert_last_survives_eviction();
 }
 

@@ -21,6 +21,10 @@ pub(super) struct Hold {
     pub captured: u64,
     pub expires_ms: u64,
     pub ended: Option<Refused>,
+    /// Each capture, oldest first, with how much of it refunds by the hold's id have yet to pass.
+    captures: Vec<(Key, u64)>,
+    /// How many of the first captures those refunds cover, and what is left of these together.
+    covered: (usize, u64),
 }
 
 /// Something that a payment moved, or a hold that it placed.
@@ -185,7 +189,8 @@ impl Model {
                 self.left.insert(key.clone(), (from.clone(), to.clone(), 0));
                 self.parts.insert(id.clone(), vec![Part { step: 0, keys: vec![key.clone()], is_in_whole: true }]);
                 let (maker, expires_ms) = (request.by.clone().filter(|_| four_eyes), self.time_ms + timeout_ms);
-                let hold = Hold { from, to, maker, amount: units(amount), captured: 0, expires_ms, ended: None };
+                let (amount, captures, covered) = (units(amount), Vec::new(), (0, 0));
+                let hold = Hold { from, to, maker, amount, captured: 0, expires_ms, ended: None, captures, covered };
                 self.holds.insert(id, hold);
                 return Ok(vec![vec![key]]);
             }
@@ -245,6 +250,7 @@ impl Model {
         // The funds are reserved, even if the payer has fallen into debt since.
         self.pay(&hold.from, &hold.to, captured, true)?;
         hold.captured += captured;
+        hold.captures.push((key.clone(), captured));
         if is_final || captured == hold.amount {
             hold.ended = Some("already_posted");
         } else {
@@ -280,6 +286,11 @@ impl Model {
             let ((from, to, _), back) = (self.left[&part.keys[0]].clone(), self.remainder(part).min(owed));
             if back > 0 {
                 self.pay(&to, &from, back, force)?;
+                match (self.covering(part).cloned(), &part.keys[..]) {
+                    (Some(hold), _) => self.holds.get_mut(&hold).unwrap().covered.1 -= back,
+                    (None, [(id, ..)]) if self.holds.contains_key(id) => self.charge_captures(id, back),
+                    _ => {}
+                }
                 part.keys.iter().for_each(|key| self.left.get_mut(key).unwrap().2 -= back);
                 owed -= back;
             }
@@ -288,7 +299,32 @@ impl Model {
     }
 
     fn remainder(&self, part: &Part) -> u64 {
-        part.keys.iter().map(|key| self.left[key].2).min().unwrap()
+        let shared = self.covering(part).map(|hold| self.holds[hold].covered.1);
+        part.keys.iter().map(|key| self.left[key].2).chain(shared).min().unwrap()
+    }
+
+    /// The hold of a capture that refunds by the hold's id cover.
+    fn covering<'a>(&self, part: &'a Part) -> Option<&'a RequestId> {
+        let [own, (id, ..)] = &part.keys[..] else { return None };
+        let Hold { captures, covered, .. } = &self.holds[id];
+        captures[..covered.0].iter().any(|(key, _)| key == own).then_some(id)
+    }
+
+    /// Takes a refund by a hold's id out of its captures.
+    fn charge_captures(&mut self, id: &RequestId, mut units: u64) {
+        let Hold { captures, covered, .. } = self.holds.get_mut(id).unwrap();
+        if units > covered.1 {
+            units -= covered.1;
+            for (key, ahead) in &mut captures[..covered.0] {
+                (self.left.get_mut(key).unwrap().2, *ahead) = (0, 0);
+            }
+            *covered = (captures.len(), captures.iter().map(|(key, _)| self.left[key].2).sum());
+        }
+        covered.1 -= units;
+        for (key, ahead) in captures {
+            let (passed, left) = (units.min(*ahead), &mut self.left.get_mut(key).unwrap().2);
+            (units, *ahead, *left) = (units - passed, *ahead - passed, left.saturating_sub(passed));
+        }
     }
 
     /// Makes the last move refundable under this key.

@@ -87,6 +87,34 @@ fn state_values_match_the_specification() {
 }
 
 #[test]
+fn offsets_and_covered_captures_match_the_specification() {
+    let mut chain = Chain::new();
+    chain.named("c", [hold("h", leg("bob", "shop", 9), 99), post_part("h", 2), post_part("h", 5)]);
+    chain.named("r", [refund("h", None, 3)]);
+    chain.named("s", [refund("c", Some(2), 1)]);
+    let offset = "ffffffffffffffff 0001 0200 0000 0000000000000002";
+    for (name, bytes) in [
+        ("c", format!("{offset} 0000000000000000 0173 0000000000000000 0000000000000000 0000000000000001")),
+        ("h", "0000000000000004 0173 0000000000000003 0000000000000007 0000000000000003 0172".to_owned()),
+    ] {
+        let total = chain.state.returned(&id(name)).unwrap();
+        assert_bytes(&total.encode(), &bytes);
+        assert_eq!(Returned::decode(&total.encode()).as_ref(), Ok(total));
+        assert_survives_damage(&total.encode(), |bytes| Some(Returned::decode(bytes).ok()?.encode()));
+    }
+}
+
+#[test]
+fn unknown_step_is_from_a_newer_version() {
+    let mut bytes = of_steps([post_part("h", 4)]).encode();
+    let at = bytes.iter().position(|byte| *byte == 0x43).unwrap();
+    for (byte, is_newer) in [(0x45, true), (Verb::Freeze.byte(), true), (0, false)] {
+        bytes[at] = byte;
+        assert_eq!(Request::decode(&bytes).unwrap_err().is_newer(), is_newer, "{byte}");
+    }
+}
+
+#[test]
 fn corrupt_wallet_request_is_rejected_or_canonical() {
     let mut chain = Chain::new();
     let steps = [

@@ -18,7 +18,7 @@ pub fn fill_in(
     }
     // Earlier refunds of a hold cannot have taken anything from a later capture.
     let (request, heights) = (&moved.entry.request, moved.height..=head);
-    let own_total = source.refund_total(&request.id, heights.clone())?;
+    let mut own_total = source.refund_total(&request.id, heights.clone())?;
     let mut original = None;
     for posting in postings.iter_mut().filter(|posting| is_refundable(posting)) {
         let (hold, hold_total) = match &posting.pending {
@@ -30,6 +30,9 @@ pub fn fill_in(
             None if own_total.is_some() => (None, None),
             None => continue,
         };
+        if own_total.is_none() && hold_total.as_ref().is_some_and(|total| total.covered.is_some()) {
+            own_total = source.drawn(&request.id, moved.height)?;
+        }
         let totals = |id: &RequestId| if *id == request.id { own_total.as_ref() } else { hold_total.as_ref() };
         let original: &Original = original.get_or_insert_with(|| Original::of(request));
         let part = original.refundable(u8::try_from(posting.leg.unwrap_or(0)).ok()).pop();
@@ -38,9 +41,10 @@ pub fn fill_in(
         let payer = if posting.change < 0 { Some(account) } else { posting.counterpart.as_ref() };
         let left = balance.split(balance.left).into_iter().find(|(owed, _)| Some(*owed) == payer);
         let units = paid.amount.get().saturating_sub(left.map_or(0, |(_, left)| left.amount.get()));
-        let tightest = balance.caps.iter().min_by_key(|cap| cap.left(totals(cap.id)));
-        let total = tightest.and_then(|cap| totals(cap.id)).filter(|_| units > 0);
-        posting.returned = total.map(|total| (paid.asset.show(units.into()), total.by.to_string()));
+        let (own, of_hold) = (totals(balance.caps[0].id).map(|total| &total.by), hold_total.as_ref());
+        // A capture's own refund is known to be the later one only if it is also its hold's latest.
+        let by = balance.reduced_by.as_ref().filter(|_| own != of_hold.map(|total| &total.by)).or(own);
+        posting.returned = by.filter(|_| units > 0).map(|by| (paid.asset.show(units.into()), by.to_string()));
     }
     Ok(())
 }

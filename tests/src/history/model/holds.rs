@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use raftbank_ledger::{Author, Money};
 
-use super::{BALANCE_MAX, Model, Refusal, at, money, set_at, units};
+use super::{BALANCE_MAX, Key, Model, Refusal, at, money, set_at, units};
 
 /// The maximum number of holds that expire in one block.
 const EXPIRIES_MAX: usize = 4_096;
@@ -21,7 +21,43 @@ pub(super) struct Hold {
     not_by: Option<Author>,
     /// `None` while it is open; then the refusal that a late capture or void gets.
     pub ended: Option<Refusal>,
-    pub captures: Vec<u64>,
+    pub captures: Vec<Capture>,
+    /// What is left to refund of the captures that are [`Capture::is_covered`], together.
+    pub covered_left: u64,
+}
+
+/// One capture of a hold.
+#[derive(Clone, Debug)]
+pub(super) struct Capture {
+    pub key: Key,
+    pub moved: u64,
+    /// How much of it the refunds by the hold's id have passed.
+    pub passed: u64,
+    /// Whether they may have reached it.
+    pub is_covered: bool,
+}
+
+impl Hold {
+    pub fn captured(&self) -> u64 {
+        self.captures.iter().map(|capture| capture.moved).sum()
+    }
+
+    /// Takes a refund by its id out of its captures, which leaves `left` of them all.
+    pub fn charge_captures(&mut self, mut units: u64, left: u64) {
+        if units <= self.covered_left {
+            self.covered_left -= units;
+        } else {
+            units -= std::mem::replace(&mut self.covered_left, left);
+            for capture in &mut self.captures {
+                capture.passed = if capture.is_covered { capture.moved } else { 0 };
+                capture.is_covered = true;
+            }
+        }
+        for capture in &mut self.captures {
+            let passed = units.min(capture.moved - capture.passed);
+            (capture.passed, units) = (capture.passed + passed, units - passed);
+        }
+    }
 }
 
 impl Model {
@@ -67,7 +103,7 @@ impl Model {
         self.check_transfer(&BTreeMap::new(), from, to, amount)?;
         self.reserve(from, units(amount));
         let (from, to, expires_ms) = (from.to_owned(), to.to_owned(), self.time_ms.saturating_add(timeout_ms));
-        let hold = Hold { from, to, amount, expires_ms, not_by, ended: None, captures: Vec::new() };
+        let hold = Hold { from, to, amount, expires_ms, not_by, ended: None, captures: Vec::new(), covered_left: 0 };
         self.holds.insert(id.to_owned(), hold);
         Ok(())
     }
@@ -78,15 +114,21 @@ impl Model {
         Ok(())
     }
 
-    pub(super) fn post(&mut self, by: Option<&Author>, id: &str, amount: Option<Money>) -> Result<(), Refusal> {
+    pub(super) fn post(
+        &mut self,
+        by: Option<&Author>,
+        key: Key,
+        id: &str,
+        amount: Option<Money>,
+    ) -> Result<(), Refusal> {
         let amount = amount.unwrap_or(self.open_hold(id)?.amount);
-        self.capture(by, id, amount)?;
+        self.capture(by, key, id, amount)?;
         self.change(id, |hold| hold.ended = Some("already_posted"));
         Ok(())
     }
 
-    pub(super) fn post_part(&mut self, by: Option<&Author>, id: &str, amount: Money) -> Result<(), Refusal> {
-        self.capture(by, id, amount)?;
+    pub(super) fn post_part(&mut self, by: Option<&Author>, key: Key, id: &str, amount: Money) -> Result<(), Refusal> {
+        self.capture(by, key, id, amount)?;
         self.change(id, |hold| match money(hold.amount.amount.get() - amount.amount.get(), amount.asset) {
             Some(rest) => hold.amount = rest,
             None => hold.ended = Some("already_posted"),
@@ -111,7 +153,7 @@ impl Model {
         if let Some(raise) = money(amount.amount.get().saturating_sub(hold.amount.amount.get()), amount.asset) {
             self.check_transfer(&BTreeMap::new(), &hold.from, &hold.to, raise)?;
         }
-        if i128::from(hold.captures.iter().sum::<u64>()) + units(amount) > BALANCE_MAX {
+        if i128::from(hold.captured()) + units(amount) > BALANCE_MAX {
             return Err("balance_overflow");
         }
         self.change(id, |hold| (hold.amount, hold.expires_ms) = (amount, expires_ms));
@@ -128,7 +170,7 @@ impl Model {
         }
     }
 
-    fn capture(&mut self, by: Option<&Author>, id: &str, amount: Money) -> Result<(), Refusal> {
+    fn capture(&mut self, by: Option<&Author>, key: Key, id: &str, amount: Money) -> Result<(), Refusal> {
         let Hold { from, to, amount: all, not_by, .. } = self.open_hold(id)?.clone();
         // An unknown author could be the hold's own.
         if not_by.is_some_and(|maker| by.is_none_or(|by| *by == maker)) {
@@ -152,7 +194,8 @@ impl Model {
         }
         self.set(&from, payer.with_balance(payer.balance - units(amount)));
         self.set(&to, payee.with_balance(payee.balance + units(amount)));
-        self.change(id, |hold| hold.captures.push(amount.amount.get()));
+        let capture = Capture { key, moved: amount.amount.get(), passed: 0, is_covered: false };
+        self.change(id, |hold| hold.captures.push(capture));
         Ok(())
     }
 

@@ -2,13 +2,14 @@
 
 use raftbank_ledger::{Asset, Leg, Money, Operation, Original, RequestId, Step, Transaction};
 
+use super::holds::Capture;
 use super::{Key, Model, Refusal, money, world};
 
 /// Money that a payment moved from one payer.
 #[derive(Debug)]
 pub(super) struct Part {
     key: Key,
-    /// For a capture: its hold, whose total it also counts towards.
+    /// For a hold or a capture: the hold, whose total it counts towards.
     hold: Option<String>,
     from: String,
     to: String,
@@ -76,15 +77,35 @@ impl Model {
 
     fn refund(&mut self, part: &Part, amount: Money, force: bool) -> Result<(), Refusal> {
         if force { self.force(&part.to, &part.from, amount) } else { self.pay(&[(&part.to, &part.from, amount)]) }?;
-        for key in part.hold.iter().map(|hold| (hold.clone(), 0, 0)).chain([part.key.clone()]) {
-            *self.refunded.entry(key).or_default() += amount.amount.get();
+        let (units, is_covered) = (amount.amount.get(), self.capture_of(part).map(|capture| capture.is_covered));
+        if let Some(id) = &part.hold {
+            *self.refunded.entry((id.clone(), 0, 0)).or_default() += units;
+            let hold = self.holds.get_mut(id).expect("it was captured");
+            match is_covered {
+                Some(true) => hold.covered_left -= units,
+                Some(false) => {}
+                None => {
+                    let left = hold.captured() - self.refunded[&(id.clone(), 0, 0)];
+                    hold.charge_captures(units, left);
+                    return Ok(());
+                }
+            }
         }
+        *self.refunded.entry(part.key.clone()).or_default() += units;
         Ok(())
     }
 
     fn left(&self, part: &Part) -> u64 {
-        let of_hold = part.hold.as_ref().map(|hold| self.left(&self.hold_part(hold).expect("it was captured")));
-        (part.moved - self.refunded.get(&part.key).unwrap_or(&0)).min(of_hold.unwrap_or(u64::MAX))
+        let refunded = |key: &Key| self.refunded.get(key).copied().unwrap_or(0);
+        let Some(id) = &part.hold else { return part.moved - refunded(&part.key) };
+        let Some(capture) = self.capture_of(part) else { return part.moved - refunded(&(id.clone(), 0, 0)) };
+        let own = (part.moved - capture.passed).saturating_sub(refunded(&part.key));
+        if capture.is_covered { own.min(self.holds[id].covered_left) } else { own }
+    }
+
+    /// `None` unless the part is one capture.
+    fn capture_of(&self, part: &Part) -> Option<&Capture> {
+        self.holds[part.hold.as_ref()?].captures.iter().find(|capture| capture.key == part.key)
     }
 
     /// The chosen step or leg of a committed payment, or all that moved money, in order.
@@ -104,7 +125,7 @@ impl Model {
             let (key, moved) = ((id.to_owned(), number, 0), moved.unwrap_or(all.moved));
             Part { key, hold: Some(hold.to_string()), moved, ..all }
         };
-        let last = |hold: &RequestId| self.holds[hold.as_str()].captures.last().copied();
+        let last = |hold: &RequestId| self.holds[hold.as_str()].captures.last().map(|last| last.moved);
         let mut parts = Vec::new();
         match &original.operation {
             Operation::Transfer { from, to, amount, .. } => {
@@ -152,7 +173,7 @@ impl Model {
     fn hold_part(&self, id: &str) -> Result<Part, Refusal> {
         let hold = self.holds.get(id).ok_or("unknown_request")?;
         let (key, from, to) = ((id.to_owned(), 0, 0), hold.from.clone(), hold.to.clone());
-        Ok(Part { key, hold: None, from, to, asset: hold.amount.asset, moved: hold.captures.iter().sum() })
+        Ok(Part { key, hold: Some(id.to_owned()), from, to, asset: hold.amount.asset, moved: hold.captured() })
     }
 }
 

@@ -67,11 +67,11 @@ impl Model {
                 self.place_hold(by, id.as_str(), transfer, *timeout_ms, *four_eyes)?;
             }
             Step::Post { hold, amount, .. } => {
-                self.post(by, hold.as_str(), *amount)?;
+                self.post(by, (request.id.to_string(), number, 0), hold.as_str(), *amount)?;
                 self.record_hold(number, 0, hold, *amount);
             }
             Step::PartialPost { hold, amount, .. } => {
-                self.post_part(by, hold.as_str(), *amount)?;
+                self.post_part(by, (request.id.to_string(), number, 0), hold.as_str(), *amount)?;
                 self.record_hold(number, self.holds[hold.as_str()].ended.is_some().into(), hold, Some(*amount));
             }
             Step::Adjust { hold, amount, timeout_ms } => {

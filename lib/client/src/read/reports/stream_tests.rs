@@ -214,8 +214,7 @@ async fn show_lists_every_refund() {
         NodeRequest::Find { .. } => vec![NodeReply::Found { height: 1, index: 0 }],
         NodeRequest::Block { height: 1 } => vec![NodeReply::Block { bytes: chain[1].encode() }],
         NodeRequest::RefundTotals { .. } => {
-            let total =
-                Returned { amount: 6, by: RequestId::parse("r2").unwrap(), parts: Vec::new(), drawn: Vec::new() };
+            let total = Returned::new(6, RequestId::parse("r2").unwrap());
             vec![NodeReply::RefundTotals { rows: vec![Some(total.encode())] }]
         }
         NodeRequest::Refunds { payment } if payment == "p" => {

@@ -3,7 +3,7 @@
 use raftbank_planted::planted;
 
 use super::plain;
-pub use super::plain::{check_forced, check_parties};
+pub use super::plain::{check_forced, check_parties, is_too_deep};
 use crate::account_state::AccountState;
 use crate::accounts::Accounts;
 use crate::amount::Balance;

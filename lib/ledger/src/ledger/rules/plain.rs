@@ -69,13 +69,15 @@ pub fn check_parties(
 
 /// A forced payment ignores funds and freezes. Its payer's debt is bounded as by an unlimited overdraft.
 pub fn check_forced(overlay: &Overlay<'_>, parties: Parties, amount: Money) -> Result<(), Refusal> {
-    let (payer, payee) = check_parties(overlay, parties, amount.asset)?;
-    let (from, amount) = (overlay.name(parties.from), Balance::from(amount));
-    let is_too_deep = !from.is_world() && payer.balance - overlay.holds.held(from) - amount < -BALANCE_MAX;
-    if overlay.mode == Mode::Execute && (is_too_deep || payee.balance + amount > BALANCE_MAX) {
-        return Err(Refusal::BalanceOverflow);
-    }
-    Ok(())
+    let (_, payee) = check_parties(overlay, parties, amount.asset)?;
+    let overflows = is_too_deep(overlay, parties.from, amount) || payee.balance + Balance::from(amount) > BALANCE_MAX;
+    if overlay.mode == Mode::Execute && overflows { Err(Refusal::BalanceOverflow) } else { Ok(()) }
+}
+
+/// Whether paying `amount` would take the debt of the account in this slot beyond the largest balance.
+pub fn is_too_deep(overlay: &Overlay<'_>, payer: usize, amount: Money) -> bool {
+    let (name, balance) = (overlay.name(payer), overlay.at(payer).map_or(0, |payer| payer.balance));
+    !name.is_world() && balance - overlay.holds.held(name) - Balance::from(amount) < -BALANCE_MAX
 }
 
 /// A draw takes from a source only its own money that is not on hold. The overdraft is left to the last resort.
