@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::relay_problem::RelayProblem;
-use raftbank_wire::admission::{Hello, Roster, RosterEntry};
+use raftbank_wire::admission::{Answer, Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::hello::Greeting;
 use serde::{Deserialize, Serialize};
@@ -20,6 +20,12 @@ pub struct Refusal {
     pub code: &'static str,
     /// The problem and its remedy, for operators.
     pub message: String,
+}
+
+impl From<Refusal> for Answer {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refuse { code: refusal.code.to_owned(), message: refusal.message }
+    }
 }
 
 /// A cluster's id and members, as stored in the relay's data directory.

@@ -14,6 +14,7 @@ use raftbank_api::software::{LEVEL_MAX, Software};
 use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
 use raftbank_wire::control::{self, Control, Seal};
 use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, ReadTimeouts, next_tagged};
+use raftbank_wire::inquiry::NO_INCARNATION;
 use raftbank_wire::server::ACCEPT_ADVICE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::OwnedReadHalf;
@@ -103,12 +104,17 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
 
 /// Serves an authenticated connection until it closes.
 async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applicant) {
+    if applicant.hello.incarnation == NO_INCARNATION {
+        let answer = hub.inquire(&applicant.hello, &applicant.key).map_or_else(Answer::from, Answer::KnownBy);
+        tracing::info!(%peer, "answered an inquiry about node {:?}: {answer:?}", applicant.hello.node);
+        return close_with(stream, applicant, answer).await;
+    }
     let session = match admit(hub, &applicant).await {
         Ok(session) => session,
         Err(refusal) => {
             tracing::warn!(%peer, "refused node {:?}: {}", applicant.hello.node, refusal.message);
             hub.record_refusal(&applicant.hello.node, &refusal);
-            return refuse(stream, applicant, refusal).await;
+            return close_with(stream, applicant, refusal.into()).await;
         }
     };
     let (software, incarnation) = (&applicant.hello.software, applicant.hello.incarnation);
@@ -133,8 +139,7 @@ async fn admit(hub: &Hub, Applicant { hello, key, .. }: &Applicant) -> Result<Se
     if hub.check(hello, key)?.is_some() { Err(already_connected(&hello.node)) } else { hub.connect(hello, key, None) }
 }
 
-async fn refuse(mut stream: TcpStream, applicant: Applicant, refusal: Refusal) {
-    let answer = Answer::Refuse { code: refusal.code.to_owned(), message: refusal.message };
+async fn close_with(mut stream: TcpStream, applicant: Applicant, answer: Answer) {
     // Errors do not matter: the peer may have disconnected.
     if admission::answer(&mut stream, &applicant.seal, &answer, HANDSHAKE_TIMEOUT).await.is_ok()
         && stream.shutdown().await.is_ok()

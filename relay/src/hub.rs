@@ -22,6 +22,7 @@ use crate::admission::{Admission, Agreed, ClusterInfo, Refusal};
 use crate::config::{Config, Relay};
 use crate::data_dir;
 use crate::faults::FaultError;
+use crate::known::KnownMembers;
 use crate::refusals::Refusals;
 use crate::router::Router;
 
@@ -53,6 +54,7 @@ pub struct Hub {
 struct HubState {
     router: Router,
     admission: Admission,
+    known: KnownMembers,
     refusals: Refusals,
     unconfirmed: Unconfirmed,
     /// Per member: notified whenever its connection receives a frame.
@@ -66,6 +68,8 @@ struct HubState {
 pub struct Session {
     /// The member's number.
     pub member: u16,
+    /// The cluster id in its hello.
+    cluster_id: [u8; 32],
     /// Distinguishes this connection from the member's other ones.
     pub number: u64,
     /// The outgoing frames.
@@ -90,6 +94,7 @@ impl Hub {
             state: Mutex::new(HubState {
                 router,
                 admission: Admission::new(cluster),
+                known: KnownMembers::default(),
                 refusals: Refusals::default(),
                 unconfirmed: Unconfirmed::default(),
                 activity: BTreeMap::new(),
@@ -111,6 +116,18 @@ impl Hub {
         let entry = state.admission.check(hello, key)?;
         self.config.allows(&hello.cluster_id, &entry.name)?;
         Ok(state.router.session(hello.number))
+    }
+
+    /// Answers an inquiry with the name of a node that has met this member.
+    ///
+    /// # Errors
+    /// The member would not be admitted, or is connected.
+    pub fn inquire(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<String>, Refusal> {
+        let session = self.check(hello, key)?;
+        match self.lock().known.known_by(hello.cluster_id, hello.number) {
+            None if session.is_some() => Err(already_connected(&hello.node)),
+            known_by => Ok(known_by),
+        }
     }
 
     /// Connects a node, replacing the session `replaced`.
@@ -141,7 +158,7 @@ impl Hub {
         }
         let activity = Arc::clone(state.activity.entry(member).or_default());
         self.reschedule.notify_one();
-        Ok(Session { member, number, queue, connected, activity })
+        Ok(Session { member, cluster_id: hello.cluster_id, number, queue, connected, activity })
     }
 
     /// Applies the changes that a quorum has agreed on.
@@ -179,6 +196,11 @@ impl Hub {
             Control::Elsewhere(relays) => {
                 state.report_other_relays(session.member, relays);
                 self.other_relays.notify_waiters();
+                return true;
+            }
+            Control::Known(members) => {
+                let HubState { known, router, .. } = &mut *state;
+                known.report(session.cluster_id, router.name(session.member), &members);
                 return true;
             }
             // One pong per ping, within the queue's limit: a full queue already shows that the relay is alive.

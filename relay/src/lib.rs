@@ -26,6 +26,7 @@ pub mod faults;
 pub mod fuzzing;
 pub mod groups;
 pub mod hub;
+pub mod known;
 #[cfg(test)]
 mod properties;
 pub mod refusals;

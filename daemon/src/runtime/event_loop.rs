@@ -55,7 +55,7 @@ async fn run_woken_tasks() {
 pub async fn run(runtime: Runtime, driver: Driver) -> (Result<NodeExit, Failure>, Disk) {
     let ticker = Ticker::new(Duration::from_millis(runtime.tick_ms), runtime.started.elapsed());
     let members_version = runtime.node.members_version();
-    let mut event_loop = EventLoop { runtime, driver, ticker, members_version, paused_since: None };
+    let mut event_loop = EventLoop { runtime, driver, ticker, members_version, known_version: 0, paused_since: None };
     let result = event_loop.run().await;
     event_loop.log_notices().await;
     event_loop.runtime.notices.log_summary(true);
@@ -69,6 +69,8 @@ struct EventLoop {
     ticker: Ticker,
     /// The version of the roster that the relays have.
     members_version: u64,
+    /// Likewise for the members that the node has met.
+    known_version: usize,
     /// Since when the node has waited for a lookup.
     paused_since: Option<Instant>,
 }
@@ -90,6 +92,10 @@ impl EventLoop {
         loop {
             if let Some(ended) = self.driver.perform(&mut self.runtime) {
                 return Ok(ended);
+            }
+            if self.known_version != self.runtime.node.known_members_version() {
+                self.known_version = self.runtime.node.known_members_version();
+                self.runtime.paths.set_known(self.runtime.node.known_members().map(|id| id.0).collect());
             }
             self.runtime.paths.send_copies(Instant::now());
             run_woken_tasks().await;

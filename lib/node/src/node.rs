@@ -157,6 +157,16 @@ impl Node {
         self.cx.contacts().iter().filter(|(id, _)| **id != self.cx.id()).map(|(id, member)| (*id, member.key))
     }
 
+    /// Returns the other members whose incarnation this node has stored.
+    pub fn known_members(&self) -> impl Iterator<Item = NodeId> {
+        self.others().map(|(id, _)| id).filter(|id| self.peers.incarnation(*id).is_some())
+    }
+
+    /// Increases whenever this node stores an incarnation.
+    pub fn known_members_version(&self) -> usize {
+        self.peers.incarnation_count()
+    }
+
     /// Increases whenever [`Node::others`] or the order of [`Node::decryption_keys`] changes.
     pub fn others_version(&self) -> u64 {
         self.cx.contacts_version()

@@ -133,6 +133,8 @@ pub enum Answer {
         /// A message for the operator.
         message: String,
     },
+    /// The response to an [inquiry](crate::inquiry), never to a node: the name of a member that has met this one.
+    KnownBy(Option<String>),
 }
 
 /// Why a handshake failed.

@@ -34,25 +34,29 @@ pub enum Control {
     /// control frames that they do not know. A relay of level 1 closes the connection instead, so a node may send a new
     /// kind only after this.
     Software(String),
+    /// Node to relay: the members whose data directory the node has accepted. See [`crate::inquiry`].
+    Known(Vec<u16>),
 }
 
 impl Control {
     /// Encodes the frame, not yet sealed.
     pub fn frame(&self) -> Frame {
+        Frame::tagged(TAG, self.payload())
+    }
+
+    pub(crate) fn payload(&self) -> Vec<u8> {
         let about = |kind: u8, member: &u16| [&[kind][..], &member.to_be_bytes()].concat();
-        Frame::tagged(
-            TAG,
-            match self {
-                Self::Ping => vec![0],
-                Self::Pong => vec![1],
-                Self::LinkUp(member) => about(2, member),
-                Self::LinkDown(member) => about(3, member),
-                Self::Members(roster) => [&[4][..], &encode(roster)].concat(),
-                Self::Faults(faults) => [&[5][..], &encode(faults)].concat(),
-                Self::Elsewhere(relays) => [&[6][..], &encode(relays)].concat(),
-                Self::Software(software) => [&[7][..], &encode(software)].concat(),
-            },
-        )
+        match self {
+            Self::Ping => vec![0],
+            Self::Pong => vec![1],
+            Self::LinkUp(member) => about(2, member),
+            Self::LinkDown(member) => about(3, member),
+            Self::Members(roster) => [&[4][..], &encode(roster)].concat(),
+            Self::Faults(faults) => [&[5][..], &encode(faults)].concat(),
+            Self::Elsewhere(relays) => [&[6][..], &encode(relays)].concat(),
+            Self::Software(software) => [&[7][..], &encode(software)].concat(),
+            Self::Known(members) => [&[8][..], &encode(members)].concat(),
+        }
     }
 
     /// Decodes the payload of a frame with the tag [`TAG`]; `None` if it is unknown or malformed.
@@ -66,13 +70,14 @@ impl Control {
             [5, ref faults @ ..] => Self::Faults(decode(faults, ADMISSION_BYTES_MAX.into()).ok()?),
             [6, ref relays @ ..] => Self::Elsewhere(decode(relays, ADMISSION_BYTES_MAX.into()).ok()?),
             [7, ref software @ ..] => Self::Software(decode(software, ADMISSION_BYTES_MAX.into()).ok()?),
+            [8, ref members @ ..] => Self::Known(decode(members, ADMISSION_BYTES_MAX.into()).ok()?),
             _ => return None,
         })
     }
 
     /// The payload is of a kind that a later version has added.
     pub fn is_newer(payload: &[u8]) -> bool {
-        payload.first().is_some_and(|kind| *kind > 7)
+        payload.first().is_some_and(|kind| *kind > 8)
     }
 }
 
@@ -85,7 +90,7 @@ mod tests {
         let members = Control::Members(Roster { version: 1, members: Vec::new() });
         let faults = Control::Faults(Faults { version: 2, set: Vec::new() });
         let relays = Control::Elsewhere(vec![Elsewhere { address: "a".into(), version: None }]);
-        let golden: [(Control, &[u8]); 8] = [
+        let golden: [(Control, &[u8]); 9] = [
             (Control::Ping, &[0, 0, 0, 3, 0, 0, 0]),
             (Control::Pong, &[0, 0, 0, 3, 0, 0, 1]),
             (Control::LinkUp(4), &[0, 0, 0, 5, 0, 0, 2, 0, 4]),
@@ -94,6 +99,7 @@ mod tests {
             (faults, &[0, 0, 0, 19, 0, 0, 5, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]),
             (relays, &[0, 0, 0, 21, 0, 0, 6, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, b'a', 0]),
             (Control::Software("s".into()), &[0, 0, 0, 12, 0, 0, 7, 1, 0, 0, 0, 0, 0, 0, 0, b's']),
+            (Control::Known(vec![260]), &[0, 0, 0, 13, 0, 0, 8, 1, 0, 0, 0, 0, 0, 0, 0, 4, 1]),
         ];
         for (control, bytes) in golden {
             assert_eq!(control.frame().into_bytes(), bytes);

@@ -5,6 +5,7 @@
 //! - [`frame`] and [`queue`]: length-prefixed frames, and bounded queues of them for a socket.
 //! - [`client`] and [`server`]: both ends of a Unix socket.
 //! - [`admission`], [`control`] and [`link`]: a node's TCP connection to a relay. [`paths`] combines several.
+//! - [`inquiry`]: asks relays or nodes whether a member has run before.
 //! - [`faults`]: the faults that relays inject.
 #![forbid(unsafe_code)]
 
@@ -19,6 +20,7 @@ pub mod frame;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod hello;
+pub mod inquiry;
 pub mod link;
 pub mod old_clients;
 pub mod paths;

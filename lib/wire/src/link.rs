@@ -148,12 +148,14 @@ pub struct Introduction {
     hello: Hello,
     /// When its faults were received.
     faults_at: Instant,
+    /// The members that the node has met. They follow the hello, which cannot take new fields.
+    known: Vec<u16>,
 }
 
 impl Introduction {
     /// Starts with this hello.
     pub fn new(hello: Hello) -> Arc<Mutex<Self>> {
-        Arc::new(Mutex::new(Self { hello, faults_at: Instant::now() }))
+        Arc::new(Mutex::new(Self { hello, faults_at: Instant::now(), known: Vec::new() }))
     }
 
     /// Returns the hello, with its faults aged to the present.
@@ -164,6 +166,11 @@ impl Introduction {
     /// Updates the member list.
     pub fn set_members(&mut self, roster: Roster) {
         self.hello.roster = roster;
+    }
+
+    /// Updates the members that the node has met.
+    pub fn set_known(&mut self, members: Vec<u16>) {
+        self.known = members;
     }
 
     /// Adopts `faults` if they are newer, and returns whether they were.
@@ -339,6 +346,7 @@ async fn attempt(
     let (connected, seal) = match ask(&mut stream, (&config.secret, key), &hello, config.handshake).await {
         Ok((Answer::Welcome { connected }, seal)) => (connected, seal),
         Ok((Answer::Refuse { message, .. }, _)) => return AttemptEnd::Refused(message),
+        Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Failed("protocol error: unexpected answer".to_owned()),
         Err(AdmissionError::Stranger) => return AttemptEnd::Stranger,
         Err(error) => return AttemptEnd::Failed(format!("handshake: {error}")),
     };
@@ -448,6 +456,9 @@ where
                 }
                 Some(Control::Software(announced)) => {
                     sender.set_software(Some(Software::parse(&announced)));
+                    let known = introduction.lock().unwrap_or_else(PoisonError::into_inner).known.clone();
+                    // Within the queue's limit, because a faulty relay could repeat its announcement.
+                    let _ = queue.push(Control::Known(known).frame());
                     continue;
                 }
                 Some(Control::LinkUp(member)) => LinkEvent::PeerUp(member),
@@ -457,7 +468,7 @@ where
                     members.version = Some(roster.version);
                     continue;
                 }
-                Some(Control::Elsewhere(_)) | None => continue,
+                Some(Control::Elsewhere(_) | Control::Known(_)) | None => continue,
             }
         };
         if events.send(event).await.is_err() {

@@ -226,6 +226,14 @@ impl Paths {
         self.relays.iter().for_each(|relay| relay.link.send_control(&members));
     }
 
+    /// Tells the relays which members this node has met. The others are told once they have announced their software.
+    pub fn set_known(&self, members: Vec<u16>) {
+        self.introduction().set_known(members.clone());
+        let known = Control::Known(members);
+        let links = self.relays.iter().map(|relay| &relay.link);
+        links.filter(|link| link.software().is_some()).for_each(|link| link.send_control(&known));
+    }
+
     /// Passes one relay's faults on to the others, because they apply to every path.
     fn propagate_faults(&self, from: usize, faults: &Faults) {
         if self.introduction().adopt_faults(faults) {

@@ -5,5 +5,6 @@ mod fault_merging;
 mod fixture;
 mod forwarding;
 mod hostile;
+mod inquiry;
 mod program;
 mod supervision;

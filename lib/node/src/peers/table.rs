@@ -88,6 +88,11 @@ impl Peers {
         self.incarnations.get(&id).copied()
     }
 
+    /// Returns how many incarnations are stored, those of former members included.
+    pub fn incarnation_count(&self) -> usize {
+        self.incarnations.len()
+    }
+
     pub fn relays(&self) -> &[RelayConnection] {
         &self.relays
     }
