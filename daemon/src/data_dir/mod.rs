@@ -5,15 +5,17 @@
 
 pub mod corruption_flag;
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use atomic_write_file::AtomicWriteFile;
 use raftbank_ledger::{Block, MemberKey, MemberNumber};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
 use raftbank_service::Failure;
 use raftbank_store::{Meta, SledStore, StoreError};
+use raftbank_wire::inquiry::NO_INCARNATION;
 
 use crate::args::Args;
 use crate::config::Config;
@@ -69,17 +71,22 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<GenesisB
         check_key(keys, &member.key, "the join file")?;
     }
     let (genesis, dir) = (GenesisBlock::of_block(join.genesis.clone())?, &config.node.data_dir);
-    create(dir, config, &genesis, join.number)?;
+    // An interrupted run may have created the store, but not yet copied the join file.
+    let is_this_member =
+        |meta: Meta| (meta.cluster_id, &meta.node, meta.number) == (genesis.cluster_id, &join.node, join.number);
+    let has_origin = [JOIN_NAME, GENESIS_NAME].iter().any(|name| exists(&dir.join(name)));
+    if has_origin || !SledStore::meta(dir).is_ok_and(is_this_member) {
+        create(dir, config, &genesis, join.number)?;
+    }
     write_new(dir, JOIN_NAME, join.to_string().as_bytes())?;
     Ok(genesis)
 }
 
 pub(crate) fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
     let write = || {
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(dir.join(name))?;
+        let mut file = AtomicWriteFile::options().mode(0o600).open(dir.join(name))?;
         file.write_all(content)?;
-        file.sync_all()?;
-        File::open(dir)?.sync_all()
+        file.commit()
     };
     write().map_err(|source| of_store(StoreError::Io { what: format!("writing to {}", dir.display()), source }))
 }
@@ -149,7 +156,7 @@ fn check_key(keys: &[SignerKey], wanted: &MemberKey, what: &str) -> Result<(), F
 pub(crate) fn create(dir: &Path, config: &Config, genesis: &GenesisBlock, number: MemberNumber) -> Result<(), Failure> {
     corruption_flag::check(dir)?;
     let (cluster_id, node) = (genesis.cluster_id, config.node.id.clone());
-    let meta = Meta { cluster_id, node, number, incarnation: random::number()? };
+    let meta = Meta { cluster_id, node, number, incarnation: random::number()?.max(NO_INCARNATION + 1) };
     SledStore::create(dir, &meta, &genesis.block).map_err(of_store)
 }
 

@@ -94,5 +94,11 @@ fn joining_member_is_created_from_its_join_file() {
     assert_eq!(joined(&config).expect("nothing is there"), None);
     assert_eq!(join(&config, &file, &[key(3)]).expect("created").cluster_id, genesis.cluster_id);
     assert_eq!(SledStore::meta(&config.node.data_dir).expect("readable").number, 3);
+    assert_eq!(joined(&config).expect("readable"), Some(issued.clone()));
+    join(&config, &file, &[key(3)]).expect_err("an existing directory is refused");
+
+    // A run that was killed before it copied the join file is completed.
+    std::fs::remove_file(config.node.data_dir.join("join")).expect("removed");
+    join(&config, &file, &[key(3)]).expect("completed");
     assert_eq!(joined(&config).expect("readable"), Some(issued));
 }
