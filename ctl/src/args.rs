@@ -119,6 +119,14 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     Ok(duration)
 }
 
+/// Parses `CODE[:DECIMALS]`. The default is two decimals.
+pub fn asset_definition(text: &str) -> Result<raftbank_ledger::Asset, String> {
+    let (code, decimals) = text.split_once(':').unwrap_or((text, "2"));
+    let decimals =
+        decimals.parse().map_err(|_| format!("expected a number of decimals such as 2, not {decimals:?}"))?;
+    raftbank_ledger::Asset::new(code, decimals).map_err(|error| error.to_string())
+}
+
 /// Parses a `KEY=VALUE` pair. The value may contain `=`.
 pub fn pair(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());

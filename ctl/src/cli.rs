@@ -14,7 +14,7 @@ use crate::verbs::{
     show, statement, status, totals, transaction, transfer, upgrade, verify, verify_consistency, verify_receipt, watch,
     witness, writes,
 };
-use crate::{bench, demo, dev};
+use crate::{bench, cluster, demo, dev};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -146,6 +146,8 @@ Example:
     /// Show the status of a node and its peers
     #[command(after_help = "Example:\n  bankctl -o json status")]
     Status,
+    /// Set up a cluster, or a machine as one of its members
+    Cluster(cluster::ClusterArgs),
     /// List, add, remove or replace cluster members
     Member(member::MemberArgs),
     /// List or add assets
@@ -297,6 +299,7 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Blocks(args) => blocks::blocks(context, args).await,
         Verb::Export(args) => export::run(context, args).await,
         Verb::Status => status::run(context).await,
+        Verb::Cluster(args) => cluster::run(context, args).await,
         Verb::Member(args) => member::run(context, args).await,
         Verb::Lead(args) => lead::run(context, args).await,
         Verb::Upgrade(args) => upgrade::run(context, args).await,

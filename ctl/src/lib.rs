@@ -4,6 +4,7 @@
 mod args;
 mod bench;
 mod cli;
+mod cluster;
 mod context;
 mod csv;
 mod demo;

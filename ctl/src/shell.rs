@@ -287,7 +287,7 @@ impl Shell {
         }
         let args = cli::parse(std::iter::once("bankctl").chain(words)).map_err(LineError::Arguments)?;
         match args.verb {
-            Verb::Shell | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
+            Verb::Shell | Verb::Cluster(_) | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
                 usage("this command is not available in the shell".to_owned())
             }
             _ => Ok(ParsedLine::Command(Box::new(args))),

@@ -52,6 +52,10 @@ bankctl statement a0: from to limit after
 bankctl find: account amount meta from to
 bankctl export: format from to
 bankctl blocks: from to
+bankctl cluster new bank n1=a: asset engine expires-in
+bankctl cluster install n1.bundle: nat
+bankctl cluster add n9=a: force expires-in
+bankctl cluster replace n8 n9=a: force expires-in
 bankctl member add n9 KEY: learner force
 bankctl member remove n9: force
 bankctl member replace n8 n9 KEY: force

@@ -9,7 +9,7 @@ use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
 
 use super::events::Pair;
 use super::genesis::Accounts;
-use crate::args::{duration, number};
+use crate::args::{asset_definition, duration, number};
 use crate::local::paths::DEV_DIR;
 
 /// Limit on `--accounts`.
@@ -37,7 +37,7 @@ Examples:
         dir: PathBuf,
         /// An asset of a new ledger, such as EUR (2 decimals) or GOLD:0 (none). Can be repeated. Default: no assets,
         /// amounts in whole units.
-        #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = asset)]
+        #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = asset_definition)]
         assets: Vec<Asset>,
         /// Initial accounts and balances of a new ledger. The asset defaults to the first --asset.
         #[arg(long, value_name = "NAME:AMOUNT[:ASSET],…", value_parser = accounts)]
@@ -137,14 +137,6 @@ fn accounts(text: &str) -> Result<Accounts, String> {
     }
 }
 
-/// Parses `EUR`, which gets 2 decimals, or `GOLD:0`.
-fn asset(text: &str) -> Result<Asset, String> {
-    let (code, decimals) = text.split_once(':').unwrap_or((text, "2"));
-    let decimals =
-        decimals.parse().map_err(|_| format!("expected a number of decimals such as 2, not {decimals:?}"))?;
-    Asset::new(code, decimals).map_err(|error| error.to_string())
-}
-
 /// Parses two distinct node names.
 fn pair(text: &str) -> Result<Pair, String> {
     match text.split_once(',') {
@@ -156,7 +148,8 @@ fn pair(text: &str) -> Result<Pair, String> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use super::{accounts, asset, pair};
+    use super::{accounts, pair};
+    use crate::args::asset_definition as asset;
 
     #[test]
     fn initial_accounts_are_parsed() {

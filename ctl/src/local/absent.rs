@@ -21,6 +21,8 @@ pub const AFTER_FULL_DISK: &str = "if release 0.3.0 set the flag while the disk 
                                    (compatibility.md, Flagged as corrupt after a full disk)";
 /// The code for a machine whose nodes run as `raftbankd@` instances.
 pub const OTHER_NODES: &str = "other_nodes";
+const SET_UP: &str = "to set up a node, as root: bankctl cluster install NAME.bundle; bankctl cluster new writes the \
+                      bundles (installation.md, Set up a cluster)";
 /// The most instances that a message lists.
 const INSTANCES_LISTED_MAX: usize = 7;
 
@@ -159,18 +161,13 @@ fn unconfigured(config: &Path, file_error: &FileError) -> Absence {
         FileError::Missing(_) => {
             let installed = command::find_own("raftbankd").is_some();
             let first = match installed {
-                true => format!(
-                    "to set up a node: create {path} and a genesis.toml next to it (installation.md, Set up a \
-                     three-node cluster)"
-                ),
-                false => {
-                    "to set up a node: install raftbankd (installation.md, Set up a three-node cluster)".to_owned()
-                }
+                true => SET_UP,
+                false => "to set up a node: install the package (installation.md, Set up a cluster)",
             };
             let next = [
                 first,
-                "to start a development cluster without root: bankctl dev up".to_owned(),
-                "to use a node on another socket: --socket PATH".to_owned(),
+                "to start a development cluster without root: bankctl dev up",
+                "to use a node on another socket: --socket PATH",
             ];
             Absence::new(
                 "not_configured",
@@ -206,8 +203,8 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Absence> {
         Err(FileError::Denied(_)) => return Ok(()),
         Err(file_error) => {
             let next = [
-                "copy the genesis file from another member, or write one for a new cluster (installation.md, Set \
-                 up a three-node cluster)"
+                "copy the genesis file from another member, or write one for a new cluster (installation.md, Manual \
+                 set-up)"
                     .into(),
                 format!("then: {check}"),
             ];
@@ -216,9 +213,12 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Absence> {
     };
     if genesis.sample_salt {
         let next = [
-            format!("replace the salt in {}: head -c 16 /dev/urandom | base64", path.display()),
-            "copy the same file to every member".to_owned(),
-            format!("then: {check}"),
+            SET_UP.to_owned(),
+            format!(
+                "or by hand (installation.md, Manual set-up): replace the salt in {}, copy that file to every member, \
+                 and run {check}",
+                path.display()
+            ),
         ];
         let message = format!("the node is not set up: {} still contains the sample salt", path.display());
         return Err(Absence::new("not_configured", message, next));
@@ -229,7 +229,7 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Absence> {
         let message = format!("node.id = {id:?} is not a member of this cluster: the genesis file lists {members}");
         let next = [
             format!("set node.id in {}, then: {check}", config.display()),
-            "or add the node to a running cluster: bankctl member add (membership.md, Add a member)".to_owned(),
+            "or add the node to a running cluster: bankctl cluster add (membership.md, Add a member)".to_owned(),
         ];
         return Err(Absence::new("not_a_member", message, next));
     }
@@ -342,7 +342,7 @@ mod tests {
         };
         assert_eq!((starting(0), starting(2)), (("starting", 1, false), ("starting", 2, true)));
         let corruption = why("failed", "failed", Some(6));
-        assert!(corruption.next[0].contains("--init --join FILE"), "{corruption:?}");
+        assert!(corruption.next[0].contains("cluster install"), "{corruption:?}");
         assert_eq!(why("deactivating", "stop-sigterm", None).code, "silent");
     }
 }

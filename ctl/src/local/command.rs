@@ -23,8 +23,7 @@ pub struct ProcessOutput {
     pub stderr: String,
 }
 
-/// Runs a program without input. Inherited `RAFTBANK*` variables are removed, so that only the files and `environment`
-/// count. Output beyond `bytes_max` is dropped. Fails with a message if the program cannot be run or times out.
+/// Runs a program without input: see [`prepare`] and [`output`].
 pub async fn run(
     program: &Path,
     arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
@@ -32,8 +31,15 @@ pub async fn run(
     limit: Duration,
     bytes_max: usize,
 ) -> Result<ProcessOutput, String> {
-    let name = program.file_name().unwrap_or(program.as_os_str()).display();
-    let failed = |error: io::Error| format!("cannot run {name}: {error}");
+    output(prepare(program, arguments, environment), limit, bytes_max).await
+}
+
+/// Builds a command. Inherited `RAFTBANK*` variables are removed, so that only the files and `environment` count.
+pub fn prepare(
+    program: &Path,
+    arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
+    environment: &[(String, String)],
+) -> Command {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     for (variable, _) in std::env::vars_os() {
@@ -43,6 +49,14 @@ pub async fn run(
     }
     command.envs(environment.iter().map(|(name, value)| (name, value)));
     command.env("LC_ALL", "C").env("SYSTEMD_PAGER", "").env("SYSTEMD_COLORS", "0");
+    command
+}
+
+/// Runs a command. Output beyond `bytes_max` is dropped. Fails with a message if it cannot be run or times out.
+pub async fn output(mut command: Command, limit: Duration, bytes_max: usize) -> Result<ProcessOutput, String> {
+    let program = Path::new(command.as_std().get_program());
+    let name = program.file_name().unwrap_or(program.as_os_str()).display().to_string();
+    let failed = |error: io::Error| format!("cannot run {name}: {error}");
     let mut child = command.spawn().map_err(failed)?;
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
     let all = async {

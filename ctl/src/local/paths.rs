@@ -119,8 +119,12 @@ impl NodePaths {
 
     /// The steps to re-add a node that has lost its data directory, worded to follow "then".
     pub fn rejoin_advice(&self) -> String {
-        let join = self.data_dir_command("join", "--init --join FILE");
-        format!("run bankctl member add on another member, and on this one: {join} (runbook.md, Lost or corrupt disk)")
+        // Bundles set up only the package's plain unit.
+        let (add, join) = match (&self.unit, &self.instance) {
+            (Some(_), None) => ("cluster add", "bankctl cluster install NAME.bundle".to_owned()),
+            _ => ("member add", self.data_dir_command("join", "--init --join FILE")),
+        };
+        format!("run bankctl {add} on another member, and on this one: {join} (runbook.md, Lost or corrupt disk)")
     }
 
     /// The steps for a missing or empty data directory, in order. A new or unmounted disk looks like a node that has

@@ -176,12 +176,12 @@ async fn lost_disk_advice_puts_rejoining_before_init() {
     for _ in 0..2 {
         let why = system.why().await;
         assert!(why.code == "not_initialised" && why.next[0].contains("mounted"), "{why:?}");
-        assert!(why.next[1].contains("bankctl member add") && why.next[1].contains("--init --join"), "{why:?}");
+        assert!(why.next[1].contains("bankctl cluster add") && why.next[1].contains("cluster install"), "{why:?}");
         assert!(why.next[2].ends_with(" --init"), "{why:?}");
         fs::create_dir_all(system.path("data")).unwrap();
     }
     system.write("data/corrupt", "");
-    assert!(system.why().await.next[1].contains("bankctl member add"));
+    assert!(system.why().await.next[1].contains("bankctl cluster add"));
 }
 
 #[tokio::test]

@@ -281,7 +281,7 @@ async fn replace(
 }
 
 /// Checks that the new member will be accepted, because the preceding removal of the old one cannot be undone.
-fn check_successor(
+pub fn check_successor(
     status: &StatusReply,
     old: &NodeName,
     name: &NodeName,
@@ -305,7 +305,7 @@ fn check_successor(
 
 /// Removes a member, and waits until the previous voters have signed the change, which may need its signature. Returns
 /// false if it was not a member.
-async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
+pub async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
     let is_member = member(&node.status().await?, name).is_some();
     if is_member {
         change(node, MemberChange::Remove { name: name.clone() }, force).await?;

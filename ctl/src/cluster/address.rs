@@ -1,0 +1,161 @@
+//! The `NAME=ADDRESS` arguments that name a member and its machine.
+
+use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
+use std::str::FromStr;
+
+use raftbank_ledger::NodeName;
+use serde::{Deserialize, Serialize};
+
+/// The default port of a relay.
+const RELAY_PORT: u16 = 7400;
+const HOST_NAME_BYTES_MAX: usize = 253;
+
+/// A machine, and the port of its relay if it runs one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Address {
+    /// An IP address without brackets, or a host name in lower case.
+    pub host: String,
+    pub port: u16,
+}
+
+impl Address {
+    /// The IP address, unless the host is given by name.
+    pub fn ip(&self) -> Option<IpAddr> {
+        self.host.parse().ok()
+    }
+
+    /// Whether no other machine can reach it.
+    pub fn is_loopback(&self) -> bool {
+        self.host == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
+    }
+}
+
+impl FromStr for Address {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (host, port) = match text.rsplit_once(':') {
+            Some((host, port)) if text.parse::<Ipv6Addr>().is_err() && !text.ends_with(']') => (host, Some(port)),
+            _ => (text, None),
+        };
+        let ip = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+            Some(bracketed) => bracketed.parse::<Ipv6Addr>().ok().map(IpAddr::from),
+            None => host.parse().ok(),
+        };
+        let host = match ip {
+            Some(ip) if ip.is_unspecified() || ip.is_multicast() => {
+                return Err(format!("{ip} is not the address of one machine"));
+            }
+            Some(IpAddr::V6(ip)) if ip.is_unicast_link_local() => {
+                return Err(format!("{ip} is a link-local address; use a routable one"));
+            }
+            Some(ip) => ip.to_canonical().to_string(),
+            None if is_host_name(host) => host.to_ascii_lowercase(),
+            None => return Err("expected an IP address or a host name, optionally with a port".to_owned()),
+        };
+        let port = port.map_or(Some(RELAY_PORT), |port| port.parse().ok());
+        // The relay runs without privileges.
+        let port = port.filter(|port| *port >= 1024).ok_or("the port must be between 1024 and 65535")?;
+        Ok(Self { host, port })
+    }
+}
+
+fn is_host_name(text: &str) -> bool {
+    let name = text.strip_suffix('.').unwrap_or(text);
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed)
+    };
+    // A numeric last label is a mistyped IPv4 address.
+    let is_numeric = name.rsplit('.').take(1).flat_map(str::bytes).all(|byte| byte.is_ascii_digit());
+    name.len() <= HOST_NAME_BYTES_MAX && name.split('.').all(is_label) && !is_numeric
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { host, port } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
+    }
+}
+
+impl TryFrom<String> for Address {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<Address> for String {
+    fn from(address: Address) -> Self {
+        address.to_string()
+    }
+}
+
+/// A member and its machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Placement {
+    pub name: NodeName,
+    pub address: Address,
+}
+
+impl FromStr for Placement {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (name, address) = text.split_once('=').ok_or("expected NAME=ADDRESS, such as n1=10.0.0.11")?;
+        let name = NodeName::parse(name).map_err(|error| error.to_string())?;
+        // It also names the bundle and the data directory.
+        if name.as_str().starts_with(['.', '-']) {
+            return Err("a member's name cannot begin with a dot or a hyphen".to_owned());
+        }
+        Ok(Self { name, address: address.parse()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Address, Placement};
+
+    #[test]
+    fn accepts_ip_addresses_and_host_names_with_or_without_a_port() {
+        for (typed, canonical) in [
+            ("10.0.0.11", "10.0.0.11:7400"),
+            ("10.0.0.11:7500", "10.0.0.11:7500"),
+            ("fd00::11", "[fd00::11]:7400"),
+            ("fd00::11:7500", "[fd00::11:7500]:7400"),
+            ("[FD00:0::11]", "[fd00::11]:7400"),
+            ("[fd00::11]:7500", "[fd00::11]:7500"),
+            ("::ffff:10.0.0.11", "10.0.0.11:7400"),
+            ("Ledger-1.Example.org", "ledger-1.example.org:7400"),
+            ("db1:7500", "db1:7500"),
+        ] {
+            let address: Address = typed.parse().expect(typed);
+            assert_eq!((address.to_string().as_str(), canonical.parse()), (canonical, Ok(address)));
+        }
+    }
+
+    #[test]
+    fn errors_name_the_cause() {
+        for (typed, word) in [
+            ("10.0.0.11", "NAME=ADDRESS"),
+            ("..=10.0.0.11", "dot"),
+            ("n1=", "host name"),
+            ("n1=10.0.0.256", "host name"),
+            ("n1=10.0.11", "host name"),
+            ("n1=10.0.0.11/24", "host name"),
+            ("n1=http://db1", "port"),
+            ("n1=root@db1", "host name"),
+            ("n1=db1\"", "host name"),
+            ("n1=0.0.0.0", "one machine"),
+            ("n1=fe80::1", "link-local"),
+            ("n1=db1:443", "1024"),
+            ("n1=db1:70000", "65535"),
+        ] {
+            let error = typed.parse::<Placement>().expect_err(typed);
+            assert!(error.contains(word), "{typed}: {error}");
+        }
+    }
+}

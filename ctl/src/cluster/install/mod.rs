@@ -1,0 +1,157 @@
+//! `cluster install`: configures, initializes and starts this machine from its bundle.
+//!
+//! Every check comes before the first change, and every change can be repeated, so a killed run can be run again.
+
+mod network;
+mod plan;
+mod record;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use nix::unistd::User;
+use rustix::fs::{FlockOperation, flock};
+use tokio::time::{Instant, sleep};
+
+use self::plan::Plan;
+use self::record::{Record, Stage};
+use super::bundle::{self, Bundle};
+use super::config::ETC;
+use super::systemd::{self, BACKUP_TIMER, GATEWAY, NODE, RELAY};
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::files;
+use crate::local::command;
+use crate::output::note;
+
+/// How long another installation may take to end.
+const LOCK_WAIT: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+Run it as root, after installing the package. It enables the node, a relay if this machine has one, the gateway on \
+loopback and hourly backups, and then deletes the bundle. If it is interrupted, run it again.
+
+Examples:
+  bankctl cluster install n1.bundle
+  ssh root@10.0.0.11 bankctl cluster install - < bank/n1.bundle")]
+pub struct InstallArgs {
+    /// This machine's bundle, or - for standard input.
+    bundle: PathBuf,
+    /// The bundle's address is forwarded to this machine, as a public address in a cloud is. Skips the check that it is
+    /// one of this machine's own.
+    #[arg(long)]
+    nat: bool,
+}
+
+pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
+    let bundle = Bundle::read(&args.bundle).map_err(|failure| match failure.code.as_str() {
+        "unreadable" => failure.hint("a finished installation deletes its bundle; bankctl status shows this node"),
+        _ => failure,
+    })?;
+    let inquiry = bundle.inquiry()?;
+    let record = Record::new(Path::new(ETC), &inquiry);
+    if record.stage()? < Stage::Initialized {
+        bundle.check_time(bundle::now())?;
+    }
+    let listen = network::relay_socket(&bundle, args.nat).await?;
+    systemd::require_package().await?;
+    let lock = lock().await?;
+    let stage = record.stage()?;
+    let plan = Plan::new(Path::new("/"), &bundle, listen, stage)?;
+    let has_data = plan.has_data();
+    if !has_data && systemd::is_up(NODE).await {
+        return Err(Failure::usage("other_data", "a node is running on this machine")
+            .hint("if it is no longer needed: systemctl stop raftbankd"));
+    }
+    network::check_port(plan.gateway_socket, GATEWAY).await?;
+    let relay_listener = network::check_port(plan.relay_socket, RELAY).await?;
+    if !has_data {
+        network::check_unknown(&bundle, &inquiry, relay_listener.as_ref()).await?;
+    }
+    drop(relay_listener);
+
+    if stage < Stage::Initialized {
+        record.write(Stage::Started)?;
+        note(&format!("writing the configuration of {} to {ETC}", bundle.node));
+        plan.write_files()?;
+        systemd::set_owners().await?;
+        if !has_data {
+            note(&format!("creating {}", plan.data_dir.display()));
+            init(&plan, &lock).await?;
+        }
+        // The node may vote only after this is durable.
+        record.write(Stage::Initialized)?;
+    }
+    plan.remove_join_file();
+    let units = start(&bundle).await?;
+    let report = report::observe(&bundle, &plan, units).await?;
+    record.write(Stage::Installed)?;
+    delete(&args.bundle);
+    report.print(context.out);
+    Ok(())
+}
+
+/// Excludes other installations on this machine.
+async fn lock() -> Result<File, Failure> {
+    let dir = File::open(ETC).map_err(|error| files::unreadable(Path::new(ETC), &error))?;
+    let deadline = Instant::now() + LOCK_WAIT;
+    while flock(&dir, FlockOperation::NonBlockingLockExclusive).is_err() {
+        if Instant::now() >= deadline {
+            return Err(Failure::usage("busy", "another bankctl cluster install is running on this machine"));
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+    Ok(dir)
+}
+
+/// Runs `raftbankd --init` as the service's user, so that even an interrupted run leaves no files that belong to root.
+async fn init(plan: &Plan<'_>, lock: &File) -> Result<(), Failure> {
+    let user = User::from_name("raftbank").ok().flatten();
+    let user =
+        user.ok_or_else(|| Failure::internal("the user raftbank does not exist").hint("reinstall the package"))?;
+    let mut init = command::prepare(&command::binary("raftbankd")?, plan.init_arguments(), &[]);
+    // The child shares the lock, because it outlives a killed `bankctl`.
+    let lock = lock.try_clone().map_err(|error| Failure::internal(error.to_string()))?;
+    init.uid(user.uid.as_raw()).gid(user.gid.as_raw()).current_dir("/").stdin(lock);
+    let output = command::output(init, systemd::TIMEOUT, systemd::OUTPUT_BYTES_MAX).await.map_err(Failure::internal)?;
+    let failure = match output.code {
+        Some(0) => return Ok(()),
+        Some(2) => Failure::usage("not_initialised", output.stderr.trim()),
+        _ => Failure::internal(format!("raftbankd --init failed: {}", output.stderr.trim())),
+    };
+    Err(failure.hint("fix the cause, and run this command again"))
+}
+
+/// Enables and starts this machine's units, and returns them.
+async fn start(bundle: &Bundle) -> Result<Vec<&'static str>, Failure> {
+    let relay = bundle.runs_relay().then_some(RELAY);
+    let units: Vec<&str> = relay.into_iter().chain([NODE, GATEWAY, BACKUP_TIMER]).collect();
+    systemd::control(&[&["enable", "--quiet"], &units[..]].concat()).await?;
+    for unit in &units {
+        note(&format!("starting {unit}"));
+        // A relay or gateway that has outlived this machine's previous node may have outdated settings.
+        let verb = if [RELAY, GATEWAY].contains(unit) { "restart" } else { "start" };
+        systemd::control(&[verb, unit]).await?;
+    }
+    Ok(units)
+}
+
+/// Deletes the bundle, and the link to it if it was given by one.
+fn delete(path: &Path) {
+    if files::is_stdin(path) {
+        return;
+    }
+    // Not a pipe, such as /dev/stdin.
+    let Some(file) = path.canonicalize().ok().filter(|file| file.is_file()) else { return };
+    let is_link = path.is_symlink() && !path.starts_with("/dev") && !path.starts_with("/proc");
+    match fs::remove_file(&file).and_then(|()| if is_link { fs::remove_file(path) } else { Ok(()) }) {
+        Ok(()) => note(&format!("deleted {}", path.display())),
+        Err(error) => note(&format!("warning: cannot delete {}: {error}; delete it yourself", path.display())),
+    }
+}

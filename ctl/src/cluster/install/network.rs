@@ -1,0 +1,105 @@
+//! The checks that need the network: this machine's address, its ports, and whether the member has run before.
+
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket};
+use std::time::Duration;
+
+use raftbank_api::printable;
+use raftbank_wire::inquiry::{Inquiry, Verdict};
+use tokio::time::timeout;
+
+use crate::cluster::bundle::Bundle;
+use crate::cluster::systemd;
+use crate::failure::Failure;
+use crate::output::note;
+
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(20);
+/// A running node tries each relay within this time: it waits up to 2 s for a connection, and 2 s between attempts.
+const RECONNECT_WAIT: Duration = Duration::from_secs(5);
+/// A relay's words are untrusted, and are truncated to this many bytes.
+const REASON_BYTES_MAX: usize = 1_000;
+
+/// Checks that the bundle is for this machine. Returns where its relay listens, if it runs one.
+pub async fn relay_socket(bundle: &Bundle, is_behind_nat: bool) -> Result<Option<SocketAddr>, Failure> {
+    let Bundle { node, address, .. } = bundle;
+    let is_local = |ip| UdpSocket::bind((ip, 0)).is_ok();
+    if !is_behind_nat {
+        let resolved = timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host((address.host.as_str(), 0))).await;
+        let mut resolved = resolved.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into())).map_err(|error| {
+            Failure::usage("unknown_host", format!("cannot resolve {}, the machine of {node}: {error}", address.host))
+                .hint("add it to DNS, or to /etc/hosts on every member")
+        })?;
+        if !resolved.any(|found| is_local(found.ip())) {
+            let message = format!("this bundle is for {node} on {}, which is not this machine", address.host);
+            let next = ["install it there", "if that address is forwarded to this machine, add --nat"];
+            return Err(Failure { next: next.map(str::to_owned).into(), ..Failure::usage("other_machine", message) });
+        }
+    }
+    // A machine often resolves its own name to a loopback address, so a name means all interfaces. That includes IPv4
+    // for the IPv6 wildcard.
+    let all =
+        if is_local(Ipv6Addr::LOCALHOST.into()) { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() };
+    let ip = match address.ip() {
+        Some(ip) if !is_behind_nat => ip,
+        None if address.is_loopback() => Ipv4Addr::LOCALHOST.into(),
+        _ => all,
+    };
+    Ok(bundle.runs_relay().then_some(SocketAddr::new(ip, address.port)))
+}
+
+/// Checks that a unit can listen on its socket. Returns a listener on it, unless the unit is already running.
+pub async fn check_port(socket: Option<SocketAddr>, unit: &str) -> Result<Option<TcpListener>, Failure> {
+    let Some(socket) = socket else { return Ok(None) };
+    match TcpListener::bind(socket) {
+        Ok(listener) => Ok(Some(listener)),
+        Err(error) if error.kind() == ErrorKind::AddrInUse && systemd::is_up(unit).await => Ok(None),
+        Err(error) => Err(Failure::usage("port_taken", format!("{unit} cannot listen on {socket}: {error}"))
+            .hint(format!("find what uses the port with: ss -ltnp sport = :{}", socket.port()))),
+    }
+}
+
+/// Fails if a running member has met this one. `own_relay` is the port of this machine's relay, while that is down.
+pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option<&TcpListener>) -> Result<(), Failure> {
+    let node = &bundle.node;
+    let known = |by: &str| {
+        let message = format!(
+            "{} has already met {node}, so this bundle was used before. With an empty disk, {node} could vote twice or \
+             sign a fork",
+            printable(by, REASON_BYTES_MAX)
+        );
+        Failure { next: bundle.renewal(), ..Failure::usage("member_known", message) }
+    };
+    note(&format!("asking the running members whether {node} has run before"));
+    let (mut is_answered, mut unreachable) = (false, Vec::new());
+    for relay in bundle.relays.iter().filter(|relay| own_relay.is_none() || **relay != bundle.address) {
+        match inquiry.ask(&relay.to_string()).await {
+            Verdict::Unknown => is_answered = true,
+            Verdict::KnownBy(name) => return Err(known(&name)),
+            Verdict::Refused(why) => {
+                let message = format!("the relay at {relay} refuses {node}: {}", printable(&why, REASON_BYTES_MAX));
+                return Err(Failure { next: bundle.renewal(), ..Failure::usage("relay_refuses", message) });
+            }
+            Verdict::Unreachable(why) => unreachable.push(format!("{relay} ({why})")),
+        }
+    }
+    if is_answered {
+        return Ok(());
+    }
+    // The relays' machines may be lost, while a member without a relay is still running and trying to reach them.
+    if let Some(listener) = own_relay {
+        let listen = || {
+            listener.set_nonblocking(true)?;
+            tokio::net::TcpListener::from_std(listener.try_clone()?)
+        };
+        let listener = listen().map_err(|error: io::Error| Failure::internal(error.to_string()))?;
+        if let Some(name) = inquiry.listen(listener, RECONNECT_WAIT).await {
+            return Err(known(&name));
+        }
+    }
+    if bundle.joins && !unreachable.is_empty() {
+        // This cluster was running when the bundle was written.
+        return Err(Failure::usage("no_relay", format!("cannot reach any relay: {}", unreachable.join(", ")))
+            .hint("check that the relays are running and that no firewall blocks them, and run this command again"));
+    }
+    Ok(())
+}

@@ -1,0 +1,61 @@
+//! `bankctl cluster`: sets up production machines from bundles, one for each member.
+
+mod add;
+mod address;
+mod bundle;
+mod config;
+mod install;
+mod new;
+mod relays;
+mod systemd;
+
+use clap::{Args, Subcommand};
+
+use crate::context::Context;
+use crate::failure::Failure;
+
+/// `cluster`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+A bundle holds what one machine needs to become a member, including its private key. It can be installed once, within a \
+few days.
+
+Examples:
+  bankctl cluster new bank n1=10.0.0.11 n2=10.0.0.12 n3=10.0.0.13 --asset EUR
+  bankctl cluster install n1.bundle                # on each machine, as root
+  bankctl cluster add n4=10.0.0.14                 # on a member; writes n4.bundle
+  bankctl cluster replace n2 n4=10.0.0.14")]
+pub struct ClusterArgs {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum Action {
+    /// Write a bundle for each member of a new cluster, and its keys file
+    New(new::NewArgs),
+    /// Configure, initialize and start this machine from its bundle
+    Install(install::InstallArgs),
+    /// Add a member, or re-add one that lost its disk, and write its bundle
+    Add(add::AddArgs),
+    /// Replace a member, and write the new one's bundle
+    Replace(add::ReplaceArgs),
+    /// Set the relays of this machine's node, and restart it
+    Relays(relays::RelaysArgs),
+}
+
+pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
+    match args.action {
+        Action::New(args) => new::run(context.out, &args),
+        Action::Install(args) => install::run(context, &args).await,
+        Action::Add(args) => add::run(context, None, args).await,
+        Action::Replace(args) => add::run(context, Some(args.old), args.new).await,
+        Action::Relays(args) => relays::run(context.out, &args).await,
+    }
+}
+
+/// Formats the steps that follow a command.
+fn next_steps(steps: &[String]) -> String {
+    let lines = steps.iter().map(|step| format!("\n  - {}", raftbank_client::text::visible(step)));
+    format!("Next:{}", lines.collect::<String>())
+}

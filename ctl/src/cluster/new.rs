@@ -1,0 +1,190 @@
+//! `cluster new`: defines a cluster and writes its bundles, without contacting any machine.
+
+use std::fs::{self, DirBuilder, Permissions};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use raftbank_client::bodies::KeysBody;
+use raftbank_client::voter_keys;
+use raftbank_ledger::{Asset, Engine, Genesis, LEVEL_MAX, MemberKey, VOTERS_MAX};
+use raftbank_proofs::SignerKey;
+use raftbank_wire::admission::Secret;
+use serde_json::json;
+
+use super::address::{Address, Placement};
+use super::bundle::{self, Bundle, Lifetime, NewFile, Origin, unwritable};
+use super::{next_steps, relays};
+use crate::failure::Failure;
+use crate::output::{Out, note, table};
+
+/// The genesis file's limit on the cluster's name.
+const NAME_BYTES_MAX: usize = 128;
+
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+Run it once, on any machine. An address is an IP address or a host name, optionally with the relay's port (default \
+7400). The first members also run the relays.
+
+Examples:
+  bankctl cluster new bank n1=10.0.0.11 n2=10.0.0.12 n3=10.0.0.13 --asset EUR
+  bankctl cluster new bank a=db1.example.org b=fd00::12 'c=[fd00::13]:7500'")]
+pub struct NewArgs {
+    /// The directory for the bundles and the keys file. Its name becomes the cluster's.
+    dir: PathBuf,
+    /// The members, 1 to 7, and their machines.
+    #[arg(required = true, value_name = "NAME=ADDRESS")]
+    members: Vec<Placement>,
+    /// An asset of the ledger, such as EUR (2 decimals) or GOLD:0 (none). Can be repeated. Without one, the ledger
+    /// permanently counts whole units.
+    #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = crate::args::asset_definition)]
+    assets: Vec<Asset>,
+    /// The consensus engine: raft or paxos.
+    #[arg(long, default_value = "raft")]
+    engine: Engine,
+    #[command(flatten)]
+    lifetime: Lifetime,
+}
+
+pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
+    check(args)?;
+    let keys: Vec<SignerKey> = args.members.iter().map(|_| bundle::new_key()).collect();
+    let text = genesis_file(args, &keys);
+    let invalid = |why: &str| Failure::usage("bad_genesis", format!("no cluster was created: {why}"));
+    let genesis: Genesis = toml::from_str(&text).map_err(|error| invalid(error.message()))?;
+    let cluster_id = genesis.block().map_err(|error| invalid(&error.to_string()))?.hash();
+    let public_keys = voter_keys(&cluster_id, genesis.members.iter().map(|(name, key)| (name, &key.0)))?;
+
+    let relay_hosts = args.members.iter().take(relays::wanted(args.members.len()));
+    let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
+    let (secret, origin) = (Secret::new(rand::random()).to_text(), Origin::Genesis(text));
+    let bundle = |(member, key)| Bundle::new(member, key, &relays, &secret, &origin, args.lifetime);
+    let bundles: Vec<Bundle> = args.members.iter().zip(&keys).map(bundle).collect();
+
+    let path = |bundle: &Bundle| args.dir.join(format!("{}.bundle", bundle.node));
+    let keys_path = args.dir.join("keys.txt");
+    let mut files = vec![(keys_path.clone(), KeysBody::from(&public_keys).keys)];
+    files.extend(bundles.iter().map(|bundle| (path(bundle), bundle.to_text())));
+    write_all(&args.dir, &files)?;
+    // The keys are public. A file system without modes may refuse this.
+    let _ = fs::set_permissions(&keys_path, Permissions::from_mode(0o644));
+
+    warnings(args).iter().for_each(|warning| note(&format!("warning: {warning}")));
+    let (dir, expires) = (args.dir.display(), bundles[0].expires());
+    let mut next = vec![
+        "copy each bundle to its machine, and run there as root: bankctl cluster install NAME.bundle".to_owned(),
+        format!("delete the originals, which hold private keys and must never be installed twice: rm {dir}/*.bundle"),
+        format!("keep {}: it verifies receipts and backups", keys_path.display()),
+    ];
+    if args.members.len() > 1 {
+        let relays: Vec<String> = relays.iter().map(Address::to_string).collect();
+        next.insert(0, format!("make sure that every member can reach the relays by TCP: {}", relays.join(", ")));
+    }
+    let member = |bundle: &Bundle| {
+        let (file, relay) = (path(bundle).display().to_string(), bundle.runs_relay());
+        json!({ "id": bundle.node, "address": bundle.address, "relay": relay, "bundle": file })
+    };
+    let object = json!({
+        "cluster_id": cluster_id.to_string(), "members": bundles.iter().map(member).collect::<Vec<_>>(),
+        "keys": keys_path.display().to_string(), "expires": expires, "next": next,
+    });
+    out.result(object, || {
+        let rows = bundles.iter().map(|bundle| {
+            let relay = if bundle.runs_relay() { "yes" } else { "no" };
+            [bundle.node.to_string(), bundle.address.host.clone(), relay.to_owned(), path(bundle).display().to_string()]
+        });
+        let members = table(["MEMBER", "MACHINE", "RELAY", "BUNDLE"], rows);
+        format!("cluster {cluster_id}\n\n{members}\n\nThe bundles expire at {expires}. {}", next_steps(&next))
+    });
+    Ok(())
+}
+
+fn check(args: &NewArgs) -> Result<(), Failure> {
+    let refuse = |message: String| Err(Failure::usage("bad_argument", message));
+    if args.dir.to_str().is_some_and(|dir| dir.parse::<Placement>().is_ok()) {
+        return refuse("the first argument must be a directory, as in: bankctl cluster new bank n1=10.0.0.11".into());
+    }
+    if args.members.len() > VOTERS_MAX {
+        return refuse(format!("a cluster has at most {VOTERS_MAX} voters, not {}", args.members.len()));
+    }
+    for (index, Placement { name, address }) in args.members.iter().enumerate() {
+        let earlier = &args.members[..index];
+        if earlier.iter().any(|other| other.name == *name) {
+            return refuse(format!("the name {name} is given twice"));
+        }
+        if let Some(other) = earlier.iter().find(|other| other.address.host == address.host) {
+            let message = format!("{} and {name} are both on {}; each needs its own machine", other.name, address.host);
+            return Err(Failure::usage("bad_argument", message).hint(
+                "to try a cluster on one machine: bankctl dev up, or installation.md, Several nodes on one machine",
+            ));
+        }
+    }
+    for (index, asset) in args.assets.iter().enumerate() {
+        if args.assets[..index].iter().any(|other| other.code() == asset.code()) {
+            return refuse(format!("the asset {asset} is given twice"));
+        }
+    }
+    Ok(())
+}
+
+fn warnings(args: &NewArgs) -> Vec<String> {
+    let (count, mut warnings) = (args.members.len(), Vec::new());
+    if count.is_multiple_of(2) {
+        warnings.push(format!(
+            "{count} is an even number of members, which tolerates no more failures than {}; an odd number is better",
+            count - 1
+        ));
+    }
+    if let Some(member) = args.members.iter().find(|member| member.address.is_loopback()) {
+        warnings.push(format!("{} is a loopback address, which no other machine can reach", member.address.host));
+    }
+    if args.assets.is_empty() {
+        warnings.push("without --asset, the ledger permanently counts whole units and has no currencies".to_owned());
+    }
+    warnings
+}
+
+fn genesis_file(args: &NewArgs, keys: &[SignerKey]) -> String {
+    let dir = std::path::absolute(&args.dir).unwrap_or_default();
+    let name = dir.file_name().and_then(|name| name.to_str()).filter(|name| name.len() <= NAME_BYTES_MAX);
+    let name = toml::Value::from(name.unwrap_or("raftbank"));
+    let (salt, engine, time_ms) = (rand::random::<u128>(), args.engine, bundle::now().as_millis());
+    let member = |(member, key): (&Placement, &SignerKey)| {
+        format!("\"{}\" = \"{}\"\n", member.name, MemberKey(key.verifier().public()))
+    };
+    let members: String = args.members.iter().zip(keys).map(member).collect();
+    let assets: String = args.assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
+    format!(
+        "\
+# The genesis file, written by `bankctl cluster new`. It is the same on every initial member. Never change a value:
+# block 0 is built from them, and its hash is the cluster id.
+
+name = {name}
+# Keeps clusters with the same members from sharing an id.
+salt = \"{salt:032x}\"
+# Proof of work: the leading zero bits of every block hash.
+difficulty = 8
+engine = \"{engine}\"
+# The initial feature level. `bankctl upgrade` shows the current one.
+level = {LEVEL_MAX}
+# The timestamp of block 0, in Unix milliseconds.
+time_ms = {time_ms}
+
+# The initial members and their public keys. `bankctl member` shows the current ones.
+[members]
+{members}
+# The initial assets and their decimal places. `bankctl asset` shows the current ones.
+[assets]
+{assets}"
+    )
+}
+
+/// Writes all files or none.
+fn write_all(dir: &Path, files: &[(PathBuf, String)]) -> Result<(), Failure> {
+    DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(|error| unwritable(dir, &error))?;
+    let reserved: Vec<NewFile<'_>> = files.iter().map(|(path, _)| NewFile::reserve(path)).collect::<Result<_, _>>()?;
+    for (index, (file, (_, text))) in reserved.into_iter().zip(files).enumerate() {
+        file.write(text).inspect_err(|_| files[..index].iter().for_each(|(path, _)| drop(fs::remove_file(path))))?;
+    }
+    Ok(())
+}
