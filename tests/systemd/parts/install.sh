@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# From nothing to a running cluster, following docs/guide/installation.md: package, configuration, data directories, start.
+# From nothing to a running cluster, following the manual set-up in docs/guide/installation.md: package, configuration, data directories, start.
 
 UNITS="raftbankd.service raftbankd@n1.service raftbankd-init@n1.service raftbankd-join@n1.service raftbankd-rejoin@n1.service raftbank-relayd.service raftbank-httpd.service raftbank-backup.service raftbank-backup-verify.service"
 
@@ -9,7 +9,7 @@ build_packages() {
   # What is installed first and upgraded, and one whose programs are too old for this version's data.
   if [ -n "$OLD" ]; then cp "$OLD" "$STAGE/deb/old.deb"; else variant old "$(dpkg-deb -f "$STAGE/deb/new.deb" Version)~1"; fi || return 1
   variant toolow 0.0.1 1 || return 1
-  chmod -R a+rX "$STAGE/deb"
+  chmod -R a+rX "$STAGE/deb" && dpkg-deb -x "$STAGE/deb/new.deb" "$STAGE/package" || return 1
   dpkg-deb -f "$STAGE/deb/new.deb" Version Installed-Size | tr '\n' ' '
 }
 # variant NAME VERSION [FORMAT]: the same package with another version, and for data of another format.
@@ -199,11 +199,15 @@ unconfigured_status_helps() {
   tail -n 1 "$STAGE/said"
 }
 
-install_suite() {
-  part install
+package_suite() {
+  part package
   must "packages are built" build_packages
   check "lintian has nothing to say" lintian_is_silent
   must "the image of the hosts" timeout 1200 "$HOST" image
+}
+
+install_suite() {
+  part install
   must "four hosts boot" boot
   must "the package is installed" install_everywhere
   check "nothing runs by itself" nothing_runs_by_itself

@@ -1,0 +1,111 @@
+# shellcheck shell=bash
+# The README's installation, command by command, and the ways in which a member could return with an empty disk.
+
+# readme_block N: the Nth block of commands in the README's section "Install".
+readme_block() {
+  awk -v wanted="$1" '/^## / { inside = $0 == "## Install" }
+    inside && /^    / { if (!open) count++; open = 1; if (count == wanted) { print substr($0, 5); found = 1 }; next }
+    { open = 0 }
+    END { exit !found }' "$REPO/README.md"
+}
+# readme_for NAME N: the same, with the name and address of NAME in place of n1's.
+readme_for() { readme_block "$2" | sed "s/n1\.bundle/$1.bundle/; s/@10\.0\.0\.11:/@10.0.0.$(octet "$1"):/"; }
+
+# The hosts have no SSH server, so this stands in for `scp FILE... root@10.0.0.1N:`.
+scp() {
+  local to=${*: -1} root
+  to=${to#root@10.0.0.1}
+  root=$(host root "n${to%:}") && cp -p "${@:1:$#-1}" "$root/root/"
+}
+# at_desk SCRIPT: runs the README's commands on the operator's machine.
+at_desk() (cd "$STAGE/desk" && eval "${1//$'\n'/ \&\& }")
+
+readme_defines_the_cluster() {
+  local name desk=$STAGE/desk
+  for name in $NODES; do host near "$name" ip address add "10.0.0.$(octet "$name")/24" dev eth0 || return 1; done
+  # The real build-deb has already run, so its stand-in only puts the results where it leaves them.
+  mkdir -p "$desk"/{packaging,target/{debian,dist}} || return 1
+  printf '#!/bin/sh\nln -s ../../../deb/new.deb target/debian/raftbank_1_all.deb && ln -s %s target/dist/\n' \
+    "$STAGE/package/usr/bin/bankctl" >"$desk/packaging/build-deb"
+  chmod +x "$desk/packaging/build-deb" && quietly at_desk "$(readme_block 1)" || return 1
+  # An operator who ignores the advice to keep no copy.
+  cp -r "$desk/bank" "$STAGE/kept"
+}
+readme_installs() { at_desk "$(readme_for "$1" 2)" && quietly as_root "$1" "$(readme_for "$1" 3)"; }
+readme_kills_the_node() {
+  local pid; pid=$(property n1 raftbankd MainPID)
+  quietly as_root n1 "$(readme_block 5)" && [ "$(property n1 raftbankd MainPID)" != "$pid" ] && until_true all_serve
+}
+
+units_run() {
+  local name
+  for name in $NODES; do
+    as_root "$name" 'for unit in raftbankd raftbank-httpd raftbank-backup.timer; do
+      systemctl is-enabled --quiet $unit; systemctl is-active --quiet $unit; done' || { echo "$name"; return 1; }
+  done
+  for name in n1 n2; do quietly on "$name" systemctl is-active raftbank-relayd || return 1; done
+  refused on n3 systemctl is-active --quiet raftbank-relayd
+}
+configuration_keeps_its_comments() {
+  local file
+  for file in raftbankd.toml relayd.toml httpd.toml; do
+    diff <(grep '^#' "$REPO/etc/$file") <(on n1 grep '^#' "/etc/raftbank/$file") || return 1
+  done
+}
+gateway_serves_only_loopback() {
+  local token; token=$(on n3 raftbank-httpd token add reader --role read 2>/dev/null | grep -o '[^ ]*$' | tail -n 1)
+  reads() { host near n3 curl -sSf -m 5 --noproxy '*' -H "Authorization: Bearer $token" "http://$1:8645/v1/accounts/alice"; }
+  until_true reads 127.0.0.1 && refused reads 10.0.0.13 2>/dev/null
+}
+keys_file_verifies_a_backup() {
+  quietly on n2 systemctl start raftbank-backup && quietly on n2 bankctl backup verify /var/backups/raftbank --keys /mnt/kept/keys.txt
+}
+survives_a_power_failure() { host crash n2 && up_again n2 && host wait n2 >/dev/null && until_true has_balance n2 alice 12.50; }
+
+# n1 and n2 are installed and commit. n2 stops, and only then is n3 installed.
+n3_never_meets_n2() {
+  quietly as_root n3 "$(sed -n '/^### Start over/,/^## /s/^    //p' "$REPO/docs/guide/installation.md" | sed 's|/n1 |/n3 |')" &&
+    new_cluster second n1=10.0.0.11 n2=10.0.0.12 n3=10.0.0.13 || return 1
+  install_bundle n1 second/n1.bundle && install_bundle n2 second/n2.bundle && until_true serves n1 >/dev/null &&
+    lose_data n2 && install_bundle n3 second/n3.bundle && on n1 systemctl stop raftbankd
+}
+single_member_serves() { new_cluster single n2=10.0.0.12 && install_bundle n2 single/n2.bundle && until_true serves n2; }
+reinstall_package() { quietly on "$1" dpkg --purge raftbank && install_package "$1"; }
+
+cluster_suite() {
+  local name
+  must "three blank hosts boot" blank n1 n2 n3
+  must "README: the cluster is defined" readme_defines_the_cluster
+  must "README: the three machines are installed" in_parallel readme_installs n1 n2 n3
+  check "README: the originals are deleted" at_desk "$(readme_block 4) && [ \"\$(ls bank)\" = keys.txt ]"
+  must "README: systemd repairs a kill -9" readme_kills_the_node
+  check "install has deleted the bundle" refused on n1 test -e /root/n1.bundle
+  check "the units are enabled and active" units_run
+  check "the configuration keeps its comments" configuration_keeps_its_comments
+  must "money moves" quietly as_root n1 'bankctl open alice; bankctl credit alice 12.50'
+  check "the gateway serves only loopback" gateway_serves_only_loopback
+  check "the keys file verifies a backup" keys_file_verifies_a_backup
+  check "doctor finds no problem" doctor_is_content
+  check "a member survives a power failure" survives_a_power_failure
+
+  # Both of the relays' machines are lost, and the survivor has no relay to speak through.
+  must "two of three machines are replaced" blank_with_package n1 n2
+  for name in n1 n2; do
+    check "the survivor stops the bundle of $name" install_is_refused "$name" "kept/$name.bundle" member_known
+  done
+
+  must "a new cluster has a member that never met n2" n3_never_meets_n2
+  check "the record stops the bundle of n2" install_is_refused n2 second/n2.bundle bundle_used
+  must "n2's machine is replaced" blank_with_package n2
+  must "the member that has met n2 returns" on n1 systemctl start raftbankd
+  check "that member stops the bundle of n2" install_is_refused n2 second/n2.bundle member_known
+  must "that cluster is stopped" eval 'host crash n1 && host crash n3'
+
+  must "a short-lived bundle is written" new_cluster expired n2=10.0.0.12 --expires-in 1s
+  must "a cluster of one serves" single_member_serves
+  must "it loses its disk" lose_data n2
+  check "the record stops its bundle" install_is_refused n2 single/n2.bundle bundle_used
+  must "the package is purged and installed again" reinstall_package n2
+  check "the record still stops its bundle" install_is_refused n2 single/n2.bundle bundle_used
+  check "expiry stops a bundle without a record" install_is_refused n2 expired/n2.bundle bundle_expired
+}

@@ -1,0 +1,65 @@
+# shellcheck shell=bash
+# Bundles beyond the README: host names and IPv6, refused and killed installations, and adding and replacing members.
+
+name_the_hosts() {
+  local name
+  for name in n1 n2 n3 n4; do
+    host near "$name" ip address add "fd77::$(octet "$name")/64" dev eth0 nodad || return 1
+    # As on Debian, a machine resolves its own name to a loopback address.
+    as_root "$name" "echo $([ "$name" = n1 ] && echo 127.0.1.1 || echo 10.77.0.11) db1.test >>/etc/hosts" || return 1
+  done
+}
+# refused_for_port NAME FILE PORT
+refused_for_port() {
+  on "$1" systemd-run --quiet --unit squatter --socket-property "ListenStream=$3" true || return 1
+  install_is_refused "$1" "$2" port_taken && on "$1" systemctl stop squatter.socket
+}
+refused_for_other_data() {
+  as_root n1 'mkdir /var/lib/raftbank/old; touch /var/lib/raftbank/old/meta' &&
+    install_is_refused n1 growth/n1.bundle other_data && as_root n1 'rm -r /var/lib/raftbank/old'
+}
+# install_despite_kills NAME: kills each attempt 20 ms later than the one before, until one gets to its end.
+install_despite_kills() {
+  # shellcheck disable=SC2016 # expanded on the host
+  as_root "$1" 'for ms in $(seq 20 20 30000); do
+      status=0
+      timeout --foreground -s KILL "${ms}e-3" bankctl cluster install *.bundle >output 2>&1 || status=$?
+      [ $status = 137 ] && ! grep -qx installed /etc/raftbank/used-bundles/* 2>/dev/null || break
+    done
+    [ $status = 0 ] || [ $status = 137 ] || { cat output; exit 1; }
+    [ $ms -gt 20 ]; rm -f *.bundle; echo "$((ms / 20 - 1)) kills"'
+}
+n3_is_added_despite_kills() {
+  quietly as_root n2 'bankctl cluster add n3=10.77.0.13' && copy n2 n3 /root/n3.bundle &&
+    as_root n2 'rm n3.bundle' && install_despite_kills n3 && until_true is_voter n1 n3
+}
+set_relays() { quietly on "$1" bankctl cluster relays "${@:2}" && until_true serves "$1"; }
+voters_are() { diff <(members "$1" | awk '$2 == "voter" { print $1 }' | sort) <(printf '%s\n' "${@:2}"); }
+
+growth_suite() {
+  must "four blank hosts boot" blank_with_package n1 n2 n3 n4
+  must "they get names and IPv6 addresses" name_the_hosts
+  must "a cluster of one is defined by host name" new_cluster growth n1=db1.test --asset EUR
+  check "another machine refuses the bundle" install_is_refused n2 growth/n1.bundle other_machine
+  check "a taken relay port is refused" refused_for_port n1 growth/n1.bundle 7400
+  check "a taken gateway port is refused" refused_for_port n1 growth/n1.bundle 8645
+  check "other data is refused" refused_for_other_data
+  must "the bundle is installed from standard input" quietly as_root n1 'bankctl cluster install - </mnt/growth/n1.bundle'
+  must "money moves" quietly as_root n1 'bankctl open alice; bankctl credit alice 12.50'
+
+  must "n2 is added by IPv6, with a relay" add_member n1 n2 add 'n2=[fd77::12]:7500'
+  must "n1 learns the new relay" set_relays n1 db1.test '[fd77::12]:7500'
+  must "n3 is added, with kills at every stage" n3_is_added_despite_kills
+
+  must "n3 loses its disk" lose_data n3
+  must "n3 is added again on the same machine" add_member n1 n3 add n3=10.77.0.13
+
+  must "n1 and its relay are lost" host lose n1
+  check "the others serve through the relay of n2" until_true has_balance n3 alice 12.50
+  must "n4 replaces n1, and takes over its relay" add_member n2 n4 replace n1 n4=10.77.0.14
+  must "n2 learns the new relay" set_relays n2 '[fd77::12]:7500' 10.77.0.14
+  must "n3 learns the new relay" set_relays n3 '[fd77::12]:7500' 10.77.0.14
+  check "the voters are n2, n3 and n4" voters_are n4 n2 n3 n4
+  must "n2 and its relay are lost" host lose n2
+  check "the others serve through the relay of n4" until_true has_balance n3 alice 12.50
+}
