@@ -91,7 +91,7 @@ impl Admission {
     /// The node belongs to another cluster, or is not a member of this one.
     pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<RosterEntry, Refusal> {
         if self.cluster.as_ref().is_some_and(|cluster| cluster.cluster_id != hello.cluster_id) {
-            let detail = "either a new cluster was forced with --refound, or genesis.toml or relay.addresses differ between the nodes";
+            let detail = "one of the two comes from a restore or --refound, or genesis.toml or relay.addresses differ between the nodes";
             return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(detail) });
         }
         // Until a cluster is known, a node is checked against its own list. That list takes effect only with a quorum.

@@ -53,8 +53,8 @@ impl Relay {
         let id = hex::encode(cluster_id);
         if !self.cluster.is_empty() && !self.cluster.eq_ignore_ascii_case(&id) {
             let detail = format!(
-                "its relay.cluster is {}, and this node's cluster is {id}. A migration or --refound changes the id: \
-                 update or remove that key in relayd.toml, and restart the relay",
+                "its relay.cluster is {}, and this node's cluster is {id}. A migration, restore or --refound changes the \
+                 id: if this node's cluster is production, update or remove that key in relayd.toml, and restart the relay",
                 self.cluster
             );
             return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(&detail) });

@@ -160,6 +160,7 @@ async fn genesis_mismatch_is_reported_on_both_sides() {
 
     let object = wait_for_doctor(&cluster, 0, |_, object| !found(object, "cluster.genesis", "problem").is_empty());
     assert!(found(&object, "cluster.genesis", "problem")[0].contains("the relay rejected n3"), "{object:#}");
+    assert!(object.to_string().contains("stop nothing until you know which cluster is production"), "{object:#}");
     let refused = |object: &Value| found(object, "relay.link", "problem").concat().contains("serves another bank");
     wait_for_doctor(&cluster, 2, |_, object| refused(object));
     assert!(refused(&status(&cluster, 2)));

@@ -144,6 +144,7 @@ async fn clients_never_switch_between_a_refounded_cluster_and_the_old_one() {
     assert!(metrics.contains("raftbank_node_other_cluster{node=\"n1\"} 1"), "{metrics}");
     let error = client(&cluster).status().await.unwrap_err();
     assert!(error.code == OTHER_CLUSTER && error.message.contains("different clusters"), "{error}");
+    assert!(error.message.contains("stop nothing until you know which cluster is production"), "{error}");
     cluster.kill_node(0).unwrap();
     assert_eq!(after.within(Duration::from_secs(2)).status().await.unwrap_err().code, OTHER_CLUSTER);
 }

@@ -7,10 +7,15 @@
 const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd (on the relay's machine; the \
                      file is in its relay.data_dir)";
 
+/// The advice for two clusters. Neither can tell which is production: a new identity may be a recovery or a drill.
+pub const TWO_CLUSTERS: &str = "stop nothing until you know which cluster is production, because the newer one may be a \
+                                recovery or a drill. Compare the cluster line of `bankctl status` on all nodes with the \
+                                keys file that is in use; then stop only the other cluster's nodes, and keep their data";
+
 /// Why a relay does not serve a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelayProblem {
-    /// The relay has another cluster identity than the node, as after `--refound`.
+    /// The relay has another cluster identity than the node, as after a restore or `--refound`.
     OtherCluster,
     /// The relay's member list is older than the node's, and no quorum of that list has confirmed the newer one.
     StaleMembers,
@@ -45,8 +50,8 @@ impl RelayProblem {
     pub fn remedy(self) -> String {
         match self {
             Self::OtherCluster => format!(
-                "after --refound, stop every node that still has its old data directory; then, if this relay serves the old \
-                 cluster: {RESET}. Otherwise compare relay.addresses and genesis.toml on all nodes"
+                "{TWO_CLUSTERS}. Only if this relay serves the other one, and not production: {RESET}. If nobody ran a \
+                 restore or --refound, compare relay.addresses and genesis.toml on all nodes"
             ),
             Self::StaleMembers => format!("reset the relay's member list: {RESET}"),
             Self::WrongSecret => {

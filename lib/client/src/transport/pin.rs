@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use raftbank_api::Question;
+use raftbank_api::relay_problem::TWO_CLUSTERS;
 use raftbank_ledger::Hash;
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::task::JoinSet;
@@ -46,8 +47,8 @@ impl ClusterPin {
             && let Some((other, its)) = self.dissenter::<Q>(socket, cluster, SURVEY_LIMIT.min(limit / 4)).await
         {
             return Err(refusal(format!(
-                "the nodes belong to different clusters: {} to {}, {} to {}. After --refound, stop every node \
-                 that still has its old data directory; otherwise list the sockets of one cluster only",
+                "the nodes belong to different clusters: {} to {}, {} to {}. List the sockets of one cluster only, \
+                 and {TWO_CLUSTERS}",
                 socket.display(),
                 short(cluster),
                 other.display(),
@@ -59,8 +60,8 @@ impl ClusterPin {
             return Ok(());
         }
         Err(refusal(format!(
-            "{} belongs to cluster {}, but this client has been using {}. After --refound, stop every node that still has its \
-             old data directory, then restart this client or gateway",
+            "{} belongs to cluster {}, but this client has been using {}. Restart this client or gateway only if \
+             that socket leads to production, and {TWO_CLUSTERS}",
             socket.display(),
             short(cluster),
             short(pinned)
