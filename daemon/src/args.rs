@@ -92,6 +92,10 @@ pub struct Args {
     #[arg(long, value_name = "FILE", requires = "restore", conflicts_with_all = actions_except("restore"))]
     pub keys: Option<PathBuf>,
 
+    /// Only re-execute the backup in a temporary directory, and report. Reads no configuration.
+    #[arg(long, requires = "restore", conflicts_with_all = actions_except("restore"))]
+    pub dry_run: bool,
+
     /// Create the data directory from a stopped node's directory or an export of format 3, and exit. The result is a
     /// cluster of one, which the other members join. Read the procedure first (migration.md).
     #[arg(long, value_name = "OLD", groups = ["action", "printing"])]

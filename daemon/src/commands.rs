@@ -9,7 +9,7 @@ use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
-use crate::offline::restore::{self, Cut};
+use crate::offline::restore;
 use crate::offline::{check_config, dump, import, migrate, refound, verify};
 use crate::server::{self, NodeIdentity};
 
@@ -27,14 +27,17 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if let Some(dir) = &args.dump {
         return dump::run(dir).map(|()| 0);
     }
+    if let Some(backup) = args.restore.as_ref().filter(|_| args.dry_run) {
+        output::line(restore::drill(args, backup)?.report(args.output))?;
+        return Ok(0);
+    }
     let config = Config::load(&args.config)?;
     if args.new_key {
         output::line(node_key::line(&config.node.id, &node_key::rotate(&config)?))?;
         return Ok(0);
     }
     if let Some(backup) = &args.restore {
-        let cut = args.to_height.map(Cut::Height).or(args.to_time_ms.map(Cut::Time));
-        let restored = restore::restore(&config, backup, cut, args.keys.as_deref());
+        let restored = restore::restore(args, &config, backup);
         let restored = restored.map_err(|failure| failure.at("node.data_dir", &config.node.data_dir))?;
         hand_over(&config)?;
         output::line(restored.report(&config, args.output))?;

@@ -221,6 +221,7 @@ async fn only_a_backup_with_a_quorum_counts() {
 fn killing_bankctl_stops_the_restore() {
     let cluster = Cluster::create(Plan::new(1)).unwrap();
     let (ctl, pipe) = (cluster.ctl(0), cluster.file("keys.fifo"));
+    fs::remove_dir_all(cluster.data(0)).unwrap();
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let mut bankctl = ctl.command(&words(&restore(&cluster, "backup --keys keys.fifo"))).unwrap().spawn().unwrap();
     // This returns once raftbankd has opened the pipe, and a write fails once it is gone.

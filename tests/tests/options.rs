@@ -66,9 +66,10 @@ bankctl debug bundle: out config relay-config
 bankctl verify: data-dir export checkpoint
 bankctl verify --export chain --checkpoint note: keys
 bankctl verify --data-dir data --checkpoint note: keys
-bankctl backup copy: local
+bankctl backup copy --local:
+bankctl backup copy --rotate 30d: keep state
 bankctl backup verify copy: keys record
-bankctl restore copy --config node.toml: to keys
+bankctl restore copy --config node.toml: to keys dry-run
 bankctl import chain --config node.toml:
 bankctl keys: since out
 bankctl checkpoint: min-height
@@ -98,8 +99,8 @@ raftbankd --init: join rejoin
 raftbankd --rejoin: init
 raftbankd --verify data: against output
 raftbankd --import chain: output
-raftbankd --restore copy: to-height to-time-ms keys output
-raftbankd --restore copy --to-height 1: keys output
+raftbankd --restore copy: to-height to-time-ms keys dry-run output
+raftbankd --restore copy --to-height 1: keys dry-run output
 raftbankd --migrate old: inspect checkpoint output
 raftbankd --refound:
 raftbankd --dump data:
@@ -144,6 +145,7 @@ fn typed(option: &str, takes_value: bool) -> String {
         "meta" => "order=17",
         "date" => "2021-01-01",
         "pending" | "expires" => "2h",
+        "rotate" => "30d",
         "step" => "0",
         "columns" => "from,to,amount",
         "delimiter" => ";",

@@ -3,16 +3,19 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftbank_ledger::Hash;
-use raftbank_proofs::{Checkpoint, Keys, ProofError};
+use raftbank_ledger::{Block, Hash};
+use raftbank_proofs::{Keys, ProofError};
 
 use crate::chain::Tip;
 use crate::error::Error;
-use crate::manifest::{CHECKPOINT, KEYS, MANIFEST, Manifest};
+use crate::manifest::{KEYS, MANIFEST, Manifest};
+use crate::set::backups;
+use crate::survey::Survey;
 
 /// A backup whose manifests are intact and whose files have the right sizes. Their contents are not checked yet.
 #[derive(Clone, Debug)]
 pub struct Backup {
+    dir: PathBuf,
     /// Never empty.
     increments: Vec<Increment>,
 }
@@ -24,7 +27,8 @@ pub struct Increment {
     pub dir: PathBuf,
     /// Its manifest.
     pub manifest: Manifest,
-    pub(crate) checksum: Hash,
+    /// The manifest's checksum, which identifies the increment and all before it.
+    pub checksum: Hash,
 }
 
 pub(crate) fn increment_name(number: usize) -> String {
@@ -40,32 +44,32 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<String>, Error> {
     Ok(names)
 }
 
-/// The last subdirectory, in the order of names, that holds a backup of its own.
-fn nested(dir: &Path) -> Option<PathBuf> {
-    let names = list(dir).ok()?.into_iter().rev().filter(|name| name.parse::<usize>().is_err());
-    names.map(|name| dir.join(name)).find(|dir| Backup::is_in(dir))
+/// The numbers of the increments in a directory, in order.
+pub(crate) fn increment_numbers(dir: &Path) -> Result<Vec<usize>, Error> {
+    let number = |name: &String| name.parse().ok().filter(|number| *number > 0 && increment_name(*number) == *name);
+    let mut numbers: Vec<usize> = list(dir)?.iter().filter_map(number).collect();
+    numbers.sort_unstable();
+    Ok(numbers)
 }
 
 impl Backup {
-    /// Whether `dir` has a first increment, intact or not.
-    pub fn is_in(dir: &Path) -> bool {
-        dir.join(increment_name(1)).is_dir()
-    }
-
-    /// A warning if `dir` also has backups in subdirectories. Up to 0.3.0, off-site copies went into the directory that
-    /// now has one subdirectory for each backup, so the copy at its top may be long out of date.
-    pub fn superseded(dir: &Path) -> Option<String> {
-        nested(dir).map(|other| format!("{} is a separate backup, and may be more recent", other.display()))
-    }
-
-    /// Opens a backup that has at least one complete increment.
+    /// The directory of the newest backup in `dir`, intact or not, which may be `dir` itself. Once newer backups
+    /// are beside it, one that has no subdirectory is named by its first increment.
     ///
     /// # Errors
-    /// `Refused` if it has none; `Corrupt`, `Newer`, `Io`.
-    pub fn open(dir: &Path) -> Result<Self, Error> {
-        let found = if dir.is_dir() { Self::find(dir)? } else { None };
-        found.ok_or_else(|| {
-            let why = match nested(dir) {
+    /// `Refused` if there is none; `Io`.
+    pub fn newest(dir: &Path) -> Result<PathBuf, Error> {
+        let found = if dir.is_dir() { backups(dir)?.pop() } else { None };
+        let superseded = || {
+            let parent = dir.parent().filter(|_| dir.ends_with(increment_name(1)))?;
+            let parent = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
+            backups(parent).ok()?.into_iter().rev().skip(1).find(|older| older == parent)
+        };
+        found.or_else(superseded).ok_or_else(|| {
+            let names = list(dir).unwrap_or_default().into_iter().rev();
+            let mut nested =
+                names.map(|name| dir.join(name)).filter(|dir| backups(dir).is_ok_and(|all| !all.is_empty()));
+            let why = match nested.next() {
                 _ if !dir.is_dir() => "is not a directory, or cannot be accessed".to_owned(),
                 _ if dir.join(MANIFEST).exists() => {
                     "is one increment of a backup: name its parent directory".to_owned()
@@ -77,9 +81,17 @@ impl Backup {
         })
     }
 
+    /// Opens the newest backup in `dir`.
+    ///
+    /// # Errors
+    /// Those of [`Backup::newest`]; `Corrupt`, `Newer`.
+    pub fn open(dir: &Path) -> Result<Self, Error> {
+        let dir = Self::newest(dir)?;
+        Self::find(&dir)?.ok_or_else(|| Error::corrupt(&dir, "its increments are gone"))
+    }
+
     pub(crate) fn find(dir: &Path) -> Result<Option<Self>, Error> {
-        let number = |name: &String| name.parse().ok().filter(|number| increment_name(*number) == *name);
-        let count = list(dir)?.iter().filter_map(number).max().unwrap_or(0);
+        let count = increment_numbers(dir)?.pop().unwrap_or(0);
         let mut increments: Vec<Increment> = Vec::new();
         for number in 1..=count {
             let dir = dir.join(increment_name(number));
@@ -97,12 +109,44 @@ impl Backup {
             }
             increments.push(Increment { dir, manifest, checksum });
         }
-        Ok((count > 0).then_some(Self { increments }))
+        Ok((count > 0).then_some(Self { dir: dir.to_owned(), increments }))
     }
 
-    /// Identifies this backup, even among those of the same cluster. Later increments and copying do not change it.
-    pub fn id(&self) -> Hash {
-        self.increments[0].checksum
+    /// Checks every file, and calls `each` as [`Survey::of`] does.
+    ///
+    /// With `trusted` keys, the last block must be signed by their voters, or by successors that these have endorsed.
+    /// Without them, the backup is checked against the members in its own chain, which detects corruption but not
+    /// forgery.
+    ///
+    /// # Errors
+    /// `Corrupt` with the first file that is wrong; `Untrusted`, `Newer`, `Io`.
+    pub fn verify(&self, trusted: Option<&Keys>, each: impl FnMut(&Block)) -> Result<Survey, Error> {
+        let mut survey = Survey::of(&self.dir, each)?;
+        if let Some(error) = std::mem::take(&mut survey.damage).into_iter().chain(survey.obstacle.take()).next() {
+            return Err(error);
+        }
+        let vouched = trusted.map(|keys| survey.vouched(keys)).transpose()?;
+        if vouched.is_some_and(|vouched| Some(vouched) != survey.intact) {
+            let why = match survey.signed == survey.intact {
+                true => "the keys file vouches for earlier increments, but not for this one",
+                false => {
+                    "this increment was taken with --local and no quorum has signed its last block, so no keys file \
+                     can vouch for it"
+                }
+            };
+            return Err(Error::Untrusted(format!("{}: {why}", self.last().dir.display())));
+        }
+        Ok(survey)
+    }
+
+    /// The directory that holds the increments.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// The size of all increments, without their manifests.
+    pub fn bytes(&self) -> u64 {
+        self.increments.iter().map(|increment| increment.manifest.bytes()).sum()
     }
 
     /// The increments, oldest first.
@@ -132,21 +176,15 @@ impl Increment {
     /// # Errors
     /// `Corrupt`, `Newer`, `Io`.
     pub fn keys(&self) -> Result<Keys, Error> {
-        Ok(self.parse(KEYS, Keys::parse)?.expect("every manifest lists a keys file"))
+        let file = self.manifest.file(KEYS).expect("every manifest lists a keys file");
+        parse(&self.keys_path(), &file.read(&self.dir)?, Keys::parse)
     }
+}
 
-    /// The checkpoint, which only a local increment may lack.
-    pub(crate) fn checkpoint(&self) -> Result<Option<Checkpoint>, Error> {
-        self.parse(CHECKPOINT, Checkpoint::parse)
-    }
-
-    fn parse<T>(&self, name: &str, parse: fn(&str) -> Result<T, ProofError>) -> Result<Option<T>, Error> {
-        let Some(file) = self.manifest.file(name) else { return Ok(None) };
-        let (content, path) = (file.read(&self.dir)?, self.dir.join(name));
-        match parse(&String::from_utf8_lossy(&content)) {
-            Ok(parsed) => Ok(Some(parsed)),
-            Err(error) if error.is_newer() => Err(Error::Newer(path)),
-            Err(error) => Err(Error::corrupt(&path, error)),
-        }
-    }
+/// Parses the content of a keys file or checkpoint.
+pub(crate) fn parse<T>(path: &Path, content: &[u8], parse: fn(&str) -> Result<T, ProofError>) -> Result<T, Error> {
+    parse(&String::from_utf8_lossy(content)).map_err(|error| match error.is_newer() {
+        true => Error::Newer(path.to_owned()),
+        false => Error::corrupt(path, error),
+    })
 }

@@ -4,6 +4,8 @@ use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use rustix::io::Errno;
+
 /// An error in writing or reading a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -43,6 +45,15 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether a file is at fault, or the disk under it, rather than the caller's rights or version.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Corrupt { .. } => true,
+            Self::Io { source, .. } => matches!(Errno::from_io_error(source), Some(Errno::IO | Errno::BADMSG)),
+            _ => false,
+        }
+    }
+
     pub(crate) fn corrupt(path: &Path, why: impl Display) -> Self {
         Self::Corrupt { path: path.to_owned(), why: why.to_string() }
     }

@@ -1,6 +1,6 @@
 //! A backup is a directory of numbered increments. Each holds the blocks since the one before, a keys file, a signed
 //! checkpoint and a manifest with checksums. It is written as `partial/` and renamed when complete, and never changes
-//! afterwards. `docs/reference/formats.md` specifies the files.
+//! afterwards. One directory can hold several backups. `docs/reference/formats.md` specifies the files.
 #![forbid(unsafe_code)]
 
 mod chain;
@@ -9,14 +9,18 @@ mod directory;
 mod error;
 mod manifest;
 mod partial;
+mod prune;
+mod set;
+mod survey;
 #[cfg(test)]
 mod tests;
-mod verify;
 mod writer;
 
 pub use chain::Tip;
 pub use directory::{Backup, Increment};
 pub use error::Error;
 pub use manifest::Manifest;
-pub use verify::Verified;
+pub use prune::{Surplus, prune, surplus};
+pub use set::backups;
+pub use survey::{Mark, Survey};
 pub use writer::{CHUNK_BYTES, Writer};

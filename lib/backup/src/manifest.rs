@@ -96,8 +96,7 @@ impl Manifest {
         }
         let manifest: Self = toml::from_str(body).map_err(|error| Error::corrupt(path, error.message()))?;
         // Names are joined to the increment's path, so they must not be able to leave it.
-        let is_known = |name: &str| name == KEYS || name == CHECKPOINT || chunk::span(name).is_some();
-        if !manifest.files.iter().all(|file| is_known(&file.name)) {
+        if !manifest.files.iter().all(|file| file.name != MANIFEST && is_increment_file(&file.name)) {
             return Err(Error::corrupt(path, "it lists a file that no backup has"));
         }
         if manifest.file(KEYS).is_none() || !manifest.local && manifest.file(CHECKPOINT).is_none() {
@@ -110,10 +109,18 @@ impl Manifest {
         self.files.iter().find(|file| file.name == name)
     }
 
+    pub(crate) fn chunks(&self) -> impl Iterator<Item = &FileEntry> {
+        self.files.iter().filter(|file| chunk::span(&file.name).is_some())
+    }
+
     /// The size of the increment's files, without the manifest.
     pub fn bytes(&self) -> u64 {
         self.files.iter().map(|file| file.bytes).sum()
     }
+}
+
+pub(crate) fn is_increment_file(name: &str) -> bool {
+    [KEYS, CHECKPOINT, MANIFEST].contains(&name) || chunk::span(name).is_some()
 }
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {

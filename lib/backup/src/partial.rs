@@ -1,11 +1,11 @@
-//! `partial/`, the increment that is being written.
+//! `partial/`, the increment that is being written or deleted. The backups in a directory share it, and its lock.
 //!
 //! Root may back up into the service user's directory. Whatever it creates there is handed to that user at once, so
 //! that the service can resume wherever root stops. That user can also replace any name with a link at any time. Every
 //! change is therefore made relative to an open directory, follows no link, and changes the owner only of files that
 //! this process has created.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -15,10 +15,10 @@ use rustix::io::Errno;
 
 use crate::directory::list;
 use crate::error::Error;
-use crate::manifest::FILE_BYTES_MAX;
+use crate::manifest::{FILE_BYTES_MAX, is_increment_file};
 
 pub(crate) const PARTIAL: &str = "partial";
-pub(crate) const TEMPORARY: &str = "writing";
+const TEMPORARY: &str = "writing";
 /// A backup holds every balance and memo.
 pub(crate) const DIRECTORY_MODE: u32 = 0o750;
 const FILE_MODE: u32 = 0o640;
@@ -41,8 +41,14 @@ struct Owner {
 }
 
 impl Partial {
-    /// `backup` is the open directory `dir`.
-    pub fn new(backup: File, dir: &Path) -> Result<Self, Error> {
+    /// Locks `dir` until this is dropped.
+    pub fn lock(dir: &Path) -> Result<Self, Error> {
+        let backup = File::open(dir).map_err(Error::io("open", dir))?;
+        // Some network file systems cannot lock a directory. That is no reason to go without a backup.
+        if matches!(backup.try_lock(), Err(TryLockError::WouldBlock)) {
+            let message = format!("{} is being written by another backup", dir.display());
+            return Err(Error::Refused { code: "backup_running", message });
+        }
         let metadata = backup.metadata().map_err(Error::io("read", dir))?;
         let owner = Owner { uid: metadata.uid(), gid: metadata.gid(), mode: metadata.mode() };
         Ok(Self { backup, path: dir.join(PARTIAL), owner: rustix::process::geteuid().is_root().then_some(owner) })
@@ -55,9 +61,16 @@ impl Partial {
     /// The names that an interrupted run has left, sorted.
     pub fn leftovers(&self) -> Result<Vec<String>, Error> {
         // If it is empty, root may have been killed before it changed the owner.
-        let _ = unlinkat(&self.backup, PARTIAL, AtFlags::REMOVEDIR);
+        self.remove_if_empty(PARTIAL);
         match self.open() {
-            Ok(_) => list(&self.path),
+            Ok(_) => {
+                let names = list(&self.path)?;
+                let Some(name) = names.iter().find(|name| *name != TEMPORARY && !is_increment_file(name)) else {
+                    return Ok(names);
+                };
+                let message = format!("{} contains {name:?}, which no backup has written", self.path.display());
+                Err(Error::Refused { code: "not_a_backup", message })
+            }
             Err(Errno::NOENT) => Ok(Vec::new()),
             Err(Errno::NOTDIR | Errno::LOOP) => {
                 let message =
@@ -87,7 +100,7 @@ impl Partial {
 
     /// Writes a file, which is synced before it gets its name.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
-        let dir = self.create().map_err(Error::io("create", &self.path))?;
+        let dir = self.create(PARTIAL).map_err(Error::io("create", &self.path))?;
         let write = || {
             let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | NO_LINK;
             let mut file = File::from(openat(&dir, TEMPORARY, flags, Mode::from_raw_mode(FILE_MODE))?);
@@ -103,27 +116,60 @@ impl Partial {
         })
     }
 
-    /// Durably turns the directory into the increment with this name.
-    pub fn complete(self, name: &str) -> Result<(), Error> {
+    /// Durably turns the directory into the increment with this name, in the subdirectory `member` if there is one.
+    pub fn complete(self, member: Option<&str>, name: &str) -> Result<(), Error> {
         let complete = || {
             self.open()?.sync_all()?;
-            renameat(&self.backup, PARTIAL, &self.backup, name)?;
+            let parent = member.map_or_else(|| self.backup.try_clone(), |member| self.create(member))?;
+            renameat(&self.backup, PARTIAL, &parent, name)?;
+            parent.sync_all()?;
             self.backup.sync_all()
         };
-        complete().map_err(Error::io("create", &self.path.with_file_name(name)))
+        complete().map_err(Error::io("create", &self.increment_path(member, name)))
+    }
+
+    /// The reverse of [`Partial::complete`]: takes an increment out of its backup at once, then deletes its files.
+    pub fn discard(&self, member: Option<&str>, name: &str) -> Result<(), Error> {
+        self.clear()?;
+        let take = || {
+            let parent = member.map_or_else(|| self.backup.try_clone(), |member| Ok(self.open_dir(member)?))?;
+            renameat(&parent, name, &self.backup, PARTIAL)?;
+            parent.sync_all()
+        };
+        take().map_err(Error::io("remove", &self.increment_path(member, name)))?;
+        self.clear()
+    }
+
+    /// Removes a subdirectory of the locked directory, unless it has an entry.
+    pub fn remove_if_empty(&self, name: &str) {
+        let _ = unlinkat(&self.backup, name, AtFlags::REMOVEDIR);
+    }
+
+    pub fn increment_path(&self, member: Option<&str>, name: &str) -> PathBuf {
+        member.map_or_else(|| self.path.with_file_name(name), |member| self.path.with_file_name(member).join(name))
+    }
+
+    fn clear(&self) -> Result<(), Error> {
+        self.leftovers()?.iter().try_for_each(|name| self.remove(name))?;
+        self.remove_if_empty(PARTIAL);
+        Ok(())
     }
 
     fn open(&self) -> Result<File, Errno> {
-        openat(&self.backup, PARTIAL, OFlags::RDONLY | OFlags::DIRECTORY | NO_LINK, Mode::empty()).map(File::from)
+        self.open_dir(PARTIAL)
     }
 
-    fn create(&self) -> io::Result<File> {
-        match mkdirat(&self.backup, PARTIAL, Mode::from_raw_mode(DIRECTORY_MODE)) {
+    fn open_dir(&self, name: &str) -> Result<File, Errno> {
+        openat(&self.backup, name, OFlags::RDONLY | OFlags::DIRECTORY | NO_LINK, Mode::empty()).map(File::from)
+    }
+
+    fn create(&self, name: &str) -> io::Result<File> {
+        match mkdirat(&self.backup, name, Mode::from_raw_mode(DIRECTORY_MODE)) {
             Ok(()) => self.backup.sync_all()?,
             Err(Errno::EXIST) => {}
             Err(error) => return Err(error.into()),
         }
-        let dir = self.open()?;
+        let dir = self.open_dir(name)?;
         self.hand_over(&dir, 0o700, 0o2070)?;
         Ok(dir)
     }

@@ -1,10 +1,10 @@
 //! Adds an increment to a backup. Each chunk is synced under its final name in `partial/`, so an interrupted run loses
 //! at most one chunk of work, and never touches an earlier increment.
 
-use std::fs::{DirBuilder, File, TryLockError};
+use std::fs::{DirBuilder, File};
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use raftbank_ledger::{Block, Hash};
 use raftbank_proofs::{Checkpoint, Keys, origin};
@@ -14,14 +14,16 @@ use crate::chunk::{self, Encoder};
 use crate::directory::{Backup, Increment, increment_name, list};
 use crate::error::Error;
 use crate::manifest::{CHECKPOINT, FileEntry, KEYS, MANIFEST, Manifest};
-use crate::partial::{DIRECTORY_MODE, PARTIAL, Partial, TEMPORARY};
+use crate::partial::{DIRECTORY_MODE, PARTIAL, Partial};
+use crate::set::{self, Member};
 
 /// A chunk ends at this many bytes of blocks, before compression.
 pub const CHUNK_BYTES: usize = 16 << 20;
 
 /// An increment that is being written.
 pub struct Writer {
-    dir: PathBuf,
+    /// The backup's subdirectory, if it has one.
+    member: Option<String>,
     partial: Partial,
     cluster: Hash,
     earlier: Option<Backup>,
@@ -32,39 +34,47 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Opens or creates the backup of a cluster.
+    /// Continues the newest backup in `dir`. If there is none, begins one directly in `dir`.
     ///
     /// # Errors
-    /// `Refused` if the directory is in use, or holds anything but this cluster's backup; those of [`Backup::open`].
+    /// `Refused` if the directory is in use, has other files but no backup, or its newest backup is another cluster's;
+    /// those of [`Backup::open`].
     pub fn open(dir: &Path, cluster: Hash, chunk_bytes: usize) -> Result<Self, Error> {
-        let refused = |code, why: String| Err(Error::Refused { code, message: format!("{} {why}", dir.display()) });
-        if dir.exists() && !dir.is_dir() {
-            return refused("not_a_backup", "is not a directory".to_owned());
+        let (partial, mut members) = prepare(dir)?;
+        let Some(newest) = members.pop() else { return Ok(Self::new(partial, None, None, cluster, chunk_bytes)) };
+        let earlier = Backup::find(&newest.dir)?;
+        if let Some(other) = earlier.as_ref().map(|it| it.last().manifest.cluster).filter(|other| *other != cluster) {
+            let (dir, other, this) = (newest.dir.display(), origin(&other), origin(&cluster));
+            let message = format!("{dir} holds a backup of {other}, but this cluster is {this}");
+            return Err(Error::Refused { code: "other_cluster", message });
         }
-        create_dir(dir)?;
-        let lock = File::open(dir).map_err(Error::io("open", dir))?;
-        // Some network file systems cannot lock a directory. That is no reason to go without a backup.
-        let is_busy = matches!(lock.try_lock(), Err(TryLockError::WouldBlock));
-        let earlier = Backup::find(dir)?;
-        let is_foreign = |name: &&String| !name.starts_with('.') && ![PARTIAL, "lost+found"].contains(&name.as_str());
-        match earlier.as_ref().map(|earlier| earlier.last().manifest.cluster) {
-            Some(other) if other != cluster => {
-                let (other, this) = (origin(&other), origin(&cluster));
-                return refused("other_cluster", format!("holds a backup of {other}, but this cluster is {this}"));
-            }
-            Some(_) => {}
-            None => {
-                if let Some(name) = list(dir)?.iter().find(is_foreign) {
-                    return refused("not_a_backup", format!("is neither empty nor a backup: it contains {name:?}"));
-                }
-            }
-        }
-        if is_busy {
-            return refused("backup_running", "is being written by another backup".to_owned());
-        }
-        let (dir, partial) = (dir.to_owned(), Partial::new(lock, dir)?);
+        Ok(Self::new(partial, newest.name, earlier, cluster, chunk_bytes))
+    }
+
+    /// Begins a backup in a new subdirectory of `dir`, named after the time and a random number. The subdirectory
+    /// appears when the first increment is complete.
+    ///
+    /// # Errors
+    /// `Refused` if the directory is in use, or has other files but no backup; `Io`.
+    pub fn fresh(dir: &Path, cluster: Hash, chunk_bytes: usize, now_ms: u64, random: u64) -> Result<Self, Error> {
+        let (partial, members) = prepare(dir)?;
+        Ok(Self::new(partial, Some(set::new_name(&members, now_ms, random)), None, cluster, chunk_bytes))
+    }
+
+    fn new(
+        partial: Partial,
+        member: Option<String>,
+        earlier: Option<Backup>,
+        cluster: Hash,
+        chunk_bytes: usize,
+    ) -> Self {
         let chain = ChainTracker::after(earlier.as_ref().map(|earlier| earlier.last().tip()));
-        Ok(Self { dir, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes })
+        Self { member, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes }
+    }
+
+    /// The backup that is being continued.
+    pub fn backup(&self) -> Option<&Backup> {
+        self.earlier.as_ref()
     }
 
     /// The newest complete increment.
@@ -85,14 +95,7 @@ impl Writer {
     pub fn resume(&mut self, height_max: Option<u64>, mut progress: impl FnMut(u64)) -> Result<(), Error> {
         (self.chain, self.files, self.chunk) =
             (ChainTracker::after(self.previous().map(Increment::tip)), Vec::new(), None);
-        let is_leftover =
-            |name: &str| chunk::span(name).is_some() || [TEMPORARY, KEYS, CHECKPOINT, MANIFEST].contains(&name);
-        let names = self.partial.leftovers()?;
-        if let Some(name) = names.iter().find(|name| !is_leftover(name)) {
-            let message = format!("{} contains {name:?}, which no backup has written", self.partial.path().display());
-            return Err(Error::Refused { code: "not_a_backup", message });
-        }
-        for name in names {
+        for name in self.partial.leftovers()? {
             let (path, next) = (self.partial.path().join(&name), self.chain.next_height());
             let span = chunk::span(&name).filter(|span| *span.start() == next && Some(*span.end()) <= height_max);
             if let Some(span) = span
@@ -171,8 +174,9 @@ impl Writer {
         self.partial.write(MANIFEST, manifest.encode().as_bytes())?;
         let (manifest, checksum) = Manifest::read(&self.partial.path().join(MANIFEST))?;
         let name = increment_name(self.earlier.map_or(0, |earlier| earlier.increments().len()) + 1);
-        self.partial.complete(&name)?;
-        Ok(Increment { dir: self.dir.join(name), manifest, checksum })
+        let dir = self.partial.increment_path(self.member.as_deref(), &name);
+        self.partial.complete(self.member.as_deref(), &name)?;
+        Ok(Increment { dir, manifest, checksum })
     }
 
     fn finish_chunk(&mut self) -> Result<(), Error> {
@@ -185,6 +189,25 @@ impl Writer {
         self.files.push(FileEntry::of(name, content));
         Ok(())
     }
+}
+
+/// Creates and locks a directory that is empty or has backups, and returns those.
+fn prepare(dir: &Path) -> Result<(Partial, Vec<Member>), Error> {
+    let refused = |why: String| Error::Refused { code: "not_a_backup", message: format!("{} {why}", dir.display()) };
+    if dir.exists() && !dir.is_dir() {
+        return Err(refused("is not a directory".to_owned()));
+    }
+    create_dir(dir)?;
+    let partial = Partial::lock(dir)?;
+    let (members, (ours, others)): (_, (Vec<_>, Vec<_>)) =
+        (set::members(dir)?, list(dir)?.into_iter().partition(|name| set::time_of(name).is_some()));
+    let is_foreign = |name: &&String| !name.starts_with('.') && ![PARTIAL, "lost+found"].contains(&name.as_str());
+    if let Some(name) = others.iter().find(is_foreign).filter(|_| members.is_empty()) {
+        return Err(refused(format!("is neither empty nor a backup: it contains {name:?}")));
+    }
+    // A run may have been killed just before a backup's first increment arrived, or after its last one was deleted.
+    ours.iter().for_each(|name| partial.remove_if_empty(name));
+    Ok((partial, members))
 }
 
 /// Creates a directory and its parents durably.

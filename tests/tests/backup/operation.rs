@@ -1,21 +1,21 @@
-//! Backup operations: off-site copies, mistyped commands, verification, root, and closed pipes.
+//! Backup operations: rotation, off-site copies, drills, mistyped commands, verification, root, and closed pipes.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
 use std::process::Command;
 
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::{Ctl, eventually};
 use raftbank_tests::gateway::Gateway;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{fails, files, lose_everything, restore, run, words};
 
 const GUIDE: &str = include_str!("../../../docs/guide/backup.md");
+const UNIT: &str = include_str!("../../../packaging/systemd/raftbank-backup.service");
 
 async fn single_node() -> (Cluster, Ctl) {
     let mut cluster = Cluster::start(Plan::stable(1)).await.unwrap();
@@ -32,28 +32,41 @@ fn shell(ctl: &Ctl, script: &str) {
     assert!(output.status.success(), "{script}: {output:?}");
 }
 
-/// The guide's code block with this text, for local directories.
+/// The guide's command with this text, for local directories.
 fn documented(text: &str) -> String {
     let block = GUIDE.split("\n\n").find(|block| block.starts_with("    ") && block.contains(text)).unwrap();
-    let lines: Vec<&str> = block.lines().filter(|line| !line.contains("systemctl")).collect();
-    let script = lines.join("\n").replace("/var/backups/", "./").replace("vault:", "./vault/");
+    let line = block.lines().find(|line| line.contains(text)).unwrap();
+    let script = line.replace("/var/backups/", "./").replace("vault:", "./vault/");
     assert!(!script.contains(':') && !script.contains(" /"), "{script} leaves the test's directory");
-    script
+    format!("mkdir -p vault; {script}")
+}
+
+/// The command of raftbank-backup.service, with its settings, for local directories.
+fn timer() -> String {
+    let unit = UNIT.replace("\\\n  ", "");
+    let mut line = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/bankctl ")).unwrap().to_owned();
+    for (name, value) in unit.lines().filter_map(|line| line.strip_prefix("Environment=")?.split_once('=')) {
+        line = line.replace(&format!("${{{name}}}"), value);
+    }
+    line.replace("/var/backups/", "").replace("/var/cache/raftbank-backup/", "").replace(" --timeout 60s", "")
 }
 
 #[tokio::test]
-async fn the_guides_commands_keep_every_off_site_backup() {
+async fn the_timer_begins_new_backups_and_every_off_site_copy_survives() {
     if Command::new("rsync").arg("--version").output().is_err() {
         return raftbank_codec::skipped("rsync is not installed");
     }
     let (mut cluster, ctl) = single_node().await;
-    let (mut heads, mut copied) = (BTreeMap::<PathBuf, Value>::new(), Vec::new());
-    for (round, event) in ["", "restore", "refound", "lost directory"].into_iter().enumerate() {
+    // As 0.3.0's timer left it.
+    run(&ctl, "backup raftbank");
+    let (mut heads, mut current) = (BTreeMap::<String, Value>::new(), "raftbank".to_owned());
+    let events = ["", "restore", "refound", "lost increment", "damage", "due", "lost directory"];
+    for (round, event) in events.into_iter().enumerate() {
         match event {
             "restore" => {
                 lose_everything(&mut cluster).await;
-                assert!(fails(&ctl, 2, &restore(&cluster, "vault/raftbank")).1.contains("in subdirectories"));
-                run(&ctl, &restore(&cluster, &format!("{} --to 1", heads.keys().next().unwrap().display())));
+                assert!(fails(&ctl, 2, &restore(&cluster, "vault")).1.contains("in subdirectories"));
+                run(&ctl, &restore(&cluster, "vault/raftbank --to 1"));
             }
             "refound" => {
                 cluster.kill_node(0).unwrap();
@@ -64,32 +77,107 @@ async fn the_guides_commands_keep_every_off_site_backup() {
                 let output = daemon.arg("--config").arg(cluster.config(0)).arg("--refound").output().unwrap();
                 assert!(output.status.success(), "{output:?}");
             }
-            "lost directory" => fs::remove_dir_all(ctl.file("raftbank")).unwrap(),
+            "lost increment" => fs::remove_dir_all(ctl.file(&current).join("000002")).unwrap(),
+            "damage" => {
+                let keys = ctl.file(&current).join("000001/keys.txt");
+                let modified = keys.metadata().unwrap().modified().unwrap();
+                fs::write(&keys, fs::read_to_string(&keys).unwrap().replace('a', "b")).unwrap();
+                // A failing disk does not change the time.
+                fs::File::open(&keys).unwrap().set_modified(modified).unwrap();
+                fails(&ctl, 6, "backup verify raftbank --record");
+            }
+            "due" => drop(run(&ctl, &timer().replace("30d", "now"))),
+            "lost directory" => {
+                // The last backup of each earlier identity stays.
+                let pruned = run(&ctl, &timer().replace("=all", "=1"))["pruned"].take();
+                assert_eq!(pruned.as_array().unwrap().len(), 3, "{pruned}");
+                assert_eq!(run(&ctl, "backup verify raftbank")["backups"], 3);
+                assert_eq!(run(&ctl, "backup raftbank")["increment"], format!("{current}/000003"));
+                assert_eq!(run(&ctl, "backup verify vault/raftbank")["backup"], format!("vault/{current}"));
+                fs::remove_dir_all(ctl.file("raftbank")).unwrap();
+            }
             _ => {}
         }
         if matches!(event, "restore" | "refound") {
             cluster.start_node(0).unwrap();
             cluster.leader().await.unwrap();
-            shell(&ctl, &documented("mktemp"));
         }
         for increment in 0..2 {
             run(&ctl, &format!("transfer a0 a1 1 --id p{round}-{increment}"));
-            let head = run(&ctl, "backup raftbank")["head"].take();
+            let taken = run(&ctl, &timer());
+            let backup = taken["backup"].as_str().unwrap().to_owned();
+            assert_eq!(backup != current, round > 0 && increment == 0, "{event}: {taken}");
+            assert_eq!(taken["pruned"], Value::Array(Vec::new()));
             shell(&ctl, &documented("rsync"));
-            let copy = ctl.file("vault/raftbank").join(run(&ctl, "backup name raftbank")["name"].as_str().unwrap());
-            copied.extend(files(&copy).into_iter().map(|file| (fs::read(&file).unwrap(), file)));
-            heads.insert(copy, head);
+            // The line of 0.3.0's guide, which replaces files.
+            shell(&ctl, "rsync -a --exclude partial raftbank/ vault-0.3.0/");
+            heads.insert(backup.clone(), taken["head"].clone());
+            current = backup;
         }
     }
-    assert_eq!(heads.len(), 4);
-    assert!(copied.iter().all(|(content, file)| fs::read(file).unwrap() == *content));
-    cluster.kill_node(0).unwrap();
-    for (copy, head) in heads {
-        let copy = copy.display().to_string();
+    assert_eq!(heads.len(), events.len());
+    shell(&ctl, "diff -r vault/raftbank vault-0.3.0");
+    for (backup, head) in heads {
+        let copy = if backup == "raftbank" { "vault/raftbank/000001".to_owned() } else { format!("vault/{backup}") };
         assert_eq!(run(&ctl, &format!("backup verify {copy}"))["head"], head);
-        fs::remove_dir_all(cluster.data(0)).unwrap();
-        assert_eq!(run(&ctl, &restore(&cluster, &copy))["head"], head);
+        assert_eq!(run(&ctl, &format!("restore {copy} --dry-run"))["head"], head);
     }
+}
+
+#[tokio::test]
+async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
+    let (mut cluster, ctl) = single_node().await;
+    ctl.save("keys.txt", &["keys"]).unwrap();
+    let kept = run(&ctl, "transfer a0 a1 1 --id kept")["height"].take();
+    let totals = ctl.json(&["totals", ""]).unwrap()["totals"].take();
+    for line in
+        ["backup b", "transfer a0 a1 2 --id lost", "backup b", "freeze a2 --id f", "period close 2020-01-31 --id c"]
+    {
+        run(&ctl, line);
+    }
+    let last = run(&ctl, "backup b")["height"].take();
+    lose_everything(&mut cluster).await;
+    fs::create_dir(ctl.file("scratch")).unwrap();
+    let drill = |rest: &str| {
+        let line = format!("restore b --dry-run {rest}");
+        let output = ctl.command(&words(&line)).unwrap().env("TMPDIR", ctl.file("scratch")).output().unwrap();
+        assert!(output.status.success() && fs::read_dir(ctl.file("scratch")).unwrap().count() == 0, "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let json = |rest: &str| serde_json::from_str::<Value>(&drill(&format!("{rest} -o json"))).unwrap();
+    let cut = json(&format!("--to {kept}"));
+    assert_eq!([&cut["height"], &cut["totals"], &cut["dropped_ids"]], [&kept, &totals, &json!(["lost", "f", "c"])]);
+    assert_eq!([&cut["dropped_freezes"][0]["account"], &cut["dropped_periods"][0]["date"]], ["a2", "2020-01-31"]);
+    assert!(!cluster.data(0).exists() && !cluster.key(0).exists());
+
+    for file in ["b/000001/keys.txt", "b/000002/manifest.toml", "b/000002/checkpoint.txt"] {
+        fs::write(ctl.file(file), "").unwrap();
+    }
+    let whole = json("--keys keys.txt");
+    assert!(whole["height"] == last && whole["trusted_keys"] == true && whole["damage"][2].is_string(), "{whole}");
+    fs::remove_file(ctl.file("b/000003/checkpoint.txt")).unwrap();
+    let (_, message) = fails(&ctl, 6, "restore b --dry-run --keys keys.txt");
+    assert!(message.contains(&format!("--to {kept} --keys keys.txt --dry-run")), "{message}");
+    assert!(drill("-o table").contains("not authenticated"));
+
+    fs::remove_dir_all(ctl.file("b/000002")).unwrap();
+    for to in ["", " --to 2099-01-01", &format!(" --to {last}")] {
+        let (_, message) = fails(&ctl, 6, &restore(&cluster, &format!("b --keys keys.txt{to}")));
+        assert!(
+            message.contains("b/000002: it is missing") && message.contains(&format!("is block {kept},")),
+            "{message}"
+        );
+    }
+    let time = raftbank_client::when::utc(cut["time_ms"].as_u64().unwrap());
+    assert_eq!(json(&format!("--to {time}"))["height"], kept);
+    let (_, message) = fails(&ctl, 6, &restore(&cluster, "b --keys keys.txt"));
+    let printed = ctl.text(&words(message.split_once("bankctl ").unwrap().1)).unwrap();
+    for expected in
+        ["\n  freeze a2  (block", "\n  period close 2020-01-31  (block", "cannot be read: 1.", "by a quorum"]
+    {
+        assert!(printed.contains(expected), "{expected} in {printed}");
+    }
+    assert_eq!(run(&ctl, &format!("verify --data-dir {}", cluster.data(0).display()))["ok"], true);
 }
 
 #[tokio::test]

@@ -28,7 +28,7 @@ pub fn check(dir: &Path) -> Result<(), Failure> {
     let message =
         format!("{} is inside the data directory {}, and would be lost with it", dir.display(), data_dir.display());
     // Release 0.3.0 accepted such a place, and stopping those backups would be worse than continuing them.
-    if Backup::is_in(dir) {
+    if Backup::newest(dir).is_ok() {
         note(&format!("warning: {message}; move it elsewhere"));
         return Ok(());
     }

@@ -1,6 +1,7 @@
-//! `backup`, `backup verify` and `backup name`.
+//! `backup` and `backup verify`.
 
 mod destination;
+mod rotation;
 mod take;
 mod verify;
 
@@ -10,10 +11,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use raftbank_api::FailKind;
-use raftbank_backup::{Backup, Error};
-use raftbank_client::when;
-use serde_json::json;
+use raftbank_backup::Error;
 
+use self::rotation::Rotation;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
@@ -28,8 +28,12 @@ The first run copies the whole chain, and later runs add only new blocks, as fil
 every write acknowledged before it began; without a quorum it exits with code 4. An interrupted run resumes. A backup \
 contains no private key.
 
+With --rotate, as raftbank-backup.timer runs it, DIR gets a subdirectory for each full backup. Every command that is \
+given such a directory uses its newest backup.
+
 Examples:
-  bankctl backup /var/backups/raftbank
+  bankctl backup /srv/backup
+  bankctl backup /var/backups/raftbank --rotate 30d --keep 3
   bankctl backup verify /var/backups/raftbank --keys keys.txt"
 )]
 pub struct BackupArgs {
@@ -39,6 +43,8 @@ pub struct BackupArgs {
     /// Without asking a quorum, copy what this node has. Recent payments may be missing, and the backup is marked so.
     #[arg(long)]
     local: bool,
+    #[command(flatten)]
+    rotation: Rotation,
     #[command(subcommand)]
     action: Option<Action>,
 }
@@ -53,7 +59,7 @@ changed, truncated or missing.
 Example:
   bankctl backup verify /var/backups/raftbank --keys keys.txt")]
     Verify {
-        /// The backup directory.
+        /// The backup, or a directory of backups for its newest.
         dir: PathBuf,
         /// A keys file that you trust. Without it, corruption is detected but a complete forgery is not.
         #[arg(long, value_name = "FILE")]
@@ -62,43 +68,20 @@ Example:
         #[arg(long)]
         record: bool,
     },
-    /// Print a name that no other backup has, for its off-site copy
-    #[command(after_help = "\
-The name is the time of the first increment and the start of its checksum. It stays the same as the backup grows. Every \
-backup numbers its increments from 000001, so two must never be copied into the same directory.
-
-Example:
-  name=$(bankctl backup name /var/backups/raftbank) &&
-    rsync -a --ignore-existing --mkpath --exclude partial /var/backups/raftbank/ vault:raftbank/$name/")]
-    Name {
-        /// The backup directory.
-        dir: PathBuf,
-    },
 }
 
 pub async fn run(context: &mut Context, args: BackupArgs) -> Result<(), Failure> {
-    let (dir, result) = match &args {
-        BackupArgs { dir: Some(dir), local, action: None } => (dir, take::run(context, dir, *local).await),
-        BackupArgs { dir: None, local: false, action: Some(Action::Verify { dir, keys, record }) } => {
+    let (dir, result) = match (&args.dir, &args.action) {
+        (Some(dir), None) => (dir, take::run(context, dir, args.local, &args.rotation).await),
+        (None, Some(Action::Verify { dir, keys, record })) if !args.local && !args.rotation.is_given() => {
             (dir, verify::run(context, dir, keys.as_deref(), *record).await)
         }
-        BackupArgs { dir: None, local: false, action: Some(Action::Name { dir }) } => (dir, print_name(context, dir)),
         _ => {
-            let message =
-                "use `backup DIR [--local]`, `backup verify DIR [--keys FILE] [--record]` or `backup name DIR`";
+            let message = "use `backup DIR [--local | --rotate AGE]` or `backup verify DIR [--keys FILE] [--record]`";
             return Err(Failure::usage("usage", message));
         }
     };
     result.map_err(|failure| with_ownership_repair(failure, dir))
-}
-
-fn print_name(context: &Context, dir: &Path) -> Result<(), Failure> {
-    let backup = Backup::open(dir)?;
-    let time = when::utc(backup.increments()[0].manifest.created_ms);
-    let time: String = time.chars().take_while(|&c| c != '.').filter(char::is_ascii_alphanumeric).collect();
-    let name = format!("{time}Z-{}", &backup.id().to_string()[..12]);
-    context.out.result(json!({ "name": name }), || name.clone());
-    Ok(())
 }
 
 /// Up to 0.3.0, root kept what it wrote into another user's backup directory.
@@ -106,13 +89,16 @@ fn with_ownership_repair(mut failure: Failure, dir: &Path) -> Failure {
     let user = rustix::process::geteuid().as_raw();
     let is_foreign = |path: &Path| path.symlink_metadata().is_ok_and(|metadata| metadata.uid() != user);
     let is_increment = |name: &str| name == "partial" || name.len() == 6 && name.parse::<u32>().is_ok();
-    let mut increments = dir.read_dir().into_iter().flatten().flatten();
+    let increments = |dir: PathBuf| {
+        let entries = dir.read_dir().into_iter().flatten().flatten();
+        entries.filter(|it| it.file_name().to_str().is_some_and(is_increment)).map(|it| it.path()).chain([dir])
+    };
+    let parents = || raftbank_backup::backups(dir).unwrap_or_default().into_iter().chain([dir.join("")]);
     if failure.code == "unwritable"
         && dir.metadata().is_ok_and(|metadata| metadata.uid() == user)
-        && let Some(found) =
-            increments.find(|it| it.file_name().to_str().is_some_and(is_increment) && is_foreign(&it.path()))
+        && let Some(found) = parents().flat_map(increments).find(|path| path != dir && is_foreign(path))
     {
-        let (found, user, dir) = (found.path(), users::user(user), dir.join(""));
+        let (user, dir) = (users::user(user), dir.join(""));
         let (found, dir) = (found.display(), dir.display());
         failure.message += &format!("; {found} belongs to another user. As root, run `chown -R {user} {dir}`");
     }
@@ -124,8 +110,8 @@ impl From<Error> for Failure {
         let message = error.to_string();
         match error {
             Error::Corrupt { .. } => files::not_valid("backup_corrupt", message).hint(
-                "use another copy, and take further backups into a new directory. If only the newest increment is \
-                 affected, the rest can be restored once its directory is moved away",
+                "`bankctl restore DIR --dry-run` shows how much of it can be restored. Take further backups with \
+                 --rotate, as the timer does, or into a new directory",
             ),
             Error::Untrusted(_) => files::not_valid("backup_untrusted", message)
                 .hint("check that the keys file is this cluster's: a restore or --refound needs a new one"),
@@ -134,8 +120,9 @@ impl From<Error> for Failure {
                  directory",
             ),
             Error::Newer(_) => files::newer(message),
-            Error::Refused { code: code @ "other_cluster", .. } => Self::usage(code, message)
-                .hint("use a new directory; a restored or refounded cluster has a new identity and needs one too"),
+            Error::Refused { code: code @ "other_cluster", .. } => Self::usage(code, message).hint(
+                "after a restore or --refound, the timer's next run or `backup DIR --rotate now` begins a new backup",
+            ),
             Error::Refused { code, .. } => Self::usage(code, message),
             Error::Io { source, .. } => match source.kind() {
                 ErrorKind::PermissionDenied | ErrorKind::NotADirectory | ErrorKind::ReadOnlyFilesystem => {

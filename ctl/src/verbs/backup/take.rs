@@ -1,15 +1,16 @@
 //! Takes a backup from a running node.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use raftbank_api::{ApiError, FailKind, UNSUPPORTED};
-use raftbank_backup::{CHUNK_BYTES, Error, Increment, Tip, Writer};
+use raftbank_backup::{Error, Increment, Tip, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Hash, merkle};
 use raftbank_proofs::{Checkpoint, Keys, VotersProof};
 use serde_json::json;
 
+use super::rotation::Rotation;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::not_valid;
@@ -20,11 +21,45 @@ const USE_LOCAL: &str = "check bankctl status; --local copies what this node has
 /// The polling interval for the signature of a membership change.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-pub async fn run(context: &Context, dir: &Path, local: bool) -> Result<(), Failure> {
+pub async fn run(context: &Context, dir: &Path, local: bool, rotation: &Rotation) -> Result<(), Failure> {
     super::destination::check(dir)?;
     let node = &context.node;
     let (height, checkpoint) = context.answer(target(node, local)).await?;
-    let mut writer = Writer::open(dir, Hash(node.status().await?.cluster_id), CHUNK_BYTES)?;
+    let writer = rotation.open(node, dir, Hash(node.status().await?.cluster_id), height).await?;
+    let (increment, blocks) = match add(node, writer, height, checkpoint, local).await {
+        Err(failure) if failure.code == "disk" => {
+            // Pruning may make room for the next run.
+            for old in rotation.prune(node, dir, height).await.unwrap_or_default() {
+                note(&deleted(&old));
+            }
+            return Err(failure);
+        }
+        added => added?,
+    };
+    rotation.remember(&increment);
+    if local {
+        note(&format!("warning: no quorum has confirmed this backup, so payments after block {height} may be missing"));
+    } else if let Err(error) = node.record_backup(height).await
+        && error.code != UNSUPPORTED
+    {
+        note(&format!("warning: the backup is complete, but doctor and the metrics will not know: {}", error.message));
+    }
+    let pruned = rotation.prune(node, dir, height).await.map_err(|mut failure| {
+        failure.message = format!("backed up to block {height}, but could not prune: {}", failure.message);
+        failure
+    })?;
+    report(context, &increment, blocks, local, rotation.is_given().then_some(&pruned[..]));
+    Ok(())
+}
+
+/// Returns the backup's last increment, and the number of new blocks.
+async fn add(
+    node: &NodeClient,
+    mut writer: Writer,
+    height: u64,
+    checkpoint: Option<Checkpoint>,
+    local: bool,
+) -> Result<(Increment, u64), Failure> {
     let previous = writer.previous().cloned();
     let first = previous.as_ref().map_or(0, |previous| previous.manifest.height + 1);
     if first > height + 1 {
@@ -41,15 +76,7 @@ pub async fn run(context: &Context, dir: &Path, local: bool) -> Result<(), Failu
             writer.finish(&keys, checkpoint.as_ref(), local, now_ms())?
         }
     };
-    if local {
-        note(&format!("warning: no quorum has confirmed this backup, so payments after block {height} may be missing"));
-    } else if let Err(error) = node.record_backup(height).await
-        && error.code != UNSUPPORTED
-    {
-        note(&format!("warning: the backup is complete, but doctor and the metrics will not know: {}", error.message));
-    }
-    report(context, &increment, height + 1 - first, local);
-    Ok(())
+    Ok((increment, height + 1 - first))
 }
 
 /// The height to back up to, and a checkpoint. Unless `local`, it ends at that height and covers every write that was
@@ -172,14 +199,22 @@ async fn all_keys(node: &NodeClient, writer: &Writer) -> Result<Keys, Failure> {
     Ok(keys)
 }
 
-fn report(context: &Context, increment: &Increment, blocks: u64, local: bool) {
+fn deleted(backup: &Path) -> String {
+    format!("deleted the old backup in {}", backup.display())
+}
+
+fn report(context: &Context, increment: &Increment, blocks: u64, local: bool, pruned: Option<&[PathBuf]>) {
     let manifest = &increment.manifest;
     let written = if blocks > 0 { manifest.bytes() } else { 0 };
-    let object = json!({
+    let mut object = json!({
         "cluster": manifest.cluster.to_string(), "height": manifest.height, "head": manifest.head.to_string(),
         "local": local, "new_blocks": blocks, "new_bytes": written, "increment": increment.dir.to_string_lossy(),
         "keys": increment.keys_path().to_string_lossy(),
     });
+    if let Some(pruned) = pruned {
+        object["backup"] = json!(increment.dir.parent().map(Path::to_string_lossy));
+        object["pruned"] = pruned.iter().map(|dir| dir.to_string_lossy()).collect();
+    }
     context.out.result(object, || {
         let added = match blocks {
             0 => "no new blocks".to_owned(),
@@ -187,6 +222,7 @@ fn report(context: &Context, increment: &Increment, blocks: u64, local: bool) {
             _ => format!("{blocks} new blocks ({}) in {}", bytes(written), increment.dir.display()),
         };
         let confirmed = if local { "local" } else { "signed by a quorum" };
-        format!("backed up to block {}, {confirmed}: {added}", manifest.height)
+        let pruned: String = pruned.into_iter().flatten().map(|old| format!("\n{}", deleted(old))).collect();
+        format!("backed up to block {}, {confirmed}: {added}{pruned}", manifest.height)
     });
 }

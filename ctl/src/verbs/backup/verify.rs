@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raftbank_backup::{Backup, Error, Verified};
+use raftbank_backup::{Backup, Error, Survey};
 use raftbank_client::{ApiError, NodeClient, signer, when};
 use serde_json::json;
 
@@ -16,10 +16,7 @@ pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: boo
     let trusted = keys.map(files::keys).transpose()?;
     let checked = Backup::open(dir).and_then(|backup| {
         let (height, mut progress) = (backup.last().manifest.height, progress("blocks"));
-        let verified = backup.verify(trusted.as_ref(), move |block, _| {
-            progress(block.header.height, height);
-            Ok::<_, Error>(())
-        })?;
+        let verified = backup.verify(trusted.as_ref(), move |block| progress(block.header.height, height))?;
         Ok((backup, verified))
     });
     if record {
@@ -37,22 +34,25 @@ pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: boo
     let (backup, verified) = checked?;
     let (last, increments) = (backup.last(), backup.increments());
     let manifest = &last.manifest;
-    let size: u64 = increments.iter().map(|increment| increment.manifest.bytes()).sum();
+    let (size, count) = (backup.bytes(), raftbank_backup::backups(dir)?.len());
+    let (time_ms, signed_height) = (verified.intact.map_or(0, |it| it.time_ms), verified.signed.map(|it| it.height));
     let signers: Vec<&str> = verified.signers.iter().map(|name| signer(name)).collect();
     let object = json!({
         "ok": true, "cluster": manifest.cluster.to_string(), "height": manifest.height, "head": manifest.head.to_string(),
-        "time_ms": verified.time_ms, "created_ms": manifest.created_ms, "requests": verified.requests,
-        "increments": increments.len(), "bytes": size, "local": manifest.local, "signed_height": verified.signed_height,
+        "time_ms": time_ms, "created_ms": manifest.created_ms, "requests": verified.requests,
+        "increments": increments.len(), "bytes": size, "local": manifest.local, "signed_height": signed_height,
         "signers": signers, "trusted_keys": trusted.is_some(), "keys": last.keys_path().to_string_lossy(),
+        "backup": backup.dir().to_string_lossy(), "backups": count,
     });
     context.out.result(object, || {
-        let signed = verified
-            .signed_height
+        let signed = signed_height
             .map_or_else(|| "no block".to_owned(), |height| format!("up to block {height}, by {}", signers.join(", ")));
+        let among = if count > 1 { format!(", the newest of {count}") } else { String::new() };
         [
             format!("result      {}", context.out.green("ok")),
+            format!("backup      {}{among}", backup.dir().display()),
             format!("cluster     {}", manifest.cluster),
-            format!("last block  {}, made at {}", manifest.height, when::local(verified.time_ms)),
+            format!("last block  {}, made at {}", manifest.height, when::local(time_ms)),
             format!("signed      {signed}"),
             format!("requests    {}", verified.requests),
             format!(
@@ -65,9 +65,6 @@ pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: boo
         ]
         .join("\n")
     });
-    if let Some(warning) = Backup::superseded(dir) {
-        note(&format!("warning: {warning}"));
-    }
     if manifest.local {
         note("warning: the last increment was taken with --local, so acknowledged payments may be missing");
     }
@@ -80,7 +77,7 @@ pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: boo
 }
 
 /// Records the outcome. Returns false for a backup of another cluster, which says nothing about this one's.
-async fn record_outcome(node: &NodeClient, checked: &Result<(Backup, Verified), Error>) -> Result<bool, ApiError> {
+async fn record_outcome(node: &NodeClient, checked: &Result<(Backup, Survey), Error>) -> Result<bool, ApiError> {
     match checked {
         Ok((backup, _)) if backup.last().manifest.cluster.0 != node.status().await?.cluster_id => return Ok(false),
         // Before the first backup, an empty directory is no loss.

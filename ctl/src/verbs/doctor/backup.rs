@@ -25,7 +25,7 @@ pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
         Some(last) if now_ms.saturating_sub(last.finished_ms) > AGE_MAX_MS => Finding::warning(
             CHECK,
             format!("the backup is overdue: the last one {message}"),
-            "see why with `journalctl -u raftbank-backup`, or take one now with `bankctl backup DIR`",
+            "see why with `journalctl -u raftbank-backup`, or take one now with `systemctl start raftbank-backup`",
         ),
         Some(_) => Finding::ok(CHECK, format!("the last backup {message}")),
     })
@@ -53,8 +53,8 @@ fn verification(last: BackupVerification, takes_backups: bool, now_ms: u64) -> O
         Some(false) => Finding::problem(
             check,
             format!("the backup failed its verification {ago} ago, and may not restore"),
-            "see why with `journalctl -u raftbank-backup-verify`; repair the backup or start a new one, then run \
-             `systemctl start raftbank-backup-verify` or `bankctl backup verify DIR --record`",
+            "see why with `journalctl -u 'raftbank-backup*'`, and check the disk. `systemctl start raftbank-backup \
+             raftbank-backup-verify` begins a new backup if need be, and verifies it",
         ),
         Some(true) if is_old => overdue(format!("the last one was {ago} ago")),
         None if is_old => overdue(format!("there has been none since the first backup, {ago} ago")),

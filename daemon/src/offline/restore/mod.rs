@@ -1,22 +1,25 @@
 //! `--restore`: creates a data directory from a backup. The node becomes the only member of a cluster with a new
 //! identity, because the restored chain may lack blocks that the old members have signed.
 
+mod drill;
 mod dropped;
+mod plan;
 mod report;
 #[cfg(test)]
 mod tests;
 
-use std::io::Read;
 use std::path::Path;
 use std::sync::mpsc;
 
-use raftbank_backup::{Backup, Error};
-use raftbank_ledger::{Block, Hash, MemberChange, MemberKey, MemberNumber, Members, NodeName, State};
-use raftbank_proofs::{KEYS_BYTES_MAX, Keys, normalize, read_limit};
-use raftbank_service::{EXIT_DISK, Failure, output};
+use raftbank_backup::Error;
+use raftbank_ledger::{Hash, MemberChange, MemberKey, MemberNumber, Members, NodeName, State, Totals};
+use raftbank_service::{EXIT_DISK, Failure};
 
+pub use self::drill::drill;
 use self::dropped::Dropped;
-pub use self::report::Restored;
+use self::plan::{Plan, of_backup};
+use self::report::{Replayed, Restored};
+use crate::args::Args;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
@@ -27,50 +30,19 @@ use crate::offline::refound;
 use crate::offline::staging;
 use crate::random;
 
-/// Blocks that are verified and wait to be executed.
+/// Blocks that are decoded and wait to be executed.
 const READ_AHEAD: usize = 4;
 
-/// The last block to restore.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cut {
-    /// The block at this height.
-    Height(u64),
-    /// The last block made at or before this Unix time in milliseconds.
-    Time(u64),
-}
-
-impl Cut {
-    fn keeps(self, block: &Block) -> bool {
-        match self {
-            Self::Height(height) => block.header.height <= height,
-            Self::Time(time_ms) => block.header.time_ms <= time_ms,
-        }
-    }
-}
-
-/// Restores the backup in `dir`, which `keys` must vouch for if given. Creates the node's key if it has none.
-pub fn restore(config: &Config, dir: &Path, cut: Option<Cut>, keys: Option<&Path>) -> Result<Restored, Failure> {
-    let trusted = keys.map(read_keys).transpose()?;
-    let backup = Backup::open(dir).map_err(of_backup)?;
-    if let Some(warning) = Backup::superseded(dir) {
-        output::note(format_args!("warning: {warning}"));
-    }
-    let last = backup.last().manifest.height;
-    if let Some(Cut::Height(height)) = cut
-        && height > last
-    {
-        return Err(Failure::Usage(format!("cannot restore to block {height}: the backup ends at block {last}")));
-    }
+/// Restores the backup in `dir`. Creates the node's key if it has none.
+pub fn restore(args: &Args, config: &Config, dir: &Path) -> Result<Restored, Failure> {
     staging::create(&config.node.data_dir, "restoring", |staged| {
         let path = &config.node.key;
         let key = data_dir::exists(path).then(|| node_key::load(path)).transpose()?;
-        let (writer, dropped) = replay(config, staged, &backup, cut, trusted.as_ref())?;
+        let (writer, replayed) = replay(config, staged, Plan::new(args, dir)?, Dropped::in_dir(staged), || Ok(()))?;
         let is_key_new = key.is_none();
         let key = key.map_or_else(|| node_key::renew(path), |mut keys| Ok(keys.remove(0)))?;
-        let (tip, dropped) = (writer.state().tip().clone(), dropped.finish()?);
         let state = take_over(writer, config, node_key::public(&key))?;
-        let identity = state.members().identity(state.cluster_id());
-        Ok(Restored { source: backup.last().clone(), tip, level: state.level(), identity, cut, dropped, is_key_new })
+        Ok(Restored { replayed, identity: state.members().identity(state.cluster_id()), is_key_new })
     })
     .map_err(|failure| match failure {
         // The usual advice is for a node that runs.
@@ -82,41 +54,51 @@ pub fn restore(config: &Config, dir: &Path, cut: Option<Cut>, keys: Option<&Path
     })
 }
 
-/// Executes the backup's blocks up to the cut, while another thread reads and verifies them. The rest is read too: only
-/// the last checkpoint vouches for the blocks before it.
+/// Executes the planned blocks into a new data directory, while another thread reads them, and lists the rest as dropped.
+/// An error of `proceed` stops it.
 fn replay(
     config: &Config,
     staged: &Path,
-    backup: &Backup,
-    cut: Option<Cut>,
-    trusted: Option<&Keys>,
-) -> Result<(ChainWriter, Dropped), Failure> {
-    std::thread::scope(|scope| {
+    plan: Plan,
+    mut dropped: Dropped,
+    proceed: impl Fn() -> Result<(), Failure>,
+) -> Result<(ChainWriter, Replayed), Failure> {
+    let (survey, mut requests) = (&plan.survey, 0);
+    let writer = std::thread::scope(|scope| {
         let (sender, blocks) = mpsc::sync_channel(READ_AHEAD);
         // `None`: the receiver has failed, and reports why.
-        let reader = scope.spawn(move || {
-            backup.verify::<Option<Error>>(trusted, |block, bytes| sender.send((block, bytes)).map_err(|_| None))
-        });
-        let (mut writer, mut dropped) = (None::<ChainWriter>, Dropped::new(staged));
-        let mut progress = ProgressLine::new("restored", Some(backup.last().manifest.height));
+        let reader = scope
+            .spawn(move || survey.read::<Option<Error>>(|block, bytes| sender.send((block, bytes)).map_err(|_| None)));
+        let (mut writer, mut next) = (None::<ChainWriter>, 0);
+        let mut progress = ProgressLine::new("executed", Some(plan.height));
         for (block, bytes) in blocks {
-            progress.set(block.header.height);
-            match (&mut writer, cut.is_none_or(|cut| cut.keeps(&block))) {
-                (Some(writer), true) => writer.append_checked(&block, bytes)?,
-                (Some(_), false) => dropped.push(&block)?,
-                (None, true) => {
+            proceed()?;
+            let height = block.header.height;
+            progress.set(height.min(plan.height));
+            dropped.skip(next, height);
+            next = height.saturating_add(1);
+            if height > plan.height {
+                dropped.push(&block)?;
+                continue;
+            }
+            requests += block.entries.len() as u64;
+            match &mut writer {
+                Some(writer) => writer.append_checked(&block, bytes)?,
+                None => {
                     writer = Some(ChainWriter::create(staged, config, &GenesisBlock::of_block(block.clone())?)?);
                     data_dir::keep_genesis(staged, &block)?;
                 }
-                (None, false) => {
-                    return Err(Failure::Usage("cannot restore to a time before the ledger's first block".to_owned()));
-                }
             }
         }
-        let verified = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        verified.map_err(|error| of_backup(error.expect("every block was received")))?;
-        Ok((writer.expect("a verified backup has block 0"), dropped))
-    })
+        let read = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        read.map_err(|error| of_backup(error.expect("every block was received")))?;
+        dropped.skip(next, survey.end.saturating_add(1));
+        Ok::<_, Failure>(writer.expect("block 0 is intact"))
+    })?;
+    let (state, mut totals) = (writer.state(), Totals::default());
+    state.accounts().for_each(|(_, account)| totals.add(account));
+    let (tip, level, dropped) = (state.tip().clone(), state.level(), dropped.finish()?);
+    Ok((writer, Replayed { plan, tip, level, requests, totals, dropped }))
 }
 
 /// Appends the block that makes this node the only member, and closes the directory.
@@ -152,28 +134,6 @@ fn sole_member(
             };
             let number = members.next_number();
             Ok((vec![refound(other), MemberChange::Add { name, key, votes: false }, refound(number)], number))
-        }
-    }
-}
-
-fn read_keys(path: &Path) -> Result<Keys, Failure> {
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(read_limit(KEYS_BYTES_MAX)).read_to_end(&mut bytes));
-    read.map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))?;
-    let keys = normalize(&bytes, KEYS_BYTES_MAX).and_then(|text| Keys::parse(&text));
-    keys.map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
-}
-
-fn of_backup(error: Error) -> Failure {
-    match error {
-        Error::Corrupt { .. } | Error::Untrusted(_) | Error::Diverged(_) => {
-            Failure::Corrupt(format!("nothing was restored: {error}"))
-        }
-        Error::Newer(_) | Error::Refused { .. } => Failure::Usage(error.to_string()),
-        // Not as `Failure::Io`, which would be taken for a fault of the data directory.
-        Error::Io { what, source } => {
-            let failure = Failure::io(what)(source);
-            Failure::Other { exit_code: failure.exit_code(), text: failure.to_string() }
         }
     }
 }

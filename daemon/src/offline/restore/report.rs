@@ -1,12 +1,14 @@
-//! The output of a restore.
+//! The output of a restore and of its dry run.
 
+use std::fmt::Display;
+use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
-use raftbank_backup::Increment;
-use raftbank_ledger::{Hash, Tip};
+use raftbank_ledger::{Hash, Tip, Total, Totals};
+use serde_json::{Value, json};
 
-use super::Cut;
-use super::dropped::{FILE_NAME, Summary};
+use super::dropped::{Control, FILE_NAME, Listed, Summary};
+use super::plan::{Cut, Plan};
 use crate::args::Output;
 use crate::config::Config;
 use crate::data_dir;
@@ -14,79 +16,176 @@ use crate::format::grouped;
 
 /// The last millisecond that RFC 3339 can express.
 const TIME_MS_MAX: u64 = 253_402_300_799_999;
+/// The most damaged files that are named.
+const DAMAGE_MAX: usize = 20;
+
+/// A backup that has been re-executed.
+#[derive(Debug)]
+pub struct Replayed {
+    pub(super) plan: Plan,
+    /// The last block that came from the backup.
+    pub(super) tip: Tip,
+    pub(super) level: u32,
+    pub(super) requests: u64,
+    pub(super) totals: Totals,
+    pub(super) dropped: Summary,
+}
 
 /// A finished restore.
 #[derive(Debug)]
 pub struct Restored {
-    pub(super) source: Increment,
-    /// The last block that came from the backup.
-    pub(super) tip: Tip,
-    pub(super) level: u32,
+    pub(super) replayed: Replayed,
     pub(super) identity: Hash,
-    pub(super) cut: Option<Cut>,
-    pub(super) dropped: Summary,
     pub(super) is_key_new: bool,
+}
+
+impl Replayed {
+    /// The result of a dry run, for `--output`.
+    pub fn report(&self, output: Output) -> String {
+        if output == Output::Json {
+            return self.json(None).to_string();
+        }
+        let (height, time) = (self.tip.height, utc(self.tip.time_ms));
+        let result = format!("dry run: the backup restores up to block {height}, made at {time}; nothing was changed");
+        [self.details(None), vec![result]].concat().join("\n")
+    }
+
+    /// `data_dir` is absent in a dry run.
+    fn json(&self, data_dir: Option<&Path>) -> Value {
+        let Self { plan, tip, level, requests, totals, dropped } = self;
+        let total = |Total { asset, accounts, positive, negative }: &Total| {
+            let mut row =
+                json!({ "accounts": accounts, "positive": asset.show(*positive), "negative": asset.show(*negative) });
+            if !asset.is_none() {
+                row["asset"] = asset.code().into();
+            }
+            row
+        };
+        let controls = |controls: &Listed<Control>, key: &str| {
+            let row = |it: &Control| json!({ "height": it.height, "id": it.id.as_str(), "command": it.command, key: it.argument });
+            controls.first.iter().map(row).collect::<Value>()
+        };
+        let file = data_dir.filter(|_| dropped.ids.count > 0).map(|dir| dir.join(FILE_NAME));
+        json!({
+            "schema": 1, "dry_run": data_dir.is_none(), "backup": plan.dir.to_string_lossy(), "height": tip.height,
+            "head": tip.hash.to_string(), "time_ms": tip.time_ms, "level": level, "requests": requests,
+            "totals": totals.rows().iter().map(total).collect::<Value>(),
+            "previous_cluster": plan.survey.cluster.to_string(), "local": plan.survey.local,
+            "keys": plan.survey.keys.as_ref().map(|(path, _)| path.to_string_lossy()), "trusted_keys": plan.is_trusted,
+            "damage": self.damage().take(DAMAGE_MAX).collect::<Value>(), "dropped": dropped.ids.count,
+            "dropped_ids": dropped.ids.first.iter().map(|id| id.as_str()).collect::<Value>(),
+            "dropped_freezes": controls(&dropped.freezes, "account"), "dropped_freeze_count": dropped.freezes.count,
+            "dropped_periods": controls(&dropped.periods, "date"), "dropped_period_count": dropped.periods.count,
+            "dropped_unreadable": dropped.unreadable.first, "dropped_file": file.as_deref().map(Path::to_string_lossy),
+        })
+    }
+
+    fn damage(&self) -> impl Iterator<Item = String> {
+        self.plan.survey.obstacle.iter().chain(&self.plan.survey.damage).map(ToString::to_string)
+    }
+
+    /// The long list of ids comes first, so that the rest stays on the screen.
+    fn details(&self, data_dir: Option<&Path>) -> Vec<String> {
+        let Self { plan, tip, requests, totals, dropped, .. } = self;
+        let (survey, mut lines) = (&plan.survey, Vec::new());
+        list(&mut lines, "requests", "A retry with one of these ids executes again", &dropped.ids, ToString::to_string);
+        if let Some(dir) = data_dir.filter(|_| dropped.ids.count > 0) {
+            let file = dir.join(FILE_NAME);
+            lines
+                .push(format!("{} has all of them with their outcomes; their receipts still verify\n", file.display()));
+        }
+        let control = |it: &Control| format!("{} {}  (block {}, id {})", it.command, it.argument, it.height, it.id);
+        let advice = "Repeat those that still apply, before payments resume";
+        list(&mut lines, "freezes and unfreezes", advice, &dropped.freezes, control);
+        list(&mut lines, "period closes and reopenings", advice, &dropped.periods, control);
+        let (advice, blocks) =
+            ("Their requests are in no list", |(first, last): &(u64, u64)| format!("blocks {first} to {last}"));
+        list(&mut lines, "ranges that cannot be read", advice, &dropped.unreadable, blocks);
+
+        let among = if plan.backups > 1 { format!(", the newest of {}", plan.backups) } else { String::new() };
+        lines.push(format!("backup    {}{among}", plan.dir.display()));
+        lines.push(format!("cluster   {}", survey.cluster));
+        lines.push(match plan.is_trusted {
+            true => "signed    by a quorum of the keys file".to_owned(),
+            false => "signed    not authenticated; --keys FILE rules out forgery".to_owned(),
+        });
+        lines.push(format!("requests  {}", grouped(*requests)));
+        lines.extend(totals.rows().iter().map(|Total { asset, accounts, positive, negative }| {
+            let (positive, negative) = (asset.tell(*positive), asset.tell(*negative));
+            format!("totals    {positive} and {negative}; accounts: {}", grouped(*accounts))
+        }));
+        if let Some(Cut::Time(time_ms)) = plan.cut {
+            lines.push(format!("the cut is at {}", utc(time_ms)));
+        }
+        if plan.cut.is_some() && tip.height == survey.end && survey.obstacle.is_none() {
+            lines.push("warning: nothing was dropped, because the backup has no block after the cut".to_owned());
+        }
+        lines
+            .extend(self.damage().take(DAMAGE_MAX).map(|damage| format!("warning: damaged, but not needed: {damage}")));
+        let more = self.damage().skip(DAMAGE_MAX).count();
+        lines.extend((more > 0).then(|| format!("warning: and {more} more damaged files")));
+        if survey.local {
+            lines.push(
+                "warning: the last increment was taken with --local, so acknowledged payments may be missing".into(),
+            );
+        }
+        lines
+    }
 }
 
 impl Restored {
     /// The result, for `--output`.
     pub fn report(&self, config: &Config, output: Output) -> String {
-        let Self { source, tip, level, identity, cut, dropped, is_key_new } = self;
-        let (dir, node) = (&config.node.data_dir, &config.node.id);
-        let ids: Vec<&str> = dropped.ids.iter().map(|id| id.as_str()).collect();
-        let (file, keys) = (dir.join(FILE_NAME), source.keys_path());
+        let Self { replayed, identity, is_key_new } = self;
+        let (dir, node, Replayed { plan, tip, level, .. }) = (&config.node.data_dir, &config.node.id, replayed);
         if output == Output::Json {
-            return serde_json::json!({
-                "schema": 1, "data_dir": dir.to_string_lossy(), "node": node, "height": tip.height,
-                "head": tip.hash.to_string(), "time_ms": tip.time_ms, "level": level, "cluster": identity.to_string(),
-                "previous_cluster": source.manifest.cluster.to_string(), "local": source.manifest.local,
-                "keys": keys.to_string_lossy(), "dropped": dropped.count, "dropped_ids": ids,
-                "dropped_file": (dropped.count > 0).then(|| file.to_string_lossy()),
-            })
-            .to_string();
+            let mut object = replayed.json(Some(dir));
+            object["data_dir"] = dir.to_string_lossy().into();
+            object["node"] = node.as_str().into();
+            object["cluster"] = identity.to_string().into();
+            return object.to_string();
         }
-        let utc = |ms: u64| humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.min(TIME_MS_MAX)));
-        let (time, mut lines) = (utc(tip.time_ms), Vec::new());
-        if let Some(Cut::Time(time_ms)) = cut {
-            lines.push(format!("the cut is at {}", utc(*time_ms)));
-        }
-        if cut.is_some() && tip.height == source.manifest.height {
-            lines.push("warning: nothing was dropped, because the backup has no block after the cut".to_owned());
-        }
-        if dropped.count > 0 {
-            let more = dropped.count - ids.len() as u64;
-            lines.push(format!(
-                "dropped requests: {}. A retry with one of these ids executes again:",
-                grouped(dropped.count)
-            ));
-            lines.extend(ids.iter().map(|id| format!("  {id}")));
-            lines.extend((more > 0).then(|| format!("  and {} more", grouped(more))));
-            lines
-                .push(format!("{} has all of them with their outcomes; their receipts still verify\n", file.display()));
-        }
-        lines.push(format!("restored {} up to block {}, made at {time}", dir.display(), tip.height));
+        let mut lines = replayed.details(Some(dir));
+        lines.push(format!("restored {} up to block {}, made at {}", dir.display(), tip.height, utc(tip.time_ms)));
         lines.push(format!("{node} is the only member of cluster {identity}, at feature level {level}"));
         lines.extend(is_key_new.then(|| format!("created its private key {}", config.node.key.display())));
-        lines.push(format!("earlier receipts verify against {}", keys.display()));
-        if source.manifest.local {
-            lines.push(
-                "warning: the last increment was taken with --local, so acknowledged payments may be missing".into(),
-            );
-        }
-        lines.push("\nnext:".to_owned());
+        lines.extend(
+            plan.survey.keys.iter().map(|(keys, _)| format!("earlier receipts verify against {}", keys.display())),
+        );
+        lines.push(
+            "\nif the old cluster is still in production, keep this node away from its relays and clients.".to_owned(),
+        );
+        lines.push("if this node replaces it:".to_owned());
         if !data_dir::exists(&config.relay.secret) {
             let secret = config.relay.secret.display();
-            lines.push(format!("- create the relay secret: (umask 077; raftbank-relayd --new-secret > {secret})"));
+            lines.push(format!(
+                "- copy {secret} from a relay; for new relays, `raftbank-relayd --new-secret` prints one"
+            ));
         }
         lines.extend(
             [
                 "- never start a node of the old cluster again",
                 "- on each relay that served it, delete the file `members` in the relay's data directory and restart it",
-                "- start this node, and add members with `bankctl member add`",
-                "- take a backup into a new directory, and copy it off-site beside the old one, never over it",
+                "- start this node, and add members with `bankctl cluster add`",
+                "- enable raftbank-backup.timer, which begins a new backup beside the old one",
             ]
             .map(str::to_owned),
         );
         lines.join("\n")
     }
+}
+
+/// Appends a list of what is dropped, unless it is empty.
+fn list<T>(lines: &mut Vec<String>, what: &str, advice: &str, items: &Listed<T>, show: impl Fn(&T) -> String) {
+    if items.count > 0 {
+        let more = items.count - items.first.len() as u64;
+        lines.push(format!("dropped {what}: {}. {advice}:", grouped(items.count)));
+        lines.extend(items.first.iter().map(|item| format!("  {}", show(item))));
+        lines.extend((more > 0).then(|| format!("  and {} more", grouped(more))));
+        lines.push(String::new());
+    }
+}
+
+pub fn utc(time_ms: u64) -> impl Display {
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(time_ms.min(TIME_MS_MAX)))
 }

@@ -1,6 +1,9 @@
 //! Backups of a small chain: increments, interruptions, corruption and forgery.
 #![allow(clippy::unwrap_used)]
 
+mod damage;
+mod sets;
+
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::path::{Path, PathBuf};
@@ -10,7 +13,7 @@ use raftbank_proofs::{Checkpoint, Head, KeyKind, Keys, SignerKey, node_key_name}
 use tempfile::TempDir;
 
 use crate::manifest::{FileEntry, MANIFEST};
-use crate::{Backup, Error, Manifest, Verified, Writer};
+use crate::{Backup, Error, Manifest, Mark, Survey, Writer};
 
 /// About four blocks.
 const CHUNK_BYTES: usize = 1_000;
@@ -59,11 +62,21 @@ impl Ledger {
 
     /// Writes the missing blocks, and returns how many there were.
     fn write(&self, dir: &Path) -> Result<(Writer, usize), Error> {
-        let mut writer = Writer::open(dir, self.state.cluster_id(), CHUNK_BYTES)?;
+        self.fill(Writer::open(dir, self.state.cluster_id(), CHUNK_BYTES)?)
+    }
+
+    fn fill(&self, mut writer: Writer) -> Result<(Writer, usize), Error> {
         writer.resume(Some(self.state.tip().height), |_| ())?;
         let missing = &self.blocks[writer.tip().map_or(0, |tip| tip.height as usize + 1)..];
         missing.iter().try_for_each(|block| writer.push(block))?;
         Ok((writer, missing.len()))
+    }
+
+    /// Begins a new backup at this time, and returns its directory.
+    fn start(&self, dir: &Path, now_ms: u64) -> PathBuf {
+        let writer = Writer::fresh(dir, self.state.cluster_id(), CHUNK_BYTES, now_ms, now_ms << 16).unwrap();
+        let increment = self.fill(writer).unwrap().0.finish(&self.keys(), Some(&self.checkpoint()), false, now_ms);
+        increment.unwrap().dir.parent().unwrap().to_owned()
     }
 
     fn back_up(&self, dir: &Path) -> Result<usize, Error> {
@@ -73,14 +86,15 @@ impl Ledger {
     }
 }
 
-fn read(dir: &Path, keys: Option<&Keys>) -> Result<(Vec<Block>, Verified), Error> {
+fn read(dir: &Path, keys: Option<&Keys>) -> Result<(Vec<Block>, Survey), Error> {
     let mut blocks = Vec::new();
-    let verified = Backup::open(dir)?.verify(keys, |block, bytes| {
+    let survey = Backup::open(dir)?.verify(keys, |_| ())?;
+    survey.read(|block, bytes| {
         assert_eq!(block.encode(), bytes);
         blocks.push(block);
         Ok::<_, Error>(())
     })?;
-    Ok((blocks, verified))
+    Ok((blocks, survey))
 }
 
 fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
@@ -114,7 +128,7 @@ fn increment_adds_only_new_blocks_and_changes_no_file() {
     assert_eq!(ledger.grow(3, "").back_up(dir.path()).unwrap(), 3);
     assert!(files(dir.path()).starts_with(&before));
     let (blocks, verified) = read(dir.path(), Some(&ledger.keys())).unwrap();
-    assert_eq!((blocks, verified.signed_height, verified.time_ms), (ledger.blocks, Some(18), 18));
+    assert_eq!((blocks, verified.signed), (ledger.blocks, Some(Mark { height: 18, time_ms: 18 })));
 }
 
 #[test]
@@ -190,7 +204,8 @@ fn forged_blocks_with_matching_checksums_fail_at_the_signature() {
     forged.key = SignerKey::new(honest.key.verifier().name(), KeyKind::Node, &[2; 32]).unwrap();
     forged.write(dir.path()).unwrap().0.finish(&forged.keys(), Some(&forged.checkpoint()), false, 7).unwrap();
     assert!(corrupt_path(read(dir.path(), None).unwrap_err()).ends_with("keys.txt"));
-    assert!(matches!(read(dir.path(), Some(&honest.keys())), Err(Error::Untrusted(_))));
+    let survey = Survey::of(dir.path(), |_| ()).unwrap();
+    assert!(survey.intact.is_none() && matches!(survey.vouched(&honest.keys()), Err(Error::Untrusted(_))));
 }
 
 #[test]
@@ -198,11 +213,11 @@ fn trusted_keys_do_not_vouch_for_unsigned_blocks() {
     let (dir, mut ledger) = two_increments();
     ledger.grow(2, "").write(dir.path()).unwrap().0.finish(&ledger.keys(), None, true, 7).unwrap();
     let (blocks, verified) = read(dir.path(), None).unwrap();
-    assert_eq!((blocks.len(), verified.signed_height), (18, Some(15)));
+    assert_eq!((blocks.len(), verified.signed.unwrap().height), (18, 15));
     assert!(matches!(read(dir.path(), Some(&ledger.keys())), Err(Error::Untrusted(why)) if why.contains("--local")));
 
     assert_eq!(ledger.back_up(dir.path()).unwrap(), 0);
-    assert_eq!(read(dir.path(), Some(&ledger.keys())).unwrap().1.signed_height, Some(17));
+    assert_eq!(read(dir.path(), Some(&ledger.keys())).unwrap().1.signed.unwrap().height, 17);
 }
 
 #[test]

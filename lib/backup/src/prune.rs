@@ -1,0 +1,79 @@
+//! Deletes old backups, but only those whose blocks are all in the newest one, and only after verifying that.
+//!
+//! A backup is deleted from its last increment down, each by way of `partial/`. An interrupted run therefore leaves a
+//! shorter backup that is intact, and leftovers that the next run removes.
+
+use std::collections::HashMap;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+
+use crate::chain::Tip;
+use crate::directory::{Backup, increment_name, increment_numbers, list};
+use crate::error::Error;
+use crate::manifest::is_increment_file;
+use crate::partial::Partial;
+use crate::set::{Member, members};
+
+/// A backup that may be deleted if the newest one has its last block.
+#[derive(Clone, Debug)]
+pub struct Surplus {
+    member: Member,
+    /// Its last block.
+    pub tip: Tip,
+}
+
+/// The backups in `dir` before the newest `keep`, oldest first. Left out are those whose end is unknown, those with a
+/// file that no backup has written, and the last of each identity, whose keys file verifies that identity's receipts.
+///
+/// # Errors
+/// `Io`.
+pub fn surplus(dir: &Path, keep: NonZeroUsize) -> Result<Vec<Surplus>, Error> {
+    let members = members(dir)?;
+    let candidate = |(at, member): (usize, &Member)| {
+        let last = member.last.as_ref()?;
+        let mut later = members[at + 1..].iter().filter_map(|later| later.last.as_ref());
+        (later.any(|later| later.cluster == last.cluster) && is_only_ours(member))
+            .then(|| Surplus { member: member.clone(), tip: Tip { height: last.height, hash: last.head } })
+    };
+    Ok(members[..members.len().saturating_sub(keep.get())].iter().enumerate().filter_map(candidate).collect())
+}
+
+fn is_only_ours(member: &Member) -> bool {
+    let (Ok(names), Ok(numbers)) = (list(&member.dir), increment_numbers(&member.dir)) else { return false };
+    let is_ours = |number: &usize| {
+        let dir = member.dir.join(increment_name(*number));
+        let is_file = |name: &String| is_increment_file(name) && dir.join(name).is_file();
+        !dir.is_symlink() && list(&dir).is_ok_and(|names| names.iter().all(is_file))
+    };
+    (member.name.is_none() || names.len() == numbers.len()) && numbers.iter().all(is_ours)
+}
+
+/// Verifies the newest backup in `dir`, and deletes each of `surplus` that it contains. Returns their directories.
+/// `progress` receives the height reached.
+///
+/// # Errors
+/// Those of [`Backup::open`] and [`Backup::verify`], before anything is deleted; `Refused` if the directory is in use.
+pub fn prune(dir: &Path, surplus: &[Surplus], mut progress: impl FnMut(u64)) -> Result<Vec<PathBuf>, Error> {
+    if surplus.is_empty() {
+        return Ok(Vec::new());
+    }
+    let partial = Partial::lock(dir)?;
+    let newest = Backup::open(dir)?;
+    let mut hashes: HashMap<_, _> = surplus.iter().map(|old| (old.tip.height, None)).collect();
+    newest.verify(None, |block| {
+        progress(block.header.height);
+        hashes.entry(block.header.height).and_modify(|hash| *hash = Some(block.hash()));
+    })?;
+    let mut deleted = Vec::new();
+    for Surplus { member, tip } in surplus {
+        if hashes[&tip.height] != Some(tip.hash) || member.dir == newest.dir() {
+            continue;
+        }
+        for number in increment_numbers(&member.dir)?.into_iter().rev() {
+            partial.discard(member.name.as_deref(), &increment_name(number))?;
+        }
+        member.name.iter().for_each(|name| partial.remove_if_empty(name));
+        deleted.push(member.dir.clone());
+    }
+    Ok(deleted)
+}
