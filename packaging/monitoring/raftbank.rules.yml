@@ -59,9 +59,8 @@ groups:
         annotations:
           summary: Nodes, relays or gateways belong to different clusters
           description: >-
-            Two ledgers may be accepting payments. After --refound, stop every node that has its old data directory,
-            restart the gateways, and run on each relay of the old cluster:
-            `rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd`
+            Two ledgers may be accepting payments. Stop nothing until you know which is production: the newer one may be
+            a recovery or a drill. Then stop only the other cluster's nodes, and keep their data.
           runbook: docs/guide/alerts.md#raftbankclustersplit
 
       - alert: RaftbankWitnessInconsistent
@@ -207,7 +206,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The backup taken through {{ $labels.node }} failed its verification
-          description: It may not restore. Repair it or start a new one.
+          description: It may not restore. The timer begins a new one; find the cause, and verify the off-site copy.
           runbook: docs/guide/alerts.md#raftbankbackupverificationfailed
 
       - alert: RaftbankBackupVerificationOverdue
