@@ -15,7 +15,7 @@ use utoipa_axum::routes;
 use super::input::{Amount, Body, Checked, Key, MetadataOnly, Segment, day};
 use super::lookup;
 use super::payments::money_between;
-use super::query::Mode;
+use super::query::{Mode, PostMode};
 use super::responses::{Lookups, WriteParams, Writes};
 use super::write::{self, Done, Write};
 use crate::app::App;
@@ -190,7 +190,7 @@ pub async fn open_holds(
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
 async fn post(
     caller: Caller,
-    mode: Mode,
+    PostMode(mode): PostMode,
     Segment(hold): Segment,
     Key(id): Key,
     Body(body): Body<Posting>,

@@ -29,6 +29,8 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
     assert!(routes.len() >= 25 && names.contains("amount") && names.contains("limit"), "{names:?}");
     // Common tags, which cannot change what another route does.
     names.retain(|name| name != "order" && name != "q");
+    // Release 0.3.0 ignored these, so its programs may send them.
+    names.retain(|name| !["final", "follow", "old", "witnessed"].contains(&name.as_str()));
     for (route, honoured) in &routes {
         for name in names.difference(honoured) {
             let response = api.gateway.ask(&api.token, &format!("{route}?{name}=1"), &[], None).unwrap();
@@ -40,7 +42,11 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
         }
     }
 
-    api.commit("/v1/transfers?utm_source=mail", "paid", &transfer("a0", "a2", "5"));
+    api.commit(
+        "/v1/transfers?utm_source=mail&final=1&partial=1&follow=1&old=1&witnessed=1",
+        "paid",
+        &transfer("a0", "a2", "5"),
+    );
     assert_eq!(api.post("/v1/requests/paid/reverse?amount=1", "refund", &json!({})).status, 400);
     assert_eq!(api.get("/v1/accounts/a2?_=17").json["balance"], "1000005.00");
 }

@@ -49,6 +49,11 @@ async fn a_wallet_is_opened_drawn_on_charged_back_and_streamed() {
     let part = |amount: &str| json!({ "amount": amount, "final": false });
     assert_eq!(api.post("/v1/holds/stay/post", "vague", &json!({ "final": false })).status, 400);
     assert_eq!(api.post("/v1/holds/stay/adjust", "vague", &json!({})).status, 400);
+    for query in ["final=false", "Partial"] {
+        let path = format!("/v1/holds/stay/post?{query}");
+        assert_eq!(api.post(&path, "misplaced", &json!({ "amount": "60" })).status, 400, "{query}");
+    }
+    assert_eq!(api.post("/v1/holds/stay/post?dry_run=true&final=true", "whole", &json!({})).status, 200);
     api.commit("/v1/holds/stay/post", "night", &part("60"));
     api.commit("/v1/holds/stay/adjust", "longer", &json!({ "amount": "120", "expires_in_s": 9_000 }));
     api.commit("/v1/holds/stay/post", "rest", &part("120"));
