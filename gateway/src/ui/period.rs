@@ -97,7 +97,7 @@ async fn review(visitor: Visitor, Query(change): Query<PeriodForm>) -> Result<Ma
     };
     let body = html! { form.card.narrow method="post" action="/period" {
         @if let Some(why) = tried.warnings.first() {
-            p.says.open role="status" { "This changes nothing: " (why) "." }
+            p.says.open role="status" { "This changes nothing: " (why.to_string()) "." }
         } @else { p { (effect) } }
         p.faint { "The ledger records this under your token's name." }
         (guard(&visitor))

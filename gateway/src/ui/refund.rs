@@ -97,7 +97,7 @@ async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result
     };
     let notice = html! { @if form.is_stale(&remainder) { (changed(&form.payment, &remainder)) } };
     form.seen = remainder.fingerprint();
-    let mut review = match async { Review::of(&form.write(&visitor, &remainder).await?).await }.await {
+    let review = match async { Review::of(&form.write(&visitor, &remainder).await?).await }.await {
         Ok(review) => review,
         Err(problem) => {
             let problem = form.renumbered(problem, &remainder);
@@ -105,22 +105,11 @@ async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result
             return Ok((problem.code(), form.draw(&visitor, &remainder, &notice)).into_response());
         }
     };
-    review.warnings = review.warnings.iter().filter_map(|warning| for_the_console(warning)).collect();
     let (back, reviewed) = (url("/refund", &form.fields()), reviewed_amounts(&review.entry));
     let fields = &[form.fields(), vec![("reviewed", reviewed.as_str())]].concat();
     let confirmation = Confirmation { action: "/back", fields, label: "Confirm refund", back: ("Edit", &back) };
     let body = html! { (notice) (review.draw(&visitor, &kept(&visitor, &remainder, &review), &confirmation)) };
     Ok(page(&visitor, "/payments", &format!("Review refund of {}", form.payment), &body).into_response())
-}
-
-/// A warning about a later capture ends with advice for the command line. One about a capture that is yet to come does
-/// not apply, because the confirmation states its amounts.
-fn for_the_console(warning: &str) -> Option<String> {
-    match warning.split_once("; to refund only one step") {
-        Some((what, _)) if what.contains("whatever is captured later") => None,
-        Some((what, _)) => Some(format!("{what}. To leave that alone, choose Edit and enter the amounts")),
-        None => Some(warning.to_owned()),
-    }
 }
 
 fn changed(payment: &str, remainder: &Remainder) -> Markup {

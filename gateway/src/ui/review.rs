@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use raftbank_client::api::UNSUPPORTED;
 use raftbank_client::ledger::{Account, Entry, Operation, Outcome, RelatedHold};
-use raftbank_client::{AccountAfter, when};
+use raftbank_client::{AccountAfter, Warning, when};
 
 use super::activity::parties;
 use super::amounts::{available, balance, money};
@@ -40,7 +40,10 @@ impl Review {
     pub async fn of(write: &Write<'_>) -> Result<Self, Problem> {
         let unchecked = || Entry { request: write.request.clone(), outcome: Outcome::Committed };
         let (entry, balances, mut warnings) = match write.dry_run().await {
-            Ok(report) => (report.entry.unwrap_or_else(unchecked), report.balances, report.warnings),
+            Ok(report) => {
+                let warnings = report.warnings.into_iter().filter_map(worded).collect();
+                (report.entry.unwrap_or_else(unchecked), report.balances, warnings)
+            }
             Err(problem) if problem.code == UNSUPPORTED => {
                 let warning = "this node is too old for dry runs, so the outcome was not checked";
                 (unchecked(), Vec::new(), vec![warning.to_owned()])
@@ -91,6 +94,17 @@ impl Review {
                 p.faint { "Nothing has been recorded yet." }
             }
         }
+    }
+}
+
+/// A warning in the console's words. One about a capture that is yet to come does not apply, because the confirmation
+/// of a refund states its amounts.
+fn worded(warning: Warning) -> Option<String> {
+    match warning {
+        Warning::LaterCapture(later) => {
+            later.captured.map(|_| format!("{later}. To leave that alone, choose Edit and enter the amounts"))
+        }
+        Warning::Other(text) => Some(text),
     }
 }
 

@@ -64,7 +64,9 @@ pub use read::search::SearchPage;
 pub use read::shown::{RefundablePart, Returned, Shown};
 pub use read::totals::{TotalsAt, attest, prefix};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
-pub use write::{Culprit, Decided, DryRun, Prepared, PreparedRefund, StepError, WriteOptions, WriteReport};
+pub use write::{
+    Culprit, Decided, DryRun, LaterCapture, Prepared, PreparedRefund, StepError, Warning, WriteOptions, WriteReport,
+};
 
 /// A client for one or more nodes.
 pub type NodeClient = Client<api::NodeRequest>;

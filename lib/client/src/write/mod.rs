@@ -16,3 +16,4 @@ pub use self::refund::PreparedRefund;
 pub use self::refusal::{Culprit, Decided};
 pub use self::report::WriteReport;
 pub use self::transaction::{Prepared, StepError};
+pub use self::warnings::{LaterCapture, Warning};

@@ -38,7 +38,7 @@ impl NodeClient {
         };
         let mut report = report.map_err(|error| legacy::explain_rejection(request, error))?;
         if report.is_committed() && !matches!(request.operation, Operation::Transfer { .. }) {
-            report.warnings = Box::pin(self.warnings(request)).await;
+            report.warnings = Box::pin(self.find_warnings(request)).await;
         }
         Ok(report)
     }

@@ -4,6 +4,7 @@ use raftbank_api::{WriteOutcome, Written};
 use raftbank_ledger::{Entry, Request, RequestId};
 
 use super::refusal::Culprit;
+use super::warnings::Warning;
 use crate::AccountAfter;
 
 /// Everything that a caller reports about a write that has an outcome.
@@ -24,7 +25,7 @@ pub struct WriteReport {
     /// That account as the request found it, if it lacked the funds for a single payment.
     pub funds: Option<AccountAfter>,
     /// Probable mistakes in a request that commits.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 impl WriteReport {

@@ -1,23 +1,81 @@
 //! Warnings about writes that the ledger allows, but that are probably mistakes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use raftbank_api::HELD_ROWS_MAX;
-use raftbank_ledger::{Day, Operation, Pending, PendingStatus, Refundable, Request, RequestId, Step, Transaction};
+use raftbank_ledger::{Amount, Day, Money, Operation, Pending, Refundable, Request, RequestId, Step, Transaction};
 
 use crate::NodeClient;
 
 /// Pages of open holds that are searched for a warning.
 const HOLD_PAGES_MAX: usize = 20;
 
+/// A probable mistake in a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Warning {
+    /// A refund of a whole transaction includes what another request captures of a hold that it placed.
+    LaterCapture(Box<LaterCapture>),
+    /// Any other, as a clause.
+    Other(String),
+}
+
+/// See [`Warning::LaterCapture`]. It displays as a clause without advice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LaterCapture {
+    /// The transaction.
+    pub payment: RequestId,
+    /// The hold.
+    pub hold: RequestId,
+    /// The step that placed it.
+    pub hold_step: u8,
+    /// The first step that moved money itself.
+    pub own_step: u8,
+    /// `None` if the hold has no capture yet.
+    pub captured: Option<Money>,
+}
+
+impl fmt::Display for LaterCapture {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { payment, hold, hold_step, captured, .. } = self;
+        let what = captured.map_or("whatever is captured later".to_owned(), |captured| {
+            format!("the {} that was captured later", captured.asset.tell(captured.into()))
+        });
+        write!(
+            out,
+            "refunding all of {payment} also returns {what} from the hold {hold}, which its step {hold_step} placed, \
+             as far as that is not refunded yet"
+        )
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::LaterCapture(later) => {
+                let own = later.own_step;
+                write!(out, "{later}; to refund only one step, name it: \"step\": {own}, or --step {own}")
+            }
+            Self::Other(text) => out.write_str(text),
+        }
+    }
+}
+
 impl NodeClient {
     /// Returns the probable mistakes in a request. A check that the node does not answer is skipped.
     pub async fn warnings(&self, request: &Request) -> Vec<String> {
+        self.find_warnings(request).await.iter().map(Warning::to_string).collect()
+    }
+
+    pub(super) async fn find_warnings(&self, request: &Request) -> Vec<Warning> {
         let refunded: Vec<&RequestId> = match &request.operation {
-            Operation::Close { account } => return Vec::from_iter(self.incoming_holds(account).await),
+            Operation::Close { account } => {
+                return Vec::from_iter(self.incoming_holds(account).await.map(Warning::Other));
+            }
             Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. } => {
                 let closed = self.closed_through(false).await;
-                return Vec::from_iter(closed.ok().and_then(|closed| period_unchanged(&request.operation, closed)));
+                let unchanged = closed.ok().and_then(|closed| period_unchanged(&request.operation, closed));
+                return Vec::from_iter(unchanged.map(Warning::Other));
             }
             Operation::Reverse { original, .. } => vec![&original.id],
             Operation::Transaction(transaction) => transaction.refunded_ids(),
@@ -37,9 +95,10 @@ impl NodeClient {
             else {
                 continue;
             };
-            warnings.push(format!("the refund's value date {date} is before that of the payment {payment}, {paid}"));
+            let text = format!("the refund's value date {date} is before that of the payment {payment}, {paid}");
+            warnings.push(Warning::Other(text));
         }
-        warnings.sort();
+        warnings.sort_by_cached_key(Warning::to_string);
         warnings.dedup();
         warnings
     }
@@ -68,7 +127,7 @@ impl NodeClient {
 
 /// A transaction's refund includes the holds that it placed, whichever request captures them. That surprises whoever
 /// means only the money that it moved itself, as in `[post 60, hold 40]`.
-fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) -> Vec<String> {
+fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for step in &refund.steps {
         let Step::Refund { request, step: None, .. } = step else { continue };
@@ -78,17 +137,14 @@ fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) ->
         let Some((own, _)) = parts.iter().rev().find(|(number, _)| !is_placed(*number)) else { continue };
         for (number, part) in parts.iter().filter(|(number, _)| is_placed(*number)) {
             let Refundable::Hold(id) = part else { continue };
-            let what = match holds.get(*id) {
-                Some(hold) if hold.posted > 0 => {
-                    format!("the {} that was captured later", hold.amount.asset.tell(hold.posted.into()))
-                }
-                Some(hold) if hold.status == PendingStatus::Pending => "whatever is captured later".to_owned(),
-                _ => continue,
-            };
-            warnings.push(format!(
-                "refunding all of {request} also returns {what} from the hold {id}, which its step {number} placed, \
-                 as far as that is not refunded yet; to refund only one step, name it: \"step\": {own}, or --step {own}"
-            ));
+            let Some(hold) = holds.get(*id).filter(|hold| hold.posted > 0 || hold.is_open()) else { continue };
+            warnings.push(Warning::LaterCapture(Box::new(LaterCapture {
+                payment: request.clone(),
+                hold: (*id).clone(),
+                hold_step: *number,
+                own_step: *own,
+                captured: Amount::new(hold.posted).ok().map(|amount| Money { amount, ..hold.amount }),
+            })));
         }
     }
     warnings

@@ -430,7 +430,8 @@ impl From<&crate::WriteReport> for WrittenBody {
     fn from(report: &crate::WriteReport) -> Self {
         let body = Self::new(report.id.as_str(), &report.written, &report.balances);
         let body = if let Some(entry) = &report.entry { body.with_effects(entry) } else { body };
-        Self { dry_run: report.is_dry_run.then_some(true), ..body.with_warnings(report.warnings.clone()) }
+        let warnings = report.warnings.iter().map(ToString::to_string).collect();
+        Self { dry_run: report.is_dry_run.then_some(true), ..body.with_warnings(warnings) }
     }
 }
 
