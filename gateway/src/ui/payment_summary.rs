@@ -38,10 +38,12 @@ pub struct PaymentSummary {
 pub struct Progress {
     holds: BTreeMap<RequestId, Pending>,
     totals: BTreeMap<RequestId, Returned>,
+    /// The unredacted form of the requests that [`is_ambiguous`] holds for. Nothing of it is shown.
+    recorded: BTreeMap<RequestId, Original>,
 }
 
 impl Progress {
-    /// Takes two reads for every thousand ids, however many requests they belong to.
+    /// Takes two reads for every thousand ids, however many requests they belong to, and one for each ambiguous draw.
     ///
     /// # Errors
     /// No node responds.
@@ -60,6 +62,12 @@ impl Progress {
         }
         let totals = client.refund_totals(&payments).await?;
         progress.totals.extend(payments.into_iter().zip(totals).filter_map(|(id, total)| Some((id, total?))));
+        for (Entry { request, .. }, lines) in requests {
+            if progress.totals.get(&request.id).is_some_and(|total| is_ambiguous(total, lines)) {
+                let recorded = client.look_up(&request.id).await?.entry.request;
+                progress.recorded.insert(request.id.clone(), Original::of(&recorded));
+            }
+        }
         Ok(progress)
     }
 
@@ -74,13 +82,14 @@ impl Progress {
         if !ids.filter_map(|id| self.totals.get(id)).any(Returned::is_refunded) {
             return Vec::new();
         }
-        let original = Original::of(&entry.request);
+        let recorded = self.recorded.get(&entry.request.id);
+        let original = recorded.cloned().unwrap_or_else(|| Original::of(&entry.request));
         let parts = original.refundable(None);
         let of_line = |line: &EntryLine<'_>| {
             let total = self.totals.get(&entry.request.id).filter(|_| line.kind == LineKind::Draw);
             let sources = total.map(|total| sources(total, line, lines));
             let part = match line.hold.filter(|_| line.kind == LineKind::Hold) {
-                None if line.kind == LineKind::Draw => (
+                None if line.kind == LineKind::Draw && recorded.is_none() => (
                     u8::try_from(line.step).ok()?,
                     Refundable::Drawn { from: sources.as_ref()?, to: &line.to, memo: "" },
                 ),
@@ -108,6 +117,17 @@ fn sources(total: &Returned, line: &EntryLine<'_>, lines: &[EntryLine<'_>]) -> V
         }
     }
     sources
+}
+
+/// Whether [`sources`] could take a visible source for a hidden one that gave as much, and got another refund.
+fn is_ambiguous(total: &Returned, lines: &[EntryLine<'_>]) -> bool {
+    lines.iter().filter(|line| line.kind == LineKind::Draw).any(|line| {
+        let shares = || total.drawn.iter().filter(|drawn| usize::from(drawn.step) == line.step);
+        let whole = shares().map(|drawn| drawn.amount.amount.get()).sum();
+        let visible = lines.iter().filter(|other| other.step == line.step && other.amount == line.amount);
+        (1..whole).contains(&total.of(Some(line.step), whole))
+            && shares().filter(|drawn| drawn.amount == line.amount).count() > visible.count()
+    })
 }
 
 impl PaymentSummary {

@@ -14,7 +14,9 @@ async fn pages_explain_each_step_to_those_whom_it_concerns() {
     captures_in_parts(&market);
     rest_held_again(&market);
     captures_behind_many_adjustments(&market);
+    refund_of_a_hold_between_captures(&market);
     draws(&market);
+    draw_in_equal_shares(&market);
     forced_payment(&market);
 }
 
@@ -83,6 +85,20 @@ fn captures_behind_many_adjustments(market: &Market) {
     market.get("/refund?payment=meter").has(&["Refund of early"]);
 }
 
+fn refund_of_a_hold_between_captures(market: &Market) {
+    let part = |amount: &str| json!([{ "op": "post", "hold": "tour", "amount": amount, "final": false }]);
+    market.hold("tour", "100", false);
+    market.steps("day-1", part("30"));
+    market.steps("rain", json!([{ "op": "reverse", "request": "tour" }]));
+    market.steps("day-2", part("50"));
+    market.get("/request?id=day-1").has(&["30.00 EUR Refunded"]);
+    market.get("/request?id=day-2").has(&["50.00 EUR Captured"]).lacks(&["rain"]);
+    market.get("/refund?payment=day-2").has(&["Up to 50.00 EUR"]);
+    market.steps("goodwill", json!([{ "op": "reverse", "request": "tour", "amount": "8" }]));
+    market.get("/request?id=day-2").has(&["8.00 EUR of 50.00 EUR was refunded", "goodwill"]).lacks(&["rain"]);
+    market.get("/refund?payment=tour").has(&["30.00 EUR Refunded", "50.00 EUR 42.00 EUR left"]);
+}
+
 fn draws(market: &Market) {
     let open = |account: &str| json!({ "op": "open", "account": account, "asset": "EUR" });
     let bonus = json!({ "op": "transfer", "from": "fees", "to": "promo", "amount": "5" });
@@ -110,6 +126,19 @@ fn draws(market: &Market) {
     market.steps("sweep", json!([{ "op": "draw", "from": ["voucher"], "to": "fees" }]));
     market.get("/request?id=sweep").has(&["Sweep sweep", "Nothing was available"]);
     market.get("/account?name=voucher").has(&["Sweep, nothing moved"]);
+}
+
+fn draw_in_equal_shares(market: &Market) {
+    let gift = json!({ "op": "transfer", "from": "fees", "to": "voucher", "amount": "3" });
+    market.steps("gift", json!([gift]));
+    market.steps("halves", json!([{ "op": "draw", "from": ["voucher", "buyer"], "to": "seller", "amount": "6" }]));
+    market.steps("half-back", json!([{ "op": "reverse", "request": "halves", "amount": "3" }]));
+    for (account, other, state) in [("buyer", "voucher", "Refunded"), ("voucher", "buyer", "Completed")] {
+        let token = market.token(&format!("{account}-reader"), &format!("--role read --account {account}"));
+        for path in ["/request?id=halves", "/payments?type=draw", "/search?q=halves"] {
+            market.get_as(&token, path).has(&[&format!("3.00 EUR {state}")]).lacks(&[other]);
+        }
+    }
 }
 
 fn forced_payment(market: &Market) {
