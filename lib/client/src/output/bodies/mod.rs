@@ -22,21 +22,24 @@ mod chain;
 mod cluster;
 mod payments;
 mod proofs;
+mod request;
 mod storage;
 mod totals;
+mod written;
 
 pub use crate::input::json::{Amount, NewMetadata, null_as_default};
 pub use crate::input::steps::{NewStep, NewTransaction, Sources};
 pub use accounts::{AccountBody, AccountsBody, AssetBody, AssetsBody, BalanceBody, BalanceThenBody, PeriodBody};
 pub use chain::{
-    BlockBody, EffectBody, EntryBody, FailureBody, HeldBody, HoldChangeBody, LegBody, LimitBody, OperationBody,
-    OriginalBody, RefundableBody, RequestBody, ReversalBody, StepBody, WrittenBody,
+    BlockBody, EffectBody, EntryBody, FailureBody, LegBody, LimitBody, OperationBody, OriginalBody, StepBody,
 };
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
+pub use request::{HeldBody, HoldChangeBody, RefundableBody, RequestBody, ReversalBody};
 pub use storage::{BackupBody, ScrubBody, StorageBody};
 pub use totals::{TotalBody, TotalsBody};
+pub use written::WrittenBody;
 
 pub use crate::text::cell;
 

@@ -1,0 +1,194 @@
+//! A request with what has become of it: its refunds and its hold.
+
+use raftbank_ledger::{Balance, Leg, Operation, RequestId};
+
+use super::EntryBody;
+use crate::{Hold, HoldChange, RefundablePart, Returned, Shown};
+
+bodies! {
+    /// A request with its position in the chain, its refunds and its hold.
+    struct RequestBody {
+        /// The request.
+        #[serde(flatten)]
+        entry: EntryBody,
+        /// Height of the block.
+        height: u64,
+        /// Zero-based index of the request in its block.
+        index: u32,
+        /// Block time in Unix milliseconds.
+        time_ms: u64,
+        ;
+        /// Total refunded; `all` for a linked transfer that was refunded in full; `all` or `part` if the assets differ.
+        returned: String,
+        /// The refunded amount, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ
+        /// in asset.
+        returned_amount: String,
+        /// Id of the latest refund.
+        reversed_by: String,
+        /// All refunds of this request.
+        reversals: Vec<ReversalBody>,
+        /// The hold that this request created, posted or voided.
+        hold: HeldBody,
+        /// For a linked transfer or a transaction: each movement that can be refunded.
+        refundable: Vec<RefundableBody>,
+    }
+
+    /// One movement of a payment, and how much of it was refunded. A draw has one for each source that paid.
+    struct RefundableBody {
+        /// Its step or leg, from 0.
+        step: u8,
+        /// The debited account.
+        from: String,
+        /// The credited account.
+        to: String,
+        /// The amount moved.
+        amount: String,
+        /// The amount refunded.
+        refunded: String,
+        ;
+        /// Asset code; absent if the ledger has no assets.
+        asset: String,
+    }
+
+    /// A refund.
+    struct ReversalBody {
+        /// Request id.
+        id: String,
+        /// The refunded amount, or `all` for a linked transfer.
+        amount: String,
+        ;
+        /// The refunded amount, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ
+        /// in asset.
+        returned_amount: String,
+    }
+
+    /// A hold (pending transfer) and how it ended.
+    struct HeldBody {
+        /// Id of the request that created the hold.
+        id: String,
+        /// The debited account.
+        from: String,
+        /// The credited account.
+        to: String,
+        /// The reserved amount: what is still held, or was when the hold ended.
+        amount: String,
+        /// What is held now: 0 once the hold has ended.
+        held: String,
+        /// Memo.
+        memo: String,
+        /// `pending`, `posted`, `voided` or `expired`.
+        status: String,
+        /// Expiry in Unix milliseconds.
+        expires_ms: u64,
+        /// The sum of all its captures.
+        posted: String,
+        /// Id of the request that posted or voided the hold.
+        ended_by: Option<String>,
+        /// Height of that request's block.
+        ended_height: Option<u64>,
+        /// Time of that block in Unix milliseconds.
+        ended_ms: Option<u64>,
+        ;
+        /// Its latest 200 captures and adjustments, oldest first; absent if there are none.
+        changes: Vec<HoldChangeBody>,
+        /// True if older ones were omitted; absent otherwise.
+        more_changes: bool,
+    }
+
+    /// A capture or an adjustment of a hold.
+    struct HoldChangeBody {
+        /// Request id.
+        id: String,
+        /// `post` or `adjust`.
+        op: String,
+        /// The amount that was captured, or that was held after the adjustment.
+        amount: String,
+        /// Height of the block.
+        height: u64,
+        /// Block time in Unix milliseconds.
+        time_ms: u64,
+        ;
+        /// The expiry that an adjustment set, in Unix milliseconds.
+        expires_ms: u64,
+    }
+}
+
+impl From<&Shown> for RequestBody {
+    fn from(Shown { found, hold, returned, refundable }: &Shown) -> Self {
+        let header = &found.block.header;
+        let mut entry = EntryBody::from(&found.entry);
+        entry.operation.date = Some(found.date().to_string());
+        let number = |amount: &String| match &found.entry.request.operation {
+            Operation::Linked { legs } if amount == "all" => total(legs),
+            _ => Some(amount.clone()).filter(|amount| amount != "all" && amount != "part"),
+        };
+        let has_parts = hold.is_none() && found.entry.request.operation.has_steps();
+        let part = |(id, amount): &(String, String)| ReversalBody {
+            id: id.clone(),
+            amount: amount.clone(),
+            returned_amount: number(amount),
+        };
+        let returned = returned.as_ref();
+        Self {
+            entry,
+            height: header.height,
+            index: found.index,
+            time_ms: header.time_ms,
+            returned: returned.map(|returned| returned.amount.clone()),
+            returned_amount: returned.and_then(|returned| number(&returned.amount)),
+            reversed_by: returned.map(|returned| returned.by.clone()),
+            reversals: returned.map(|Returned { parts, .. }| parts.iter().map(part).collect()),
+            hold: hold.as_ref().map(HeldBody::from),
+            refundable: has_parts.then(|| refundable.iter().map(RefundableBody::from).collect()),
+        }
+    }
+}
+
+impl From<&RefundablePart> for RefundableBody {
+    fn from(RefundablePart { step, from, to, amount, refunded, .. }: &RefundablePart) -> Self {
+        let (from, to, refunded) = (from.to_string(), to.to_string(), amount.asset.show((*refunded).into()));
+        Self { step: *step, from, to, amount: amount.number(), refunded, asset: super::code(amount.asset) }
+    }
+}
+
+/// The sum of legs that share one asset.
+fn total(legs: &[Leg]) -> Option<String> {
+    let asset = legs.first()?.amount.asset;
+    let units = legs.iter().map(|leg| (leg.amount.asset == asset).then(|| Balance::from(leg.amount)));
+    Some(asset.show(units.sum::<Option<Balance>>()?))
+}
+
+impl From<&Hold> for HeldBody {
+    fn from(Hold { id, pending, memo, ended, changes, has_more_changes }: &Hold) -> Self {
+        let (ended_height, ended_ms) = ended.unzip();
+        Self {
+            id: id.to_string(),
+            from: pending.from.to_string(),
+            to: pending.to.to_string(),
+            amount: pending.amount.number(),
+            held: super::still_held(pending),
+            memo: memo.clone(),
+            status: pending.status.code().to_owned(),
+            expires_ms: pending.expires_ms,
+            posted: pending.amount.asset.show(pending.posted.into()),
+            ended_by: pending.ended_by.as_ref().map(RequestId::to_string),
+            ended_height,
+            ended_ms,
+            changes: (!changes.is_empty()).then(|| changes.iter().map(HoldChangeBody::from).collect()),
+            more_changes: has_more_changes.then_some(true),
+        }
+    }
+}
+
+impl From<&HoldChange> for HoldChangeBody {
+    fn from(HoldChange { id, kind, amount, expires_ms, height, time_ms }: &HoldChange) -> Self {
+        Self {
+            id: id.to_string(),
+            op: if kind.captures() { "post" } else { "adjust" }.to_owned(),
+            amount: amount.number(),
+            height: *height,
+            time_ms: *time_ms,
+            expires_ms: *expires_ms,
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! The response to a write.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::Written;
+use raftbank_ledger::{Entry, Step};
+
+use super::{EffectBody, EntryBody, OperationBody, TotalBody};
+use crate::{AccountAfter, DryRun};
+
+bodies! {
+    /// A committed write.
+    struct WrittenBody {
+        /// Request id.
+        id: String,
+        /// Always `committed`.
+        outcome: String,
+        /// Height of the block.
+        height: u64,
+        /// Zero-based index of the request in its block.
+        index: u32,
+        /// True if this is a retry of a request that had already committed.
+        duplicate: bool,
+        ;
+        /// Current balances of the accounts involved.
+        balances: BTreeMap<String, String>,
+        /// True if nothing was recorded: this is what the write would do. The position is then that of the next block.
+        dry_run: bool,
+        /// What the draws, posts, adjustments, voids and refunds of a transaction did. Empty for a sweep of nothing.
+        effects: Vec<EffectBody>,
+        /// Things that are allowed, but are probably mistakes.
+        warnings: Vec<String>,
+        /// For an attestation: the start of the names of the accounts that were summed.
+        prefix: String,
+        /// For an attestation: the height whose state was summed.
+        as_of: u64,
+        /// For an attestation: the recorded sums.
+        totals: Vec<TotalBody>,
+    }
+}
+
+impl WrittenBody {
+    /// Builds the body of a committed write.
+    pub fn new(id: &str, written: &Written, balances: &[AccountAfter]) -> Self {
+        let balance = |after: &AccountAfter| (after.name.to_string(), after.state.asset.show(after.state.balance));
+        let Written { height, index, duplicate, .. } = *written;
+        let balances = (!balances.is_empty()).then(|| balances.iter().map(balance).collect());
+        Self {
+            id: id.to_owned(),
+            outcome: "committed".to_owned(),
+            height,
+            index,
+            duplicate,
+            balances,
+            dry_run: None,
+            effects: None,
+            warnings: None,
+            prefix: None,
+            as_of: None,
+            totals: None,
+        }
+    }
+
+    /// Adds what the steps of a transaction did, or the totals of an attestation, from its entry.
+    #[must_use]
+    pub fn with_effects(self, entry: &Entry) -> Self {
+        let OperationBody { mut effects, prefix, as_of, totals, .. } = EntryBody::from(entry).operation;
+        let steps = entry.request.transaction().map_or(&[][..], |transaction| &transaction.steps);
+        for effect in effects.iter_mut().flatten() {
+            effect.forced = steps.get(usize::from(effect.step)).is_some_and(Step::is_forced).then_some(true);
+        }
+        // A sweep of nothing must not look like a write whose effects could not be read back.
+        if steps.iter().any(|step| matches!(step, Step::Draw { .. })) {
+            effects.get_or_insert_default();
+        }
+        Self { effects, prefix, as_of, totals, ..self }
+    }
+
+    /// Adds warnings, if there are any.
+    #[must_use]
+    pub fn with_warnings(self, warnings: Vec<String>) -> Self {
+        Self { warnings: (!warnings.is_empty()).then_some(warnings), ..self }
+    }
+
+    /// Builds the body of a dry run that would commit.
+    pub fn of_dry_run(run: &DryRun) -> Self {
+        let body = Self::new(run.entry.request.id.as_str(), &run.written, &run.balances).with_effects(&run.entry);
+        Self { dry_run: Some(true), ..body }
+    }
+}
+
+impl From<&crate::WriteReport> for WrittenBody {
+    /// For a write that commits.
+    fn from(report: &crate::WriteReport) -> Self {
+        let body = Self::new(report.id.as_str(), &report.written, &report.balances);
+        let body = if let Some(entry) = &report.entry { body.with_effects(entry) } else { body };
+        let warnings = report.warnings.iter().map(ToString::to_string).collect();
+        Self { dry_run: report.is_dry_run.then_some(true), ..body.with_warnings(warnings) }
+    }
+}
