@@ -31,6 +31,30 @@ struct TestServer {
     path: PathBuf,
     server: Server,
     task: JoinHandle<usize>,
+    /// The number of requests that the handler has left without a response.
+    unanswered: watch::Receiver<usize>,
+}
+
+impl TestServer {
+    /// Makes `count` calls that get no response, and returns once the handler has them all.
+    async fn leave_waiting(&mut self, client: &NodeConnection, count: usize) -> JoinSet<ClientError> {
+        let mut calls = JoinSet::new();
+        for client in vec![client.clone(); count] {
+            calls.spawn(async move { client.call(&unanswered_request(), LIMIT).await.unwrap_err() });
+        }
+        timeout(LIMIT, self.unanswered.wait_for(|now| *now == count)).await.unwrap().unwrap();
+        calls
+    }
+}
+
+/// Moves the clock past the calls' deadlines. A short deadline instead could pass before its request is written.
+async fn assert_time_out(calls: JoinSet<ClientError>) {
+    tokio::time::pause();
+    tokio::time::advance(LIMIT).await;
+    tokio::time::resume();
+    for error in calls.join_all().await {
+        assert!(matches!(&error, ClientError::Lost(why) if why.contains("timed out")) && !error.not_sent(), "{error}");
+    }
 }
 
 async fn fixture(adjust: impl FnOnce(&mut ServerConfig)) -> TestServer {
@@ -40,10 +64,11 @@ async fn fixture(adjust: impl FnOnce(&mut ServerConfig)) -> TestServer {
     adjust(&mut config);
     let (sender, requests) = mpsc::channel(64);
     let server = spawn(bind(&path).await.unwrap(), config, sender);
-    TestServer { _dir: dir, path, server, task: tokio::spawn(work(requests)) }
+    let (count, unanswered) = watch::channel(0);
+    TestServer { _dir: dir, path, server, task: tokio::spawn(work(requests, count)), unanswered }
 }
 
-async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>) -> usize {
+async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>, unanswered: watch::Sender<usize>) -> usize {
     let mut kept = Vec::new();
     let mut streams = JoinSet::new();
     while let Some(Incoming { request, responder, .. }) = requests.recv().await {
@@ -51,7 +76,10 @@ async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>) -> usize {
             NodeRequest::Balance { account, local, .. } => {
                 responder.finish(&balance(account, local));
             }
-            NodeRequest::Get { .. } | NodeRequest::Write { .. } | NodeRequest::WriteMany { .. } => kept.push(responder),
+            NodeRequest::Get { .. } | NodeRequest::Write { .. } | NodeRequest::WriteMany { .. } => {
+                kept.push(responder);
+                unanswered.send_replace(kept.len());
+            }
             NodeRequest::Status => drop(responder),
             NodeRequest::Blocks { to: Some(When::Height(to)), .. } => {
                 streams.spawn(async move {
@@ -184,15 +212,11 @@ async fn many_calls_share_a_connection() {
 
 #[tokio::test]
 async fn responses_may_be_reordered_and_calls_time_out() {
-    let fixture = fixture(|_| {}).await;
+    let mut fixture = fixture(|_| {}).await;
     let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
-    let slow = {
-        let client = client.clone();
-        tokio::spawn(async move { client.call(&unanswered_request(), Duration::from_millis(50)).await })
-    };
+    let slow = fixture.leave_waiting(&client, 1).await;
     assert_serves(&client).await;
-    let error = slow.await.unwrap().unwrap_err();
-    assert!(matches!(&error, ClientError::Lost(_)) && !error.not_sent(), "{error:?}");
+    assert_time_out(slow).await;
     assert_serves(&client).await;
     // A dropped responder sends an error.
     let reply = client.call(&NodeRequest::Status, LIMIT).await.unwrap();
@@ -201,20 +225,15 @@ async fn responses_may_be_reordered_and_calls_time_out() {
 
 #[tokio::test]
 async fn requests_in_flight_are_bounded_and_unsent_ones_are_reported() {
-    let fixture = fixture(|config| config.in_flight_max = 4).await;
+    let mut fixture = fixture(|config| config.in_flight_max = 4).await;
     let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
-    let mut calls = JoinSet::new();
-    for _ in 0..6 {
-        let client = client.clone();
-        calls.spawn(async move {
-            client.call(&unanswered_request(), Duration::from_millis(50)).await.unwrap_err().not_sent()
-        });
+    let calls = fixture.leave_waiting(&client, 4).await;
+    for _ in 0..2 {
+        let error = client.call(&unanswered_request(), Duration::from_millis(10)).await.unwrap_err();
+        assert!(error.not_sent() && error.to_string().contains("too many requests"), "{error}");
     }
-    let mut not_sent = 0;
-    while let Some(call) = calls.join_next().await {
-        not_sent += usize::from(call.unwrap());
-    }
-    assert_eq!(not_sent, 2);
+    assert_time_out(calls).await;
+    assert_eq!(*fixture.unanswered.borrow(), 4);
     let large = NodeRequest::Write { request: vec![0; 2 << 20], by: String::new(), timeout_ms: 1 };
     assert!(client.call(&large, LIMIT).await.unwrap_err().not_sent());
 }
@@ -254,6 +273,7 @@ async fn shutdown_responds_to_requests_in_flight() {
         let client = client.clone();
         (kind, tokio::spawn(async move { client.call(&request, LIMIT).await }))
     });
+    timeout(LIMIT, fixture.unanswered.clone().wait_for(|now| *now == waiting.len())).await.unwrap().unwrap();
     assert_serves(&client).await;
     // The handler drops its responders when the requests end, and each sends an error.
     fixture.server.shutdown(LIMIT).await;
@@ -271,17 +291,14 @@ async fn shutdown_responds_to_requests_in_flight() {
 
 #[tokio::test]
 async fn broken_connection_fails_calls_and_streams() {
-    let fixture = fixture(|_| {}).await;
+    let mut fixture = fixture(|_| {}).await;
     let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
-    let waiting = {
-        let client = client.clone();
-        tokio::spawn(async move { client.call(&unanswered_request(), LIMIT).await })
-    };
+    let mut waiting = fixture.leave_waiting(&client, 1).await;
     let mut watch = client.stream(&NodeRequest::Watch(Interest::Node)).await;
     watch.recv().await.unwrap();
     assert_serves(&client).await;
     drop(fixture.server);
-    let error = waiting.await.unwrap().unwrap_err();
+    let error = waiting.join_next().await.unwrap().unwrap();
     assert!(matches!(error, ClientError::Lost(_)), "{error:?}");
     let mut last = None;
     while let Some(item) = timeout(LIMIT, watch.recv()).await.unwrap() {
