@@ -1,4 +1,8 @@
-"""Response types. Amounts are decimals; fields that do not apply are None or empty."""
+"""Response types. Amounts are decimals; fields that do not apply are None or empty.
+
+A subclass's fields follow those of its base, so a field that is added to a base would shift the subclass's positional
+arguments. Where a base has grown, the private `_…Fields` classes keep the fields of release 0.3.0 in front.
+"""
 import dataclasses
 import functools
 import typing
@@ -50,24 +54,32 @@ class Committed:
 
 
 @dataclass(frozen=True)
-class Account:
-    """An account."""
-
+class _AccountFields:
     account: str  # its name
     balance: Decimal
     asset: Optional[str] = None
     overdraft: Optional[str] = None  # an amount, or "unlimited"
     closed: bool = False
+
+
+@dataclass(frozen=True)
+class Account(_AccountFields):
+    """An account."""
+
     frozen: bool = False  # not reported for the past
 
 
 @dataclass(frozen=True)
-class Balance(Account):
-    """An account's current balance."""
-
+class _BalanceFields(_AccountFields):
     held: Decimal = Decimal(0)  # reserved by open holds
     available: Decimal = Decimal(0)  # the amount that can be spent
+    frozen: bool = False
     metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
+
+
+@dataclass(frozen=True)
+class Balance(Account, _BalanceFields):
+    """An account's current balance."""
 
 
 @dataclass(frozen=True)
@@ -80,14 +92,18 @@ class TrialBalance:
 
 
 @dataclass(frozen=True)
-class Movement:
-    """A movement of money between two accounts."""
-
+class _MovementFields:
     from_: str
     to: str
     amount: Decimal
     memo: str = ""
     asset: Optional[str] = None
+
+
+@dataclass(frozen=True)
+class Movement(_MovementFields):
+    """A movement of money between two accounts."""
+
     forced: bool = False
 
 
@@ -104,14 +120,18 @@ class HoldChange:
 
 
 @dataclass(frozen=True)
-class Hold(Movement):
-    """A hold (pending transfer), open or resolved."""
-
+class _HoldFields(_MovementFields):
     id: str = ""
     status: str = ""  # "pending", "posted", "voided" or "expired"
     expires_ms: int = 0
     posted: Optional[Decimal] = None  # the sum of its captures; set by `Bank.request` and `Bank.holds`
     not_by: Optional[str] = None  # of a four-eyes hold: its author, who may not post it
+
+
+@dataclass(frozen=True)
+class Hold(Movement, _HoldFields):
+    """A hold (pending transfer), open or resolved."""
+
     held: Optional[Decimal] = None  # what it reserves now; once it has ended, `amount` is what it reserved last
     changes: list[HoldChange] = field(default_factory=list, hash=False)  # the latest 200; set by `Bank.request`
     more_changes: bool = False  # older ones were omitted
@@ -153,9 +173,7 @@ class Refundable:
 
 
 @dataclass(frozen=True)
-class Request:
-    """A request with its outcome. Its verb determines which optional fields are set."""
-
+class _RequestFields:
     id: str
     verb: str  # "transfer", "credit", "pending", "post", "reverse", …
     outcome: str  # "committed", or the refusal code
@@ -178,6 +196,12 @@ class Request:
     steps: list[RecordedStep] = field(default_factory=list)  # of a transaction
     effects: list[Effect] = field(default_factory=list)  # of its draws, adjustments, posts, voids and refunds
     refundable: list[Refundable] = field(default_factory=list)  # set by `Bank.request`
+
+
+@dataclass(frozen=True)
+class Request(_RequestFields):
+    """A request with its outcome. Its verb determines which optional fields are set."""
+
     prefix: Optional[str] = None  # of an attestation: the start of the names of the accounts that it sums
     as_of: Optional[int] = None  # the height whose state it describes
     totals: list[Total] = field(default_factory=list)  # its sums
@@ -194,13 +218,17 @@ class Request:
 
 
 @dataclass(frozen=True)
-class Event(Request):
-    """A ledger event: a request, a step of a transaction, or the expiry of a hold (`verb` is "expire")."""
-
+class _EventFields(_RequestFields):
     cursor: str = ""  # opaque: `events(after=…)` resumes after it
     movements: list[Movement] = field(default_factory=list)  # all money that it moved
     transaction: Optional[str] = None  # the id of the transaction that it is a step of
     step: Optional[int] = None
+
+
+@dataclass(frozen=True)
+class Event(Request, _EventFields):
+    """A ledger event: a request, a step of a transaction, or the expiry of a hold (`verb` is "expire")."""
+
     step_count: Optional[int] = None  # of its transaction or linked transfers; not sent to `spend` tokens
     last: Optional[bool] = None  # of a step: whether this stream has no further step of its transaction
     pending: Optional[str] = None  # the hold that it adjusts, posts or voids
@@ -208,10 +236,13 @@ class Event(Request):
 
 
 @dataclass(frozen=True)
-class Match(Request):
-    """A request that a search has found."""
-
+class _MatchFields(_RequestFields):
     movements: list[Movement] = field(default_factory=list)  # all money that it moved
+
+
+@dataclass(frozen=True)
+class Match(Request, _MatchFields):
+    """A request that a search has found."""
 
 
 @dataclass(frozen=True)
