@@ -46,7 +46,7 @@ struct Relay {
 }
 
 impl Cluster {
-    /// Starts all relays and nodes. Does not wait for a leader.
+    /// Starts all relays and nodes, and waits until their sockets are open. Does not wait for a leader.
     pub async fn start(plan: Plan) -> Result<Self> {
         let mut cluster = Self::create(plan)?;
         for relay in 0..cluster.relays.len() {
@@ -54,6 +54,9 @@ impl Cluster {
         }
         for node in 0..cluster.plan.nodes {
             cluster.start_node(node)?;
+        }
+        for node in 0..cluster.plan.nodes {
+            cluster.responding(node).await?;
         }
         Ok(cluster)
     }
@@ -91,7 +94,7 @@ impl Cluster {
 
     /// A raw connection to a node, which neither retries nor reconnects.
     pub async fn client(&self, node: usize) -> Result<NodeConnection> {
-        Ok(NodeConnection::connect(self.socket(node), Duration::from_secs(5)).await?)
+        Ok(NodeConnection::connect(self.socket(node), TIMEOUT).await?)
     }
 
     /// A client of a node.

@@ -1,7 +1,5 @@
 //! The outcome that `bankctl` and nodes report for an undecided or repeated payment on faulty links.
 
-use std::time::Duration;
-
 use raftbank_api::LinkCommand;
 use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::cluster::network::{clear, heal, partition};
@@ -79,7 +77,7 @@ async fn retry_through_any_node_is_reported_as_duplicate() {
         let repeat = Fate::Acknowledged { height, index, outcome, duplicate: true };
         for other in 0..3 {
             // Immediately, whether or not that node has applied the first request.
-            let again = write(&cluster.client(other).await.unwrap(), &request, Duration::from_secs(5)).await;
+            let again = write(&cluster.client(other).await.unwrap(), &request, TIMEOUT).await;
             assert_eq!(again, repeat, "first at {}, then at {}", name(node), name(other));
         }
     }

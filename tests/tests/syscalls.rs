@@ -38,16 +38,13 @@ async fn votes_and_acknowledgements_leave_after_the_sync() {
         .map(str::to_owned)
         .to_vec();
     plan.environment = vec![("RAFTBANKD_LOG__LEVEL".to_owned(), "trace".to_owned())];
-    let mut cluster = Cluster::start(plan).await.unwrap();
-    let traced = tokio::time::timeout(TIMEOUT, async {
-        while cluster.sockets().iter().any(|socket| !socket.exists()) {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    let mut cluster = match Cluster::start(plan).await {
+        // The error quotes the nodes' logs.
+        Err(error) if format!("{error:#}").contains("ptrace") => {
+            return raftbank_codec::skipped("strace may not trace here");
         }
-    });
-    if traced.await.is_err() && cluster.logs().contains("ptrace") {
-        raftbank_codec::skipped("strace may not trace here");
-        return;
-    }
+        started => started.unwrap(),
+    };
     for round in 0..2 {
         cluster.converged().await.unwrap();
         let leader = cluster.leader().await.unwrap();

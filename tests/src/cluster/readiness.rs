@@ -1,4 +1,4 @@
-//! Waiting for a leader and for convergence. Both fail early if a process exits.
+//! Waiting for a node, for a leader and for convergence. All fail early if a process exits.
 
 use std::time::{Duration, Instant};
 
@@ -9,6 +9,16 @@ use super::{Cluster, name};
 use crate::wait::{PATIENCE, POLL_INTERVAL};
 
 impl Cluster {
+    /// Waits until a node that has been started responds on its socket.
+    pub async fn responding(&mut self, node: usize) -> Result<()> {
+        let deadline = Instant::now() + PATIENCE;
+        while self.status(node).await.is_none() {
+            self.keep_waiting(deadline, &format!("{} does not respond", name(node)), &[])?;
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
     /// Waits for a leader and returns its index.
     pub async fn leader(&mut self) -> Result<usize> {
         self.leader_among(&self.members()).await
