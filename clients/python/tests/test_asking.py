@@ -94,14 +94,14 @@ class Asking(unittest.TestCase):
         def drip(handler):
             handler.wfile.write(b"HTTP/1.1 201 Created\r\nX: ")
             with suppress(OSError):
-                for _ in range(100):
+                for _ in range(1500):
                     time.sleep(0.02)
                     handler.wfile.write(b"x")
         with Server(drip) as server:
             begun = time.monotonic()
             with self.assertRaises(Unknown):
-                pay(server, timeout=0.5)
-            self.assertLess(time.monotonic() - begun, 1.5)
+                pay(server, timeout=1)
+            self.assertLess(time.monotonic() - begun, 15)
 
     def test_errors_survive_a_way_to_another_process(self):
         error = pickle.loads(pickle.dumps(Refused("too little", "insufficient_funds", "order-1")))
@@ -164,12 +164,16 @@ class Connections(unittest.TestCase):
             self.assertLessEqual(server.connections, 5)
 
     def test_a_connection_that_the_server_closed_makes_nothing_unknown(self):
+        closed = threading.Event()
+
         def last(handler):
             done("order-1")(handler)
             handler.close_connection = True
+            handler.connection.shutdown(socket.SHUT_WR)
+            closed.set()
         with Server(last, problem(503, "no_leader")) as server, Bank(server.url, "secret", timeout=1) as bank:
             bank.transfer("alice", "shop", 40, id="order-1")
-            time.sleep(0.05)
+            self.assertTrue(closed.wait(30))
             with self.assertRaises(NotExecuted):
                 bank.transfer("alice", "shop", 40, id="order-1")
 

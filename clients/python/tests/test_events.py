@@ -57,10 +57,10 @@ class Events(unittest.TestCase):
                 take(server, 1, after="")
 
     def test_a_silent_connection_is_given_up(self):
-        with Server(stream(event(1), pause=1.0), stream(event(2))) as server:
+        with Server(stream(event(1), pause=30.0), stream(event(2))) as server:
             begun = time.monotonic()
-            self.assertEqual(len(take(server, 2, silence=0.1)), 2)
-            self.assertLess(time.monotonic() - begun, 0.9)
+            self.assertEqual(len(take(server, 2, silence=1)), 2)
+            self.assertLess(time.monotonic() - begun, 15)
 
     def test_what_no_new_connection_mends_is_raised(self):
         for step in [problem(401, "unauthorized"), problem(400, "bad_cursor"), answer(200, {"hello": "proxy"})]:

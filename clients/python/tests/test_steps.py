@@ -153,11 +153,11 @@ class RealBank(unittest.TestCase):
 
         self.assertRaises(Refused, bank.transfer, "debtor", "shop", 15)
         self.assertRaises(WrongUsage, self.unprivileged.transfer, "debtor", "shop", 15, force=True)
-        self.assertEqual(bank.transfer("debtor", "shop", 15, force=True, id="fee").balances["debtor"], -10)
+        self.assertEqual(bank.transfer("debtor", "shop", 15, force=True, id="penalty").balances["debtor"], -10)
         self.assertEqual([effect.forced for effect in bank.refund("top-up", force=True).effects], [True])
-        self.assertTrue(bank.request("fee").steps[0].force)
+        self.assertTrue(bank.request("penalty").steps[0].force)
         self.assertEqual([each.forced for each in bank.history_page("debtor", limit=3, newest_first=True).items],
                          [True, True, False])
         self.assertEqual([each.forced for each in bank.events(from_=frozen.height, follow=False)],
                          [False, False, True, True])
-        self.assertEqual([[moved.forced for moved in found.movements] for found in bank.search("fee")], [[True]])
+        self.assertEqual([[moved.forced for moved in found.movements] for found in bank.search("penalty")], [[True]])

@@ -63,8 +63,8 @@ async fn daemon_gets_a_slightly_shorter_timeout_and_its_error_is_returned() {
         ApiError::new(FailKind::NotExecuted, "timeout", timeout_ms.to_string()).into()
     })
     .await;
-    let error = node.within(Duration::from_secs(4)).get("k", false).await.unwrap_err();
-    assert!((3_000..=3_800).contains(&error.message.parse::<u32>().unwrap()), "{error}");
+    let error = node.within(Duration::from_secs(40)).get("k", false).await.unwrap_err();
+    assert!((30_000..=38_000).contains(&error.message.parse::<u32>().unwrap()), "{error}");
 }
 
 #[tokio::test]
@@ -137,9 +137,9 @@ async fn paced_client_uses_the_daemons_suggested_timeout() {
     .await;
     let timeout_ms =
         async |node: NodeClient| -> u32 { node.get("k", false).await.unwrap_err().message.parse().unwrap() };
-    let second = node.within(Duration::from_secs(1));
-    assert!(timeout_ms(second.clone()).await <= 950);
-    let paced = second.paced();
+    let own = node.within(Duration::from_secs(20));
+    assert!(timeout_ms(own.clone()).await <= 19_000);
+    let paced = own.paced();
     assert!((60_000..=85_500).contains(&timeout_ms(paced.clone()).await), "a little less than 90 s");
     assert_eq!(paced.timeout(), Duration::from_secs(90));
     assert_eq!(paced.within(Duration::from_secs(1)).timeout(), Duration::from_secs(1));
