@@ -64,7 +64,7 @@ median() { sort -n | awk '{ n[NR] = $1 } END { if (NR == 0) exit 1; m = int((NR 
 # balance AT ACCOUNT: linearizable, so it also shows that a majority is there.
 balance() { ctl "$1" balance "$2" | sed -n 's/.*"balance": *"\{0,1\}\(-\{0,1\}[0-9]*\).*/\1/p' | head -n 1; }
 local_balance() { ctl "$1" balance "$2" --local | sed -n 's/.*"balance": *"\{0,1\}\(-\{0,1\}[0-9]*\).*/\1/p' | head -n 1; }
-serves() { [ -n "$(balance "$1" world)" ]; }
+serves() { ctl "$1" accounts >/dev/null; }
 all_serve() { local name; for name in $NODES; do serves "$name" || { echo "$name"; return 1; }; done; }
 leader() {
   local name said

@@ -23,7 +23,7 @@ install_despite_kills() {
   # shellcheck disable=SC2016 # expanded on the host
   as_root "$1" 'for ms in $(seq 20 20 30000); do
       status=0
-      timeout --foreground -s KILL "${ms}e-3" bankctl cluster install *.bundle >output 2>&1 || status=$?
+      timeout --foreground -s KILL "$ms"e-3 bankctl cluster install *.bundle >output 2>&1 || status=$?
       [ $status = 137 ] && ! grep -qx installed /etc/raftbank/used-bundles/* 2>/dev/null || break
     done
     [ $status = 0 ] || [ $status = 137 ] || { cat output; exit 1; }
