@@ -12,7 +12,7 @@ from typing import Any
 from cluster import Cluster
 
 # `~` marks an answer that holds prose or varies between runs (the leader, which quorum signed). Only its field names
-# and types are compared. HTTP requests are `METHOD PATH TOKEN [ID BODY]`.
+# and types are compared. HTTP requests are `METHOD PATH TOKEN [ID BODY]`. `NEXT` is the last cursor received.
 EVERY_BANK = """
 accounts
 balance alice
@@ -77,7 +77,28 @@ find --meta order=17
 balance seller
 period
 backup verify backup --keys keys.txt
+backup verify backups --keys keys.txt
+restore backups --dry-run --keys keys.txt
+restore backup --dry-run --to 45
 transfer buyer shop 1 --dry-run --id dry-1
+show draw-1
+show stay
+show chargeback
+show owed-1
+balance cash:ada
+history cash:ada --from 0 --to 999
+statement cash:ada --from 0 --to 999 --limit 2
+statement cash:ada --from 0 --to 999 --limit 2 --after NEXT
+statement cash:bo --from 0 --to 999 --limit 9 -o csv
+find --meta order=20
+totals cash:
+totals s --at 10
+verify-receipt receipt-owed-1.txt --keys keys.txt
+verify-receipt balance-attested.txt --keys keys.txt
+verify-receipt receipt-cosigned.txt --keys keys-one-of-two.txt
+verify-receipt receipt-order-1.txt --keys keys-one-of-two.txt
+receipt draw-1 --checkpoint checkpoint.txt
+balance alice --proof --at 5 --checkpoint checkpoint.txt
 ~upgrade
 ~checkpoint
 ~status
@@ -109,6 +130,20 @@ GET /v1/search?meta=order:17 admin
 GET /v1/search?q=CAF admin
 GET /v1/period admin
 GET /v1/export?format=hledger&from=2020-02-01&to=2020-02-29 admin
+GET /v1/export?format=hledger&from=2100-01-01&to=2100-01-01 admin
+GET /v1/totals?prefix=cash: admin
+GET /v1/totals?prefix=cash: customer
+GET /v1/accounts/cash:ada customer
+GET /v1/accounts/cash:bo customer
+GET /v1/requests/onboard customer
+GET /v1/requests/stay admin
+GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2 admin
+GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2&after=NEXT admin
+GET /v1/search?q=order:20+15.00 admin
+GET /v1/checkpoint?witnessed=true admin
+~GET /v1/events?from=60&follow=false customer
+~GET /v1/consistency?old=5 admin
+~GET /v1/accounts/alice/proof?at=5 admin
 ~GET /v1/accounts/alice/proof admin
 ~GET /v1/requests/order-1/receipt admin
 ~GET /v1/checkpoint admin
@@ -162,17 +197,49 @@ POST /v1/accounts/carol/overdraft admin new-33 {"overdraft":"5"}
 POST /v1/accounts/carol/close admin new-34 {}
 POST /v1/period/close admin new-35 {"day":"2020-02-29"}
 POST /v1/period/reopen admin new-36 {"day":"2020-02-01"}
+sweep promo:ada,cash:bo fees --id sweep-1
+attest cash: --meta audit=2100 --id owed-1
+draw promo:ada,cash:ada shop 2 --id new-37
+reverse draw-1 --id new-38
+sweep promo:ada fees --id new-39
+adjust stay 30 --id new-40
+post stay --amount 5 --partial --id new-41
+reverse minibar --id new-42
+transfer cash:bo fees 1 --force --id new-43
+annotate cash:ada --meta kyc= --meta tier=gold --id new-44
+attest cash: --id new-45
+transfer --batch payouts.csv --from alice
+POST /v1/holds/stay/adjust admin new-46 {"amount":"20","expires_in_s":86400}
+POST /v1/holds/stay/post admin new-47 {"amount":"5","final":false}
+POST /v1/transfers admin new-48 {"from":"cash:bo","to":"fees","amount":"1","force":true}
+POST /v1/transfers till till:4 {"from":"alice","to":"fees","amount":"1","force":true}
+POST /v1/requests/spent/reverse admin new-49 {"force":true}
+POST /v1/accounts/cash:bo/metadata admin new-50 {"metadata":{"kyc":"failed"}}
+POST /v1/attestations admin new-51 {"prefix":"cash:"}
+POST /v1/transactions admin new-52 {"steps":[{"op":"open","account":"cash:cy","asset":"EUR"},\
+{"op":"draw","from":["promo:ada","cash:ada"],"to":"cash:cy","amount":"1"},{"op":"draw","from":["cash:cy"],"to":"fees"}]}
+POST /v1/transfers customer new-53 {"from":"cash:ada","to":"shop","amount":"20"}
+POST /v1/transfers customer new-54 {"from":"cash:ada","to":"shop","amount":"20.01"}
+POST /v1/holds/stay/void customer new-55 {}
+~backup backups --rotate never --keep 1 --state backups.state
+~cluster new bank n1=127.0.0.1 n2=localhost n3=[::1]:7500 --asset EUR --expires-in 1s
+~cluster add n5=127.0.0.5 --expires-in 1s
 ~lead n2
 """
+# What `cluster new` and `cluster add` have written. They expire at once, so no test can install them.
+BUNDLES = ["bank/n1.bundle", "n5.bundle"]
 
 
 def record(cluster: Cluster, *, everything: bool) -> Iterator[dict[str, Any]]:
     """Asks each question and yields it with its answer."""
     secrets = json.loads((cluster.dir / "secrets.json").read_text())
+    cursor = ""
     for line in filter(None, (READS + EVERY_BANK + WRITES if everything else EVERY_BANK).splitlines()):
-        question = line.removeprefix("~")
+        question = line.removeprefix("~").replace("NEXT", cursor)
         is_http = question.startswith(("GET ", "POST "))
         answer = ask_gateway(cluster, secrets, question) if is_http else ask_bankctl(cluster, question)
+        if found := re.search(r'"next": "([^"]+)"', json.dumps(answer["answer"])):
+            cursor = found[1]
         yield {"exact": not line.startswith("~"), **answer}
 
 

@@ -56,9 +56,19 @@ fn control_frames() {
     fn any<T: DeserializeOwned>() -> T {
         T::deserialize(&mut Generator::new(0)).expect("plain data")
     }
-    let with_data = [Control::Members(any()), Control::Faults(any()), Control::Elsewhere(any())];
-    for control in [Control::Ping, Control::Pong, Control::LinkUp(258), Control::LinkDown(259)].iter().chain(&with_data)
-    {
+    let controls = [
+        Control::Ping,
+        Control::Pong,
+        Control::LinkUp(258),
+        Control::LinkDown(259),
+        Control::Members(any()),
+        Control::Faults(any()),
+        Control::Elsewhere(any()),
+        Control::Software(any()),
+        Control::Known(any()),
+    ];
+    assert!(Control::is_newer(&[controls.len() as u8]), "a kind of control frame has no sample");
+    for control in controls {
         let bytes = control.frame().into_bytes();
         println!("{}", json!({"type": "Control", "value": format!("{control:?}"), "hex": hex(&bytes)}));
     }

@@ -10,6 +10,9 @@ from cluster import GATEWAY, Cluster, Failure, succeeded, wait_for
 # Block time never decreases. A chain that starts in 2100 therefore stands still, and its holds stay open on any test
 # machine. The third chain uses the real clock, so that it can contain an expired hold; it leaves none open.
 YEAR_2100_MS = 4_102_444_800_000
+# A second configuration of the gateway. Whoever starts it first replaces the URL with that of a local listener.
+WITNESSED_CONFIG = "http-witnessed.toml"
+WITNESS_URL = "https://witness.example"
 
 
 @dataclass(frozen=True)
@@ -18,6 +21,7 @@ class Bank:
 
     name: str
     engine: str | None  # None leaves every optional key out of the genesis file
+    level: int  # of block 0
     has_assets: bool
     clock_runs: bool
 
@@ -26,7 +30,7 @@ class Bank:
         text = f'name = "{self.name}"\nsalt = "fixture"\n'
         text += f"time_ms = {1_577_836_800_000 if self.clock_runs else YEAR_2100_MS}\n"
         if self.engine:
-            text += f'engine = "{self.engine}"\ndifficulty = 6\n'
+            text += f'engine = "{self.engine}"\ndifficulty = 6\nlevel = {self.level}\n'
         asset = 'asset = "EUR"\n' if self.has_assets else ""
         if self.has_assets:
             text += "\n[assets]\nEUR = 2\nJPY = 0\n"
@@ -35,10 +39,13 @@ class Bank:
         return text + '\n[[transfers]]\nfrom = "alice"\nto = "fees"\namount = "2"\n'
 
 
+# The one bank that is asked every question; the answers of the others would repeat it.
+MAIN_BANK = "raft"
 BANKS = [
-    Bank("raft", "raft", has_assets=True, clock_runs=False),
-    Bank("paxos", "paxos", has_assets=True, clock_runs=False),
-    Bank("no-assets", None, has_assets=False, clock_runs=True),
+    # Finalized midway, as an upgraded cluster is, so that it has blocks and proofs from before and after blinding.
+    Bank(MAIN_BANK, "raft", level=2, has_assets=True, clock_runs=False),
+    Bank("paxos", "paxos", level=3, has_assets=True, clock_runs=False),
+    Bank("no-assets", None, level=1, has_assets=False, clock_runs=True),
 ]
 
 # A command, then `!CODE` if the ledger must refuse it. {asset} is the flag that `open` needs in a bank with assets.
@@ -82,7 +89,7 @@ OPEN_HOLDS = """
 transfer alice shop 60 --pending 30d --memo deposit --id hold-open
 transfer bob shop 15 --pending 366d --four-eyes --by kim --id hold-four-eyes
 """
-# Banks with assets go on to feature level 2. The third stays at level 1, as a cluster does until it is finalized.
+# Only for the banks with assets. The third stays at level 1, as a cluster does until it is finalized.
 LEVEL_2 = """
 open buyer {asset} --meta tier=gold --id open-buyer
 open seller {asset} --id open-seller
@@ -102,6 +109,34 @@ period close 2020-02-29 --id period-1
 period reopen 2020-02-01 --id period-2
 credit buyer 1 --date 2020-01-31 --id too-late !period_closed
 """
+LEVEL_3 = """
+transaction onboard.json --meta kyc=pending --id onboard
+annotate cash:ada --meta kyc=passed --id kyc-1
+credit cash:ada 100 --id top-up-ada
+draw promo:ada,cash:ada shop 30 --meta order=19 --id draw-1
+draw promo:ada,cash:ada shop 999 --id draw-declined !insufficient_funds
+reverse draw-1 5 --id refund-draw
+transfer cash:ada shop 20 --pending 30d --meta order=20 --id stay
+adjust stay 50 --pending 60d --id stay-longer
+adjust hold-four-eyes 16 --by kim --id raise-four-eyes !four_eyes_hold
+post stay --amount 15 --partial --id night-1
+reverse stay 3 --id refund-stay
+post stay --amount 10 --partial --id minibar
+reverse minibar 4 --id refund-minibar
+reverse minibar 7 --id refund-minibar-too-much !exceeds_original
+credit cash:bo 40 --id top-up-bo
+transfer cash:bo shop 30 --id spent
+reverse top-up-bo --force --id chargeback
+transfer cash:bo fees 1 --force --id chargeback-fee
+credit promo:ada 3 --id bonus
+sweep promo:ada,cash:bo fees --id sweep-1
+sweep promo:ada fees --id sweep-empty
+attest cash: --meta audit=2100 --id owed-1
+"""
+# The requests of levels 2 and 3 whose receipts are saved.
+LATER_RECEIPTS = """
+capture-17 mixed freeze-2 onboard kyc-1 draw-1 stay-longer refund-stay minibar chargeback sweep-1 owed-1
+"""
 TRANSACTIONS = {
     "capture.json": [
         {"op": "post", "hold": "order-17"},
@@ -112,6 +147,12 @@ TRANSACTIONS = {
         {"op": "hold", "id": "step-voided", "from": "buyer", "to": "seller", "amount": "9", "expires_in_s": 86400},
         {"op": "void", "hold": "step-voided"},
         {"op": "reverse", "request": "capture-17", "step": 0, "amount": "40"},
+    ],
+    "onboard.json": [
+        {"op": "open", "account": "promo:ada", "asset": "EUR"},
+        {"op": "open", "account": "cash:ada", "asset": "EUR"},
+        {"op": "open", "account": "cash:bo", "asset": "EUR", "overdraft": "5"},
+        {"op": "transfer", "from": "fees", "to": "promo:ada", "amount": "10"},
     ],
 }
 AFTER_CRASH = """
@@ -127,6 +168,7 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     cluster.create(bank.genesis())
     (cluster.dir / "linked.csv").write_text("alice,shop,20,sale\nshop,fees,1,fee\n")
     (cluster.dir / "batch.csv").write_text("alice,bob,1,row-1\nbob,shop,2,row-2,second row\n")
+    (cluster.dir / "payouts.csv").write_text("bob,1,payout-1\nshop,2,payout-2\n")
     write(cluster, bank, PAYMENTS + RESERVED_KEY + (ASSETS if bank.has_assets else ""))
     if bank.clock_runs:
         write(cluster, bank, "transfer alice shop 9 --pending 1ms --id hold-expired")
@@ -136,25 +178,30 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     save(cluster, "keys-first.txt", "keys")
     save(cluster, "checkpoint-first.txt", "checkpoint", "--min-height", str(cluster.converge()))
     change_members(cluster)
-    cluster.ctl("backup", "backup")
+    back_up(cluster, bank, rotate="30d")
     if bank.has_assets:
         for name, steps in TRANSACTIONS.items():
             (cluster.dir / name).write_text(json.dumps({"steps": steps}))
-        cluster.ctl("upgrade", "finalize")
         write(cluster, bank, LEVEL_2)
+        cluster.ctl("upgrade", "finalize")
+        wait_for("every leaf to be blinded", lambda: is_blinded(cluster))
+        write(cluster, bank, LEVEL_3)
+        back_up(cluster, bank, rotate="now")
     pay_over_http(cluster)
-    # The witness stays behind the final head, so that a later build has a newer one to sign.
     save(cluster, "keys.txt", "keys", "--since", "keys-first.txt")
-    save(cluster, "checkpoint-cosigned.txt", "witness", "--state", "witness.state", "--keys", "keys.txt")
-    witness = succeeded(cluster.bankctl("witness", "--state", "witness.state", "--print-key"))
-    (cluster.dir / "keys-witness.txt").write_text((cluster.dir / "keys.txt").read_text() + witness)
+    # The witnesses stay behind the final head, so that a later build has a newer one to sign.
+    add_witnesses(cluster)
 
     cluster.ctl("lead", "n1")
     cluster.converge()
     cluster.kill("n2")
     write(cluster, bank, AFTER_CRASH)
-    save_proofs(cluster, ["capture-17", "mixed", "freeze-2"] if bank.has_assets else [])
-    cluster.ctl("backup", "backup", at="n1")
+    save_proofs(cluster, LATER_RECEIPTS.split() if bank.has_assets else [])
+    if bank.has_assets:
+        attested = str(cluster.ctl("attest", "cash:", "--meta", "audit=2100", "--id", "owed-1", at="n1")["as_of"])
+        save(cluster, "balance-attested.txt", "balance", "cash:bo", "--proof", "--at", attested)
+    back_up(cluster, bank, rotate="30d")
+    cluster.ctl("backup", "verify", "backup", "--record", at="n1")
     for proof in [*cluster.dir.glob("*.txt"), *cluster.dir.glob("request-*.json"), cluster.dir / "export.jsonl"]:
         proof.rename(out / proof.name)
     for name in ("n4", "n1", "relay"):
@@ -188,15 +235,52 @@ def change_members(cluster: Cluster) -> None:
     cluster.converge()
 
 
+def back_up(cluster: Cluster, bank: Bank, rotate: str) -> None:
+    """Adds to the single backup in `backup/`. One bank also keeps a rotated set in `backups/`, as the timer does."""
+    cluster.ctl("backup", "backup", at="n1")
+    if bank.name == MAIN_BANK:
+        cluster.ctl("backup", "backups", "--rotate", rotate, "--keep", "all", "--state", "backups.state", at="n1")
+
+
+def is_blinded(cluster: Cluster) -> bool:
+    """Whether the leaves from before level 3 have all been rewritten."""
+    findings = json.loads(cluster.bankctl("doctor", "-o", "json", at="n1").stdout)["findings"]
+    return any(finding["check"] == "proofs.blinded" and finding["level"] == "ok" for finding in findings)
+
+
+def add_witnesses(cluster: Cluster) -> None:
+    """Makes two witnesses, of which one cosigns, and the files of a gateway that submits to that one."""
+    cluster.ctl("checkpoint", "--min-height", str(cluster.converge()), at="n1")
+    keys = (cluster.dir / "keys.txt").read_text()
+    witness, idle = (
+        succeeded(cluster.bankctl("witness", "--state", f"{name}.state", "--name", name, "--print-key"))
+        for name in ("witness", "idle")
+    )
+    (cluster.dir / "keys-witness.txt").write_text(keys + witness)
+    (cluster.dir / "keys-one-of-two.txt").write_text(keys + witness + idle + "witnesses 1\n")
+    save(cluster, "checkpoint-cosigned.txt", "witness", "--state", "witness.state", "--keys", "keys.txt")
+    save(cluster, "receipt-cosigned.txt", "receipt", "till:1", "--checkpoint", "checkpoint-cosigned.txt")
+    (cluster.dir / WITNESSED_CONFIG).write_text(
+        (cluster.dir / f"{GATEWAY}.toml").read_text()
+        + f'\n[witness]\nurls = ["witness {WITNESS_URL}"]\nkeys = "keys-one-of-two.txt"\n'
+        'submission_key = "submission.key"\ninterval_ms = 60000\ntimeout_ms = 100\n'
+    )
+    registration = cluster.output("raftbank-httpd", "--config", WITNESSED_CONFIG, "submission-key")
+    (cluster.dir / "submission-key.txt").write_text(registration)
+
+
 def pay_over_http(cluster: Cluster) -> None:
     """Creates tokens of each kind, and one payment whose author is a token."""
     cluster.configure_gateway()
     secrets = {
-        "admin": cluster.token("add", "admin", "--role", "read,pay,cash,approve,audit,operate"),
+        "admin": cluster.token("add", "admin", "--role", "read,pay,cash,approve,audit,operate,force"),
         "till": cluster.token("add", "till", "--role", "pay", "--account", "alice", "--up-to", "50", "--ids", "till:"),
         "revoked": cluster.token("add", "gone", "--role", "audit"),
         "expiring": cluster.token("add", "temp", "--role", "read", "--expires", "2199-12-31"),
         "metrics": cluster.token("add", "prometheus", "--role", "metrics"),
+        "customer": cluster.token(
+            "add", "ada", "--role", "spend", "--account", "cash:ada", "--account", "promo:ada", "--up-to", "20:EUR"
+        ),
         "renewed": cluster.token("renew", "till"),
     }
     cluster.token("revoke", "gone")

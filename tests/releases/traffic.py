@@ -30,12 +30,21 @@ receipt order-1
 consistency checkpoint-first.txt checkpoint.txt
 show capture-17
 find --meta order=17
+show stay
+show declined
+totals cash:
+statement cash:ada --limit 2
+export --format hledger --from 2020-02-01 --to 2020-02-29
+balance cash:bo --proof --checkpoint checkpoint.txt
 transfer buyer shop 1 --dry-run --id socket-0
 transfer --batch batch.csv
 transfer alice bob 1 --id socket-1
+reverse minibar --id socket-2
 """
 # `Status`, `Diagnose`, `Checkpoint` and `Queue`: their replies differ from run to run.
 VOLATILE_REQUESTS = {8, 9, 15, 23}
+# `Block`. The reply differs too if the command has just made that block, whose header names the leader.
+BLOCK_REQUEST = 12
 # A frame after the handshake starts with an 8-byte id and one byte for its kind.
 HEAD_BYTES = 9
 
@@ -58,13 +67,14 @@ def conversations(cluster: Cluster, commands: str = COMMANDS) -> Iterator[dict[s
         threading.Thread(target=proxy, args=(listener, str(cluster.dir / "n1.sock"), captured), daemon=True).start()
         for command in commands.strip().splitlines():
             succeeded(cluster.bankctl(*shlex.split(command), at="proxy"))
+            volatile = VOLATILE_REQUESTS | ({BLOCK_REQUEST} if "--id" in command else set())
             for (hello, *requests), (welcome, *replies) in captured:
                 last = {reply[:8]: reply for reply in replies if reply[8] == 1}
                 exchanges = [
                     {
                         "request": request.hex(),
                         "reply": last[request[:8]].hex(),
-                        "exact": request[HEAD_BYTES] not in VOLATILE_REQUESTS,
+                        "exact": request[HEAD_BYTES] not in volatile,
                     }
                     for request in requests
                     if len(request) > HEAD_BYTES and request[:8] in last

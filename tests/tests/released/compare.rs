@@ -29,7 +29,8 @@ fn compare(released: &Value, today: &Value, mode: Match, path: &str) -> Result<(
         (Value::Object(released), Value::Object(today)) => released.iter().try_for_each(|(key, old)| {
             let Some(new) = today.get(key) else { bail!("{path}/{key} was removed") };
             // `next` is advice in an error, where it is an array, and a cursor elsewhere.
-            let is_prose = (old.is_string() && PROSE.contains(&key.as_str())) || (old.is_array() && key == "next");
+            let is_advice = old.is_array() && (key == "next" || key == "warnings");
+            let is_prose = is_advice || (old.is_string() && PROSE.contains(&key.as_str()));
             compare(old, new, if is_prose { Match::Types } else { mode }, &format!("{path}/{key}"))
         }),
         (Value::Array(released), Value::Array(today)) if mode == Match::Superset => {

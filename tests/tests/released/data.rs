@@ -1,4 +1,4 @@
-//! Released data directories, genesis files, join files and exports still open, and mean what they meant.
+//! Released data directories, genesis files, join files, bundles and exports still open, and mean what they meant.
 
 use std::fs;
 use std::path::Path;
@@ -6,10 +6,12 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_tests::cluster::TIMEOUT;
+use raftbank_tests::ctl::Ctl;
 use raftbank_wire::client::NodeConnection;
 
+use super::backups;
 use super::cluster::{NODES, Restored, succeed};
-use super::fixtures::{CLUSTERS, each_release};
+use super::fixtures::{CLUSTERS, each_release, is_since_0_4};
 
 #[test]
 fn released_raft_cluster_resumes() -> Result<()> {
@@ -58,6 +60,9 @@ fn resumes(fixture: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<(
     ctl.json(&["reverse", "order-1", "70"])?;
     assert_eq!(ctl.fails(3, &["post", "hold-voided"])?, "already_voided");
     check_holds(&cluster)?;
+    if is_since_0_4(fixture) && !fixture.ends_with("no-assets") {
+        wallets_carry_on(&cluster)?;
+    }
 
     // The witness signs only a checkpoint that extends the one in its state file.
     let newest = ctl.json(&["accounts"])?["height"].to_string();
@@ -69,7 +74,7 @@ fn resumes(fixture: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<(
         let verified = cluster.ctl(node).json(&["verify", "--checkpoint", "checkpoint.txt", "--keys", "keys.txt"])?;
         assert_eq!(verified["ok"], true);
     }
-    Ok(())
+    backups::continue_with(&cluster, fixture)
 }
 
 fn holds_are_open(cluster: &Restored) -> Result<()> {
@@ -80,6 +85,27 @@ fn holds_are_open(cluster: &Restored) -> Result<()> {
     assert_eq!(ctl.json(&["balance", "alice"])?["held"], "0.00");
     assert_eq!(ctl.fails(3, &["post", "hold-four-eyes", "--by", "kim"])?, "same_author");
     ctl.json(&["post", "hold-four-eyes", "--by", "lee"])?;
+    Ok(())
+}
+
+/// The state of level 3: what was drawn from whom, what each capture has left to refund, and a forced overdraft.
+fn wallets_carry_on(cluster: &Restored) -> Result<()> {
+    let ctl = cluster.ctl("n2");
+    let ada = ctl.json(&["balance", "cash:ada"])?;
+    assert_eq!([&ada["held"], &ada["metadata"]["kyc"]], ["25.00", "passed"]);
+    // The draw took 10 of credit and 20 of cash, and 5 of the cash were refunded.
+    let balances = &ctl.json(&["reverse", "draw-1", "16"])?["balances"];
+    assert_eq!([&balances["promo:ada"], &balances["cash:ada"]], ["1.00", "82.00"]);
+    // 4 of this capture's 10 were refunded.
+    assert_eq!(ctl.fails(3, &["reverse", "minibar", "7"])?, "exceeds_original");
+    ctl.json(&["reverse", "minibar", "6"])?;
+    assert_eq!(ctl.json(&["post", "stay"])?["balances"]["cash:ada"], "63.00");
+    // The refund of 3 by the hold's id stays charged to the first capture, of 15.
+    assert_eq!(ctl.fails(3, &["reverse", "night-1", "13"])?, "exceeds_original");
+    ctl.json(&["reverse", "night-1", "12"])?;
+    assert_eq!(ctl.fails(3, &["transfer", "cash:bo", "shop", "1"])?, "insufficient_funds");
+    let attested = ctl.json(&["attest", "cash:", "--meta", "audit=2100", "--id", "owed-1"])?;
+    assert_eq!([&attested["totals"][0]["positive"], &attested["totals"][0]["negative"]], ["67.00", "-31.00"]);
     Ok(())
 }
 
@@ -105,26 +131,6 @@ fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
 }
 
 #[test]
-fn a_backup_restores() -> Result<()> {
-    each_release(|release| {
-        // The only release without backups.
-        if release.ends_with("11ab487") {
-            return Ok(());
-        }
-        for fixture in CLUSTERS {
-            let cluster = Restored::unpack(&release.join(fixture))?;
-            fs::remove_dir_all(cluster.file("n1.data"))?;
-            fs::remove_file(cluster.file("n1.key"))?;
-            let ctl = cluster.ctl("n1");
-            ctl.json(&["restore", "backup", "--config", "n1.toml", "--keys", "keys-first.txt"]).context(fixture)?;
-            let verified = ctl.json(&["verify", "--data-dir", "n1.data"])?;
-            assert!(verified["height"].as_u64() > Some(cluster.recorded_height()?), "{fixture}: {verified}");
-        }
-        Ok(())
-    })
-}
-
-#[test]
 fn a_join_file_and_an_export_make_data_directories() -> Result<()> {
     each_release(|release| {
         let cluster = Restored::unpack(&release.join("raft"))?;
@@ -138,6 +144,25 @@ fn a_join_file_and_an_export_make_data_directories() -> Result<()> {
             succeed(cluster.daemon("raftbankd", node)?.args(arguments))?;
             let verified = cluster.ctl(node).json(&["verify", "--data-dir", &data]).context(node)?;
             assert_eq!(verified["height"], height, "{node}");
+        }
+        Ok(())
+    })
+}
+
+/// `cluster install` checks the time once it has understood the whole bundle, and before it changes anything.
+#[test]
+fn bundles_are_refused_only_for_their_age() -> Result<()> {
+    each_release(|release| {
+        if !is_since_0_4(release) {
+            return Ok(());
+        }
+        let dir = tempfile::tempdir()?;
+        let ctl = Ctl::new(Path::new("none.sock"), Path::new("none.sock"), dir.path());
+        for bundle in ["n1.bundle", "n5.bundle"] {
+            fs::copy(release.join("bundles").join(bundle), ctl.file(bundle))?;
+            let code = ctl.fails(2, &["cluster", "install", bundle])?;
+            // This machine's clock may be behind that of the recording.
+            ensure!(code == "bundle_expired" || code == "clock_behind", "{bundle}: {code}");
         }
         Ok(())
     })

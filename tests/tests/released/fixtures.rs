@@ -19,6 +19,11 @@ pub fn each_release(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
     releases.iter().try_for_each(|release| check(release).with_context(|| release.display().to_string()))
 }
 
+/// Whether a release, or one of its clusters, is 0.4.0 or later, and so has feature level 3 and all that came with it.
+pub fn is_since_0_4(fixture: &Path) -> bool {
+    !fixture.ancestors().take(2).any(|dir| dir.ends_with("11ab487") || dir.ends_with("0b2c9b5"))
+}
+
 /// The objects of a JSON Lines file, which must not be empty.
 pub fn json_lines(path: &Path) -> Result<Vec<Value>> {
     let lines = parse_lines(&fs::read_to_string(path).with_context(|| path.display().to_string())?)?;

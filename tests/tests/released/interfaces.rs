@@ -2,21 +2,24 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use raftbank_tests::binaries::program;
+use raftbank_tests::wait::poll_blocking;
 use serde_json::{Value, json};
 
 use super::cluster::{Restored, succeed};
 use super::compare::{Match, compatible};
-use super::fixtures::{each_release, text};
+use super::fixtures::{each_release, is_since_0_4, text};
 
 #[test]
 fn openapi_and_metrics_have_only_grown() -> Result<()> {
     each_release(|release| {
         let mut cluster = Restored::unpack(&release.join("raft"))?;
+        let _witness = is_since_0_4(release).then(|| configure_witness(&cluster)).transpose()?;
         cluster.start()?;
         cluster.start_gateway()?;
 
@@ -31,15 +34,29 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
             required_inputs(today, &released).difference(&required_inputs(&released, &released)).cloned().collect();
         ensure!(added.is_empty(), "released clients do not send {added:?}");
 
-        // Request metrics exist only after a request.
+        // Some metrics exist only after the first request, ping or submission.
         cluster.get("/v1/accounts")?;
-        let metrics = cluster.get("/metrics")?;
-        let metrics = text(&metrics["body"])?;
-        for line in fs::read_to_string(release.join("metrics.txt"))?.lines() {
-            ensure!(has_metric(metrics, line), "/metrics no longer has `{line}`");
-        }
-        Ok(())
+        let recorded = fs::read_to_string(release.join("metrics.txt"))?;
+        let mut missing: Vec<_> = recorded.lines().collect();
+        let complete = poll_blocking("the released metrics", || {
+            let response = cluster.get("/metrics")?;
+            let metrics = text(&response["body"])?;
+            missing.retain(|line| !has_metric(metrics, line));
+            Ok(missing.is_empty().then_some(()))
+        });
+        complete.with_context(|| format!("/metrics no longer has {missing:?}"))
     })
+}
+
+/// Gives the gateway its recorded witness settings and submission key. The returned witness never responds.
+fn configure_witness(cluster: &Restored) -> Result<TcpListener> {
+    let witness = TcpListener::bind("127.0.0.1:0")?;
+    let config = fs::read_to_string(cluster.file("http-witnessed.toml"))?;
+    let url = format!("http://{}", witness.local_addr()?);
+    fs::write(cluster.file("http.toml"), config.replace("https://witness.example", &url))?;
+    let registration = succeed(cluster.daemon("raftbank-httpd", "http")?.arg("submission-key"))?.stdout;
+    assert_eq!(String::from_utf8(registration)?, fs::read_to_string(cluster.file("submission-key.txt"))?);
+    Ok(witness)
 }
 
 /// What 11ab487 described wrongly: `list` named two operations, `request` and the descriptions inside `RowResult` broke

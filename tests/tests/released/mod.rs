@@ -2,6 +2,7 @@
 //!
 //! A failure here is a broken compatibility promise. Fix the product; the fixtures never change.
 
+mod backups;
 mod cluster;
 mod compare;
 mod corrections;

@@ -9,7 +9,7 @@ use raftbank_tests::binaries::workspace;
 use raftbank_tests::ctl::Ctl;
 
 use super::cluster::succeed;
-use super::fixtures::{CLUSTERS, each_release};
+use super::fixtures::{CLUSTERS, each_release, is_since_0_4};
 
 #[test]
 fn bankctl_accepts_released_proofs() -> Result<()> {
@@ -24,6 +24,7 @@ fn bankctl_accepts_released_proofs() -> Result<()> {
             let keys = match file.as_str() {
                 "checkpoint-first.txt" => "keys-first.txt",
                 "checkpoint-cosigned.txt" => "keys-witness.txt",
+                "receipt-cosigned.txt" => "keys-one-of-two.txt",
                 _ => "keys.txt",
             };
             let mut arguments = vec!["verify-receipt", &file, "--keys", keys];
@@ -45,11 +46,24 @@ fn python_verifier_accepts_released_proofs() -> Result<()> {
         return Ok(());
     }
     each_cluster(|fixture| {
-        let accepts = |arguments: &[&str]| {
+        let verify = |arguments: &[&str], keys: &str| {
             let mut verifier = Command::new("python3");
-            verifier.arg(workspace().join("verifier/verify.py")).args(arguments).args(["--keys", "keys.txt"]);
-            succeed(verifier.current_dir(fixture)).map(drop)
+            verifier.arg(workspace().join("verifier/verify.py")).args(arguments).args(["--keys", keys]);
+            succeed(verifier.current_dir(fixture))
         };
+        let accepts = |arguments: &[&str]| verify(arguments, "keys.txt").map(drop);
+        if is_since_0_4(fixture) && fixture.ends_with("raft") {
+            for (kind, file, keys, fact) in [
+                ("receipt", "receipt-chargeback.txt", "keys.txt", "FORCED"),
+                ("receipt", "receipt-owed-1.txt", "keys.txt", "-31.00"),
+                ("balance", "balance-attested.txt", "keys.txt", "-31.00"),
+                ("receipt", "receipt-cosigned.txt", "keys-one-of-two.txt", "till:1"),
+            ] {
+                assert!(fs::read_to_string(fixture.join(file))?.contains("\nsalt "), "{file} is not blinded");
+                let printed = String::from_utf8(verify(&[kind, file], keys)?.stdout)?;
+                assert!(printed.contains(fact), "{file}: {printed}");
+            }
+        }
         accepts(&["receipt", "receipt-refund-1.txt"])?;
         accepts(&["balance", "balance-alice.txt"])?;
         accepts(&["export", "export.jsonl", "--checkpoint", "checkpoint.txt"])

@@ -60,7 +60,7 @@ fn control_round_trip(frame: &[u8], released: &Value) -> Result<()> {
     // The length and the tag come first.
     let control = Control::parse(&frame[6..]).context("it does not parse")?;
     // The fixtures have the `Debug` form, with this type's name at the time.
-    ensure!(format!("{control:?}").replace("RosterEntry", "Place") == *released, "it now means {control:?}");
+    ensure!(format!("{control:?}") == text(released)?.replace("Place", "RosterEntry"), "it now means {control:?}");
     ensure!(control.frame().into_bytes() == frame, "it encodes differently");
     Ok(())
 }
