@@ -53,7 +53,8 @@ bankctl find: account amount meta from to
 bankctl export: format from to
 bankctl blocks: from to
 bankctl cluster new bank n1=a: asset engine expires-in
-bankctl cluster install n1.bundle: nat
+bankctl cluster install n1.bundle: nat restore
+bankctl cluster install n1.bundle --restore copy: nat to keys
 bankctl cluster add n9=a: force expires-in
 bankctl cluster replace n8 n9=a: force expires-in
 bankctl member add n9 KEY: learner force

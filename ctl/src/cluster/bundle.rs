@@ -118,6 +118,12 @@ impl Bundle {
         self.relays.contains(&self.address)
     }
 
+    /// Whether it begins a cluster that has no other member.
+    pub fn is_sole_member(&self) -> bool {
+        let genesis = self.origin_text().filter(|_| !self.joins).and_then(|text| toml::from_str::<Genesis>(&text).ok());
+        genesis.is_some_and(|genesis| genesis.members.len() == 1)
+    }
+
     /// The time of expiry, in RFC 3339.
     pub fn expires(&self) -> String {
         rfc3339(self.expires_s)

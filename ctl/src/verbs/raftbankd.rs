@@ -11,26 +11,35 @@ use crate::output::{Out, bytes};
 
 /// Runs `raftbankd`, which prints its own results. `code` is the error code for a failure that it reports only as text.
 pub fn run(out: Out, arguments: &[&OsStr], code: &str) -> Result<(), Failure> {
-    let program = command::binary("raftbankd")?;
-    let spawn_error = |error: std::io::Error| Failure::internal(format!("cannot start {}: {error}", program.display()));
-    let mut command = Command::new(&program);
-    command.args(arguments).stdin(Stdio::inherit()).env("BANKCTL_PID", std::process::id().to_string());
-    if !out.is_json() {
-        return exit_result(command.args(["--output", "table"]).status().map_err(spawn_error)?);
-    }
-    let output = command.args(["--output", "json"]).output().map_err(spawn_error)?;
-    let done = exit_result(output.status);
-    if let Err(failure) = &done
-        && failure.is_printed()
-        && output.stdout.is_empty()
-    {
+    let mut command = Command::new(command::binary("raftbankd")?);
+    command.args(arguments).stdin(Stdio::inherit());
+    let (json, done) = finish(out, command, code);
+    bytes(&json);
+    done
+}
+
+/// As [`run`], but returns JSON output instead of printing it.
+pub fn finish(out: Out, mut command: Command, code: &str) -> (Vec<u8>, Result<(), Failure>) {
+    let (format, stream): (_, fn() -> Stdio) =
+        if out.is_json() { ("json", Stdio::piped) } else { ("table", Stdio::inherit) };
+    command.args(["--output", format]).stdout(stream()).stderr(stream());
+    let output = match command.env("BANKCTL_PID", std::process::id().to_string()).output() {
+        Ok(output) => output,
+        Err(error) => {
+            let message = format!("cannot start {}: {error}", command.get_program().display());
+            return (Vec::new(), Err(Failure::internal(message)));
+        }
+    };
+    let done = exit_result(output.status).map_err(|failure| {
+        if !out.is_json() || !failure.is_printed() || !output.stdout.is_empty() {
+            return failure;
+        }
         let text = String::from_utf8_lossy(&output.stderr);
         // Progress lines may come first.
         let reason = text.split_once("raftbankd: ").map_or(&*text, |(_, reason)| reason);
-        return Err(Failure::new(failure.kind, code, reason.trim()));
-    }
-    bytes(&output.stdout);
-    done
+        Failure::new(failure.kind, code, reason.trim())
+    });
+    (output.stdout, done)
 }
 
 /// Maps the exit code as in docs/reference/exit-codes.md: the daemon's disk failure becomes an internal error.

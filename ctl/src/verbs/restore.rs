@@ -15,8 +15,9 @@ use crate::failure::Failure;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Verifies and re-executes the backup into a new data directory, never over an existing one. The node becomes the only \
-member of a cluster with a new identity; add the others with `bankctl member add`. It needs no genesis file and none of \
-the old keys. Damage stops it only if it costs a block that is needed; the error then names the last good one.
+member of a cluster with a new identity; add the others with `bankctl cluster add`. It needs no genesis file and none \
+of the old keys. Damage stops it only if it costs a block that is needed; the error then names the last good one. On a \
+machine that is not configured yet, use `bankctl cluster install --restore`.
 
 Examples:
   bankctl restore /var/backups/raftbank --dry-run
@@ -37,7 +38,7 @@ pub struct RestoreArgs {
 }
 
 /// How much of a backup is restored, and who must vouch for it.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct Source {
     /// Restore only up to this block height or time, and list the requests that are dropped. A time, such as 09:28 or
     /// "yesterday 23:50", is local unless it names a zone, as in "2026-11-30 18:00 UTC". A date means the end of that UTC

@@ -6,6 +6,7 @@ mod network;
 mod plan;
 mod record;
 mod report;
+mod restore;
 #[cfg(test)]
 mod tests;
 
@@ -20,6 +21,7 @@ use tokio::time::{Instant, sleep};
 
 use self::plan::Plan;
 use self::record::{Record, Stage};
+use self::restore::Restore;
 use super::bundle::{self, Bundle};
 use super::config::ETC;
 use super::systemd::{self, BACKUP_TIMER, GATEWAY, NODE, RELAY};
@@ -28,18 +30,21 @@ use crate::failure::Failure;
 use crate::files;
 use crate::local::command;
 use crate::output::note;
+use crate::verbs::restore::Source;
 
 /// How long another installation may take to end.
 const LOCK_WAIT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, Args)]
+#[command(mut_arg("to", |to| to.requires("restore")), mut_arg("keys", |keys| keys.requires("restore")))]
 #[command(after_help = "\
 Run it as root, after installing the package. It enables the node, a relay if this machine has one, the gateway on \
 loopback and hourly backups, and then deletes the bundle. If it is interrupted, run it again.
 
 Examples:
   bankctl cluster install n1.bundle
-  ssh root@10.0.0.11 bankctl cluster install - < bank/n1.bundle")]
+  ssh root@10.0.0.11 bankctl cluster install - < bank/n1.bundle
+  bankctl cluster install restored/n1.bundle --restore backup --keys keys.txt")]
 pub struct InstallArgs {
     /// This machine's bundle, or - for standard input.
     bundle: PathBuf,
@@ -47,6 +52,12 @@ pub struct InstallArgs {
     /// one of this machine's own.
     #[arg(long)]
     nat: bool,
+    /// Take the ledger from this backup, as `bankctl restore` does. The bundle must be for a new cluster of one. The
+    /// gateway is not started.
+    #[arg(long, value_name = "DIR")]
+    restore: Option<PathBuf>,
+    #[command(flatten)]
+    source: Source,
 }
 
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
@@ -59,6 +70,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     if record.stage()? < Stage::Initialized {
         bundle.check_time(bundle::now())?;
     }
+    let restore = args.restore.as_deref().map(|dir| Restore::new(&bundle, dir, &args.source)).transpose()?;
     let listen = network::relay_socket(&bundle, args.nat).await?;
     systemd::require_package().await?;
     let lock = lock().await?;
@@ -69,6 +81,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
         return Err(Failure::usage("other_data", "a node is running on this machine")
             .hint("if it is no longer needed: systemctl stop raftbankd"));
     }
+    restore.iter().filter(|_| has_data).try_for_each(|restore| restore.accept_earlier(&plan))?;
     network::check_port(plan.gateway_socket, GATEWAY).await?;
     let relay_listener = network::check_port(plan.relay_socket, RELAY).await?;
     if !has_data {
@@ -76,24 +89,31 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     }
     drop(relay_listener);
 
+    let mut restored = None;
     if stage < Stage::Initialized {
         record.write(Stage::Started)?;
         note(&format!("writing the configuration of {} to {ETC}", bundle.node));
         plan.write_files()?;
+        if restore.is_none() && !has_data {
+            plan.write_origin()?;
+        }
         systemd::set_owners().await?;
         if !has_data {
             note(&format!("creating {}", plan.data_dir.display()));
-            init(&plan, &lock).await?;
+            match &restore {
+                Some(restore) => restored = restore.run(context.out, &plan)?,
+                None => init(&plan, &lock).await?,
+            }
         }
         // The node may vote only after this is durable.
         record.write(Stage::Initialized)?;
     }
     plan.remove_join_file();
-    let units = start(&bundle).await?;
+    let units = start(&bundle, plan.is_restored()).await?;
     let report = report::observe(&bundle, &plan, units).await?;
     record.write(Stage::Installed)?;
     delete(&args.bundle);
-    report.print(context.out);
+    report.print(context.out, restored);
     Ok(())
 }
 
@@ -128,10 +148,12 @@ async fn init(plan: &Plan<'_>, lock: &File) -> Result<(), Failure> {
     Err(failure.hint("fix the cause, and run this command again"))
 }
 
-/// Enables and starts this machine's units, and returns them.
-async fn start(bundle: &Bundle) -> Result<Vec<&'static str>, Failure> {
+/// Enables and starts this machine's units, and returns them. After a restore, the operator lets clients in, because
+/// their retries would repeat dropped payments.
+async fn start(bundle: &Bundle, is_restored: bool) -> Result<Vec<&'static str>, Failure> {
     let relay = bundle.runs_relay().then_some(RELAY);
-    let units: Vec<&str> = relay.into_iter().chain([NODE, GATEWAY, BACKUP_TIMER]).collect();
+    let gateway = (!is_restored).then_some(GATEWAY);
+    let units: Vec<&str> = [relay, Some(NODE), gateway, Some(BACKUP_TIMER)].into_iter().flatten().collect();
     systemd::control(&[&["enable", "--quiet"], &units[..]].concat()).await?;
     for unit in &units {
         note(&format!("starting {unit}"));

@@ -71,6 +71,11 @@ impl<'a> Plan<'a> {
         has("meta") && !has("creating") && (has("join") || !self.bundle.joins)
     }
 
+    /// Whether the data directory came from a backup. It then has its own block 0, in place of a genesis file.
+    pub fn is_restored(&self) -> bool {
+        self.data_dir.join("block0").exists()
+    }
+
     /// A used bundle only serves to finish its own installation, with the data directory that it created.
     fn check_use(&self, stage: Stage) -> Result<(), Failure> {
         let keys = fs::read_to_string(self.etc.join("node.key")).unwrap_or_default();
@@ -131,20 +136,26 @@ impl<'a> Plan<'a> {
 
     /// The secrets are root's until `systemd-tmpfiles` has set their owners.
     pub fn write_files(&self) -> Result<(), Failure> {
-        let origin = if self.bundle.joins { self.join_file() } else { self.etc.join("genesis.toml") };
-        for (path, text) in [
-            (self.etc.join("relay.secret"), format!("{}\n", self.bundle.secret)),
-            (self.etc.join("node.key"), format!("{}\n", self.bundle.key)),
-            (origin, self.bundle.origin_text().unwrap_or_default()),
-        ] {
-            files::replace(&path, text.as_bytes(), Some(0o600)).map_err(|error| unwritable(&path, &error))?;
-        }
+        write_private(&self.etc.join("relay.secret"), &format!("{}\n", self.bundle.secret))?;
+        write_private(&self.etc.join("node.key"), &format!("{}\n", self.bundle.key))?;
         self.configs.iter().try_for_each(ConfigFile::write)
+    }
+
+    /// Writes the genesis file or the join file.
+    pub fn write_origin(&self) -> Result<(), Failure> {
+        let path = if self.bundle.joins { self.join_file() } else { self.etc.join("genesis.toml") };
+        write_private(&path, &self.bundle.origin_text().unwrap_or_default())
+    }
+
+    /// The arguments of `raftbankd` that name its configuration.
+    pub fn config_arguments(&self) -> Vec<OsString> {
+        vec!["--config".into(), self.configs[0].path.clone().into()]
     }
 
     /// The arguments of `raftbankd` that create the data directory.
     pub fn init_arguments(&self) -> Vec<OsString> {
-        let mut arguments = vec!["--config".into(), self.configs[0].path.clone().into(), "--init".into()];
+        let mut arguments = self.config_arguments();
+        arguments.push("--init".into());
         if self.bundle.joins {
             arguments.extend(["--join".into(), self.join_file().into()]);
         }
@@ -155,6 +166,10 @@ impl<'a> Plan<'a> {
     pub fn remove_join_file(&self) {
         let _ = fs::remove_file(self.join_file());
     }
+}
+
+fn write_private(path: &Path, text: &str) -> Result<(), Failure> {
+    files::replace(path, text.as_bytes(), Some(0o600)).map_err(|error| unwritable(path, &error))
 }
 
 /// The entries of a directory, except for the one that a new file system has.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftbank_api::{MemberPart, StatusReply};
 use raftbank_client::NodeClient;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::plan::Plan;
@@ -18,6 +18,12 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long members that are connected get to elect a leader, and a new one to catch up.
 const SETTLE_WAIT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const AFTER_RESTORE: [&str; 4] = [
+    "settle dropped payments and repeat dropped freezes, then let clients in: systemctl enable --now raftbank-httpd",
+    "add the other members: bankctl cluster add NAME=ADDRESS",
+    "save a new keys file with bankctl keys; the one from bankctl cluster new does not fit a restored ledger",
+    "run systemctl start raftbank-backup, and copy /var/backups/raftbank off-site (backup.md)",
+];
 
 pub struct Report {
     status: StatusReply,
@@ -55,7 +61,9 @@ pub async fn observe(bundle: &Bundle, plan: &Plan<'_>, units: Vec<&'static str>)
     }
     next.extend(bundle.next.iter().cloned());
     next.push(format!("delete the original of {name}.bundle, and any other copy"));
-    if missing.is_empty() && !bundle.joins {
+    if plan.is_restored() {
+        next.extend(AFTER_RESTORE.map(str::to_owned));
+    } else if missing.is_empty() && !bundle.joins {
         next.push("check this machine: bankctl doctor".to_owned());
         next.push("create a token for the web UI and the HTTP API: raftbank-httpd token add NAME --role pay".into());
         next.push("copy /var/backups/raftbank off-site (backup.md)".to_owned());
@@ -69,10 +77,14 @@ fn has_quorum(status: &StatusReply) -> bool {
 }
 
 impl Report {
-    pub fn print(&self, out: Out) {
+    /// `restored` is the JSON report of a restore.
+    pub fn print(&self, out: Out, restored: Option<Value>) {
         let Self { status, units, summary, next } = self;
-        let object =
+        let mut object =
             json!({ "id": status.node, "units": units, "status": status::as_json(status, None), "next": next });
+        if let Some(restored) = restored {
+            object["restore"] = restored;
+        }
         out.result(object, || {
             let rows = status.members.iter().map(|member| {
                 let reachable = if member.reachable { "yes" } else { "no" };

@@ -9,8 +9,10 @@ use tempfile::TempDir;
 
 use super::plan::Plan;
 use super::record::{Record, Stage};
+use super::restore::Restore;
 use crate::cluster::bundle::Bundle;
 use crate::cluster::bundle::tests::sample;
+use crate::verbs::restore::Source;
 
 fn put(root: &Path, path: &str, text: &str) {
     let path = root.join(path);
@@ -93,4 +95,21 @@ fn used_bundle_only_finishes_its_own_installation() {
     put(root, "etc/raftbank/node.key", "of a later bundle\n");
     assert_eq!(refusals(), ["bundle_used"; 3], "with that of another installation");
     assert_eq!(Record::new(&root.join("etc/raftbank"), &sample().inquiry().unwrap()).stage(), Ok(Stage::Unused));
+}
+
+#[test]
+fn restore_needs_a_backup_and_a_sole_member_and_never_settles_for_a_new_ledger() {
+    let (dir, mut bundle) = (machine(), sample());
+    let root = dir.path();
+    let restore = |bundle: &Bundle| Restore::new(bundle, &root.join("copy"), &Source::default()).map_err(|it| it.code);
+    assert_eq!(restore(&bundle).err().unwrap(), "no_backup");
+    put(root, "copy/000001/manifest.toml", "");
+    let plan = plan(root, &bundle, Stage::Unused).unwrap();
+    let resume = || restore(&bundle).unwrap().accept_earlier(&plan).map_err(|failure| failure.code);
+    put(root, "var/lib/raftbank/n2/meta", "");
+    assert_eq!(resume().unwrap_err(), "other_data");
+    put(root, "var/lib/raftbank/n2/block0", "");
+    assert_eq!(resume(), Ok(()));
+    bundle.joins = true;
+    assert_eq!(restore(&bundle).err().unwrap(), "bad_argument");
 }

@@ -165,9 +165,9 @@ impl Restored {
         lines.extend(
             [
                 "- never start a node of the old cluster again",
-                "- on each relay that served it, delete the file `members` in the relay's data directory and restart it",
-                "- start this node, and add members with `bankctl cluster add`",
-                "- enable raftbank-backup.timer, which begins a new backup beside the old one",
+                "- on each of its relays that you keep, delete the file `members` in the data directory and restart it",
+                "- once this node runs, add members with `bankctl cluster add`",
+                "- check that raftbank-backup.timer is enabled; it begins a new backup beside the old one",
             ]
             .map(str::to_owned),
         );
