@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Loses every disk and key, then restores from the timer's backup and grows to three, following docs/guide/backup.md.
+# The backup timers, and a restore without bundles that keeps the old relay, following docs/guide/backup.md.
 
 timer_backs_up() {
   on n1 systemctl enable --now --quiet raftbank-backup.timer || return 1
@@ -17,7 +17,7 @@ root_and_timer_take_turns() {
   on n1 systemctl start raftbank-backup.service
 }
 service_repairs_what_root_kept() {
-  on n1 sh -c 'cd /var/backups/raftbank && chown -R root:root 000001 && chmod -R go= 000001' || return 1
+  on n1 sh -c 'cd /var/backups/raftbank && chown -R root:root ./* && chmod -R go= ./*' || return 1
   on n1 systemctl start raftbank-backup.service
 }
 # verification_is LEVEL: runs the service, and compares what doctor says then.
@@ -30,7 +30,8 @@ verification_is() {
 }
 timer_verifies() { on n1 systemctl is-active --quiet raftbank-backup-verify.timer && verification_is ok; }
 damage_is_reported_until_repaired() {
-  local file=/var/backups/raftbank/000001/keys.txt result=0
+  local file result=0
+  file=$(on n1 sh -c 'ls /var/backups/raftbank/*/000001/keys.txt') || return 1
   # The size stays, so only a verification notices.
   on n1 sh -c "cp $file /root/intact && tr a b </root/intact >$file" || return 1
   verification_is problem || result=1
@@ -41,7 +42,7 @@ verification_follows_the_directory() {
   on n1 sh -c "install -d -o raftbank /srv/other && mkdir -p $dropin &&
     printf '[Service]\nEnvironment=BACKUP_DIR=/srv/other\nReadWritePaths=/srv/other\n' >$dropin/other.conf &&
     systemctl daemon-reload && systemctl start raftbank-backup.service" || return 1
-  on n1 rm /srv/other/000001/keys.txt && verification_is problem || result=1
+  on n1 sh -c 'rm /srv/other/*/000001/keys.txt' && verification_is problem || result=1
   on n1 sh -c "rm -r $dropin /srv/other && systemctl daemon-reload && systemctl start raftbank-backup.service" &&
     verification_is ok && return $result
 }
