@@ -35,7 +35,7 @@ damage_is_reported_until_repaired() {
   # The size stays, so only a verification notices.
   on n1 sh -c "cp $file /root/intact && tr a b </root/intact >$file" || return 1
   verification_is problem || result=1
-  on n1 cp /root/intact $file && verification_is ok && return $result
+  on n1 cp /root/intact "$file" && verification_is ok && return $result
 }
 verification_follows_the_directory() {
   local dropin=/etc/systemd/system/raftbank-backup.service.d result=0
