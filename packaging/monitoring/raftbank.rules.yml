@@ -163,7 +163,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node }} and a relay have different secrets"
-          description: Copy /etc/raftbank/relay.secret from a machine that works, then `systemctl restart raftbankd`.
+          description: Check that the relay is this cluster's before you copy a secret. `bankctl doctor` has the steps.
           runbook: docs/guide/alerts.md#raftbankrelaysecretwrong
 
       - alert: RaftbankDiskFills

@@ -54,11 +54,12 @@ impl RelayProblem {
                  restore or --refound, compare relay.addresses and genesis.toml on all nodes"
             ),
             Self::StaleMembers => format!("reset the relay's member list: {RESET}"),
-            Self::WrongSecret => {
-                "copy /etc/raftbank/relay.secret from a working machine, then run: systemctl restart raftbankd \
-                 (or raftbank-relayd, if no node can connect). Also check relay.addresses"
-                    .to_owned()
-            }
+            // A restored cluster has a new secret too, and may have taken over the relay's address.
+            Self::WrongSecret => format!(
+                "check relay.addresses, and run `bankctl status` on the relay's machine. If it shows another cluster, \
+                 {TWO_CLUSTERS}. Only if the relay is this cluster's: copy /etc/raftbank/relay.secret from a working \
+                 member, and restart raftbankd (or raftbank-relayd, if no node can connect)"
+            ),
         }
     }
 
@@ -74,7 +75,15 @@ impl RelayProblem {
 
 #[cfg(test)]
 mod tests {
-    use super::RelayProblem;
+    use super::{RelayProblem, TWO_CLUSTERS};
+
+    #[test]
+    fn advice_rules_out_a_second_cluster_before_it_changes_anything() {
+        for (problem, change) in [(RelayProblem::OtherCluster, "rm "), (RelayProblem::WrongSecret, "copy ")] {
+            let remedy = problem.remedy();
+            assert!(remedy.split_once(change).is_some_and(|(before, _)| before.contains(TWO_CLUSTERS)), "{remedy}");
+        }
+    }
 
     #[test]
     fn a_problem_is_recognised_by_its_message() {
