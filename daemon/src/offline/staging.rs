@@ -83,7 +83,8 @@ fn names(dir: &Path) -> io::Result<Vec<OsString>> {
 
 fn not_empty(dir: &Path) -> Failure {
     Failure::Usage(format!(
-        "{} is not empty, and a data directory is never overwritten: move it aside or change node.data_dir",
+        "{} is not empty, and a data directory is never overwritten: stop its node and move it aside, or change \
+         node.data_dir",
         dir.display()
     ))
 }

@@ -88,10 +88,10 @@ async fn the_timer_begins_new_backups_and_every_off_site_copy_survives() {
             }
             "due" => drop(run(&ctl, &timer().replace("30d", "now"))),
             "lost directory" => {
-                // The last backup of each earlier identity stays.
+                // The last backup of each earlier identity stays, and so do the two that were found damaged.
                 let pruned = run(&ctl, &timer().replace("=all", "=1"))["pruned"].take();
-                assert_eq!(pruned.as_array().unwrap().len(), 3, "{pruned}");
-                assert_eq!(run(&ctl, "backup verify raftbank")["backups"], 3);
+                assert_eq!(pruned.as_array().unwrap().len(), 1, "{pruned}");
+                assert_eq!(run(&ctl, "backup verify raftbank")["backups"], 5);
                 assert_eq!(run(&ctl, "backup raftbank")["increment"], format!("{current}/000003"));
                 assert_eq!(run(&ctl, "backup verify vault/raftbank")["backup"], format!("vault/{current}"));
                 fs::remove_dir_all(ctl.file("raftbank")).unwrap();

@@ -37,17 +37,16 @@ fn age(text: &str) -> Result<Duration, String> {
     match text.trim().to_ascii_lowercase().as_str() {
         "now" => Ok(Duration::ZERO),
         "never" => Ok(Duration::MAX),
-        _ => humantime::parse_duration(text.trim())
-            .ok()
-            .filter(|age| *age >= AGE_MIN)
-            .ok_or_else(|| "expected an age of at least a day, such as 30d or 2weeks; or now, or never".to_owned()),
+        _ => humantime::parse_duration(text.trim()).ok().filter(|age| *age >= AGE_MIN).ok_or_else(|| {
+            "expected an age of at least a day, such as 30d or 2weeks; or now, or never (BACKUP_ROTATE)".to_owned()
+        }),
     }
 }
 
 fn count(text: &str) -> Result<NonZeroUsize, String> {
     match text.trim() {
         text if text.eq_ignore_ascii_case("all") => Ok(NonZeroUsize::MAX),
-        text => text.parse().map_err(|_| "expected a number of backups, 1 or more; or all".to_owned()),
+        text => text.parse().map_err(|_| "expected a number of backups, 1 or more; or all (BACKUP_KEEP)".to_owned()),
     }
 }
 
@@ -89,6 +88,7 @@ impl Rotation {
                 note(&format!("warning: beginning a new full backup, because the last cannot be continued: {why}"));
                 // The daily verification will only see the new backup, and somebody should look for the cause.
                 let _ = node.record_verification(false).await;
+                keep_as_evidence(dir, &why);
             }
         }
         Ok(Writer::fresh(dir, cluster, CHUNK_BYTES, now_ms(), rand::random())?)
@@ -159,6 +159,16 @@ impl Rotation {
             let _ = node.record_verification(false).await;
         }
         Ok(pruned?)
+    }
+}
+
+/// Marks the newest backup in `dir`, so that pruning spares it.
+fn keep_as_evidence(dir: &Path, why: &str) {
+    let Ok(backup) = Backup::newest(dir) else { return };
+    // A file directly in `dir` belongs to no backup.
+    let marker = if backup == dir { dir.join("000001/keep") } else { backup.join("keep") };
+    if let Err(error) = std::fs::write(&marker, format!("{why}\n")) {
+        note(&format!("warning: cannot write {}, so that backup may be pruned: {error}", marker.display()));
     }
 }
 

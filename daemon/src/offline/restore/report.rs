@@ -1,6 +1,7 @@
 //! The output of a restore and of its dry run.
 
 use std::fmt::Display;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -98,8 +99,10 @@ impl Replayed {
         let advice = "Repeat those that still apply, before payments resume";
         list(&mut lines, "freezes and unfreezes", advice, &dropped.freezes, control);
         list(&mut lines, "period closes and reopenings", advice, &dropped.periods, control);
-        let (advice, blocks) =
-            ("Their requests are in no list", |(first, last): &(u64, u64)| format!("blocks {first} to {last}"));
+        let (advice, blocks) = (
+            "Their payments, freezes and period closes are in no list: check them against your own records",
+            |(first, last): &(u64, u64)| format!("blocks {first} to {last}"),
+        );
         list(&mut lines, "ranges that cannot be read", advice, &dropped.unreadable, blocks);
 
         let among = if plan.backups > 1 { format!(", the newest of {}", plan.backups) } else { String::new() };
@@ -120,8 +123,11 @@ impl Replayed {
         if plan.cut.is_some() && tip.height == survey.end && survey.obstacle.is_none() {
             lines.push("warning: nothing was dropped, because the backup has no block after the cut".to_owned());
         }
-        lines
-            .extend(self.damage().take(DAMAGE_MAX).map(|damage| format!("warning: damaged, but not needed: {damage}")));
+        lines.extend(
+            self.damage()
+                .take(DAMAGE_MAX)
+                .map(|damage| format!("warning: damaged, but not needed up to block {}: {damage}", tip.height)),
+        );
         let more = self.damage().skip(DAMAGE_MAX).count();
         lines.extend((more > 0).then(|| format!("warning: and {more} more damaged files")));
         if survey.local {
@@ -152,6 +158,10 @@ impl Restored {
         lines.extend(
             plan.survey.keys.iter().map(|(keys, _)| format!("earlier receipts verify against {}", keys.display())),
         );
+        if UnixStream::connect(&config.node.socket).is_ok() {
+            let socket = config.node.socket.display();
+            lines.push(format!("warning: the node at {socket} is still serving another ledger, until it is restarted"));
+        }
         lines.push(
             "\nif the old cluster is still in production, keep this node away from its relays and clients.".to_owned(),
         );
