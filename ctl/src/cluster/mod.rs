@@ -11,6 +11,7 @@ mod systemd;
 
 use clap::{Args, Subcommand};
 
+pub use self::install::unfinished;
 use crate::context::Context;
 use crate::failure::Failure;
 

@@ -10,6 +10,8 @@ use crate::cluster::bundle::unwritable;
 use crate::failure::Failure;
 use crate::files;
 
+const DIR: &str = "used-bundles";
+
 /// How far the installation of a bundle has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
@@ -30,7 +32,7 @@ pub struct Record {
 
 impl Record {
     pub fn new(etc: &Path, inquiry: &Inquiry) -> Self {
-        let dir = etc.join("used-bundles");
+        let dir = etc.join(DIR);
         Self { path: dir.join(format!("{}-{}", inquiry.member.name, hex::encode(inquiry.member.key))), dir }
     }
 
@@ -57,4 +59,15 @@ impl Record {
         };
         write().map_err(|error| unwritable(&self.path, &error))
     }
+}
+
+/// Returns the record of the machine's latest installation, if that has not finished.
+pub fn unfinished(etc: &Path) -> Option<PathBuf> {
+    let dir = etc.join(DIR);
+    // Not the temporary file of a killed write.
+    let entries =
+        fs::read_dir(&dir).ok()?.flatten().filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
+    let path = entries.max_by_key(|entry| entry.metadata().and_then(|metadata| metadata.modified()).ok())?.path();
+    let record = Record { dir, path };
+    matches!(record.stage(), Ok(Stage::Started | Stage::Initialized)).then_some(record.path)
 }

@@ -113,3 +113,14 @@ fn restore_needs_a_backup_and_a_sole_member_and_never_settles_for_a_new_ledger()
     bundle.joins = true;
     assert_eq!(restore(&bundle).err().unwrap(), "bad_argument");
 }
+
+#[test]
+fn installation_is_unfinished_until_its_last_stage() {
+    let etc = tempfile::tempdir().unwrap();
+    let record = Record::new(etc.path(), &sample().inquiry().unwrap());
+    assert_eq!(super::unfinished(etc.path()), None);
+    for (stage, expected) in [(Stage::Started, true), (Stage::Initialized, true), (Stage::Installed, false)] {
+        record.write(stage).unwrap();
+        assert_eq!(super::unfinished(etc.path()).is_some(), expected, "{stage:?}");
+    }
+}

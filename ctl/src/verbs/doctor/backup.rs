@@ -20,7 +20,7 @@ pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     Some(match storage.last_backup {
         None => Finding::note(
             CHECK,
-            "no backup was taken through this node; unless another member takes them, enable raftbank-backup.timer",
+            "no backup was taken through this node yet; raftbank-backup.timer takes one every hour, if it is enabled",
         ),
         Some(last) if now_ms.saturating_sub(last.finished_ms) > AGE_MAX_MS => Finding::warning(
             CHECK,

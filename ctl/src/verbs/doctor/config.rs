@@ -1,6 +1,6 @@
 //! Checks the configuration files. The daemons validate them; this checks that they agree with each other.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use raftbank_api::Finding;
 
@@ -104,6 +104,19 @@ async fn validated(
     }
 }
 
+/// Reports a `cluster install` that was interrupted, and may have left the gateway or the backups off.
+pub fn installation(view: &HostView) -> Vec<Finding> {
+    let etc = view.paths.config.as_deref().and_then(Path::parent);
+    let finding = |record: PathBuf| {
+        let remedy = format!(
+            "run it again with the same bundle. If you completed the set-up by hand instead: echo installed > {}",
+            record.display()
+        );
+        Finding::problem("config.install", "bankctl cluster install has not finished on this machine", remedy)
+    };
+    Vec::from_iter(etc.and_then(crate::cluster::unfinished).map(finding))
+}
+
 fn salt(genesis: &GenesisFile, path: &Path) -> Finding {
     let check = "config.salt";
     if genesis.sample_salt {
@@ -129,7 +142,7 @@ fn member(genesis: &GenesisFile, id: &str) -> Finding {
     Finding::problem(
         "config.member",
         message,
-        "set node.id to one of them, or add the node with bankctl member add (membership.md, Add a member)",
+        "set node.id to one of them, or add the node with bankctl cluster add (membership.md, Add a member)",
     )
 }
 

@@ -60,7 +60,8 @@ pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure>
 
 /// Runs all checks, and returns their findings in display order.
 pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
-    let ((config, cluster_id), data_dir, disk, clock, relay, units, verification) = tokio::join!(
+    let (installation, (config, cluster_id), data_dir, disk, clock, relay, units, verification) = tokio::join!(
+        check_files(&view, "config.install", config::installation),
         config::check(&view),
         check_files(&view, "data.folder", data_dir::check),
         check_files(&view, "disk.type", disk::check),
@@ -69,11 +70,14 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
         units::check(&view),
         backup::check_verification(&view, scrub::now_ms()),
     );
-    let cluster = cluster::check(&view, cluster_id.as_deref());
+    let mut cluster = cluster::check(&view, cluster_id.as_deref());
     let scrub = Vec::from_iter(scrub::check(&view, scrub::now_ms()));
     let backup = Vec::from_iter(backup::check(&view, scrub::now_ms()).into_iter().chain(verification));
     let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
-    [config, scrub, backup, data_dir, disk, clock, relay, cluster, proofs, units].concat()
+    // On a machine that was never set up, all other findings follow from that.
+    let is_blank = view.why.as_ref().is_some_and(|why| why.code == "not_configured");
+    let blank = if is_blank { std::mem::take(&mut cluster) } else { Vec::new() };
+    [blank, installation, config, scrub, backup, data_dir, disk, clock, relay, cluster, proofs, units].concat()
 }
 
 /// Runs a file check with a timeout, and reports a hung disk as a finding.

@@ -32,7 +32,7 @@ fn remedy(why: &str) -> String {
 async fn reachable(address: &str, view: &HostView) -> Finding {
     let check = "relay.reachable";
     let remedy = "check systemctl status raftbank-relayd on the relay's machine, then relay.addresses, relay.listen and any \
-     firewalls";
+     firewalls. If that machine is gone for good, move its relay (membership.md, Add a relay)";
     match timeout(view.limit, TcpStream::connect(address)).await {
         Ok(Ok(_)) => Finding::ok(check, format!("{address} accepts connections")),
         Ok(Err(error)) => Finding::problem(check, format!("cannot connect to {address}: {error}"), remedy),

@@ -10,11 +10,13 @@ use crate::local::unit::{self, Unit, UnitStatus};
 
 /// The relay's unit.
 const RELAY: &str = "raftbank-relayd.service";
+const BACKUP: &str = "raftbank-backup.service";
 
 pub async fn check(view: &HostView) -> Vec<Finding> {
     let Some(unit) = &view.paths.unit else { return Vec::new() };
     let limit = view.limit / 2;
-    let (node, relay) = tokio::join!(unit::show(unit, limit), unit::show(RELAY, limit));
+    let (node, relay, backup) =
+        tokio::join!(unit::show(unit, limit), unit::show(RELAY, limit), unit::show(BACKUP, limit));
     let mut findings: Vec<Finding> = judge("unit.node", &node, &view.paths.rejoin_advice()).into_iter().collect();
     if let (UnitStatus::Unit(unit), Ok(file)) = (&node, &view.node) {
         findings.extend(writable(unit, file, &view.paths.socket));
@@ -24,7 +26,15 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
     if relay_here {
         findings.extend(judge("unit.relay", &relay, ""));
     }
+    findings.extend(failed_backup(&backup));
     findings
+}
+
+/// Only a warning, because the next run may succeed. The last backup's age would show this only after a day.
+fn failed_backup(status: &UnitStatus) -> Option<Finding> {
+    let remedy = format!("see why with journalctl -u {BACKUP} -n 20, and run it again with systemctl start {BACKUP}");
+    matches!(status, UnitStatus::Unit(unit) if unit.has_failed())
+        .then(|| Finding::warning("unit.backup", format!("the last run of {BACKUP} failed"), remedy))
 }
 
 /// A strict unit sees all other paths as read-only, which looks like a failed disk.
@@ -82,7 +92,7 @@ fn judge(check: &'static str, status: &UnitStatus, rejoin_advice: &str) -> Optio
 mod tests {
     use raftbank_api::Level;
 
-    use super::{judge, writable};
+    use super::{failed_backup, judge, writable};
     use crate::local::files::NodeFile;
     use crate::local::unit::{Unit, UnitStatus};
 
@@ -119,6 +129,12 @@ mod tests {
         };
         assert_eq!((starting(0), starting(3)), (Level::Note, Level::Problem));
         assert_eq!(judge("unit.node", &UnitStatus::NoSystemd, "").expect("a note").level, Level::Note);
+    }
+
+    #[test]
+    fn backup_unit_is_reported_only_after_a_failed_run() {
+        let level = |active: &str| failed_backup(&UnitStatus::Unit(Unit { active: active.into(), ..Unit::default() }));
+        assert_eq!(["failed", "inactive"].map(|active| level(active).map(|it| it.level)), [Some(Level::Warning), None]);
     }
 
     #[test]
