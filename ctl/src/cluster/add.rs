@@ -42,10 +42,14 @@ Example:
   bankctl cluster replace n2 n4=10.0.0.14")]
 pub struct ReplaceArgs {
     /// The member to remove.
-    #[arg(value_parser = NodeName::parse)]
+    #[arg(value_parser = member_name)]
     pub old: NodeName,
     #[command(flatten)]
     pub new: AddArgs,
+}
+
+fn member_name(text: &str) -> Result<NodeName, String> {
+    NodeName::parse(text).map_err(|error| format!("expected a member's name: {error}"))
 }
 
 pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Result<(), Failure> {
@@ -75,6 +79,14 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
     match &old {
         Some(old) if is_running(old) => {
             afterwards.push(format!("once bankctl member lists {name} as a voter: bankctl member remove {old}"));
+            // The ledger does not know its members' addresses.
+            let before: Vec<String> = before.iter().map(relays::quoted).collect();
+            afterwards.push(format!(
+                "if {old}'s machine has one of the relays, move it before you retire that machine. On {name} and then on \
+                 each other member, run this with {} in place of its address: bankctl cluster relays {}",
+                relays::quoted(address),
+                before.join(" ")
+            ));
         }
         Some(old) if status.members.iter().all(|other| other.id != old.as_str()) => {
             return Err(Failure::usage("unknown_member", format!("{old} is not a member"))

@@ -1,8 +1,10 @@
 //! The `NAME=ADDRESS` arguments that name a member and its machine.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::str::FromStr;
+use std::time::Duration;
 
 use raftbank_ledger::NodeName;
 use serde::{Deserialize, Serialize};
@@ -10,6 +12,7 @@ use serde::{Deserialize, Serialize};
 /// The default port of a relay.
 const RELAY_PORT: u16 = 7400;
 const HOST_NAME_BYTES_MAX: usize = 253;
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A machine, and the port of its relay if it runs one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +33,29 @@ impl Address {
     pub fn is_loopback(&self) -> bool {
         self.host == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
     }
+
+    /// Whether it is this machine. Fails if the host name cannot be resolved.
+    pub async fn is_local(&self) -> io::Result<bool> {
+        let resolved = tokio::time::timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host((self.host.as_str(), 0))).await?;
+        Ok(resolved?.any(|found| is_own(found.ip())))
+    }
+
+    /// Where a relay on this machine listens in order to have this address.
+    pub fn listen_socket(&self, is_behind_nat: bool) -> SocketAddr {
+        let ip = match self.ip() {
+            Some(ip) if !is_behind_nat => ip,
+            None if self.is_loopback() => Ipv4Addr::LOCALHOST.into(),
+            // A machine often resolves its own name to a loopback address, so a name means all interfaces. The IPv6
+            // wildcard includes IPv4.
+            _ if is_own(Ipv6Addr::LOCALHOST.into()) => Ipv6Addr::UNSPECIFIED.into(),
+            _ => Ipv4Addr::UNSPECIFIED.into(),
+        };
+        SocketAddr::new(ip, self.port)
+    }
+}
+
+fn is_own(ip: IpAddr) -> bool {
+    UdpSocket::bind((ip, 0)).is_ok()
 }
 
 impl FromStr for Address {

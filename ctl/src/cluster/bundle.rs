@@ -247,7 +247,9 @@ impl<'a> NewFile<'a> {
     pub fn reserve(path: &'a Path) -> Result<Self, Failure> {
         if path.symlink_metadata().is_ok() {
             let message = format!("{} already exists, and is never overwritten", path.display());
-            return Err(Failure::usage("file_exists", message).hint("use another directory, or delete the file"));
+            let is_bundle = path.extension().is_some_and(|extension| extension == "bundle");
+            let hint = format!("use another directory{}", if is_bundle { ", or delete that bundle" } else { "" });
+            return Err(Failure::usage("file_exists", message).hint(hint));
         }
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let temporary = tempfile::NamedTempFile::new_in(dir).map_err(|error| unwritable(path, &error))?;

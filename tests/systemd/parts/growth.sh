@@ -25,6 +25,9 @@ install_despite_kills() {
       status=0
       timeout --foreground -s KILL "$ms"e-3 bankctl cluster install *.bundle >output 2>&1 || status=$?
       [ $status = 137 ] && ! grep -qx installed /etc/raftbank/used-bundles/* 2>/dev/null || break
+      if [ -d /etc/raftbank/used-bundles ] && [ -n "$(ls /etc/raftbank/used-bundles)" ]; then
+        bankctl doctor | grep config.install >/dev/null || { echo "doctor misses the interrupted installation"; exit 1; }
+      fi
     done
     [ $status = 0 ] || [ $status = 137 ] || { cat output; exit 1; }
     [ $ms -gt 20 ]; rm -f *.bundle; echo "$((ms / 20 - 1)) kills"'
@@ -37,6 +40,7 @@ set_relays() { quietly on "$1" bankctl cluster relays "${@:2}" && until_true ser
 voters_are() { diff <(members "$1" | awk '$2 == "voter" { print $1 }' | sort) <(printf '%s\n' "${@:2}"); }
 
 growth_suite() {
+  local name
   must "four blank hosts boot" blank_with_package n1 n2 n3 n4
   must "they get names and IPv6 addresses" name_the_hosts
   must "a cluster of one is defined by host name" new_cluster growth n1=db1.test --asset EUR
@@ -60,6 +64,11 @@ growth_suite() {
   must "n2 learns the new relay" set_relays n2 '[fd77::12]:7500' 10.77.0.14
   must "n3 learns the new relay" set_relays n3 '[fd77::12]:7500' 10.77.0.14
   check "the voters are n2, n3 and n4" voters_are n4 n2 n3 n4
-  must "n2 and its relay are lost" host lose n2
-  check "the others serve through the relay of n4" until_true has_balance n3 alice 12.50
+
+  must "n1 gets a new machine" eval 'disk_unmount n1 && blank_with_package n1'
+  must "n1 replaces n2, which is running" add_member n3 n1 replace n2 n1=10.77.0.11
+  must "n2 is removed" quietly on n3 bankctl member remove n2
+  for name in n1 n3 n4; do must "$name learns that n1 has the relay of n2" set_relays "$name" 10.77.0.11 10.77.0.14; done
+  must "n2 is retired, and n4 and its relay are lost" eval 'host lose n2 && host lose n4'
+  check "the others serve through the relay of n1" until_true has_balance n3 alice 12.50
 }

@@ -20,6 +20,7 @@ use rustix::fs::{FlockOperation, flock};
 use tokio::time::{Instant, sleep};
 
 use self::plan::Plan;
+pub use self::record::unfinished;
 use self::record::{Record, Stage};
 use self::restore::Restore;
 use super::bundle::{self, Bundle};
@@ -62,7 +63,9 @@ pub struct InstallArgs {
 
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     let bundle = Bundle::read(&args.bundle).map_err(|failure| match failure.code.as_str() {
-        "unreadable" => failure.hint("a finished installation deletes its bundle; bankctl status shows this node"),
+        "unreadable" if !args.bundle.exists() => {
+            failure.hint("check the path. If the bundle was installed already, it was deleted: see bankctl status")
+        }
         _ => failure,
     })?;
     let inquiry = bundle.inquiry()?;
@@ -78,8 +81,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     let plan = Plan::new(Path::new("/"), &bundle, listen, stage)?;
     let has_data = plan.has_data();
     if !has_data && systemd::is_up(NODE).await {
-        return Err(Failure::usage("other_data", "a node is running on this machine")
-            .hint("if it is no longer needed: systemctl stop raftbankd"));
+        return Err(plan.occupied("a node is running on this machine".to_owned()));
     }
     restore.iter().filter(|_| has_data).try_for_each(|restore| restore.accept_earlier(&plan))?;
     network::check_port(plan.gateway_socket, GATEWAY).await?;

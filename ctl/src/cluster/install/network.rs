@@ -1,19 +1,17 @@
 //! The checks that need the network: this machine's address, its ports, and whether the member has run before.
 
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
 use raftbank_api::printable;
 use raftbank_wire::inquiry::{Inquiry, Verdict};
-use tokio::time::timeout;
 
 use crate::cluster::bundle::Bundle;
 use crate::cluster::systemd;
 use crate::failure::Failure;
 use crate::output::note;
 
-const RESOLVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// A running node tries each relay within this time: it waits up to 2 s for a connection, and 2 s between attempts.
 const RECONNECT_WAIT: Duration = Duration::from_secs(5);
 /// A relay's words are untrusted, and are truncated to this many bytes.
@@ -22,29 +20,16 @@ const REASON_BYTES_MAX: usize = 1_000;
 /// Checks that the bundle is for this machine. Returns where its relay listens, if it runs one.
 pub async fn relay_socket(bundle: &Bundle, is_behind_nat: bool) -> Result<Option<SocketAddr>, Failure> {
     let Bundle { node, address, .. } = bundle;
-    let is_local = |ip| UdpSocket::bind((ip, 0)).is_ok();
-    if !is_behind_nat {
-        let resolved = timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host((address.host.as_str(), 0))).await;
-        let mut resolved = resolved.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into())).map_err(|error| {
-            Failure::usage("unknown_host", format!("cannot resolve {}, the machine of {node}: {error}", address.host))
-                .hint("add it to DNS, or to /etc/hosts on every member")
-        })?;
-        if !resolved.any(|found| is_local(found.ip())) {
-            let message = format!("this bundle is for {node} on {}, which is not this machine", address.host);
-            let next = ["install it there", "if that address is forwarded to this machine, add --nat"];
-            return Err(Failure { next: next.map(str::to_owned).into(), ..Failure::usage("other_machine", message) });
-        }
-    }
-    // A machine often resolves its own name to a loopback address, so a name means all interfaces. That includes IPv4
-    // for the IPv6 wildcard.
-    let all =
-        if is_local(Ipv6Addr::LOCALHOST.into()) { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() };
-    let ip = match address.ip() {
-        Some(ip) if !is_behind_nat => ip,
-        None if address.is_loopback() => Ipv4Addr::LOCALHOST.into(),
-        _ => all,
+    let unresolved = |error| {
+        Failure::usage("unknown_host", format!("cannot resolve {}, the machine of {node}: {error}", address.host))
+            .hint("add it to DNS, or to /etc/hosts on every member")
     };
-    Ok(bundle.runs_relay().then_some(SocketAddr::new(ip, address.port)))
+    if !is_behind_nat && !address.is_local().await.map_err(unresolved)? {
+        let message = format!("this bundle is for {node} on {}, which is not this machine", address.host);
+        let next = ["install it there", "if that address is forwarded to this machine, add --nat"];
+        return Err(Failure { next: next.map(str::to_owned).into(), ..Failure::usage("other_machine", message) });
+    }
+    Ok(bundle.runs_relay().then(|| address.listen_socket(is_behind_nat)))
 }
 
 /// Checks that a unit can listen on its socket. Returns a listener on it, unless the unit is already running.

@@ -99,14 +99,26 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// The refusal for a machine that has another node, which may well be a voter in production.
+    pub fn occupied(&self, message: String) -> Failure {
+        let Bundle { node, address, .. } = self.bundle;
+        let next = vec![
+            format!(
+                "see with bankctl status whether that is a member in use. If so, leave it alone: {node} needs a machine \
+                 other than {}, and a new bundle for that one",
+                address.host
+            ),
+            "only if it is no longer needed, run systemctl stop raftbankd, and move its data elsewhere".to_owned(),
+        ];
+        Failure { next, ..Failure::usage("other_data", message) }
+    }
+
     fn check_no_data(&self, root: &Path, state: &Path) -> Result<(), Failure> {
         // An empty directory may be a mount point.
         let is_data = |path: &PathBuf| !path.is_dir() || entries(path).next().is_some();
         let mut found = entries(state).filter(is_data).chain(entries(&self.data_dir).map(|_| self.data_dir.clone()));
         if let Some(path) = found.next() {
-            let message = format!("this machine already has ledger data in {}", path.display());
-            return Err(Failure::usage("other_data", message)
-                .hint("if it is no longer needed, run systemctl stop raftbankd and move it to another directory"));
+            return Err(self.occupied(format!("this machine already has ledger data in {}", path.display())));
         }
         if !instances(root).is_empty() {
             let message = "this machine has instances of raftbankd@.service, which share its configuration";
@@ -126,8 +138,9 @@ impl<'a> Plan<'a> {
             return Ok(());
         }
         let (path, members) = (path.display(), members.display());
-        Err(Failure::usage("other_cluster", "this machine is configured for another cluster")
-            .hint(format!("if that one is no longer needed: systemctl stop raftbank.target && rm -f {path} {members}")))
+        Err(Failure::usage("other_cluster", "this machine is configured for another cluster").hint(format!(
+            "only if no cluster in use needs it, or its relay: systemctl stop raftbank.target && rm -f {path} {members}"
+        )))
     }
 
     fn join_file(&self) -> PathBuf {

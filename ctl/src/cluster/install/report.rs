@@ -56,7 +56,9 @@ pub async fn observe(bundle: &Bundle, plan: &Plan<'_>, units: Vec<&'static str>)
     };
     if !missing.is_empty() {
         let missing = missing.join(", ");
-        next.push(format!("on each machine that is not set up yet ({missing}): bankctl cluster install NAME.bundle"));
+        next.push(format!(
+            "not reachable yet: {missing}. If one is not set up, run there: bankctl cluster install NAME.bundle"
+        ));
         next.push("if one is set up but stays unreachable, run bankctl doctor there".to_owned());
     }
     next.extend(bundle.next.iter().cloned());
