@@ -40,6 +40,7 @@ readme_kills_the_node() {
 units_run() {
   local name
   for name in $NODES; do
+    # shellcheck disable=SC2016 # expanded on the host
     as_root "$name" 'for unit in raftbankd raftbank-httpd raftbank-backup.timer; do
       systemctl is-enabled --quiet $unit; systemctl is-active --quiet $unit; done' || { echo "$name"; return 1; }
   done
@@ -52,10 +53,11 @@ configuration_keeps_its_comments() {
     diff <(grep '^#' "$REPO/etc/$file") <(on n1 grep '^#' "/etc/raftbank/$file") || return 1
   done
 }
+# gateway_answers TOKEN ADDRESS
+gateway_answers() { host near n3 curl -sSf -m 5 --noproxy '*' -H "Authorization: Bearer $1" "http://$2:8645/v1/accounts/alice"; }
 gateway_serves_only_loopback() {
   local token; token=$(on n3 raftbank-httpd token add reader --role read 2>/dev/null | grep -o '[^ ]*$' | tail -n 1)
-  reads() { host near n3 curl -sSf -m 5 --noproxy '*' -H "Authorization: Bearer $token" "http://$1:8645/v1/accounts/alice"; }
-  until_true reads 127.0.0.1 && refused reads 10.0.0.13 2>/dev/null
+  until_true gateway_answers "$token" 127.0.0.1 && refused gateway_answers "$token" 10.0.0.13 2>/dev/null
 }
 keys_file_verifies_a_backup() {
   quietly on n2 systemctl start raftbank-backup && quietly on n2 bankctl backup verify /var/backups/raftbank --keys /mnt/kept/keys.txt
