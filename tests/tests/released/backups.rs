@@ -60,7 +60,7 @@ pub fn continue_with(cluster: &Restored, fixture: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The recorded state file shows that the newest backup has lost an increment, and both recorded backups can be pruned.
+/// The recorded state file shows that the newest backup has lost an increment. Only the older one is pruned.
 fn rotates(cluster: &Restored, newest: &str) -> Result<()> {
     for increment in ["000003", "000002"] {
         fs::remove_dir_all(cluster.file(newest).join(increment))?;
@@ -69,6 +69,6 @@ fn rotates(cluster: &Restored, newest: &str) -> Result<()> {
     let fresh = cluster.ctl("n1").json(&command)?;
     assert_ne!(fresh["backup"], newest);
     let pruned = fresh["pruned"].as_array().context("the pruned backups")?;
-    assert!(pruned.len() == 2 && pruned.contains(&json!(newest)), "{fresh}");
+    assert!(pruned.len() == 1 && !pruned.contains(&json!(newest)), "{fresh}");
     Ok(())
 }
