@@ -22,3 +22,7 @@ mod pay_11ab487;
 #[expect(dead_code, reason = "compiling it is the test")]
 #[path = "../../releases/0b2c9b5/pay.rs"]
 mod pay_0b2c9b5;
+
+#[expect(dead_code, reason = "compiling it is the test")]
+#[path = "../../releases/612be6b/pay.rs"]
+mod pay_612be6b;
