@@ -35,20 +35,23 @@ async fn follower_that_is_behind_refunds_the_rest_and_reports_the_freeze() {
     cluster.converged().await.unwrap();
 
     partition(&cluster, &[&[behind], &[leader, third]]).await.unwrap();
-    for line in ["refund cart 1 --step 1", "open shop --meta tier=gold", "freeze shop"] {
+    for line in ["refund cart 1 --step 1", "open shop --meta tier=gold", "freeze shop --id frozen"] {
         assert_eq!(outcome(&run(&ctl, line)).0, "committed");
     }
     let stale = run(&at_follower, "balance shop --local");
     assert_eq!([&stale["closed"], &stale["frozen"], &stale["metadata"]], [&json!(true), &Value::Null, &Value::Null]);
-    let waiting = ["refund cart --id rest", "balance shop"].map(|line| {
+    let waiting = ["refund cart --id rest", "balance shop", "receipt frozen"].map(|line| {
         let ctl = cluster.ctl(behind);
         thread::spawn(move || run(&ctl, line))
     });
-    while cluster.status(behind).await.is_none_or(|status| status.pending < 2) && !waiting[1].is_finished() {
+    while cluster.status(behind).await.is_none_or(|status| status.pending < 3)
+        && !waiting.iter().any(|thread| thread.is_finished())
+    {
         tokio::task::yield_now().await;
     }
     heal(&cluster).await.unwrap();
-    let [refund, balance] = waiting.map(|thread| thread.join().unwrap());
+    let [refund, balance, receipt] = waiting.map(|thread| thread.join().unwrap());
+    assert!(receipt["receipt"].is_string(), "{receipt}");
     assert_eq!((outcome(&refund), &refund["balances"]["a0"]), (("committed", Some(false)), &json!("1000000")));
     assert_eq!([&balance["frozen"], &balance["metadata"]], [&json!(true), &json!({ "tier": "gold" })]);
 }

@@ -35,9 +35,14 @@ pub struct ReceiptArgs {
 
 pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure> {
     files::check_distinct(args.request_out.as_deref(), "--checkpoint", args.checkpoint.as_deref())?;
-    let found = context.node.look_up(&request_id(&args.id)?).await?;
+    let (node, id) = (&context.node, request_id(&args.id)?);
+    let found = match node.look_up(&id).await {
+        // The request may have been acknowledged by another node.
+        Err(error) if error.code == "unknown_request" && node.catch_up().await.is_ok() => node.look_up(&id).await?,
+        found => found?,
+    };
     let head = checkpoint::from_file(args.checkpoint.as_deref(), found.block.header.height)?;
-    let receipt = ReceiptBody::new(&found, &context.node.receipt(&found, head).await?);
+    let receipt = ReceiptBody::new(&found, &node.receipt(&found, head).await?);
     if let Some(path) = &args.request_out {
         files::write(path, &format!("{}\n", entry_json(&found.entry)))?;
     }
