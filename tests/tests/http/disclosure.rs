@@ -49,7 +49,9 @@ const SHARED: [&str; 13] = [
 fn leaks(text: &str) -> bool {
     // Random hashes in base64 contain any three letters now and then.
     let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"+/".contains(c));
-    text.contains("secret") || text.contains(".77") || words.any(|word| word == "USD")
+    // A time can end in .770 to .779.
+    let has_amount = text.split(".77").skip(1).any(|rest| !rest.starts_with(|c: char| c.is_ascii_digit()));
+    text.contains("secret") || has_amount || words.any(|word| word == "USD")
 }
 
 /// The foreign accounts are `secret:*` and `other`. They hold USD, whereas `ada` holds EUR.
