@@ -84,7 +84,7 @@ ABILITIES = [
 
 # What is neither a payment nor a report: operating the cluster, the chain and its proofs, and the key-value store.
 OTHER_COMMANDS = set("""
-    put get shell block blocks member asset lead upgrade queue doctor debug verify diff backup restore import keys
+    cluster put get shell block blocks member asset lead upgrade queue doctor debug verify diff backup restore import keys
     verify-receipt verify-consistency witness partition link dev demo bench help
 """.split()) | {"asset add"}
 OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
