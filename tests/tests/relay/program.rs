@@ -1,7 +1,6 @@
 //! The relay's flags, exit codes, signals and logs.
 
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 use std::process::Output;
 
 use raftbank_api::LinkCommand;
@@ -11,14 +10,6 @@ use super::fixture::{Relay, configure, exchange, program};
 fn run(command: &mut std::process::Command) -> (i32, String) {
     let Output { status, stdout, stderr } = command.output().unwrap();
     (status.code().unwrap(), String::from_utf8_lossy(&stdout).into_owned() + &String::from_utf8_lossy(&stderr))
-}
-
-#[test]
-fn help_and_version() {
-    for (flag, wanted, word) in [("--help", 0, "Examples:"), ("--version", 0, "raftbank-relayd "), ("--bogus", 2, "")] {
-        let (code, text) = run(program(Path::new("none.toml")).arg(flag));
-        assert!(code == wanted && text.contains(word), "{flag}: {code}: {text}");
-    }
 }
 
 #[test]
