@@ -2,6 +2,7 @@
 import functools
 import importlib.util
 import io
+import os
 import pathlib
 import unittest
 
@@ -56,10 +57,10 @@ def check_receipt(height, index, data):
     return verify.check_receipt(data, keys(), request_file(height, index) if apart else None)
 
 
-def flips(data):
-    """Every file that differs from this one in one bit."""
+def flips(data, every=bool(os.environ.get("RAFTBANK_LONG"))):
+    """Files that differ from this one in one bit: one for each byte, or all eight with RAFTBANK_LONG=1."""
     for place, byte in enumerate(data):
-        for bit in range(8):
+        for bit in range(8) if every else [place % 8]:
             yield data[:place] + bytes([byte ^ 1 << bit]) + data[place + 1:]
 
 

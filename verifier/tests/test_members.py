@@ -102,7 +102,7 @@ class Changes(Case):
     def test_the_list_has_one_spelling(self):
         data = changed()[0].blocks[4]["state"][made.value_key(b"raftbank/members")]
         read = 0
-        for other in itertools.chain([data], flips(data), (data[:end] for end in range(len(data))), [data + b"\0"]):
+        for other in itertools.chain([data], flips(data, every=True), (data[:end] for end in range(len(data))), [data + b"\0"]):
             try:
                 self.assertEqual(verify.members_decode(other).encode(), other)
                 read += 1
