@@ -123,10 +123,16 @@ fn check_nothing_waits(world: &mut World) -> Result<(), Violation> {
 
 /// Waits until no more blocks appear. Each expiring hold adds one, which must reach every node.
 fn quiesce(world: &mut World) -> Result<(), Violation> {
+    // Proposals count too, because a hold may expire just before the second ends.
+    let progress = |world: &World| {
+        let processes = world.member_machines().filter_map(|machine| machine.process.as_ref());
+        let logs = processes.map(|process| (process.node.engine_status().last_index, process.node.blocks_in_flight()));
+        (world.observer.last_applied(), logs.collect::<Vec<_>>())
+    };
     for _ in 0..100 {
-        let applied = world.observer.last_applied();
+        let before = progress(world);
         world.run_for(1_000_000)?;
-        if world.observer.last_applied() == applied {
+        if progress(world) == before {
             return Ok(());
         }
     }
