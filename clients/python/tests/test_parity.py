@@ -84,8 +84,8 @@ ABILITIES = [
 
 # What is neither a payment nor a report: operating the cluster, the chain and its proofs, and the key-value store.
 OTHER_COMMANDS = set("""
-    cluster put get shell block blocks member asset lead upgrade queue doctor debug verify diff backup restore import keys
-    verify-receipt verify-consistency witness partition link dev demo bench help
+    put get shell block blocks member asset lead upgrade queue doctor debug verify diff backup restore import keys
+    cluster verify-receipt verify-consistency witness partition link dev demo bench help
 """.split()) | {"asset add"}
 OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
 OTHER_METHODS = {"close", "reverse"}  # the connections; an alias of refund
