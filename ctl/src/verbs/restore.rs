@@ -30,7 +30,7 @@ pub struct RestoreArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// A drill: re-execute the backup in a temporary directory, under $TMPDIR or /var/tmp, and report. Changes nothing,
-    /// and contacts nobody.
+    /// and contacts no node or relay.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]

@@ -86,7 +86,7 @@ impl Rotation {
             Reason::Identity => note("beginning a new full backup, because the cluster has a new identity"),
             Reason::Fault(why) => {
                 note(&format!("warning: beginning a new full backup, because the last cannot be continued: {why}"));
-                // The daily verification will only see the new backup, and somebody should look for the cause.
+                // Raises the alert, because the daily verification will only see the new backup.
                 let _ = node.record_verification(false).await;
                 keep_as_evidence(dir, &why);
             }
