@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::os::unix::net::{UnixListener, UnixStream};
 
 use anyhow::{Context, Result, bail, ensure};
-use raftbank_api::{NodeReply, NodeRequest, RelayReply, RelayRequest};
+use raftbank_api::{NodeReply, NodeRequest, RelayReply, RelayRequest, StorageReply};
 use raftbank_channel::{Channels, Identity, public};
 use raftbank_codec::{decode, encode};
 use raftbank_node::message::Envelope;
@@ -131,6 +131,10 @@ fn replay(cluster: &Restored, conversation: &Value) -> Result<()> {
         if let (Ok(NodeReply::Storage(mut today)), Ok(NodeReply::Storage(then))) = (shown(&reply), shown(&released)) {
             // The size of the index depends on its layout, which may change.
             today.index_bytes = then.index_bytes;
+            // A node scrubs at startup once its last scrub is a day old, so these depend on the fixture's age.
+            let finished_ms = |storage: &StorageReply| storage.last_scrub.as_ref().map(|scrub| scrub.finished_ms);
+            ensure!(finished_ms(&today) >= finished_ms(&then), "{today:?} has lost the scrub of {then:?}");
+            (today.last_scrub, today.scrubbing_bytes) = (then.last_scrub, then.scrubbing_bytes);
             ensure!(exchange["exact"] != true || today == then, "{today:?} was {then:?}");
             continue;
         }
