@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn the_file_of_release_9810521_is_valid() {
-        let config = read(include_str!("../../tests/releases/9810521/etc/relayd.toml"), &[]).unwrap();
+        let config = read(include_str!("../../tests/releases/0.2.0-early/etc/relayd.toml"), &[]).unwrap();
         assert_eq!(config.relay.members, ["n1", "n2", "n3"]);
     }
 }

@@ -1,4 +1,4 @@
-"""What verify.py prints about a valid proof. tests/tests/verbs/facts.rs compares that with the other verifiers."""
+"""What verify.py prints about a valid proof. tests/e2e/proofs/verbs/facts.rs compares that with the other verifiers."""
 import os
 import subprocess
 import sys

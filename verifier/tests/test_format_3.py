@@ -5,7 +5,7 @@ import struct
 import bank as made
 from common import ROOT, Case, check_export, flips, verify
 
-RELEASE = ROOT / "tests" / "releases" / "9810521"
+RELEASE = ROOT / "tests" / "releases" / "0.2.0-early"
 # Where 11ab487 judges differently: it ignores line ends, trailing blank lines and signatures of unknown keys, and an
 # unknown version is exit 2.
 CHANGED = {"bad-checkpoint-crlf.txt": 0, "bad-checkpoint-end.txt": 0, "bad-receipt-crlf.txt": 0,
@@ -92,7 +92,7 @@ class Reinterpretation(Case):
         self.refused("author and a value date", verify.request_of, made.spell(old))
 
     def test_a_current_proof_does_not_pass_without_its_new_fields(self) -> None:
-        folder = ROOT / "tests" / "releases" / "11ab487" / "no-assets"
+        folder = ROOT / "tests" / "releases" / "0.2.0" / "no-assets"
         its_keys = verify.check_keys((folder / "keys.txt").read_bytes())
         lines = (folder / "balance-alice.txt").read_bytes().splitlines(keepends=True)
         balance = b"".join(line for line in lines if not line.startswith(b"overdraft "))

@@ -1,6 +1,6 @@
 """Draws, adjustable holds, forced steps and limits, on the published vectors.
 
-tests/tests/verbs/facts.rs checks that the other two verifiers print the same rows.
+tests/e2e/proofs/verbs/facts.rs checks that the other two verifiers print the same rows.
 """
 import json
 

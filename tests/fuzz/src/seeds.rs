@@ -22,7 +22,7 @@ fn main() -> io::Result<()> {
     let entries = blocks.iter().flat_map(|block| &block.entries);
     let ledger = entries.flat_map(|entry| [entry.encode(), entry.request.encode()]);
     add("ledger", ledger.chain(blocks.iter().map(Block::encode)).collect())?;
-    let format3 = std::fs::read(repository("tests/releases/9810521/export.jsonl"))?;
+    let format3 = std::fs::read(repository("tests/releases/0.2.0-early/export.jsonl"))?;
     let lines = proofs.iter().chain([&format3]).flat_map(|file| file.split(|byte| *byte == b'\n'));
     let lines = lines.filter(|line| line.starts_with(b"{\"cluster_id\"") && line.len() < 8_192);
     add("export_line", lines.map(|line| [&[0, 0], line].concat()).collect())?;

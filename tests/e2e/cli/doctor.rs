@@ -11,7 +11,7 @@ use raftbank_tests::cluster::{Cluster, Plan, name};
 use rustix::fs::{FlockOperation, flock};
 use serde_json::Value;
 
-use crate::scrub::node_with_sealed_ranges;
+use crate::storage::scrub::node_with_sealed_ranges;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 

@@ -2,9 +2,11 @@
 
 mod blinding;
 mod controls;
+mod deployment;
 mod description;
 mod disclosure;
 mod events;
+mod gateway;
 mod input;
 mod limits;
 mod mistakes;

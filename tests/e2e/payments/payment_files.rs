@@ -260,7 +260,7 @@ fn pays_within(rows: usize, memo: &str, heap_kib: usize) -> Result<()> {
 
 #[test]
 fn rows_are_not_kept_in_memory() -> Result<()> {
-    // At the 950 bytes a row that 11ab487 took, these need 19 MB.
+    // At the 950 bytes a row that 0.2.0 took, these need 19 MB.
     pays_within(20_000, "", 14_000)
 }
 
@@ -273,7 +273,7 @@ fn a_million_rows_take_less_than_200_mb() -> Result<()> {
 #[test]
 fn bench_runs_on_a_ledger_with_assets() -> Result<()> {
     let ledger = Ledger::start()?;
-    // 11ab487 left a refusal under this id.
+    // 0.2.0 left a refusal under this id.
     ledger.run("transfer alice nobody 1 --id bench-open-0000000", "", 3)?;
     ledger.run("bench --yes --accounts 2 --clients 1 --seconds 1 --rate 20", "", 0)?;
     ensure!(ledger.balance("world:EUR")? == "-20100002.00");

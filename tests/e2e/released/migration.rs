@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 fn fixture(name: &str) -> String {
-    format!("{}/releases/9810521/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/releases/0.2.0-early/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
 fn read(name: &str) -> String {
@@ -272,12 +272,12 @@ fn inconsistent_export_is_refused() {
         (with_last_block(|block| block.entries[0].request.id = used_id), 6, "block"),
         (String::new(), 2, "is empty"),
         (read("keys.txt"), 2, "is not the unmodified output"),
-        (read("../11ab487/raft/export.jsonl"), 2, "use --import"),
+        (read("../0.2.0/raft/export.jsonl"), 2, "use --import"),
     ] {
         fs::write(site.path("export"), text).unwrap();
         site.refuses(&["--migrate", "export"], exit_code, message);
     }
-    let other = fixture("../11ab487/raft/checkpoint.txt");
+    let other = fixture("../0.2.0/raft/checkpoint.txt");
     site.refuses(&["--migrate", &fixture("export.jsonl"), "--checkpoint", &other], 2, "the checkpoint is of cluster");
     site.refuses(&["--import", &fixture("export.jsonl")], 2, "--migrate");
     assert_eq!(site.ctl().fails(2, &["verify", "--export", &fixture("export.jsonl")]).unwrap(), "migration_required");
@@ -302,7 +302,7 @@ fn old_proofs_verify_and_cannot_be_respelled() {
             assert_eq!(proven["request"], serde_json::from_str::<Value>(line).unwrap());
         }
     }
-    let current = "../11ab487/no-assets";
+    let current = "../0.2.0/no-assets";
     for (dir, name, from, to) in [
         (".", "receipt-pay-1.txt", "\"40\"", "\"41\""),
         (".", "receipt-pay-1.txt", "\"40\"", "\"040\""),

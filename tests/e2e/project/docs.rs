@@ -102,7 +102,7 @@ fn pages_cited_in_code_exist() -> Result<()> {
     let (mut sources, mut wrong, mut count, mut cited) = (Vec::new(), Vec::new(), 0, 0);
     let suffixes = [".rs", ".py", ".sh", ".toml", ".service", ".target", "justfile", "run", "build-deb"];
     files(&workspace(), &suffixes, &mut sources)?;
-    for path in sources.iter().filter(|path| !path.ends_with("tests/tests/pages.rs")) {
+    for path in sources.iter().filter(|path| !path.ends_with("tests/e2e/project/docs.rs")) {
         let text = fs::read_to_string(path).with_context(|| path.display().to_string())?;
         let part = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
         for word in text.split(|c| !part(c)).map(|word| word.trim_matches('.')).filter(|word| word.ends_with(".md")) {

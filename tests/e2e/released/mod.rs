@@ -10,19 +10,20 @@ mod data;
 mod fixtures;
 mod format_3;
 mod interfaces;
+mod migration;
 mod proofs;
 mod responses;
 mod wire;
 
 /// A program written against the released `raftbank-client` must still compile. `tests/upgrade/run` runs it.
 #[expect(dead_code, reason = "compiling it is the test")]
-#[path = "../../releases/11ab487/pay.rs"]
-mod pay_11ab487;
+#[path = "../../releases/0.2.0/pay.rs"]
+mod pay_0_2_0;
 
 #[expect(dead_code, reason = "compiling it is the test")]
-#[path = "../../releases/0b2c9b5/pay.rs"]
-mod pay_0b2c9b5;
+#[path = "../../releases/0.3.0/pay.rs"]
+mod pay_0_3_0;
 
 #[expect(dead_code, reason = "compiling it is the test")]
-#[path = "../../releases/612be6b/pay.rs"]
-mod pay_612be6b;
+#[path = "../../releases/0.4.0/pay.rs"]
+mod pay_0_4_0;

@@ -11,7 +11,7 @@ use super::fixtures::{CLUSTERS, each_release, is_since_0_4, text};
 
 /// The backup directories in a cluster's archive.
 fn directories(fixture: &Path) -> &'static [&'static str] {
-    if fixture.parent().is_some_and(|release| release.ends_with("11ab487")) {
+    if fixture.parent().is_some_and(|release| release.ends_with("0.2.0")) {
         &[]
     } else if is_since_0_4(fixture) && fixture.ends_with("raft") {
         &["backup", "backups"]

@@ -175,7 +175,7 @@ fn todays_client_greets_a_released_node() -> Result<()> {
     })
 }
 
-/// Parses a socket handshake as strictly as 11ab487 does, without today's types.
+/// Parses a socket handshake as strictly as 0.2.0 does, without today's types.
 fn released_greeting<T: DeserializeOwned>(frame: &[u8]) -> Result<T> {
     let (content, checksum) = frame.split_last_chunk::<4>().context("a checksum")?;
     ensure!(*checksum == crc32fast::hash(content).to_le_bytes(), "the checksum is wrong");

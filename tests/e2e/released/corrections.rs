@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// Corrects the released response to a request of `answers.jsonl`. CSV has been parsed into rows.
 pub fn correct(fixture: &Path, request: &Value, released: &mut Value) {
-    if fixture.parent().is_some_and(|release| release.ends_with("0b2c9b5")) {
+    if fixture.parent().is_some_and(|release| release.ends_with("0.3.0")) {
         add_inherited_metadata(request, released);
     }
 }

@@ -21,7 +21,7 @@ pub fn each_release(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
 
 /// Whether a release, or one of its clusters, is 0.4.0 or later, and so has feature level 3 and all that came with it.
 pub fn is_since_0_4(fixture: &Path) -> bool {
-    !fixture.ancestors().take(2).any(|dir| dir.ends_with("11ab487") || dir.ends_with("0b2c9b5"))
+    !fixture.ancestors().take(2).any(|dir| dir.ends_with("0.2.0") || dir.ends_with("0.3.0"))
 }
 
 /// The objects of a JSON Lines file, which must not be empty.

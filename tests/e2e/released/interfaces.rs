@@ -26,7 +26,7 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
         let mut released: Value = fs::read_to_string(release.join("openapi.json"))?.parse()?;
         let today = &cluster.get("/openapi.json")?["body"];
         released["info"]["version"] = today["info"]["version"].clone();
-        for (pointer, corrected) in corrections().into_iter().filter(|_| release.ends_with("11ab487")) {
+        for (pointer, corrected) in corrections().into_iter().filter(|_| release.ends_with("0.2.0")) {
             *released.pointer_mut(pointer).context(pointer)? = corrected;
         }
         compatible(&released, today, Match::Superset).context("openapi.json")?;
@@ -59,7 +59,7 @@ fn configure_witness(cluster: &Restored) -> Result<TcpListener> {
     Ok(witness)
 }
 
-/// What 11ab487 described wrongly: `list` named two operations, `request` and the descriptions inside `RowResult` broke
+/// What 0.2.0 described wrongly: `list` named two operations, `request` and the descriptions inside `RowResult` broke
 /// generated clients, and three bodies have always been optional.
 fn corrections() -> [(&'static str, Value); 6] {
     [

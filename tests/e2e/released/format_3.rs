@@ -16,7 +16,7 @@ use super::fixtures::{json_lines, list, parse_lines, text};
 use super::interfaces::flags_exist;
 
 fn release() -> PathBuf {
-    workspace().join("tests/releases/9810521")
+    workspace().join("tests/releases/0.2.0-early")
 }
 
 #[test]
@@ -115,13 +115,13 @@ fn bankctl_responds_as_released() -> Result<()> {
         let context = || format!("{arguments:?} answers {today}");
 
         let mut released = case["answer"].clone();
-        follow_11ab487(&arguments[2..], &mut released);
+        follow_0_2_0(&arguments[2..], &mut released);
         compatible(&released, &today, Match::Types).with_context(context)?;
         // `doctor` also checks this machine.
         ensure!(released["exit"] == today["exit"] || arguments[2] == "doctor", context());
         if !MEASURING.contains(&arguments[2]) {
             each_object(&mut released, &|object| object.retain(|key, _| !VOLATILE.split(' ').any(|each| each == key)));
-            // 11ab487 has a row for each leg of a linked transfer, where there was one for all.
+            // 0.2.0 has a row for each leg of a linked transfer, where there was one for all.
             let mode = if arguments[2..] == ["history", "shop"] { Match::Types } else { Match::Values };
             compatible(&released, &today, mode).with_context(context)?;
         }
@@ -130,7 +130,7 @@ fn bankctl_responds_as_released() -> Result<()> {
 }
 
 /// Applies the conflicts between the releases that docs/reference/compatibility.md lists.
-fn follow_11ab487(arguments: &[&str], released: &mut Value) {
+fn follow_0_2_0(arguments: &[&str], released: &mut Value) {
     if arguments == ["linked", "-", "--id", "l3"] {
         released["output"][0]["error"]["code"] = json!("too_few_rows");
     }

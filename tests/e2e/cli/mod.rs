@@ -1,0 +1,11 @@
+//! `bankctl` itself: first steps, options, bad input, terminals, the development cluster and diagnostics.
+
+mod bad_input;
+mod bench;
+mod debug_bundle;
+mod dev;
+mod doctor;
+mod failover;
+mod first_session;
+mod options;
+mod terminal;

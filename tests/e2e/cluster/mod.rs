@@ -1,0 +1,12 @@
+//! Consensus with real processes: kills, partitions, leadership, membership and upgrades.
+
+mod hostile_clients;
+mod kills;
+mod leadership;
+mod members;
+mod outcomes;
+mod partitions;
+mod pipeline_kills;
+mod stale_nodes;
+mod transaction_kills;
+mod upgrade;

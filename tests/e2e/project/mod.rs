@@ -1,0 +1,4 @@
+//! The repository itself: its documentation and its mutants.
+
+mod docs;
+mod mutants;

@@ -1,0 +1,7 @@
+//! Checkpoints, receipts, witnesses and the published vectors, in all three verifiers.
+
+mod checkpoints;
+mod receipts;
+mod vectors;
+mod verbs;
+mod witnesses;

@@ -1,0 +1,7 @@
+//! History, listings, statements and accounting exports.
+
+mod accounting;
+mod history_queries;
+mod listing;
+mod month_end;
+mod presentation;

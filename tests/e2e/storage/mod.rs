@@ -1,0 +1,8 @@
+//! The data directory: fsync order, power cuts, corruption, scrubs and evicted history.
+
+mod aging;
+mod damage;
+mod growth;
+mod powercut;
+pub mod scrub;
+mod syscalls;
