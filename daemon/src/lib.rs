@@ -10,7 +10,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 #[macro_use]
-extern crate raftbank_planted;
+extern crate raftbank_mutants;
 
 pub mod args;
 pub mod commands;

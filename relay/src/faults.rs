@@ -182,7 +182,7 @@ impl ActiveFaults {
             PartitionCommand::Set { groups, for_ms } => {
                 self.require_members()?;
                 let groups = match groups::parse(groups, &self.members) {
-                    Err(_) if planted!(TypoHeals) => return self.partition(&PartitionCommand::Heal, now),
+                    Err(_) if mutant!(TypoHeals) => return self.partition(&PartitionCommand::Heal, now),
                     parsed => parsed.map_err(FaultError)?,
                 };
                 self.put(FaultKind::Partition(groups), expiry(now, *for_ms)?);

@@ -12,7 +12,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 #[macro_use]
-extern crate raftbank_planted;
+extern crate raftbank_mutants;
 
 pub mod admin;
 pub mod admission;

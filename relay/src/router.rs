@@ -274,7 +274,7 @@ impl Router {
     pub fn partition(&mut self, command: &PartitionCommand, now: Instant) -> Result<PartitionReply, FaultError> {
         self.advance(now);
         self.faults.partition(command, now)?;
-        if !planted!(PartitionLeaks) {
+        if !mutant!(PartitionLeaks) {
             self.purge();
         }
         let (groups, heals_in_ms) = self.faults.show_partition(now);

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Parser, Subcommand};
 use raftbank_ledger::Engine;
-use raftbank_planted::Bug;
+use raftbank_mutants::Mutant;
 use raftbank_tests::damage::{pool, run as damage};
 use raftbank_tests::http_load::{self, HttpLoad};
 use raftbank_tests::kernel::{Counts, Failure, Simulation, run_seed, run_seeds};
@@ -273,15 +273,15 @@ fn simulate<S: Simulation>(SimArgs { engine, seeds, first, trace, .. }: SimArgs,
 
 fn run_mutants(only: &[String], seeds: u64, list: bool) -> Result<bool> {
     if list {
-        for bug in Bug::ALL {
-            let suites: Vec<_> = mutants::suites(bug).iter().map(|suite| suite.name()).collect();
-            println!("{:<31} {} [{}]", bug.name(), bug.describe(), suites.join(", "));
+        for mutant in Mutant::ALL {
+            let suites: Vec<_> = mutants::suites(mutant).iter().map(|suite| suite.name()).collect();
+            println!("{:<31} {} [{}]", mutant.name(), mutant.describe(), suites.join(", "));
         }
         return Ok(true);
     }
-    let find = |name: &String| Bug::find(name).with_context(|| format!("no mutant is called {name}"));
-    let bugs: Vec<Bug> = only.iter().map(find).collect::<Result<_>>()?;
-    mutants::run(if bugs.is_empty() { &Bug::ALL } else { &bugs }, seeds)
+    let find = |name: &String| Mutant::find(name).with_context(|| format!("no mutant is called {name}"));
+    let chosen: Vec<Mutant> = only.iter().map(find).collect::<Result<_>>()?;
+    mutants::run(if chosen.is_empty() { &Mutant::ALL } else { &chosen }, seeds)
 }
 
 async fn run_damage(arguments: DamageArgs) -> Result<bool> {

@@ -1,4 +1,4 @@
-//! Mutation testing: enables the mutants of `raftbank-planted` one at a time, and checks that a test fails for each.
+//! Mutation testing: enables the mutants of `raftbank-mutants` one at a time, and checks that a test fails for each.
 //!
 //! The unit tests are built once with all mutants compiled in. An environment variable selects the active one.
 
@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use raftbank_planted::{Bug, VARIABLE};
+use raftbank_mutants::{Mutant, VARIABLE};
 use serde_json::Value;
 
 pub use self::table::suites;
@@ -57,27 +57,27 @@ impl TestSuite {
 }
 
 /// The suites to try for a mutant. In case a named test has changed, the rest of its crate comes last.
-fn candidates(bug: Bug) -> impl Iterator<Item = TestSuite> {
-    let rest = suites(bug).into_iter().filter_map(|suite| match suite {
+fn candidates(mutant: Mutant) -> impl Iterator<Item = TestSuite> {
+    let rest = suites(mutant).into_iter().filter_map(|suite| match suite {
         // That crate's other tests include both simulators, with all seeds.
         TestSuite::Named(dir, _) if dir != "tests" => Some(TestSuite::Crate(dir)),
         _ => None,
     });
-    suites(bug).into_iter().chain(rest)
+    suites(mutant).into_iter().chain(rest)
 }
 
 /// Prints which suite kills each of these mutants, and checks that it passes without one. Returns whether all were
 /// killed.
-pub fn run(bugs: &[Bug], seeds: u64) -> Result<bool> {
+pub fn run(mutants: &[Mutant], seeds: u64) -> Result<bool> {
     println!("building the tests with all mutants");
-    let programs = build(&Vec::from_iter(bugs.iter().flat_map(|bug| suites(*bug))))?;
-    let run_suite = |suite: TestSuite, bug: Option<Bug>, seeds: u64| -> Result<Option<String>> {
+    let programs = build(&Vec::from_iter(mutants.iter().flat_map(|mutant| suites(*mutant))))?;
+    let run_suite = |suite: TestSuite, mutant: Option<Mutant>, seeds: u64| -> Result<Option<String>> {
         let (dir, arguments) = suite.tests();
         for program in programs.get(dir).with_context(|| format!("no tests of {dir} were built"))? {
             let mut command = Command::new(program);
             command.args(&arguments).env("SEEDS", seeds.to_string());
             command.envs(matches!(suite, TestSuite::Crate(_)).then_some(("RAFTBANK_LONG", "1")));
-            let failure = caught(&mut command, bug)?;
+            let failure = caught(&mut command, mutant)?;
             if failure.is_some() {
                 return Ok(failure);
             }
@@ -88,28 +88,28 @@ pub fn run(bugs: &[Bug], seeds: u64) -> Result<bool> {
     // The suites that have killed a mutant, with the most seeds that they needed.
     let mut killers: BTreeMap<TestSuite, u64> = BTreeMap::new();
     let mut missed = Vec::new();
-    for bug in bugs {
+    for mutant in mutants {
         let begun = Instant::now();
-        let kills = |suite| Some(run_suite(suite, Some(*bug), seeds).transpose()?.map(|failure| (suite, failure)));
-        let (by, failure) = match candidates(*bug).find_map(kills).transpose()? {
+        let kills = |suite| Some(run_suite(suite, Some(*mutant), seeds).transpose()?.map(|failure| (suite, failure)));
+        let (by, failure) = match candidates(*mutant).find_map(kills).transpose()? {
             Some((suite, failure)) => {
                 let needed = killers.entry(suite).or_default();
                 *needed = failing_seed(&failure).map_or(seeds, |seed| seed + 1).max(*needed);
                 (suite.name(), failure)
             }
             None => {
-                missed.push(bug.name());
+                missed.push(mutant.name());
                 ("none".to_owned(), "NOT CAUGHT".to_owned())
             }
         };
-        println!("{:<31} {by:<18} {:>8.1}  {failure}", bug.name(), begun.elapsed().as_secs_f64());
+        println!("{:<31} {by:<18} {:>8.1}  {failure}", mutant.name(), begun.elapsed().as_secs_f64());
     }
     println!("checking that these {} suites pass without a mutant", killers.len());
     for (suite, seeds) in killers {
         let failure = run_suite(suite, None, seeds)?;
         ensure!(failure.is_none(), "without a mutant, {suite:?} says: {}", failure.unwrap_or_default());
     }
-    println!("{} of {} mutants were caught", bugs.len() - missed.len(), bugs.len());
+    println!("{} of {} mutants were caught", mutants.len() - missed.len(), mutants.len());
     if !missed.is_empty() {
         println!("FAILED: not caught: {}", missed.join(", "));
     }
@@ -142,10 +142,10 @@ fn build(used: &[TestSuite]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
         }
         let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         command.current_dir(workspace()).args(["test", "--quiet", "--no-run", "--message-format=json", kind]);
-        command.args(["--features", "raftbank-ledger/planted-bugs", "-p", "raftbank-ledger"]);
+        command.args(["--features", "raftbank-ledger/mutants", "-p", "raftbank-ledger"]);
         // The crates of the other group do not depend on the node.
         if kind == "--lib" {
-            command.args(["--features", "raftbank-node/planted-bugs", "-p", "raftbank-node"]);
+            command.args(["--features", "raftbank-node/mutants", "-p", "raftbank-node"]);
         }
         command.args(crates.iter().flat_map(|name| ["-p", name]));
         if !cfg!(debug_assertions) {
@@ -166,11 +166,11 @@ fn build(used: &[TestSuite]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
 }
 
 /// The first failure of the tests with this mutant; `None` if they pass or hang.
-fn caught(command: &mut Command, bug: Option<Bug>) -> Result<Option<String>> {
+fn caught(command: &mut Command, mutant: Option<Mutant>) -> Result<Option<String>> {
     let log = tempfile::NamedTempFile::new()?;
     // A mutant's failing case is not worth shrinking or keeping.
     command.env("PROPTEST_MAX_SHRINK_ITERS", "0").env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
-    command.env(VARIABLE, bug.map_or("", Bug::name)).env("RUST_BACKTRACE", "0").stdin(Stdio::null());
+    command.env(VARIABLE, mutant.map_or("", Mutant::name)).env("RUST_BACKTRACE", "0").stdin(Stdio::null());
     let mut child = command.stdout(log.reopen()?).stderr(Stdio::null()).spawn().context("the tests")?;
     let begun = Instant::now();
     let status = loop {

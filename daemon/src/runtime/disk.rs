@@ -211,7 +211,7 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
             }
         }
         if let Some(group) = newest {
-            if planted!(DurableBeforeSync) {
+            if mutant!(DurableBeforeSync) {
                 shared.durable.store(group, Ordering::Release);
                 shared.wake.notify_one();
             }

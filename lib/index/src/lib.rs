@@ -7,7 +7,7 @@
 #![forbid(unsafe_code)]
 
 #[macro_use]
-extern crate raftbank_planted;
+extern crate raftbank_mutants;
 
 mod account_metadata;
 mod audit;

@@ -66,7 +66,7 @@ impl Writer {
         if let Some(terms) = terms {
             self.terms = Some(Box::new(terms));
         }
-        if planted!(DroppedPosting) && next.position.0 % 7 == 3 {
+        if mutant!(DroppedPosting) && next.position.0 % 7 == 3 {
             return;
         }
         scratch.clear();

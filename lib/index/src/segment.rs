@@ -138,7 +138,7 @@ impl Tables {
         let group = others.map(|others| GroupFilter::with_room(&self.dir, others, hashes.len(), first, salt));
         let bits_per_key = if group.is_some() { group_filter::BITS_PER_KEY } else { FILTER_BITS_PER_KEY };
         let mut filter = Filter::new(bits_per_key, hashes.len());
-        if planted!(StaleFilter) && level > 0 {
+        if mutant!(StaleFilter) && level > 0 {
             hashes.truncate(hashes.len() / 2);
         }
         hashes.iter().for_each(|hash| _ = filter.insert_hash(*hash));

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use raftbank_planted::{Bug, VARIABLE};
+use raftbank_mutants::{Mutant, VARIABLE};
 use raftbank_tests::binaries::program;
 use raftbank_tests::mutants;
 
@@ -21,7 +21,7 @@ fn shipped_programs_contain_no_mutants() {
     for name in ["raftbankd", "raftbank-relayd"] {
         let program = program(name).unwrap();
         assert_eq!(contained(&program, &[name]), [name], "its own name is in it");
-        let mutants = Bug::ALL.into_iter().flat_map(|bug| [bug.name(), bug.describe()]);
+        let mutants = Mutant::ALL.into_iter().flat_map(|mutant| [mutant.name(), mutant.describe()]);
         let traces: Vec<&str> = mutants.chain([VARIABLE]).collect();
         assert_eq!(contained(&program, &traces), [""; 0], "{name} was built with mutants");
     }
@@ -29,7 +29,7 @@ fn shipped_programs_contain_no_mutants() {
 
 #[test]
 fn every_mutant_has_a_test_suite() {
-    for bug in Bug::ALL {
-        assert!(!mutants::suites(bug).is_empty(), "{}", bug.name());
+    for mutant in Mutant::ALL {
+        assert!(!mutants::suites(mutant).is_empty(), "{}", mutant.name());
     }
 }

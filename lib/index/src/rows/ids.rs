@@ -34,7 +34,7 @@ impl Writer {
 
     #[inline]
     fn push(&mut self, memtable: &mut Memtable, id: &[u8], position: Position) {
-        if planted!(ForgottenId) && position.0 % 11 == 5 {
+        if mutant!(ForgottenId) && position.0 % 11 == 5 {
             return;
         }
         let hash = keys::hash(self.salt, id);

@@ -1,22 +1,22 @@
 //! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
 
-use raftbank_planted::planted;
+use raftbank_mutants::mutant;
 
 use super::plain;
 use crate::hash::Hash;
 
 pub fn is_payable(units: u64) -> bool {
-    plain::is_payable(units) || planted!(ZeroAccepted)
+    plain::is_payable(units) || mutant!(ZeroAccepted)
 }
 
 pub fn split_by_sign(balance: i128) -> (i128, i128) {
-    if planted!(AttestationNets) { (balance, 0) } else { plain::split_by_sign(balance) }
+    if mutant!(AttestationNets) { (balance, 0) } else { plain::split_by_sign(balance) }
 }
 
 pub fn may_change_voters(unsigned_change: Option<u64>) -> bool {
-    plain::may_change_voters(unsigned_change) || planted!(TwoVotersInABlock)
+    plain::may_change_voters(unsigned_change) || mutant!(TwoVotersInABlock)
 }
 
 pub fn hashed_link(previous: Hash, term: u64) -> (Hash, u64) {
-    if planted!(HashOmitsPrevious) { (Hash::ZERO, 0) } else { plain::hashed_link(previous, term) }
+    if mutant!(HashOmitsPrevious) { (Hash::ZERO, 0) } else { plain::hashed_link(previous, term) }
 }

@@ -1,9 +1,9 @@
 //! Every mutant of this crate. Each function returns the result of its namesake in `plain.rs`, unless the mutation suite
-//! has enabled a mutant that breaks the rule. In a shipped build `planted!` is the constant `false`.
+//! has enabled a mutant that breaks the rule. In a shipped build `mutant!` is the constant `false`.
 
 use std::collections::BTreeMap;
 
-use raftbank_planted::planted;
+use raftbank_mutants::mutant;
 
 use super::plain::{self, Merge, VoteRequest};
 use crate::log::Log;
@@ -15,71 +15,71 @@ use crate::{BarrierId, Durable, HardState, Index, Members, NodeId, Protocol, Rec
 // Quorums and membership.
 
 pub fn quorum(voters: usize) -> usize {
-    if planted!(HalfIsQuorum) { voters.div_ceil(2) } else { plain::quorum(voters) }
+    if mutant!(HalfIsQuorum) { voters.div_ceil(2) } else { plain::quorum(voters) }
 }
 
 pub fn quorum_members(members: &Members) -> impl Iterator<Item = &NodeId> {
-    let learners = if planted!(LearnerCounts) { &members.learners[..] } else { &[] };
+    let learners = if mutant!(LearnerCounts) { &members.learners[..] } else { &[] };
     plain::quorum_members(members).iter().chain(learners)
 }
 
 pub fn counts_for_quorum(members: &Members, id: NodeId) -> bool {
-    plain::counts_for_quorum(members, id) || planted!(LearnerCounts)
+    plain::counts_for_quorum(members, id) || mutant!(LearnerCounts)
 }
 
 pub fn effective_members(in_log: &[(Index, Members)]) -> Option<&Members> {
-    if planted!(ChangeAtCommit) { in_log.first().map(|(_, members)| members) } else { plain::effective_members(in_log) }
+    if mutant!(ChangeAtCommit) { in_log.first().map(|(_, members)| members) } else { plain::effective_members(in_log) }
 }
 
 pub fn is_single_change(old: &Members, new: &Members) -> bool {
-    plain::is_single_change(old, new) || planted!(TwoVotersInABlock)
+    plain::is_single_change(old, new) || mutant!(TwoVotersInABlock)
 }
 
 pub fn change_follows_noop(previous_term: Term, change: &Record) -> bool {
-    plain::change_follows_noop(previous_term, change) || planted!(ChangeBeforeNoop)
+    plain::change_follows_noop(previous_term, change) || mutant!(ChangeBeforeNoop)
 }
 
 // Terms and restarts.
 
 pub fn recovered_hard_state(durable: &Durable) -> HardState {
     let hard = plain::recovered_hard_state(durable);
-    if planted!(VoteForgotten) { HardState { vote: None, ..hard } } else { hard }
+    if mutant!(VoteForgotten) { HardState { vote: None, ..hard } } else { hard }
 }
 
 pub fn recovered_commit(log: &Log) -> Index {
-    if planted!(ReplaysUndecided) { log.last_index() } else { plain::recovered_commit(log) }
+    if mutant!(ReplaysUndecided) { log.last_index() } else { plain::recovered_commit(log) }
 }
 
 pub fn is_term_plausible(term: Term, limit: Term) -> bool {
-    plain::is_term_plausible(term, limit) || planted!(TermUnbounded)
+    plain::is_term_plausible(term, limit) || mutant!(TermUnbounded)
 }
 
 pub fn is_term_jump(current: Term, term: Term) -> bool {
-    plain::is_term_jump(current, term) && !planted!(TermUnbounded)
+    plain::is_term_jump(current, term) && !mutant!(TermUnbounded)
 }
 
 /// Guards an assertion. The mutant must get past it, so that it is a test that catches it.
 pub fn is_term_durable(current: HardState, synced: HardState) -> bool {
-    plain::is_term_durable(current, synced) || planted!(LeaderKeepsLeading)
+    plain::is_term_durable(current, synced) || mutant!(LeaderKeepsLeading)
 }
 
 // Elections.
 
 pub fn needs_pre_vote(other_voters: &[NodeId]) -> bool {
-    plain::needs_pre_vote(other_voters) && !planted!(NoPreVote)
+    plain::needs_pre_vote(other_voters) && !mutant!(NoPreVote)
 }
 
 pub fn is_electable(protocol: Protocol, candidate: LogEnd, voter: LogEnd) -> bool {
-    plain::is_electable(protocol, candidate, voter) || planted!(NoLogCheck)
+    plain::is_electable(protocol, candidate, voter) || mutant!(NoLogCheck)
 }
 
 pub fn is_vote_available(voter: &Replica, request: VoteRequest) -> bool {
-    let votes_again = planted!(PromisesTwice) || request.transfer && planted!(TransferVotesTwice);
+    let votes_again = mutant!(PromisesTwice) || request.transfer && mutant!(TransferVotesTwice);
     if votes_again { voter.role() != Role::Leader } else { plain::is_vote_available(voter, request) }
 }
 
 pub fn vote_request(log_end: LogEnd, transfer: bool) -> (Delivery, Body) {
-    if planted!(VoteRequestNotSynced) {
+    if mutant!(VoteRequestNotSynced) {
         return (Delivery::Eager, Body::Vote(log_end));
     }
     plain::vote_request(log_end, transfer)
@@ -87,38 +87,38 @@ pub fn vote_request(log_end: LogEnd, transfer: bool) -> (Delivery, Body) {
 
 pub fn vote_grant(log_end: LogEnd) -> (Delivery, Body) {
     let (delivery, body) = plain::vote_grant(log_end);
-    (if planted!(VoteNotSynced) { Delivery::Eager } else { delivery }, body)
+    (if mutant!(VoteNotSynced) { Delivery::Eager } else { delivery }, body)
 }
 
 pub fn log_to_adopt(votes: &BTreeMap<NodeId, LogEnd>, fetching: Option<NodeId>) -> Option<(&NodeId, &LogEnd)> {
-    if planted!(AdoptsFirstLog) { votes.first_key_value() } else { plain::log_to_adopt(votes, fetching) }
+    if mutant!(AdoptsFirstLog) { votes.first_key_value() } else { plain::log_to_adopt(votes, fetching) }
 }
 
 pub fn obeys_timeout_now(follower: &Replica, from: NodeId, term: Term, leader_end: LogEnd) -> bool {
-    plain::obeys_timeout_now(follower, from, term, leader_end) || planted!(StaleTimeoutNow)
+    plain::obeys_timeout_now(follower, from, term, leader_end) || mutant!(StaleTimeoutNow)
 }
 
 pub fn has_lost_quorum(silent_ticks: u64, timers: Timers) -> bool {
-    plain::has_lost_quorum(silent_ticks, timers) && !planted!(NoCheckQuorum)
+    plain::has_lost_quorum(silent_ticks, timers) && !mutant!(NoCheckQuorum)
 }
 
 // Appends.
 
 pub fn may_propose(leader: &Replica, changes_members: bool) -> bool {
-    if planted!(ChangeBeforeNoop) { leader.role() == Role::Leader } else { plain::may_propose(leader, changes_members) }
+    if mutant!(ChangeBeforeNoop) { leader.role() == Role::Leader } else { plain::may_propose(leader, changes_members) }
 }
 
 pub fn append_request(log: &Log, prev_index: Index, round: u64, records: Vec<Record>) -> Append {
     let append = plain::append_request(log, prev_index, round, records);
-    if planted!(FollowersOneBehind) && append.records.is_empty() { Append { commit: 0, ..append } } else { append }
+    if mutant!(FollowersOneBehind) && append.records.is_empty() { Append { commit: 0, ..append } } else { append }
 }
 
 pub fn accepted_term(current: Term, term: Term) -> Option<Term> {
-    if planted!(OlderTermAccepted) { Some(term.max(current)) } else { plain::accepted_term(current, term) }
+    if mutant!(OlderTermAccepted) { Some(term.max(current)) } else { plain::accepted_term(current, term) }
 }
 
 pub fn merge(log: &Log, verified: Index, append: &Append) -> Merge {
-    if !planted!(AppendTruncates) {
+    if !mutant!(AppendTruncates) {
         return plain::merge(log, verified, append);
     }
     let skip = append.records.iter().take_while(|record| record.index <= log.commit()).count();
@@ -128,10 +128,10 @@ pub fn merge(log: &Log, verified: Index, append: &Append) -> Merge {
 }
 
 pub fn acknowledge(follower: &Replica, mut reply: AppendReply, carries_records: bool) -> (Delivery, AppendReply) {
-    if planted!(AckBeforeSync) {
+    if mutant!(AckBeforeSync) {
         return (Delivery::Eager, reply);
     }
-    if planted!(AckLastIndex) && reply.conflict.is_none() {
+    if mutant!(AckLastIndex) && reply.conflict.is_none() {
         reply.verified = follower.log.last_index();
         reply.acknowledged = reply.verified;
     }
@@ -141,18 +141,18 @@ pub fn acknowledge(follower: &Replica, mut reply: AppendReply, carries_records: 
 // Commits.
 
 pub fn own_match_index(log: &Log) -> Index {
-    if planted!(LeaderCountsUnsynced) { log.last_index() } else { plain::own_match_index(log) }
+    if mutant!(LeaderCountsUnsynced) { log.last_index() } else { plain::own_match_index(log) }
 }
 
 pub fn leader_commit(log: &Log, term: Term, on_quorum: Index) -> Option<Index> {
-    if planted!(OlderTermCommit) {
+    if mutant!(OlderTermCommit) {
         return (on_quorum > log.commit()).then_some(on_quorum);
     }
     plain::leader_commit(log, term, on_quorum)
 }
 
 pub fn follower_commit(log: &Log, verified: Index, leader_commit: Index) -> Option<Index> {
-    let verified = if planted!(HeartbeatCommits) { log.last_index() } else { verified };
+    let verified = if mutant!(HeartbeatCommits) { log.last_index() } else { verified };
     plain::follower_commit(log, verified, leader_commit)
 }
 
@@ -160,7 +160,7 @@ pub fn follower_commit(log: &Log, verified: Index, leader_commit: Index) -> Opti
 
 pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
     let RoleState::Leader(leader) = &replica.state else { return None };
-    if planted!(ReadBeforeNoop) {
+    if mutant!(ReadBeforeNoop) {
         return Some(Read { id, index: replica.log.commit(), round: leader.round + 1 });
     }
     let read = plain::read_index(replica, id)?;
@@ -169,18 +169,18 @@ pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
         replica.now - heard < u64::from(replica.timers.election_ticks_min)
     };
     // Round 0 counts as confirmed from the start.
-    let skips_round = planted!(ReadWithoutQuorum) || planted!(LeaseRead) && holds_lease();
+    let skips_round = mutant!(ReadWithoutQuorum) || mutant!(LeaseRead) && holds_lease();
     Some(if skips_round { Read { round: 0, ..read } } else { read })
 }
 
 pub fn is_known_round(latest: u64, reply: &AppendReply) -> bool {
-    plain::is_known_round(latest, reply) || planted!(StaleReplyVouches)
+    plain::is_known_round(latest, reply) || mutant!(StaleReplyVouches)
 }
 
 // State transitions.
 
 pub fn step_down(replica: &mut Replica, term: Term) {
-    if planted!(LeaderKeepsLeading) && replica.role() == Role::Leader {
+    if mutant!(LeaderKeepsLeading) && replica.role() == Role::Leader {
         replica.hard = HardState { term, vote: Some(replica.id) };
     } else {
         plain::step_down(replica, term);
@@ -189,22 +189,22 @@ pub fn step_down(replica: &mut Replica, term: Term) {
 
 pub fn reject_stale_append(follower: &mut Replica, from: NodeId, append: &Append) {
     plain::reject_stale_append(follower, from);
-    if planted!(StaleReplyVouches) {
+    if mutant!(StaleReplyVouches) {
         follower.reply_to_append(from, append.round, None, true, true);
     }
 }
 
 pub fn append_proposal(leader: &mut Replica, record: Record) {
     plain::append_proposal(leader, record);
-    if planted!(LeaderCountsUnsynced) {
+    if mutant!(LeaderCountsUnsynced) {
         leader.advance_commit();
     }
 }
 
 pub fn continue_adoption(candidate: &mut Replica, from: NodeId, end: Index) {
-    if !planted!(AdoptsHalfALog | PromisesOfOldMembers) {
+    if !mutant!(AdoptsHalfALog | PromisesOfOldMembers) {
         plain::continue_adoption(candidate, from, end);
-    } else if planted!(AdoptsHalfALog) || !candidate.lacks_records() {
+    } else if mutant!(AdoptsHalfALog) || !candidate.lacks_records() {
         candidate.become_leader();
     } else {
         candidate.fetch(from, candidate.log.end());

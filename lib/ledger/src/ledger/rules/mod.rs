@@ -2,11 +2,11 @@
 //!
 //! Unit tests and the mutation suite call them through the wrappers in `mutants.rs`, which no other build compiles.
 
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(any(test, feature = "mutants"))]
 mod mutants;
 mod plain;
 
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(any(test, feature = "mutants"))]
 pub(super) use self::mutants::*;
-#[cfg(not(any(test, feature = "planted-bugs")))]
+#[cfg(not(any(test, feature = "mutants")))]
 pub(super) use self::plain::*;

@@ -1,6 +1,6 @@
 //! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
 
-use raftbank_planted::planted;
+use raftbank_mutants::mutant;
 
 use super::plain;
 pub use super::plain::{check_forced, check_parties, is_too_deep};
@@ -27,9 +27,9 @@ use crate::totals::{Prefix, Totals};
 // Transfers.
 
 pub fn check_transfer(overlay: &Overlay<'_>, parties: Parties, amount: Money) -> Result<(), Refusal> {
-    if planted!(RefusalByChance) && parties.from != parties.to {
+    if mutant!(RefusalByChance) && parties.from != parties.to {
         let is_short = |payer: AccountState| payer.balance < amount.into() && !overlay.name(parties.from).is_world();
-        if overlay.at(parties.from).is_some_and(|payer| planted!(RefusalByChance, flips) && is_short(payer)) {
+        if overlay.at(parties.from).is_some_and(|payer| mutant!(RefusalByChance, flips) && is_short(payer)) {
             return Err(Refusal::InsufficientFunds);
         }
     }
@@ -37,37 +37,37 @@ pub fn check_transfer(overlay: &Overlay<'_>, parties: Parties, amount: Money) ->
 }
 
 pub fn has_funds(overlay: &Overlay<'_>, from: &Account, mut payer: AccountState, amount: Money) -> bool {
-    if planted!(FundsOfBlockBefore) {
+    if mutant!(FundsOfBlockBefore) {
         payer.balance = overlay.ledger.registry.account(from).map_or(0, |state| state.balance);
     }
     plain::has_funds(overlay, from, payer, amount)
 }
 
 pub fn drawable(source: AccountState, held: Balance) -> u64 {
-    let overdraft = if planted!(EarlierSourceOverdraws) { source.overdraft() } else { 0 };
+    let overdraft = if mutant!(EarlierSourceOverdraws) { source.overdraft() } else { 0 };
     plain::drawable(source, held - Balance::from(overdraft))
 }
 
 pub fn check_limit(limit: Option<&AmountLimit>, asset: Asset, sum: Balance) -> Result<(), Refusal> {
-    plain::check_limit(limit.filter(|_| !planted!(LimitIgnored)), asset, sum)
+    plain::check_limit(limit.filter(|_| !mutant!(LimitIgnored)), asset, sum)
 }
 
 pub fn with_overdraft(state: AccountState, asset: Asset, overdraft: u64) -> Result<AccountState, Refusal> {
-    plain::with_overdraft(state, if planted!(OverdraftOfAnotherAsset) { state.asset } else { asset }, overdraft)
+    plain::with_overdraft(state, if mutant!(OverdraftOfAnotherAsset) { state.asset } else { asset }, overdraft)
 }
 
 pub fn is_in_closed_period(date: Day, closed_through: Option<Day>) -> bool {
-    plain::is_in_closed_period(date, closed_through) && !(planted!(ClosedPeriodIgnored) && Some(date) == closed_through)
+    plain::is_in_closed_period(date, closed_through) && !(mutant!(ClosedPeriodIgnored) && Some(date) == closed_through)
 }
 
 // Holds.
 
 pub fn may_post(hold: &Pending, author: Option<&Author>) -> bool {
-    plain::may_post(hold, author) || (planted!(OwnFourEyes) && author.is_some_and(Author::is_known))
+    plain::may_post(hold, author) || (mutant!(OwnFourEyes) && author.is_some_and(Author::is_known))
 }
 
 pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) -> Result<(), Refusal> {
-    plain::check_capture(payee, is_payer_frozen && !planted!(FrozenHoldPosted), amount)
+    plain::check_capture(payee, is_payer_frozen && !mutant!(FrozenHoldPosted), amount)
 }
 
 pub fn check_growth(
@@ -76,16 +76,16 @@ pub fn check_growth(
     parties: Parties,
     raise: Option<Money>,
 ) -> Result<(), Refusal> {
-    let hold = Pending { not_by: hold.not_by.clone().filter(|_| !planted!(FourEyesHoldRaised)), ..hold.clone() };
+    let hold = Pending { not_by: hold.not_by.clone().filter(|_| !mutant!(FourEyesHoldRaised)), ..hold.clone() };
     match plain::check_growth(overlay, &hold, parties, raise) {
-        Err(Refusal::AccountFrozen) if planted!(FrozenHoldRaised) && raise.is_some() => Ok(()),
+        Err(Refusal::AccountFrozen) if mutant!(FrozenHoldRaised) && raise.is_some() => Ok(()),
         result => result,
     }
 }
 
 pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
     plain::release(holds, id, by);
-    if planted!(VoidKeepsHold) {
+    if mutant!(VoidKeepsHold) {
         let hold = holds.get(id).cloned().expect("the hold was just voided");
         holds.add_held(&hold.from, hold.amount.into());
     }
@@ -94,26 +94,26 @@ pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
 // Refunds.
 
 pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Returned> {
-    plain::refunded(overlay, id).filter(|_| !planted!(ReversalNotCounted))
+    plain::refunded(overlay, id).filter(|_| !mutant!(ReversalNotCounted))
 }
 
 pub fn counted<'a, 'b>(caps: &'b [RefundCap<'a>]) -> &'b [RefundCap<'a>] {
-    let caps = if planted!(CaptureRefundNotUnderHold) { &caps[..1] } else { caps };
-    plain::counted(&caps[usize::from(planted!(StepRefundNotCounted) && caps[0].position.is_some())..])
+    let caps = if mutant!(CaptureRefundNotUnderHold) { &caps[..1] } else { caps };
+    plain::counted(&caps[usize::from(mutant!(StepRefundNotCounted) && caps[0].position.is_some())..])
 }
 
 // Atomicity.
 
 pub fn roll_back_legs(accounts: &mut Table<Account, Slot>, saved: &[(usize, Slot)]) {
-    let kept = if planted!(LinkedKeepsFirstLeg) { 2.min(saved.len() - 2) } else { 0 };
+    let kept = if mutant!(LinkedKeepsFirstLeg) { 2.min(saved.len() - 2) } else { 0 };
     plain::roll_back_legs(accounts, &saved[kept..]);
 }
 
 pub fn roll_back_transaction(overlay: &mut Overlay<'_>, mut log: Vec<Undo>) {
-    if planted!(TransactionKeepsStep) && overlay.result.1.as_ref().is_some_and(|failure| failure.step > 0) {
+    if mutant!(TransactionKeepsStep) && overlay.result.1.as_ref().is_some_and(|failure| failure.step > 0) {
         log.drain(..log.len().min(2));
     }
-    if planted!(TransactionKeepsHoldId) {
+    if mutant!(TransactionKeepsHoldId) {
         log.retain(|undo| !matches!(undo, Undo::HoldId(_)));
     }
     plain::roll_back_transaction(overlay, log);
@@ -125,35 +125,35 @@ pub fn find_id<'a>(
     in_block: Option<&'a IdRecord>,
     earlier: impl FnOnce() -> Option<&'a IdRecord>,
 ) -> Option<&'a IdRecord> {
-    plain::find_id(in_block.filter(|_| !planted!(RepeatInBlockTwice)), earlier)
+    plain::find_id(in_block.filter(|_| !mutant!(RepeatInBlockTwice)), earlier)
 }
 
 pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
-    let outcome = if planted!(DuplicateSaysCommitted) { Outcome::Committed } else { record.outcome };
+    let outcome = if mutant!(DuplicateSaysCommitted) { Outcome::Committed } else { record.outcome };
     plain::decide_repeat(&IdRecord { outcome, ..*record }, digest)
 }
 
 pub fn record_ids(ids: &mut Ids, used: &Table<RequestId, IdRecord>) {
     plain::record_ids(ids, used);
     let expired = used.rows().first().and_then(|(_, record)| record.height.checked_sub(8));
-    if planted!(IdExpires) {
+    if mutant!(IdExpires) {
         expired.into_iter().for_each(|height| ids.retain_above(height));
     }
 }
 
 pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
-    plain::is_lookup_current(fetched, archived) || planted!(StaleLookup)
+    plain::is_lookup_current(fetched, archived) || mutant!(StaleLookup)
 }
 
 // Attestations and the backfill.
 
 pub fn attested_totals(accounts: &Accounts, parents: &[&Executed], prefix: &Prefix) -> Totals {
-    plain::attested_totals(accounts, if planted!(AttestationIgnoresUncommitted) { &[] } else { parents }, prefix)
+    plain::attested_totals(accounts, if mutant!(AttestationIgnoresUncommitted) { &[] } else { parents }, prefix)
 }
 
 pub fn select_for_backfill(leaves: &mut Vec<Leaf>) {
     plain::select_for_backfill(leaves);
-    if planted!(BackfillSkipsLeaf) {
+    if mutant!(BackfillSkipsLeaf) {
         leaves.pop();
     }
 }

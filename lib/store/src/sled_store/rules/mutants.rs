@@ -1,16 +1,16 @@
 //! The mutants of the sled store. Each function follows its plain rule, unless the mutation suite has enabled a mutant
-//! that breaks it. In a shipped build `planted!` is the constant `false`.
+//! that breaks it. In a shipped build `mutant!` is the constant `false`.
 
 use raftbank_consensus::{HardState, Index, Term};
 use raftbank_log::StoreError;
-use raftbank_planted::planted;
+use raftbank_mutants::mutant;
 
 use super::plain;
 use crate::sled_db::Tree;
 use crate::watermark::Watermark;
 
 pub fn is_torn_tail(tree: &Tree, watermark: &Watermark, from: Index) -> Result<bool, StoreError> {
-    Ok(plain::is_torn_tail(tree, watermark, from)? || planted!(DamageTakenForTornTail))
+    Ok(plain::is_torn_tail(tree, watermark, from)? || mutant!(DamageTakenForTornTail))
 }
 
 pub fn check_end(
@@ -20,7 +20,7 @@ pub fn check_end(
     last_index: Index,
     last_term: Term,
 ) -> Result<(), StoreError> {
-    if planted!(MarkNotChecked | DamageTakenForTornTail) {
+    if mutant!(MarkNotChecked | DamageTakenForTornTail) {
         return Ok(());
     }
     plain::check_end(tree, watermark, hard, last_index, last_term)
@@ -28,5 +28,5 @@ pub fn check_end(
 
 /// Returns the hash that the last committed block must have. The mutants skip this check, which would otherwise mask them.
 pub fn expected_head(watermark: &Watermark) -> Option<[u8; 32]> {
-    (!planted!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)).then_some(watermark.head)
+    (!mutant!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)).then_some(watermark.head)
 }

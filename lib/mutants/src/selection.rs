@@ -2,11 +2,11 @@
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
-use crate::{Bug, VARIABLE};
+use crate::{Mutant, VARIABLE};
 
 const NONE: u8 = u8::MAX - 1;
 const UNREAD: u8 = u8::MAX;
-const _: () = assert!(Bug::ALL.len() <= NONE as usize);
+const _: () = assert!(Mutant::ALL.len() <= NONE as usize);
 
 /// The discriminant of the enabled mutant, `NONE` or `UNREAD`.
 static SELECTED: AtomicU8 = AtomicU8::new(UNREAD);
@@ -15,12 +15,12 @@ static SELECTED: AtomicU8 = AtomicU8::new(UNREAD);
 ///
 /// # Panics
 /// If the variable names no mutant: a run that silently enabled nothing would prove nothing.
-pub fn is(bug: Bug) -> bool {
+pub fn is(mutant: Mutant) -> bool {
     if SELECTED.load(Ordering::Relaxed) == UNREAD {
         let name = std::env::var(VARIABLE).ok().filter(|name| !name.is_empty());
-        select(name.map(|name| Bug::find(&name).unwrap_or_else(|| panic!("{VARIABLE}={name}: unknown mutant"))));
+        select(name.map(|name| Mutant::find(&name).unwrap_or_else(|| panic!("{VARIABLE}={name}: unknown mutant"))));
     }
-    SELECTED.load(Ordering::Relaxed) == bug as u8
+    SELECTED.load(Ordering::Relaxed) == mutant as u8
 }
 
 /// True on every other call. Stands in for nondeterminism such as hash map order or thread timing.
@@ -29,8 +29,8 @@ pub fn flip() -> bool {
     COUNT.fetch_add(1, Ordering::Relaxed) % 2 == 1
 }
 
-fn select(bug: Option<Bug>) {
-    SELECTED.store(bug.map_or(NONE, |bug| bug as u8), Ordering::Relaxed);
+fn select(mutant: Option<Mutant>) {
+    SELECTED.store(mutant.map_or(NONE, |mutant| mutant as u8), Ordering::Relaxed);
 }
 
 #[cfg(test)]
@@ -39,11 +39,11 @@ mod tests {
 
     #[test]
     fn at_most_one_mutant_is_enabled() {
-        for bug in Bug::ALL {
-            select(Some(bug));
-            assert!(Bug::ALL.into_iter().all(|other| is(other) == (other == bug)));
+        for mutant in Mutant::ALL {
+            select(Some(mutant));
+            assert!(Mutant::ALL.into_iter().all(|other| is(other) == (other == mutant)));
         }
         select(None);
-        assert!(!Bug::ALL.into_iter().any(is));
+        assert!(!Mutant::ALL.into_iter().any(is));
     }
 }

@@ -2,42 +2,42 @@
 //!
 //! The methods are `#[inline]`, so their strings are compiled only into the crates that call them: the test suites.
 
-macro_rules! bugs {
-    ($($bug:ident $name:literal $what:literal)*) => {
+macro_rules! mutants {
+    ($($mutant:ident $name:literal $what:literal)*) => {
         /// A mutant.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Bug {
-            $(#[doc = $what] $bug,)*
+        pub enum Mutant {
+            $(#[doc = $what] $mutant,)*
         }
 
-        impl Bug {
+        impl Mutant {
             /// Every mutant, in list order.
-            pub const ALL: [Self; [$($name),*].len()] = [$(Self::$bug),*];
+            pub const ALL: [Self; [$($name),*].len()] = [$(Self::$mutant),*];
 
             /// The name on the command line and in the environment.
             #[inline]
             pub fn name(self) -> &'static str {
-                match self { $(Self::$bug => $name,)* }
+                match self { $(Self::$mutant => $name,)* }
             }
 
             /// Describes the bug, and cites a public occurrence if there is one.
             #[inline]
             pub fn describe(self) -> &'static str {
-                match self { $(Self::$bug => $what,)* }
+                match self { $(Self::$mutant => $what,)* }
             }
         }
     };
 }
 
-impl Bug {
+impl Mutant {
     /// Looks up a mutant by name.
     #[inline]
     pub fn find(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|bug| bug.name() == name)
+        Self::ALL.into_iter().find(|mutant| mutant.name() == name)
     }
 }
 
-bugs! {
+mutants! {
     // Members.
     TwoVotersInABlock "two-voters-in-a-block"
         "Two voters change in one block, which allows two disjoint quorums (Raft thesis §4.1)."
