@@ -45,10 +45,15 @@ fn leading_code(text: &str) -> Option<&str> {
 fn the_reference_lists_exactly_the_codes_in_use() {
     let page = fs::read_to_string(reference("error-codes.md")).unwrap();
     let mut http_statuses = BTreeMap::new();
-    for row in page.lines().filter_map(|line| line.strip_prefix("| `")) {
-        let (code, cells) = row.split_once("` | ").unwrap();
-        let (status, _) = cells.split_once(" | ").unwrap();
-        assert!(http_statuses.insert(code, status).is_none(), "{code} is listed twice");
+    for section in page.split("\n#") {
+        // A table without a column for the status has it in its introduction, or has none.
+        let has_column = section.contains("\n| code | HTTP |");
+        let shared = section.split_once("All have HTTP status ").and_then(|(_, rest)| rest.split(' ').next());
+        for row in section.lines().filter_map(|line| line.strip_prefix("| `")) {
+            let (code, cells) = row.split_once("` | ").unwrap();
+            let status = if has_column { cells.split_once(" | ").unwrap().0 } else { shared.unwrap_or("–") };
+            assert!(http_statuses.insert(code, status).is_none(), "{code} is listed twice");
+        }
     }
 
     // The enum includes every refusal of the ledger.

@@ -1,46 +1,207 @@
 //! Renders an OpenAPI document as the routes and schemas of the HTTP reference.
+//!
+//! What the document repeats is written once: the parameters and responses of a write, the errors of every route, and
+//! the parameters and fields that have the same definition in several places.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 const LINE_CHARS_MAX: usize = 120;
-/// Longer enums are lists of error codes, which have a page of their own.
-const ENUM_VALUES_MAX: usize = 20;
+/// A parameter or field is common if this many routes or schemas define it alike.
+const COMMON_USES_MIN: usize = 2;
+/// Fewer rows than this are a list, because the head of a table would outweigh them.
+const TABLE_ROWS_MIN: usize = 3;
 
-/// One section per tag, then the schemas.
+/// What the routes share, one section per tag, then the schemas of requests and of responses.
 pub fn render(document: &Value) -> String {
-    let mut blocks = Vec::new();
+    let shared = Shared::new(document);
+    let mut blocks = shared.describe();
     for tag in items(&document["tags"]) {
         let (initial, rest) = text(&tag["name"]).split_at(1);
         blocks.push(format!("## {}{rest}", initial.to_uppercase()));
         blocks.extend(paragraphs(text(&tag["description"])));
         for (path, method, operation) in operations(document) {
             if operation["tags"][0] == tag["name"] {
-                blocks.extend(route(document, path, method, operation));
+                blocks.push(format!("### {} {path}", method.to_uppercase()));
+                blocks.extend(shared.route(operation));
             }
         }
     }
     let routes = blocks.iter().filter(|block| block.starts_with("### ")).count();
     assert_eq!(routes, operations(document).count(), "every route needs one of the document's tags");
 
-    blocks.push("## Schemas".to_owned());
-    for (name, schema) in entries(&document["components"]["schemas"]) {
+    let mut inputs = BTreeSet::new();
+    for (_, _, operation) in operations(document) {
+        collect_references(document, &operation["requestBody"], &mut inputs);
+    }
+    let (requests, responses): (Vec<_>, Vec<_>) =
+        entries(&document["components"]["schemas"]).partition(|(name, _)| inputs.contains(name));
+    blocks.extend(schemas("Request schemas", &requests));
+    blocks.extend(schemas("Response schemas", &responses));
+    blocks.iter().map(|block| format!("\n{block}\n")).collect()
+}
+
+/// What the routes have in common.
+struct Shared<'a> {
+    /// The error statuses of every route.
+    errors: Vec<&'a str>,
+    /// The parameters of every write.
+    write_parameters: Vec<Row>,
+    /// The responses of every write.
+    write_responses: &'a Value,
+    parameters: Common,
+}
+
+impl<'a> Shared<'a> {
+    fn new(document: &'a Value) -> Self {
+        let all = Vec::from_iter(operations(document).map(|(_, _, operation)| operation));
+        let (writes, others): (Vec<&Value>, Vec<&Value>) = all.iter().partition(|operation| is_write(operation));
+        let mut errors = Vec::from_iter(error_statuses(&all[0]["responses"]));
+        errors.retain(|status| all.iter().all(|operation| operation["responses"].get(status).is_some()));
+        let mut write_parameters = parameters(writes[0]);
+        write_parameters.retain(|row| writes.iter().all(|write| parameters(write).contains(row)));
+        let remaining = writes.iter().flat_map(|write| parameters(write)).filter(|row| !write_parameters.contains(row));
+        let parameters = Common::new("Common parameters", remaining.chain(others.into_iter().flat_map(parameters)));
+        Self { errors, write_parameters, write_responses: &writes[0]["responses"], parameters }
+    }
+
+    fn describe(&self) -> Vec<String> {
+        let mut blocks = vec!["## Common parameters".to_owned()];
+        blocks.extend(paragraphs(&format!(
+            "Each route's summary ends with its operation id. Names in its path are required strings, and other \
+             parameters are in the query unless noted. Parameters and fields are optional unless marked as required. \
+             Every route can fail with {}; each names its other [errors](#errors). Routes refer to these parameters \
+             by name:",
+            self.errors.join(", ")
+        )));
+        blocks.extend(definitions("parameter", &self.parameters.rows));
+        blocks.push("## Writes".to_owned());
+        blocks.push("A route that is marked as a write has these parameters and responses.".to_owned());
+        blocks.extend(definitions("parameter", &self.write_parameters));
+        blocks.extend(self.responses(self.write_responses));
+        blocks
+    }
+
+    fn route(&self, operation: &Value) -> Vec<String> {
+        let (summary, id) = (text(&operation["summary"]), text(&operation["operationId"]));
+        let mut opening = format!("**{}** (`{id}`).", summary.trim_end_matches('.'));
+        let mut own = parameters(operation);
+        let (mut responses, is_write) = (self.responses(&operation["responses"]), is_write(operation));
+        if is_write {
+            assert_eq!(responses, self.responses(self.write_responses), "{id} responds unlike the other writes");
+            responses.clear();
+            own.retain(|row| !self.write_parameters.contains(row));
+            opening.push_str(" A [write](#writes).");
+        }
+        let body = &operation["requestBody"];
+        for (_, content) in entries(&body["content"]) {
+            let optional = if body["required"] == true { "" } else { " (optional)" };
+            opening.push_str(&format!(" Body{optional}: {}.", type_of(&content["schema"])));
+        }
+        let mut blocks = paragraphs(&opening);
+        blocks.extend(paragraphs(text(&operation["description"])));
+        blocks.extend(self.parameters.list("parameter", own));
+        blocks.extend(responses);
+        blocks
+    }
+
+    /// The successful responses, and the errors that not every route has.
+    fn responses(&self, responses: &Value) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for (status, response) in entries(responses).filter(|(status, _)| status.starts_with('2')) {
+            let bodies = entries(&response["content"]).map(|(media_type, content)| match &content["schema"] {
+                schema if schema["type"] == "string" => format!("`{media_type}`"),
+                schema => type_of(schema),
+            });
+            let bodies = Vec::from_iter(bodies).join(" or ");
+            sentences.push(format!("Response {status}, {bodies}: {}", text(&response["description"])));
+        }
+        let errors = Vec::from_iter(error_statuses(responses).filter(|status| !self.errors.contains(status)));
+        if !errors.is_empty() {
+            sentences.push(format!("Other errors: {}.", errors.join(", ")));
+        }
+        paragraphs(&sentences.join(" "))
+    }
+}
+
+/// A parameter or a field.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Row {
+    name: String,
+    kind: String,
+    description: String,
+    is_required: bool,
+}
+
+impl Row {
+    /// The row without what may differ between its uses.
+    fn definition(&self) -> Self {
+        Self { is_required: false, ..self.clone() }
+    }
+}
+
+/// Definitions that one section gives and others refer to by name.
+struct Common {
+    heading: &'static str,
+    rows: Vec<Row>,
+}
+
+impl Common {
+    /// Takes the most frequent definition of each name, if it is frequent enough.
+    fn new(heading: &'static str, all: impl Iterator<Item = Row>) -> Self {
+        let mut uses = BTreeMap::<Row, usize>::new();
+        all.for_each(|row| *uses.entry(row.definition()).or_default() += 1);
+        let mut frequent = Vec::from_iter(uses.into_iter().filter(|(_, count)| *count >= COMMON_USES_MIN));
+        frequent.sort_by(|(a, a_count), (b, b_count)| a.name.cmp(&b.name).then(b_count.cmp(a_count)));
+        frequent.dedup_by(|(a, _), (b, _)| a.name == b.name);
+        Self { heading, rows: frequent.into_iter().map(|(row, _)| row).collect() }
+    }
+
+    /// The names of the rows that are common, then the other rows.
+    fn list(&self, noun: &str, rows: Vec<Row>) -> Vec<String> {
+        let (common, own): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| self.rows.contains(&row.definition()));
+        let names = |is_required: bool| {
+            let rows = common.iter().filter(|row| row.is_required == is_required);
+            Vec::from_iter(rows.map(|row| format!("`{}`", row.name))).join(", ")
+        };
+        let names = match (names(true), names(false)) {
+            (required, optional) if required.is_empty() => optional,
+            (required, optional) if optional.is_empty() => format!("{required} (required)"),
+            (required, optional) => format!("{required} (required); {optional} (optional)"),
+        };
+        let anchor = self.heading.to_lowercase().replace(' ', "-");
+        let reference = (!common.is_empty()).then(|| wrap(&format!("[Common {noun}s](#{anchor}): {names}."), ""));
+        reference.into_iter().chain(definitions(noun, &own)).collect()
+    }
+}
+
+/// A section of schemas, which begins with their common fields.
+fn schemas(heading: &'static str, schemas: &[(&str, &Value)]) -> Vec<String> {
+    let variants = schemas.iter().flat_map(|(_, schema)| items(&schema["oneOf"]).chain([*schema]));
+    let common = Common::new(heading, variants.flat_map(fields));
+    let mut blocks =
+        vec![format!("## {heading}"), "The schemas below refer to these common fields by name:".to_owned()];
+    blocks.extend(definitions("field", &common.rows));
+    for (name, schema) in schemas {
         blocks.push(format!("### {name}"));
-        blocks.extend(paragraphs(text(&schema["description"])));
+        let mut description = text(&schema["description"]).to_owned();
+        for base in items(&schema["allOf"]).filter(|part| part["$ref"].is_string()) {
+            description.push_str(&format!(" Extends {}.", type_of(base)));
+        }
+        blocks.extend(paragraphs(&description));
         if schema["oneOf"][0]["title"].is_string() {
             for variant in items(&schema["oneOf"]) {
-                blocks.extend(paragraphs(&format!(
-                    "**{}**: {}",
-                    text(&variant["title"]),
-                    text(&variant["description"])
-                )));
-                blocks.extend(table(&["field", "type", "required", "description"], fields(document, variant)));
+                let (title, description) = (text(&variant["title"]), text(&variant["description"]));
+                blocks.extend(paragraphs(&format!("**{title}**: {description}")));
+                blocks.extend(common.list("field", fields(variant)));
             }
         } else if schema["oneOf"].is_array() {
             blocks.extend(paragraphs(&format!("Type: {}.", type_of(schema))));
         }
-        blocks.extend(table(&["field", "type", "required", "description"], fields(document, schema)));
+        blocks.extend(common.list("field", fields(schema)));
     }
-    blocks.iter().map(|block| format!("\n{block}\n")).collect()
+    blocks
 }
 
 fn operations(document: &Value) -> impl Iterator<Item = (&str, &str, &Value)> {
@@ -48,56 +209,54 @@ fn operations(document: &Value) -> impl Iterator<Item = (&str, &str, &Value)> {
         .flat_map(|(path, methods)| entries(methods).map(move |(method, operation)| (path, method, operation)))
 }
 
-fn route(document: &Value, path: &str, method: &str, operation: &Value) -> Vec<String> {
-    let mut blocks = vec![format!("### {} {path}", method.to_uppercase())];
-    let (summary, id) = (text(&operation["summary"]), text(&operation["operationId"]));
-    blocks.extend(paragraphs(&format!("**{summary}** Operation id: `{id}`.")));
-    blocks.extend(paragraphs(text(&operation["description"])));
-
-    let parameters = items(&operation["parameters"]).map(|parameter| {
-        vec![
-            format!("`{}`", text(&parameter["name"])),
-            text(&parameter["in"]).to_owned(),
-            type_of(&parameter["schema"]),
-            yes_or_no(parameter["required"] == true),
-            text(&parameter["description"]).to_owned(),
-        ]
-    });
-    blocks.extend(table(&["parameter", "in", "type", "required", "description"], parameters.collect()));
-
-    let body = &operation["requestBody"];
-    for (_, content) in entries(&body["content"]) {
-        let optional = if body["required"] == true { "" } else { " (optional)" };
-        blocks.push(format!("Request body{optional}: {}.", type_of(&content["schema"])));
-        blocks.extend(table(&["field", "type", "required", "description"], fields(document, &content["schema"])));
-    }
-
-    // Errors mean the same on every route, so the introduction explains them once.
-    let (successes, errors): (Vec<_>, Vec<_>) =
-        entries(&operation["responses"]).partition(|(status, _)| status.starts_with('2'));
-    let successes = successes.into_iter().map(|(status, response)| {
-        let bodies = Vec::from_iter(entries(&response["content"]).map(|(_, content)| type_of(&content["schema"])));
-        vec![status.to_owned(), bodies.join(", "), text(&response["description"]).to_owned()]
-    });
-    blocks.extend(table(&["status", "response body", "description"], successes.collect()));
-    let errors = Vec::from_iter(errors.into_iter().map(|(status, _)| status));
-    blocks.push(format!("[Errors](#errors): {}.", errors.join(", ")));
-    blocks
+fn is_write(operation: &Value) -> bool {
+    items(&operation["parameters"]).any(|parameter| parameter["name"] == "idempotency-key")
 }
 
-/// One row per field, including those of referenced and flattened schemas.
-fn fields(document: &Value, schema: &Value) -> Vec<Vec<String>> {
-    if let Some(target) = schema["$ref"].as_str() {
-        return fields(document, document.pointer(&target[1..]).unwrap());
+fn error_statuses(responses: &Value) -> impl Iterator<Item = &str> {
+    entries(responses).map(|(status, _)| status).filter(|status| !status.starts_with('2'))
+}
+
+/// Adds the names of the schemas that `value` refers to, directly or through others.
+fn collect_references<'a>(document: &'a Value, value: &'a Value, names: &mut BTreeSet<&'a str>) {
+    if let Some((_, name)) = text(&value["$ref"]).rsplit_once('/')
+        && names.insert(name)
+    {
+        collect_references(document, &document["components"]["schemas"][name], names);
     }
-    let flattened = items(&schema["allOf"]).flat_map(|part| fields(document, part));
+    for child in items(value).chain(entries(value).map(|(_, child)| child)) {
+        collect_references(document, child, names);
+    }
+}
+
+/// The parameters of a route, without the names in its path.
+fn parameters(operation: &Value) -> Vec<Row> {
+    let is_name = |parameter: &Value| parameter["in"] == "path" && parameter["schema"]["type"] == "string";
+    let rows = items(&operation["parameters"]).filter(|parameter| !is_name(parameter)).map(|parameter| Row {
+        name: text(&parameter["name"]).to_owned(),
+        kind: match text(&parameter["in"]) {
+            "query" => type_of(&parameter["schema"]),
+            place => format!("{} in {place}", type_of(&parameter["schema"])),
+        },
+        description: text(&parameter["description"]).to_owned(),
+        is_required: parameter["required"] == true,
+    });
+    rows.collect()
+}
+
+/// The fields of a schema, without those of the schemas that it extends.
+fn fields(schema: &Value) -> Vec<Row> {
     let own = entries(&schema["properties"]).map(|(name, field)| {
         // An optional reference is a `oneOf` with `null`, and has its description on the reference.
         let description = items(&field["oneOf"]).chain([field]).find_map(|part| part["description"].as_str());
-        let is_required = items(&schema["required"]).any(|required| text(required) == name);
-        vec![format!("`{name}`"), type_of(field), yes_or_no(is_required), description.unwrap_or_default().to_owned()]
+        Row {
+            name: name.to_owned(),
+            kind: type_of(field),
+            description: description.unwrap_or_default().to_owned(),
+            is_required: items(&schema["required"]).any(|required| text(required) == name),
+        }
     });
-    flattened.chain(own).collect()
+    items(&schema["allOf"]).flat_map(fields).chain(own).collect()
 }
 
 fn type_of(schema: &Value) -> String {
@@ -109,10 +268,12 @@ fn type_of(schema: &Value) -> String {
         return Vec::from_iter(variants.map(type_of)).join(" or ");
     }
     let values = Vec::from_iter(items(&schema["enum"]).map(|value| format!("`{}`", text(value))));
-    match values.len() {
-        0 => {}
-        1..=ENUM_VALUES_MAX => return values.join(", "),
-        _ => return "string ([codes](error-codes.md))".to_owned(),
+    // Error codes have a page of their own, and other values are often in the description.
+    if values.iter().any(|value| value == "`insufficient_funds`") {
+        return "string ([codes](error-codes.md))".to_owned();
+    }
+    if !values.iter().all(|value| text(&schema["description"]).contains(value)) {
+        return values.join(", ");
     }
     // A nullable type is a list such as `["string", "null"]`.
     let name = schema["type"].as_str().or(schema["type"][0].as_str()).expect("the schema has a type");
@@ -129,33 +290,36 @@ fn type_of(schema: &Value) -> String {
     }
 }
 
-/// `None` if there are no rows.
-fn table(head: &[&str], rows: Vec<Vec<String>>) -> Option<String> {
-    let line = |cells: Vec<String>| {
-        let cells = cells.iter().map(|cell| cell.replace('\n', " ").replace('|', "\\|"));
-        format!("\n| {} |", Vec::from_iter(cells).join(" | "))
-    };
-    let body: String = rows.into_iter().map(line).collect();
-    (!body.is_empty()).then(|| format!("| {} |\n|{}{body}", head.join(" | "), " --- |".repeat(head.len())))
-}
-
-/// Rewraps prose to the line limit.
-fn paragraphs(prose: &str) -> Vec<String> {
-    let wrap = |paragraph: &str| {
-        let mut lines: Vec<String> = Vec::new();
-        for word in paragraph.split_whitespace() {
-            match lines.last_mut() {
-                Some(line) if line.len() + word.len() < LINE_CHARS_MAX => line.extend([" ", word]),
-                _ => lines.push(word.to_owned()),
-            }
+/// A table or a list; `None` if there are no rows.
+fn definitions(noun: &str, rows: &[Row]) -> Option<String> {
+    let is_table = rows.len() >= TABLE_ROWS_MIN;
+    let lines = rows.iter().map(|Row { name, kind, description, is_required }| {
+        let required = if *is_required { ", required" } else { "" };
+        if is_table {
+            format!("| `{name}` | {kind}{required} | {} |", description.replace('\n', " ").replace('|', "\\|"))
+        } else {
+            wrap(&format!("- `{name}`: {kind}{required}. {description}"), "  ")
         }
-        lines.join("\n")
-    };
-    prose.split("\n\n").map(wrap).filter(|paragraph| !paragraph.is_empty()).collect()
+    });
+    let head = is_table.then(|| format!("| {noun} | type | description |\n| --- | --- | --- |"));
+    (!rows.is_empty()).then(|| Vec::from_iter(head.into_iter().chain(lines)).join("\n"))
 }
 
-fn yes_or_no(value: bool) -> String {
-    if value { "yes" } else { "no" }.to_owned()
+fn paragraphs(prose: &str) -> Vec<String> {
+    prose.split("\n\n").map(|paragraph| wrap(paragraph, "")).filter(|paragraph| !paragraph.is_empty()).collect()
+}
+
+/// Rewraps a paragraph to the line limit, and indents all lines but the first.
+fn wrap(paragraph: &str, indent: &str) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for word in paragraph.split_whitespace() {
+        match lines.last_mut() {
+            Some(line) if line.len() + word.len() < LINE_CHARS_MAX => line.extend([" ", word]),
+            Some(_) => lines.push(format!("{indent}{word}")),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines.join("\n")
 }
 
 fn text(value: &Value) -> &str {
