@@ -16,13 +16,18 @@ use crate::verbs::{
 };
 use crate::{bench, cluster, demo, dev};
 
+const FIRST_STEPS: &str = "\
+Getting started:
+  bankctl dev up                  run a local cluster until Ctrl-C
+  bankctl open alice              open an account; likewise for bob
+  bankctl deposit alice 100       put money into it
+  bankctl transfer alice bob 40   make a payment
+  bankctl balance bob             show a balance
+  bankctl status                  show the nodes and their leader";
+
 const EXAMPLES: &str = "\
 Examples:
-  bankctl dev up                    run a local cluster until Ctrl-C
-  bankctl open alice
-  bankctl credit alice 100
-  bankctl transfer alice bob 40 --memo rent
-  bankctl balance bob
+  bankctl transfer alice bob 40 --memo rent --id rent-2026-11
   bankctl transfer --batch payments.csv --id-prefix 2026-11
   bankctl -o json status
   bankctl transfer --help           help for one command
@@ -36,7 +41,7 @@ Exit codes:
 
 /// Command-line client for raftbank, a replicated double-entry ledger.
 #[derive(Clone, Debug, Parser)]
-#[command(name = "bankctl", version, after_help = EXAMPLES, arg_required_else_help = true)]
+#[command(name = "bankctl", version, before_help = FIRST_STEPS, after_help = EXAMPLES, arg_required_else_help = true)]
 pub struct Args {
     #[command(flatten)]
     pub options: Options,
@@ -47,7 +52,7 @@ pub struct Args {
 /// The command groups of `--help`: each one's title and first command. A group ends where the next begins.
 pub const GROUPS: [(&str, &str); 7] = [
     ("Accounts and transfers", "open"),
-    ("Holds", "pending"),
+    ("Holds", "hold"),
     ("History", "show"),
     ("Cluster", "status"),
     ("Proofs", "keys"),
@@ -62,11 +67,15 @@ pub enum Verb {
     Open(writes::OpenArgs),
     /// Deposit money from `world` into an account
     #[command(
+        visible_alias = "deposit",
         after_help = "Examples:\n  bankctl credit alice 100\n  bankctl credit alice 100 --memo \"first deposit\""
     )]
     Credit(writes::CashArgs),
     /// Withdraw money from an account to `world`
-    #[command(after_help = "Examples:\n  bankctl debit alice 100\n  bankctl debit alice 100 --memo \"at the counter\"")]
+    #[command(
+        visible_alias = "withdraw",
+        after_help = "Examples:\n  bankctl debit alice 100\n  bankctl debit alice 100 --memo \"at the counter\""
+    )]
     Debit(writes::CashArgs),
     /// Transfer money between accounts, singly or from a file
     Transfer(transfer::TransferArgs),
@@ -119,9 +128,13 @@ Example:
     #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > credit 10\n  > query")]
     Shell,
 
+    /// Place a hold: reserve funds now, capture them later
+    Hold(transfer::HoldArgs),
     /// List holds (pending transfers)
+    #[command(visible_alias = "holds")]
     Pending(pending::PendingArgs),
     /// Post (capture) a hold in full or in part
+    #[command(visible_alias = "capture")]
     Post(holds::PostArgs),
     /// Raise, lower or extend a hold
     Adjust(holds::AdjustArgs),
@@ -135,6 +148,7 @@ Example:
     /// Print an account statement
     Statement(statement::StatementArgs),
     /// Search payments by memo, account, amount or metadata
+    #[command(visible_alias = "search")]
     Find(find::FindArgs),
     /// Export the chain, or payments for accounting software
     Export(export::ExportArgs),
@@ -218,16 +232,18 @@ Example:
 pub fn command() -> Command {
     let command = Args::command();
     let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
-    let width = command.get_subcommands().map(|verb| verb.get_name().len()).max().unwrap_or(0);
-    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    let names = |verb: &Command| verb.get_name_and_visible_aliases().join(", ");
+    let width = command.get_subcommands().map(|verb| names(verb).len()).max().unwrap_or(0);
+    let mut groups = String::new();
     for verb in command.get_subcommands() {
-        let name = verb.get_name();
-        if let Some((title, _)) = GROUPS.iter().find(|(_, first)| *first == name) {
-            template += &format!("\n{header}{title}:{header:#}\n");
+        if let Some((title, _)) = GROUPS.iter().find(|(_, first)| *first == verb.get_name()) {
+            groups += &format!("\n{header}{title}:{header:#}\n");
         }
         let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
-        template += &format!("  {literal}{name:<width$}{literal:#}  {about}\n");
+        groups += &format!("  {literal}{:<width$}{literal:#}  {about}\n", names(verb));
     }
+    let mut template =
+        "{about-with-newline}\n{usage-heading} {usage}\n\n{before-help}".to_owned() + groups.trim_start();
     template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
     command.help_template(StyledStr::from(template))
 }
@@ -288,6 +304,7 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Get(args) => get::run(context, args).await,
         // The shell runs the other commands, so `run` in lib.rs starts it.
         Verb::Shell => unreachable!("the shell is not dispatched"),
+        Verb::Hold(args) => transfer::run(context, args.into()).await,
         Verb::Pending(args) => pending::run(context, args).await,
         Verb::Post(args) => holds::post(context, args).await,
         Verb::Adjust(args) => holds::adjust(context, args).await,

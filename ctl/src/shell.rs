@@ -24,15 +24,15 @@ use crate::output::{Out, Printed, bounded, capture, line, note, reader_has_gone,
 const HELP: &str = "\
 use ACCOUNT       select the account for query, credit N and debit N
 query [ACCOUNT]   show its balance
-credit N          deposit; add a description with --memo TEXT
-debit N           withdraw
+credit N          deposit (also: deposit N); add a description with --memo TEXT
+debit N           withdraw (also: withdraw N)
 exit              quit (or Ctrl-D)
-bankctl's own commands also work: open, annotate, balance, accounts, transfer, draw, sweep, post, adjust, void, pending,
-linked, put, get, show, history, statement, find, transaction, refund, freeze, unfreeze, period, receipt, status, block,
-blocks, verify, partition, link
+bankctl's own commands also work: open, annotate, balance, accounts, transfer, draw, sweep, hold, holds (pending),
+capture (post), adjust, void, linked, put, get, show, history, statement, search (find), transaction, refund, freeze,
+unfreeze, period, receipt, status, block, blocks, verify, partition, link
 
 Commands are pipelined: you can enter the next before the previous one completes. Results are printed in order.
-- payments (transfer, credit, debit) run concurrently, unless one pays into an account that another draws on
+- payments (transfer, hold, credit, debit) run concurrently, unless one pays into an account that another draws on
 - queries (balance, query, accounts, get) run concurrently, but wait for all earlier payments
 - any other command waits for all earlier commands";
 
@@ -106,6 +106,7 @@ impl CommandEffect {
         };
         match verb {
             Verb::Transfer(args) => args.parties().map(|(from, to)| payment(from, to)),
+            Verb::Hold(args) => Some(payment(&args.from, &args.to)),
             Verb::Credit(args) => Some(payment("world", &args.account)),
             Verb::Debit(args) => Some(payment(&args.account, "world")),
             Verb::Balance(args) => args.is_current().then_some(Self::Query),
@@ -270,8 +271,13 @@ impl Shell {
             }
             // Insert the selected account if the amount is the only positional argument.
             ["query"]
-            | ["credit" | "debit", _]
-            | ["credit" | "debit", _, "--memo" | "--id" | "--date" | "--meta" | "--dry-run", ..] => {
+            | ["credit" | "deposit" | "debit" | "withdraw", _]
+            | [
+                "credit" | "deposit" | "debit" | "withdraw",
+                _,
+                "--memo" | "--id" | "--date" | "--meta" | "--dry-run",
+                ..,
+            ] => {
                 let Some(account) = &self.account else {
                     return usage("no account selected; select one with: use ACCOUNT".to_owned());
                 };
@@ -377,12 +383,13 @@ mod tests {
                 && commute("balance a", "accounts")
         );
         assert!(!commute("credit a 1", "debit a 1"), "the deposit must come first");
+        assert!(!commute("deposit a 1", "hold a b 1") && !commute("hold a b 1", "balance a"));
         assert!(!commute("transfer a b 1", "transfer b c 1") && !commute("transfer a b 1", "balance c"));
         for line in ["open a", "transfer --batch f", "balance a --at 1", "status", "partition heal", "put k v"] {
             assert_eq!(effect(line), None, "{line}");
         }
         // Each would change the result of a payment from `a` by overtaking it.
-        for line in ["transfer a b 1 --force", "draw a,b c 1", "sweep a c", "adjust h 1"] {
+        for line in ["transfer a b 1 --force", "draw a,b c 1", "sweep a c", "adjust h 1", "capture h"] {
             assert_eq!(effect(line), None, "{line}");
         }
     }

@@ -326,7 +326,7 @@ def flags(cluster: Cluster, command: list[str]) -> Iterator[str]:
     yield f"{' '.join(command)}: {' '.join(sorted({flag for pair in found for flag in pair if flag}))}"
     if "COMMAND" not in text.partition("Usage:")[2].partition("\n\n")[0]:
         return
-    for word in dict.fromkeys(re.findall(r"^  ([a-z][a-z-]*)(?:  |$)", text, re.MULTILINE)):
+    for word in dict.fromkeys(re.findall(r"^  ([a-z][a-z-]*)(?:, |  |$)", text, re.MULTILINE)):
         usage = cluster.run(*command, word, "--help").stdout.partition("Usage:")[2].partition("\n")[0]
         if word != "help" and word in usage.split():
             yield from flags(cluster, [*command, word])

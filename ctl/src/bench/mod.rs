@@ -37,6 +37,9 @@ use crate::output::note;
 
 /// The exit code reflects the most severe outcome of any request.
 pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> {
+    if cfg!(debug_assertions) {
+        note("warning: this is an unoptimised build, so the results will be far too slow. Use cargo build --release");
+    }
     context.node.connect().await?;
     let socket = context.node.socket().await;
     let sockets = match &context.sockets[..] {

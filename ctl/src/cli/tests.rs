@@ -3,7 +3,7 @@
 use clap::Command;
 use clap::error::ErrorKind;
 
-use super::{GROUPS, command};
+use super::{FIRST_STEPS, GROUPS, Verb, command};
 
 fn parse(line: &str) -> Result<(), String> {
     let words = std::iter::once("bankctl").chain(line.split_whitespace());
@@ -34,17 +34,64 @@ fn help_groups_every_command_and_fits_80_columns() {
     let page = page.expect("the command reference");
     let (mut groups, mut section) = (GROUPS.iter().peekable(), "");
     for verb in command().get_subcommands() {
-        let name = verb.get_name();
+        let (name, names) = (verb.get_name(), verb.get_name_and_visible_aliases());
         if let Some((title, _)) = groups.next_if(|(_, first)| *first == name) {
             assert!(help.contains(&format!("\n\n{title}:\n  {name} ")), "{title}: {help}");
             let (_, rest) = page.split_once(&format!("\n## {title}\n")).expect(title);
             section = rest.split("\n## ").next().unwrap_or_default();
         }
-        assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}: {help}");
-        assert!(section.contains(&format!("`{name}")), "the reference lists {name} in another section");
+        assert_eq!(help.matches(&format!("\n  {} ", names.join(", "))).count(), 1, "{name}: {help}");
+        for name in names {
+            assert!(section.contains(&format!("`{name}")), "the reference lists {name} in another section");
+        }
     }
     assert_eq!(groups.next(), None, "a group starts with an unknown command");
     assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
+}
+
+#[test]
+fn help_begins_with_commands_that_parse() {
+    let help = command().term_width(80).render_help().to_string();
+    assert!(help.contains(&format!("<COMMAND>\n\n{FIRST_STEPS}\n\n{}:\n", GROUPS[0].0)), "{help}");
+    for line in FIRST_STEPS.lines().skip(1) {
+        let (words, _) = line.trim_start_matches("  bankctl ").split_once("  ").expect(line);
+        parse(words).expect(line);
+    }
+}
+
+/// The parsed command as text, with `hold` in the form that is executed.
+fn meaning(line: &str) -> String {
+    match super::parse(std::iter::once("bankctl").chain(line.split(' '))).expect(line).verb {
+        Verb::Hold(args) => format!("{:?}", Verb::Transfer(args.into())),
+        verb => format!("{verb:?}"),
+    }
+}
+
+#[test]
+fn aliases_mean_their_commands() {
+    for (alias, command) in [
+        ("deposit a 1", "credit a 1"),
+        ("withdraw a 1", "debit a 1"),
+        ("holds a", "pending a"),
+        ("capture h --amount 1", "post h --amount 1"),
+        ("search rent", "find rent"),
+        ("refund r", "reverse r"),
+    ] {
+        assert_eq!(meaning(alias), meaning(command));
+    }
+}
+
+#[test]
+fn hold_is_always_a_pending_transfer() {
+    assert_eq!(meaning("hold a b 5"), meaning("transfer a b 5 --pending 7d"));
+    let options = "--four-eyes --asset EUR --memo rent --id h --meta k=v --dry-run";
+    for flag in ["--expires-in", "--pending"] {
+        let transfer = meaning(&format!("transfer a b 5 --pending 1h {options}"));
+        assert_eq!(meaning(&format!("hold a b 5 {flag} 1h {options}")), transfer);
+    }
+    for rest in ["", "5 --force", "5 --date 2026-11-30", "5 --batch f", "5 --expires-in 0s", "5 --expires-in 367d"] {
+        parse(&format!("hold a b {rest}")).expect_err(rest);
+    }
 }
 
 #[test]

@@ -19,7 +19,8 @@ impl Completion {
     pub fn new() -> Self {
         let mut verbs: Vec<String> = cli::command()
             .get_subcommands()
-            .map(|verb| verb.get_name().to_owned())
+            .flat_map(clap::Command::get_name_and_visible_aliases)
+            .map(str::to_owned)
             .filter(|verb| !["shell", "dev", "demo", "help"].contains(&verb.as_str()))
             .chain(SHELL_COMMANDS.map(str::to_owned))
             .collect();
@@ -47,3 +48,16 @@ impl Hinter for Completion {
 impl Highlighter for Completion {}
 impl Validator for Completion {}
 impl Helper for Completion {}
+
+#[cfg(test)]
+mod tests {
+    use super::Completion;
+
+    #[test]
+    fn aliases_are_completed() {
+        let verbs = Completion::new().verbs;
+        for word in ["hold", "holds", "capture", "deposit", "withdraw", "search", "refund"] {
+            assert!(verbs.iter().any(|verb| verb == word), "{word}");
+        }
+    }
+}

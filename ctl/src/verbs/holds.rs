@@ -1,4 +1,4 @@
-//! `post`, `adjust` and `void`: the writes that use a hold. `transfer --pending` creates one.
+//! `post`, `adjust` and `void`: the writes that use a hold. `hold` and `transfer --pending` create one.
 
 use clap::Args;
 use raftbank_client::{money, request_id};

@@ -1,4 +1,4 @@
-//! `transfer`: a single transfer, a hold or a batch.
+//! `transfer`: a single transfer, a hold or a batch. `hold` is short for `transfer --pending`.
 
 use std::path::PathBuf;
 
@@ -74,6 +74,60 @@ impl TransferArgs {
     /// The payer and payee of a single transfer that is not forced.
     pub fn parties(&self) -> Option<(&str, &str)> {
         self.from.as_deref().zip(self.to.as_deref()).filter(|_| !self.force)
+    }
+}
+
+/// `hold`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+The same request as transfer --pending. The hold has the id of this request.
+
+Examples:
+  bankctl hold alice bob 40 --id hold-7         # then: capture hold-7, or void hold-7
+  bankctl hold alice bob 40 --expires-in 30m --memo \"room 12\"
+  bankctl hold alice bob 5000 --four-eyes       # another user must capture it")]
+pub struct HoldArgs {
+    /// The account whose funds are held.
+    #[arg(allow_hyphen_values = true)]
+    pub from: String,
+    /// The account that a capture credits.
+    #[arg(allow_hyphen_values = true)]
+    pub to: String,
+    /// The amount, such as 40 or 12.50, with at most as many decimals as the accounts' asset.
+    #[arg(allow_hyphen_values = true)]
+    amount: String,
+    /// Release the funds after this long: 1ms to 366d, measured in block time.
+    #[arg(long, visible_alias = "pending", value_name = "DURATION", default_value = "7d", value_parser = hold_timeout)]
+    expires_in: u64,
+    /// Require a different user to capture the hold.
+    #[arg(long)]
+    four_eyes: bool,
+    #[command(flatten)]
+    asset: AssetArg,
+    #[command(flatten)]
+    memo: MemoArg,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+impl From<HoldArgs> for TransferArgs {
+    fn from(HoldArgs { from, to, amount, expires_in, four_eyes, asset, memo, write }: HoldArgs) -> Self {
+        Self {
+            from: Some(from),
+            to: Some(to),
+            amount: Some(amount),
+            asset,
+            memo,
+            date: DateArg::default(),
+            pending: Some(expires_in),
+            four_eyes,
+            force: false,
+            id: write.id,
+            meta: write.meta,
+            batch: None,
+            id_prefix: None,
+            reading: FileArgs { dry_run: write.dry_run.dry_run, ..FileArgs::default() },
+        }
     }
 }
 

@@ -53,7 +53,7 @@ fn usage_errors_are_json() {
 #[test]
 fn unreachable_node_and_missing_file_errors_are_json() {
     let lines = "open a;balance a;balance a --at 1;balance a --proof;accounts;transfer a b 1;transfer --batch -;post p;void p;\
-        pending;linked -;credit a 1;debit a 1;put k v;get k;status;watch;partition;partition heal;link;block 1;blocks;verify;\
+        hold a b 1;pending;linked -;credit a 1;debit a 1;put k v;get k;status;watch;partition;partition heal;link;block 1;blocks;verify;\
         verify --data-dir d;verify --export e;export;import f --config c;diff x y;witness --state s --keys k;keys;checkpoint;\
         receipt r;verify-receipt f --keys k;verify-consistency a b --keys k;consistency f;show r;history a;statement a;\
         dev start n1;bench --yes;member;member remove n1;lead n1;queue;get --list;\
@@ -74,6 +74,14 @@ fn unreachable_node_and_missing_file_errors_are_json() {
     let missing: Vec<&str> = verbs.get_subcommands().map(clap::Command::get_name).collect();
     let missing: Vec<&str> = missing.into_iter().filter(|verb| !tried(verb) && !exempt.contains(verb)).collect();
     assert_eq!(missing, [""; 0]);
+}
+
+#[test]
+fn bench_warns_of_an_unoptimised_build_on_standard_error_only() {
+    let output = bankctl(&["-o", "json", "bench", "--yes"], "");
+    assert_eq!(codes(&output).len(), 1, "{output:?}");
+    let warns = String::from_utf8_lossy(&output.stderr).starts_with("warning: this is an unoptimised build");
+    assert_eq!(warns, cfg!(debug_assertions), "{output:?}");
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn completions(dir: &Path, command: &Command) -> Result<()> {
     Ok(())
 }
 
-/// A page for the program, and one for each of its verbs, such as `bankctl-transfer(1)`.
+/// A page for the program, and one for each of its verbs and their aliases, such as `bankctl-transfer(1)`.
 fn manual(dir: &Path, section: &str, command: &Command) -> Result<()> {
     let mut command = command.clone().disable_help_subcommand(true);
     command.build();
@@ -64,12 +64,15 @@ fn manual(dir: &Path, section: &str, command: &Command) -> Result<()> {
 
 fn pages(dir: &Path, section: &str, command: &Command) -> Result<()> {
     // After `build`, a verb's display name holds the whole path: bankctl-dev-up.
-    let name = command.get_display_name().unwrap_or_else(|| command.get_name()).to_owned();
-    write(&dir.join(format!("{name}.{section}")), &page(section, command)?)?;
+    let name = command.get_display_name().unwrap_or_else(|| command.get_name());
+    let (parents, page) = (name.strip_suffix(command.get_name()).unwrap_or_default(), page(section, command)?);
+    for word in command.get_name_and_visible_aliases() {
+        write(&dir.join(format!("{parents}{word}.{section}")), &page)?;
+    }
     command.get_subcommands().filter(|verb| !verb.is_hide_set()).try_for_each(|verb| pages(dir, section, verb))
 }
 
-/// One page. The text after the help becomes sections of their own, with its lines as they are.
+/// One page. The text around the help becomes sections of their own, with its lines as they are.
 fn page(section: &str, command: &Command) -> Result<Vec<u8>> {
     let man = Man::new(command.clone()).section(section).source(SOURCE).manual("raftbank");
     let mut page = Vec::new();
@@ -77,6 +80,13 @@ fn page(section: &str, command: &Command) -> Result<Vec<u8>> {
     man.render_name_section(&mut page)?;
     man.render_synopsis_section(&mut page)?;
     man.render_description_section(&mut page)?;
+    let aliases = Vec::from_iter(command.get_visible_aliases());
+    if !aliases.is_empty() {
+        sections(&format!("Aliases:\n{}", aliases.join(", "))).to_writer(&mut page)?;
+    }
+    if let Some(text) = command.get_before_help() {
+        sections(&text.to_string()).to_writer(&mut page)?;
+    }
     man.render_options_section(&mut page)?;
     if command.get_subcommands().any(|verb| !verb.is_hide_set()) {
         man.render_subcommands_section(&mut page)?;
@@ -137,7 +147,12 @@ mod tests {
         assert!(page.contains(".SH EXAMPLES\n.nf\n") && page.contains("\\-\\-batch payments.csv"), "{page}");
         for file in ["bash/bankctl", "zsh/_bankctl", "fish/bankctl.fish"] {
             assert!(read(file).contains("transfer") && read(file).contains("memo"), "{file}");
+            for word in ["holds", "deposit", "withdraw", "search"] {
+                assert!(read(file).contains(word), "{file}: {word}");
+            }
         }
+        assert!(read("man/bankctl-capture.1").contains(".SH ALIASES\n.nf\ncapture\n"));
+        assert!(read("man/bankctl.1").contains("GETTING STARTED") && read("man/bankctl-hold.1").contains("expires"));
         assert!(read("bash/raftbankd").contains("--join"));
     }
 }

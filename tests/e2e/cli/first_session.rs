@@ -111,6 +111,27 @@ fn show_follows_a_hold_through_its_life_cycle() {
 }
 
 #[test]
+fn words_of_the_manual_are_commands() {
+    let Some(shell) = Session::start() else { return };
+    let funds = |account: &str| {
+        let object = shell.json(&format!("balance {account}"));
+        ["balance", "held"].map(|key| object[key].as_str().unwrap().to_owned())
+    };
+    shell.succeeds("bankctl open a && bankctl open b && bankctl deposit a 100 && bankctl withdraw a 10");
+    shell.succeeds("bankctl hold a b 5 --id hold-1 --memo room");
+    assert_eq!([funds("a"), funds("b")], [["90", "5"], ["0", "0"]], "a hold pays nothing");
+    // Only the same bytes are a duplicate.
+    assert_eq!(shell.json("transfer a b 5 --pending 7d --id hold-1 --memo room")["duplicate"], true);
+    assert_eq!(shell.json("holds a")["pending"][0]["id"], "hold-1");
+    shell.succeeds("bankctl capture hold-1 --memo minibar");
+    assert_eq!(shell.json("search minibar")["payments"][0]["amount"], "5");
+
+    let script = "use b\\ndeposit 20\\nhold b a 25 --id hold-2\\ncapture hold-2 --amount 7\\nwithdraw 3 --memo cash\\n";
+    let printed = shell.succeeds(&format!("printf '{script}' | bankctl shell"));
+    assert_eq!([funds("a"), funds("b")], [["92", "0"], ["15", "0"]], "{printed}");
+}
+
+#[test]
 fn errors_name_an_injected_fault_and_how_to_clear_it() {
     let Some(shell) = Session::start() else { return };
     shell.succeeds("bankctl open a && bankctl credit a 100");

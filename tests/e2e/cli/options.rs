@@ -18,6 +18,7 @@ const USES: &str = "
 *bankctl debit a0 1: MONEY
 *bankctl transfer a0 a1 1: pending force MONEY
 *bankctl transfer a0 a1 1 --pending 1h: four-eyes asset memo WRITE
+*bankctl hold a0 a1 1: expires-in four-eyes asset memo WRITE
 bankctl transfer --batch rows.csv: id-prefix meta dry-run FILE
 *bankctl linked rows.csv: memo date WRITE FILE
 *bankctl transaction steps.json: date WRITE
@@ -145,7 +146,7 @@ fn typed(option: &str, takes_value: bool) -> String {
         "asset" => "USD",
         "meta" => "order=17",
         "date" => "2021-01-01",
-        "pending" | "expires" => "2h",
+        "pending" | "expires" | "expires-in" => "2h",
         "rotate" => "30d",
         "step" => "0",
         "columns" => "from,to,amount",
@@ -189,9 +190,10 @@ fn define(dir: &Path, path: Vec<String>, all: &mut Definitions) {
                 options.insert(name.to_owned(), typed(name, words.next().is_some_and(|word| word.starts_with('<'))));
             }
         } else if !line.starts_with("   ") && first != "help" {
-            let is_group = is_bankctl && !["Options:", "Examples:", "Exit codes:"].contains(&heading);
+            let is_group =
+                is_bankctl && !["Getting started:", "Options:", "Examples:", "Exit codes:"].contains(&heading);
             if is_group || heading == "Commands:" {
-                define(dir, [path.clone(), vec![first.to_owned()]].concat(), all);
+                define(dir, [path.clone(), vec![first.trim_end_matches(',').to_owned()]].concat(), all);
             }
         }
     }
