@@ -1,7 +1,7 @@
 //! Dispatches the command line: runs the node, or one of the actions that exit when they are done.
 
 use raftbank_service::config::Settings;
-use raftbank_service::{Failure, disk, output};
+use raftbank_service::{EXIT_INTERNAL, Failure, disk, output};
 use raftbank_store::SledStore;
 
 use crate::args::Args;
@@ -15,6 +15,7 @@ use crate::server::{self, NodeIdentity};
 
 /// Runs the command and returns the exit code.
 pub fn run(args: &Args) -> Result<u8, Failure> {
+    check_hashing()?;
     if let Some(old) = &args.migrate {
         output::line(migrate::run(args, old)?)?;
         return Ok(0);
@@ -88,6 +89,17 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return Ok(0);
     }
     server::serve(args, &config, NodeIdentity { genesis, join, keys })
+}
+
+/// With wrong hashes, a node would flag sound data as corrupt, or write blocks that no other machine accepts.
+fn check_hashing() -> Result<(), Failure> {
+    raftbank_ledger::check_hashing().map_err(|fault| Failure::Other {
+        exit_code: EXIT_INTERNAL,
+        text: format!(
+            "self-test failed: {fault}. The CPU or this build is faulty, and no data was opened. Reinstall raftbankd \
+             or use another machine, and report this with the CPU's model"
+        ),
+    })
 }
 
 fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<u8, Failure> {

@@ -1,9 +1,10 @@
 //! SHA-256 values.
 
-#[cfg(target_arch = "x86_64")]
-mod avx512;
 mod batch;
+mod known_answers;
 mod padded;
+#[cfg(any(target_arch = "x86_64", test))]
+mod vector;
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,6 +14,7 @@ use sha2::block_api::compress256;
 use sha2::{Digest, Sha256};
 
 pub(crate) use self::batch::{LANES, Messages, Midstate};
+pub use self::known_answers::{HashingFault, check_hashing};
 use self::padded::{INITIAL, Padded};
 use crate::counts;
 

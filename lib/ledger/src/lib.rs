@@ -67,7 +67,7 @@ pub use bytes::DecodeError;
 pub use controls::{FROZEN, FROZEN_PREFIX, PERIOD_KEY, closed_through, frozen_key};
 pub use day::Day;
 pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, GenesisInfo, GenesisTransfer, Number};
-pub use hash::{Hash, HashError};
+pub use hash::{Hash, HashError, HashingFault, check_hashing};
 pub use holds::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};
 pub use ids::{IdRecord, Ids};
 pub use ledger::{BACKFILL_PER_BLOCK, Blame, BookedLine, Changes, Decision, Executed, NamedAccount, value_key};

@@ -54,8 +54,10 @@ impl Hash {
 /// Appends the hashes of up to [`LANES`] messages, each continued from the state `start`.
 fn hash_group(start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
     #[cfg(target_arch = "x86_64")]
-    if group.len() >= AVX512_MIN && super::avx512::try_hash(start, group, hashes) {
-        return;
+    if group.len() >= AVX512_MIN
+        && let Some(simd) = fearless_simd::Level::new().as_avx512()
+    {
+        return super::vector::hash_group(simd, start, group, hashes);
     }
     group.chunks(INTERLEAVED).for_each(|group| hash_interleaved(start, group, hashes));
 }
@@ -159,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn every_length_in_every_lane_matches_sha2_with_and_without_avx512() {
+    fn every_length_in_every_lane_matches_sha2_on_the_fastest_and_the_portable_path() {
         let mut group = [Padded::EMPTY; LANES];
         for first in 0..=Padded::BYTES_MAX {
             let all: [_; LANES] = std::array::from_fn(|at| message(at, (first + 37 * at) % (Padded::BYTES_MAX + 1)));

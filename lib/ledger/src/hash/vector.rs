@@ -1,17 +1,19 @@
 //! SHA-256 of sixteen messages at once, one in each lane of an AVX-512 register (FIPS 180-4 §6.2.2). Per message, this
 //! takes about half the time of the CPU's SHA instructions.
 //!
-//! Everything is inlined into `vectorize`, because only code inside it is compiled for AVX-512.
+//! The code is generic over the instruction set so that any CPU can test it. The programs instantiate it only for
+//! AVX-512. Everything is inlined into `vectorize`, because only code inside it is compiled for that instruction set.
+//! Unit tests call the innermost functions instead: inlined for every level, they take half a minute to compile.
 
 use fearless_simd::prelude::*;
-use fearless_simd::{Avx512, Level, u8x64, u32x16};
+use fearless_simd::{u8x64, u32x16};
 
 use super::Hash;
 use super::batch::LANES;
 use super::padded::{BLOCK_BYTES, Padded};
 
 /// The same word of each message or state.
-type Words = u32x16<Avx512>;
+type Words<S> = u32x16<S>;
 
 /// FIPS 180-4 §4.2.2.
 #[rustfmt::skip]
@@ -32,19 +34,16 @@ macro_rules! unrolled {
     ($at:ident => $body:expr; $($value:literal)*) => {{ $({ let $at: usize = $value; $body; })* }};
 }
 
-/// Appends the hashes of up to [`LANES`] messages, each continued from the state `start`. Returns false if this CPU
-/// lacks AVX-512.
-pub fn try_hash(start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) -> bool {
-    let Some(simd) = Level::new().as_avx512() else { return false };
+/// Appends the hashes of up to [`LANES`] messages, each continued from the state `start`.
+pub fn hash_group<S: Simd>(simd: S, start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
     simd.vectorize(
         #[inline(always)]
         || hash(simd, start, group, hashes),
     );
-    true
 }
 
 #[inline(always)]
-fn hash(simd: Avx512, start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
+fn hash<S: Simd>(simd: S, start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
     let zero = Words::splat(simd, 0);
     let mut state = [zero; 8];
     unrolled!(at => state[at] = Words::splat(simd, start[at]); 0 1 2 3 4 5 6 7);
@@ -66,8 +65,9 @@ fn hash(simd: Avx512, start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>
 }
 
 /// Interleaves the words of the first half of the rows with those of the second. Doing so log2(N) times transposes.
-#[inline(always)]
-fn shuffle<const N: usize>(rows: [Words; N]) -> [Words; N] {
+#[cfg_attr(not(test), inline(always))]
+#[cfg_attr(test, inline(never))]
+fn shuffle<S: Simd, const N: usize>(rows: [Words<S>; N]) -> [Words<S>; N] {
     let mut shuffled = rows;
     unrolled!(at => if at < N / 2 {
         (shuffled[2 * at % N], shuffled[(2 * at + 1) % N]) = rows[at].interleave(rows[(at + N / 2) % N]);
@@ -77,7 +77,7 @@ fn shuffle<const N: usize>(rows: [Words; N]) -> [Words; N] {
 
 /// The 64 rounds of one block. `schedule` holds the last sixteen words of the message schedule.
 #[inline(always)]
-fn rounds(mut state: [Words; 8], mut schedule: [Words; 16]) -> [Words; 8] {
+fn rounds<S: Simd>(mut state: [Words<S>; 8], mut schedule: [Words<S>; 16]) -> [Words<S>; 8] {
     for (pass, constants) in ROUND_CONSTANTS.as_chunks::<16>().0.iter().enumerate() {
         if pass > 0 {
             unrolled!(at => {
@@ -92,15 +92,74 @@ fn rounds(mut state: [Words; 8], mut schedule: [Words; 16]) -> [Words; 8] {
     state
 }
 
-#[inline(always)]
-fn round([a, b, c, d, e, f, g, h]: [Words; 8], input: Words) -> [Words; 8] {
+#[cfg_attr(not(test), inline(always))]
+#[cfg_attr(test, inline(never))]
+fn round<S: Simd>([a, b, c, d, e, f, g, h]: [Words<S>; 8], input: Words<S>) -> [Words<S>; 8] {
     let (choice, majority) = (((f ^ g) & e) ^ g, (a & b) | (c & (a | b)));
     let first = h + input + choice + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25));
     let second = majority + (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22));
     [first + second, a, b, c, d + first, e, f, g]
 }
 
-#[inline(always)]
-fn rotate(words: Words, right: u32) -> Words {
+#[cfg_attr(not(test), inline(always))]
+#[cfg_attr(test, inline(never))]
+fn rotate<S: Simd>(words: Words<S>, right: u32) -> Words<S> {
     (words >> right) | (words << (32 - right))
+}
+
+#[cfg(test)]
+mod tests {
+    use fearless_simd::{Level, dispatch};
+    use sha2::block_api::compress256;
+    use sha2::{Digest, Sha256};
+
+    use super::{BLOCK_BYTES, Hash, LANES, Padded, hash_group};
+    use crate::hash::padded::INITIAL;
+
+    /// Every instruction set of this CPU, down to the one that all CPUs of its architecture have.
+    fn levels() -> Vec<Level> {
+        let best = Level::new();
+        #[cfg(target_arch = "x86_64")]
+        let all =
+            [best.as_avx512().map(Level::Avx512), best.as_avx2().map(Level::Avx2), best.as_sse4_2().map(Level::Sse4_2)];
+        #[cfg(not(target_arch = "x86_64"))]
+        let all = [Some(best)];
+        all.into_iter().flatten().chain([Level::baseline()]).collect()
+    }
+
+    /// Hashes messages of these lengths, each after the same `prefix`, at every level.
+    fn assert_matches_sha2(prefix: &[[u8; BLOCK_BYTES]], lengths: &[usize]) {
+        let mut start = INITIAL;
+        compress256(&mut start, prefix);
+        let (mut group, mut wanted) = (vec![Padded::EMPTY; lengths.len()], vec![Hash::ZERO]);
+        for (lane, (padded, length)) in group.iter_mut().zip(lengths).enumerate() {
+            let bytes: Vec<u8> = (0..*length).map(|at| (lane * 11 + at * 7) as u8).collect();
+            padded.set(&[&bytes], prefix.len());
+            wanted.push(Hash(Sha256::digest([prefix.as_flattened(), &bytes].concat()).into()));
+        }
+        for level in levels() {
+            let mut hashes = vec![Hash::ZERO];
+            dispatch!(level, simd => hash_group(simd, &start, &group, &mut hashes));
+            assert_eq!(hashes, wanted, "{level:?}, lengths {lengths:?}");
+        }
+    }
+
+    fn lengths(first: usize) -> [usize; LANES] {
+        std::array::from_fn(|lane| (first + 37 * lane) % (Padded::BYTES_MAX + 1))
+    }
+
+    #[test]
+    fn every_length_in_every_lane_matches_sha2() {
+        (0..=Padded::BYTES_MAX).for_each(|first| assert_matches_sha2(&[], &lengths(first)));
+    }
+
+    #[test]
+    fn partial_groups_match_sha2() {
+        (0..LANES).for_each(|count| assert_matches_sha2(&[], &lengths(count)[..count]));
+    }
+
+    #[test]
+    fn continues_from_a_midstate() {
+        assert_matches_sha2(&[[1; BLOCK_BYTES], [2; BLOCK_BYTES]], &lengths(0));
+    }
 }
