@@ -2,7 +2,9 @@
 
 import json
 import random
+import time
 from datetime import UTC, datetime, timedelta
+from functools import cache
 from http.client import HTTPConnection
 
 from launcher import DevCluster
@@ -13,10 +15,21 @@ SELLERS = [SELLER, "seller:nordlicht", "seller:atelier-9"]
 BUYERS = [BUYER, "buyer:10517", "buyer:11093", "buyer:11260"]
 GOODS = ["Walnut desk", "Oak bookshelf", "Linen armchair", "Floor lamp", "Dining table, 6 seats", "Wool rug"]
 WEEK_S = 7 * 24 * 3600
+# More than the whole suite takes.
+SUITE_TIME = timedelta(minutes=10)
+
+
+@cache
+def began() -> datetime:
+    """One moment for the whole run, even if midnight passes. An account's page shows the current month, so this waits
+    for the next month rather than let it begin during the run."""
+    while (now := datetime.now(UTC)).month != (now + SUITE_TIME).month:
+        time.sleep(1)
+    return now
 
 
 def day(offset: int) -> str:
-    return (datetime.now(UTC).date() + timedelta(days=offset)).isoformat()
+    return (began().date() + timedelta(days=offset)).isoformat()
 
 
 def write(bank: DevCluster, route: str, key: str, body: dict[str, object], status: int = 201) -> None:

@@ -1,8 +1,9 @@
 //! Waiting for conditions. Tests poll with a generous deadline instead of sleeping, so they pass on a busy machine.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
+use raftbank_ledger::Day;
 
 /// The limit for a single step that must finish soon; far above what a busy machine needs.
 pub const PATIENCE: Duration = Duration::from_secs(30);
@@ -45,4 +46,17 @@ pub fn poll_blocking<T>(what: &str, mut probe: impl FnMut() -> Result<Option<T>>
 /// Blocks until `condition` holds. Panics on timeout.
 pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     poll_blocking(what, || Ok(condition().then_some(()))).unwrap_or_else(|error| panic!("{error}"));
+}
+
+/// Blocks during the last two minutes of a month. The web UI's account page shows the current month, so it would lose
+/// what a test has paid before midnight.
+pub fn avoid_month_end() {
+    const MARGIN: Duration = Duration::from_secs(120);
+    let month_in = |time: Duration| {
+        let then = UNIX_EPOCH.elapsed().unwrap_or_default() + time;
+        Day::of(u64::try_from(then.as_millis()).unwrap_or(u64::MAX)).parts().1
+    };
+    while month_in(Duration::ZERO) != month_in(MARGIN) {
+        std::thread::sleep(Duration::from_secs(1));
+    }
 }

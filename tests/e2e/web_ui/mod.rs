@@ -10,6 +10,7 @@ use raftbank_client::ledger::Day;
 use raftbank_client::when;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::gateway::Gateway;
+use raftbank_tests::wait::avoid_month_end;
 use serde_json::{Value, json};
 
 /// A marketplace in EUR: `buyer` has 5,000.00, and order 17 is captured with a fee.
@@ -29,6 +30,7 @@ struct Page {
 
 impl Market {
     async fn start() -> Self {
+        avoid_month_end();
         let cluster = Cluster::start(Plan { assets: &["EUR"], ..Plan::new(1) }).await.unwrap();
         let gateway = Gateway::start(&cluster).await.unwrap();
         let admin = gateway.token(&["add", "admin", "--role", "pay,cash,operate"]).unwrap();

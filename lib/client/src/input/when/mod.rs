@@ -258,10 +258,13 @@ mod tests {
 
     #[test]
     fn a_span_of_days_ends_today_at_the_latest() {
-        let (past, today, future) = (When::Day(20_200_101), When::Day(latest_today().number()), When::Day(99_990_101));
+        let (past, future) = (When::Day(20_200_101), When::Day(99_990_101));
+        let today = || Some(When::Day(latest_today().number()));
         let to = |from, to| Span { from, to }.bounds().1;
-        assert_eq!([to(None, Some(past)), to(None, Some(future))], [Some(past), Some(today)]);
-        assert_eq!([to(Some(past), None), to(Some(When::Height(1)), None)], [Some(today), None]);
+        assert_eq!([to(None, Some(past)), to(Some(When::Height(1)), None)], [Some(past), None]);
+        // Midnight may pass in between.
+        let (before, ends, after) = (today(), [to(None, Some(future)), to(Some(past), None)], today());
+        assert!(ends.iter().all(|end| [before, after].contains(end)), "{ends:?}");
     }
 
     #[test]
