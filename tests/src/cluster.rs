@@ -107,7 +107,7 @@ impl Cluster {
         RelayClient::new(self.relay_socket(), TIMEOUT)
     }
 
-    /// A node's status, if it responds.
+    /// A node's status, if it responds soon. For polling: a busy machine can make a healthy node miss this.
     pub async fn status(&self, node: usize) -> Option<StatusReply> {
         self.node(node).within(Duration::from_secs(2)).status().await.ok()
     }

@@ -34,7 +34,13 @@ impl Ctl {
     /// With a short timeout, for a command that is expected to time out.
     #[must_use]
     pub fn impatient(&self) -> Self {
-        Self { timeout: "2s", ..self.clone() }
+        self.within("2s")
+    }
+
+    /// With another `--timeout`.
+    #[must_use]
+    pub fn within(&self, timeout: &'static str) -> Self {
+        Self { timeout, ..self.clone() }
     }
 
     /// A path in the working directory.

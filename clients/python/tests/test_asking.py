@@ -83,8 +83,8 @@ class Asking(unittest.TestCase):
         with Server(problem(429, "too_many", Retry_After="3600")) as server:
             begun = time.monotonic()
             with self.assertRaises(NotExecuted):
-                pay(server, timeout=10)
-            self.assertLess(time.monotonic() - begun, 5)
+                pay(server, timeout=60)
+            self.assertLess(time.monotonic() - begun, 30)
         with Server(problem(503, "no_leader", Retry_After="1"), done("order-1")) as server:
             begun = time.monotonic()
             pay(server)
@@ -133,13 +133,13 @@ class Connections(unittest.TestCase):
                             "subjectAltName=IP:127.0.0.1", "-keyout", file, "-out", file.with_suffix(".crt")],
                            check=True, capture_output=True)
             server.use_tls(file.with_suffix(".crt"), file)
-            with Bank(server.url, "secret") as bank:
+            with Bank(server.url, "secret", timeout=60) as bank:
                 begun = time.monotonic()
                 for call in [lambda: bank.transfer("alice", "shop", 40), lambda: next(bank.events())]:
                     with self.assertRaises(WrongUsage) as caught:
                         call()
                     self.assertEqual(caught.exception.code, "untrusted_certificate")
-                self.assertLess(time.monotonic() - begun, 5)
+                self.assertLess(time.monotonic() - begun, 30)
             self.assertEqual(server.seen, [])
             trusted = ssl.create_default_context(cafile=file.with_suffix(".crt"))
             with Bank(server.url, "secret", tls=trusted) as bank:

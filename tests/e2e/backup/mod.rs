@@ -191,7 +191,7 @@ async fn only_a_backup_with_a_quorum_counts() {
 
     fails(&cut_off.impatient(), 4, "backup backup");
     assert!(!cut_off.file("backup").exists());
-    let local = run(&cut_off.impatient(), "backup backup --local");
+    let local = run(&cut_off, "backup backup --local");
     assert!(local["local"] == true && local["height"].as_u64() < missed.as_u64(), "{local}");
     assert_eq!(run(&other, "backup verify backup")["local"], true);
     assert_eq!(run(&cut_off, "status")["storage"]["last_backup"], Value::Null);

@@ -72,16 +72,19 @@ async fn healthy() -> Cluster {
 #[tokio::test]
 async fn healthy_cluster_passes_and_file_defects_are_found() {
     let cluster = healthy().await;
-    let (code, object) = doctor(&cluster, 0);
-    assert_eq!((code, &object["ok"], &object["schema"]), (0, &Value::from(true), &Value::from(1)), "{object:#}");
     // Findings about the host are outside the test's control.
     let own = ["config.", "data.", "socket.", "relay.", "cluster."];
-    for finding in object["findings"].as_array().unwrap() {
+    let is_expected = |finding: &Value| {
         let check = finding["check"].as_str().unwrap();
         // No backup has been taken yet.
         let expected = if check == "data.backup" { "note" } else { "ok" };
-        assert!(finding["level"] == expected || !own.iter().any(|group| check.starts_with(group)), "{finding}");
-    }
+        finding["level"] == expected || !own.iter().any(|group| check.starts_with(group))
+    };
+    // On a busy machine, a member or the relay can be slow for a moment.
+    let object = wait_for_doctor(&cluster, 0, |code, object| {
+        code == 0 && object["findings"].as_array().unwrap().iter().all(is_expected)
+    });
+    assert_eq!((&object["ok"], &object["schema"]), (&Value::from(true), &Value::from(1)), "{object:#}");
     for check in [
         "config.node",
         "config.relay",

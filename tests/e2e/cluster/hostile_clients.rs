@@ -106,7 +106,7 @@ async fn attack(target: Target, attack: Attack) -> usize {
 async fn hostile_connections_do_not_affect_other_clients() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
-    let load = Load::start(&LoadPlan { seed: 3, timeout: Duration::from_secs(5), ..LoadPlan::new(&cluster, "calm") });
+    let load = Load::start(&LoadPlan { seed: 3, timeout: PATIENCE, ..LoadPlan::new(&cluster, "calm") });
     let mut targets: Vec<Target> = cluster.sockets().into_iter().map(Target::Unix).collect();
     targets.push(Target::Unix(cluster.relay_socket()));
     targets.push(Target::Tcp(cluster.listen()));

@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 /// Clients of the first two nodes, with a generous timeout.
 fn load(cluster: &Cluster, prefix: &str) -> Load {
     let sockets = cluster.sockets()[..2].to_vec();
-    let (timeout, rest) = (Duration::from_secs(10), Duration::from_millis(10));
+    let (timeout, rest) = (PATIENCE, Duration::from_millis(10));
     Load::start(&LoadPlan { sockets, timeout, rest, ..LoadPlan::new(cluster, prefix) })
 }
 
@@ -92,7 +92,7 @@ async fn alternating_relay_failures_fail_no_transfer() {
     }
     assert!(load.progress(20, PATIENCE).await, "no progress\n{}", cluster.logs());
     assert_eq!(
-        cluster.status(0).await.unwrap().term,
+        cluster.node(0).status().await.unwrap().term,
         terms,
         "a relay's death has cost an election\n{}",
         cluster.logs()
@@ -106,7 +106,7 @@ async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     cluster.converged().await.unwrap();
     let load = load(&cluster, "strangers");
-    let status = cluster.status(0).await.unwrap();
+    let status = cluster.node(0).status().await.unwrap();
     let entries = status.members.iter().map(|member| RosterEntry {
         number: member.number,
         name: member.id.clone(),
@@ -135,7 +135,7 @@ async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
         assert!((1..4).all(|member| !message.contains(&name(member - 1))), "{message}");
     }
     assert!(load.progress(200, PATIENCE).await, "no progress\n{}", cluster.logs());
-    assert_eq!(cluster.status(0).await.unwrap().term, status.term, "{}", cluster.logs());
+    assert_eq!(cluster.node(0).status().await.unwrap().term, status.term, "{}", cluster.logs());
     let recorded = load.finish().await.unwrap();
     assert_no_request_failed(&mut cluster, &recorded).await;
 }

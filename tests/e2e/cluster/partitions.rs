@@ -220,7 +220,7 @@ async fn one_way_cut_does_not_depose_the_leader() {
             cut(&cluster, from, to, true).await.unwrap();
         }
         // The node cannot receive, or cannot send. Several election timeouts pass, and none may depose the leader.
-        let before = cluster.status(leader).await.unwrap();
+        let before = cluster.node(leader).status().await.unwrap();
         let rest = Duration::from_millis(200);
         let load = Load::start(&LoadPlan { clients: 3, rest, ..LoadPlan::new(&cluster, format!("oneway-{round}")) });
         let begun = Instant::now();
@@ -228,7 +228,7 @@ async fn one_way_cut_does_not_depose_the_leader() {
             assert!(load.progress(1, PATIENCE).await, "no progress\n{}", cluster.logs());
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        let after = cluster.status(leader).await.unwrap();
+        let after = cluster.node(leader).status().await.unwrap();
         assert_eq!((after.term, &after.leader), (before.term, &before.leader), "deposed\n{}", cluster.logs());
         clear(&cluster).await.unwrap();
         let attempts = load.finish().await.unwrap();

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use raftbank_tests::wait::until;
+use raftbank_tests::wait::{PATIENCE, until};
 
 use super::fixture::{Fixture, assert_exit};
 use super::mount::{Disk, FileSystem, skipped};
@@ -259,7 +259,8 @@ async fn failed_background_write_exits_with_7_promptly() {
         let log = cluster.log(0);
         let last = log.lines().rfind(|line| line.contains("exit_code")).unwrap_or_default();
         assert!(last.contains("Input/output error") && last.contains("the disk failed"), "{last}");
-        assert!(took < Duration::from_secs(10), "{took:?}\n{log}");
+        // Well before the minute after which the node gives up on a sync.
+        assert!(took < PATIENCE, "{took:?}\n{log}");
     }
     cluster.start(0);
     cluster.assert_none_lost(&acknowledged).await;

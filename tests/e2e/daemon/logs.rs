@@ -1,7 +1,9 @@
 //! Logging never delays a response, and exhausted descriptors and wrong ownership get clear messages.
 
+use std::io::PipeWriter;
+use std::os::fd::AsRawFd;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use raftbank_api::{NodeReply, NodeRequest, Written};
@@ -11,7 +13,7 @@ use raftbank_wire::client::{ClientError, NodeConnection};
 
 use super::fixture::{Fixture, assert_exit, transfer, write};
 
-/// Long enough for a response from a node that is not blocked.
+/// How long a node with a full log pipe must stay silent to count as blocked.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The descriptor limit under test. A node needs about twenty for itself.
 const FILES_MAX: usize = 64;
@@ -20,25 +22,36 @@ const FILES_MAX: usize = 64;
 async fn payment_is_acknowledged_before_it_is_logged() {
     let mut cluster = Fixture::new(1).await;
     let mut command = cluster.command(0);
-    command.env("RAFTBANKD_LOG__LEVEL", "debug").stderr(Stdio::piped());
-    let mut node = Process::spawn(&mut command).unwrap();
     // Nothing reads the pipe, so the node blocks in a log write once it is full.
-    let _unread = node.stderr.take();
+    let (_unread, log) = std::io::pipe().unwrap();
+    command.env("RAFTBANKD_LOG__LEVEL", "debug").stderr(log.try_clone().unwrap());
+    let node = Process::spawn(&mut command).unwrap();
     let client = cluster.connect(0).await;
     let mut acknowledged = 0;
+    let mut retries = 0;
     loop {
         match write(&client, &format!("a-{acknowledged}"), transfer("bob2", "bob", 1), RESPONSE_TIMEOUT).await {
             Ok(NodeReply::Written(Written { height, .. })) => acknowledged = height,
             Ok(other) => panic!("{other:?}"),
-            Err(_) => break,
+            Err(_) if is_full(&log) => break,
+            // The node is merely slow, and gets the same id again.
+            Err(_) => retries += 1,
         }
-        assert!(acknowledged < 5_000, "the log never hung");
+        assert!(acknowledged < 5_000 && retries < 20, "the log never hung");
     }
     drop(node);
     // The request that got no response was never executed.
     cluster.start(0);
     cluster.leader().await.unwrap();
     assert_eq!(cluster.wait_for_status(0).await.height, acknowledged);
+}
+
+/// Whether a pipe has used its last page.
+#[allow(unsafe_code)]
+fn is_full(pipe: &PipeWriter) -> bool {
+    let mut request = libc::pollfd { fd: pipe.as_raw_fd(), events: libc::POLLOUT, revents: 0 };
+    // SAFETY: the descriptor is open, and poll() writes only to the one structure that it is given.
+    unsafe { libc::poll(&raw mut request, 1, 0) == 0 }
 }
 
 #[tokio::test]

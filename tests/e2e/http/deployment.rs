@@ -140,7 +140,7 @@ async fn an_approver_posts_a_payout_and_a_maker_withdraws_a_top_up() {
     let [till, approver] = ["cash", "approve"].map(|role| gateway.token(&["add", role, "--role", role]).unwrap());
     for (id, from, to, ender, verb) in [("out", "a0", "world", &approver, "post"), ("in", "world", "a0", &till, "void")]
     {
-        let hold = json!({ "from": from, "to": to, "amount": "500", "expires_in_s": 100, "four_eyes": true });
+        let hold = json!({ "from": from, "to": to, "amount": "500", "expires_in_s": 3_600, "four_eyes": true });
         assert_eq!(gateway.write(&till, "/v1/holds", id, &hold).unwrap().status, 201);
         let ended = gateway.write(ender, &format!("/v1/holds/{id}/{verb}"), verb, &json!({})).unwrap();
         assert_eq!(ended.status, 201, "{ended:?}");

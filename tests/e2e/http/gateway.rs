@@ -31,7 +31,7 @@ fn transfer(from: &str, to: &str, amount: u64) -> Value {
 }
 
 fn hold(from: &str, four_eyes: bool) -> Value {
-    json!({ "from": from, "to": "a1", "amount": "1", "expires_in_s": 100, "four_eyes": four_eyes })
+    json!({ "from": from, "to": "a1", "amount": "1", "expires_in_s": 3_600, "four_eyes": four_eyes })
 }
 
 /// Each endpoint with a body and the roles that may call it. `ROLE` is replaced by the caller's role.

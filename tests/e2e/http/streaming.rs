@@ -74,7 +74,8 @@ impl Response {
 
 /// Starts `bankctl` and waits for its first output. The rest waits in a full pipe.
 fn stalled(api: &Api, line: &str) -> Child {
-    let mut command = api.cluster.ctl(0).impatient().command(&Vec::from_iter(line.split(' '))).unwrap();
+    // As long as the gateway waits for a dead node.
+    let mut command = api.cluster.ctl(0).within("5s").command(&Vec::from_iter(line.split(' '))).unwrap();
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
     child

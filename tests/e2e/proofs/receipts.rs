@@ -200,7 +200,7 @@ async fn rollback_of_all_disks_is_detected() {
     fixture.start().await;
     pay(&fixture, "lost", 4);
     fixture.save("monday.txt", &["checkpoint", "--min-height", "7"]);
-    let witness = ["witness", "--timeout", "2s", "--state", "witness.state", "--keys", "keys.txt"];
+    let witness = ["witness", "--state", "witness.state", "--keys", "keys.txt"];
     let cosigned = fixture.output_of(&witness);
     assert_eq!(cosigned.lines().filter(|line| line.starts_with('\u{2014}')).count(), 3, "{cosigned}");
     let key = fixture.output_of(&["witness", "--state", "witness.state", "--print-key"]);
@@ -240,7 +240,8 @@ async fn rollback_of_all_disks_is_detected() {
     // The cluster serves as if nothing had happened, and its chain is self-consistent.
     fixture.output_of(&["verify"]);
     fixture.assert_detects(&["verify", "--checkpoint", "monday.txt"], "checkpoint");
-    fixture.assert_detects(&witness, "its disks were restored from older copies");
+    // It waits for the node to catch up until its timeout.
+    fixture.assert_detects(&[&witness[..], &["--timeout", "2s"]].concat(), "its disks were restored from older copies");
 
     pay(&fixture, "other", 9);
     fixture.output_of(&["checkpoint", "--min-height", "12"]);

@@ -169,12 +169,13 @@ async fn restarted_relay_recovers_faults_from_the_nodes() {
 async fn relay_that_lacks_a_fault_is_reported() {
     let relay = Relay::start();
     let operator = relay.operator().await;
-    let nodes = relay.three().await;
+    let mut nodes = relay.three().await;
     let other = |address: &str, version| Elsewhere { address: address.to_owned(), version };
     // An unreachable relay forwards nothing, so it is not listed.
     nodes[0].sender.send_control(&Control::Elsewhere(vec![other("lags:1", Some(0)), other("dead:1", None)]));
     nodes[1].sender.send_control(&Control::Elsewhere(vec![other("lags:1", Some(0))]));
-    operator.until(|status| status.members.iter().all(|member| member.connected)).await;
+    // The relay reads each connection in order, so it has both reports once it has forwarded these.
+    exchange(&mut nodes, "after the reports").await;
     let reply = operator.partition("n1,n2/n3", None).await;
     let RelayReply::Partition(PartitionReply { not_at, .. }) = reply else { panic!("{reply:?}") };
     assert_eq!(not_at, ["lags:1"]);

@@ -133,7 +133,7 @@ async fn ledger_is_imported_from_its_export() -> Result<()> {
     }
     ctl.save("chain", &["export"])?;
     let verified = ctl.json(&["verify", "--export", "chain"])?;
-    let status = cluster.status(0).await.context("a status")?;
+    let status = cluster.node(0).status().await.context("a status")?;
     ensure!(verified["height"] == status.height, "{verified}");
     let config = cluster.config(0).display().to_string();
     ensure!(ctl.fails(2, &["import", "chain", "--config", &config])? == "not_imported");
@@ -158,7 +158,7 @@ async fn ledger_is_imported_from_its_export() -> Result<()> {
 
     cluster.start_node(0)?;
     cluster.leader().await?;
-    let again = cluster.status(0).await.context("a status")?;
+    let again = cluster.node(0).status().await.context("a status")?;
     ensure!(again.head == status.head && again.height == status.height);
     let repeated = ctl.json(&["transfer", "a0", "a1", "5", "--id", "t5"])?;
     ensure!(repeated["duplicate"] == true && repeated["height"] == 5, "{repeated}");

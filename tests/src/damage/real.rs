@@ -195,7 +195,7 @@ pub async fn in_a_cluster(templates: &Templates, damage: &Damage, classified: &C
     let kept = chain.len() >= before.len() && chain.iter().zip(&before).all(|(now, before)| now == before);
     ensure!(kept, "blocks that were committed before the damage are gone\n{}", cluster.logs());
     cluster.wait_until_voter(victim).await?;
-    let status = cluster.status(victim).await.context("a status")?;
+    let status = cluster.node(victim).status().await.context("a status")?;
     let same_incarnation = status.incarnation == template.contents.meta.incarnation;
     ensure!(same_incarnation == refuses.is_none(), "the incarnation: {status:?}");
     if refuses.is_some() {

@@ -99,8 +99,8 @@ revoked_token_ends() {
   BODY=$STAGE/events ask relay books "/v1/events?from=0" -N >"$STAGE/listener" 2>&1 & listener=$!
   listens() { grep -q shop:2 "$STAGE/events"; }
   until_true listens >/dev/null || { echo "no events"; return 1; }
-  since=$(milliseconds)
   on n1 raftbank-httpd token revoke books && on n1 raftbank-httpd token revoke shop || return 1
+  since=$(milliseconds)
   wait $listener
   [ $(($(milliseconds) - since)) -lt 5000 ] || { echo "its stream went on"; return 1; }
   echo "its stream ended after $(($(milliseconds) - since)) ms"
