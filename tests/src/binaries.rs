@@ -27,6 +27,12 @@ pub fn program(name: &str) -> Result<PathBuf> {
         eprintln!("rebuilding the programs under test: their sources are newer");
         // Build all default members, so that nothing is recompiled with other features.
         cargo_build(&dir)?;
+        // Cargo does not touch a program that is up to date. The clock is not used, because it may be faked.
+        for path in PROGRAMS.map(|program| dir.join(program)) {
+            if let Some(newest) = newest.filter(|newest| modified(&path) < Some(*newest)) {
+                fs::File::open(path)?.set_modified(newest)?;
+            }
+        }
     }
     Ok(known.insert(dir).join(name))
 }
@@ -76,9 +82,5 @@ fn cargo_build(dir: &Path) -> Result<()> {
     }
     let status = command.status().context("cargo build")?;
     ensure!(status.success(), "`cargo build` failed");
-    // Cargo does not touch a program that is up to date.
-    for file in PROGRAMS.iter().filter_map(|program| fs::File::open(dir.join(program)).ok()) {
-        file.set_modified(SystemTime::now())?;
-    }
     Ok(())
 }

@@ -18,6 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::cluster::{Cluster, PATIENCE, Plan, name};
 use crate::history::{self, History};
 use crate::load::{Load, LoadPlan};
+use crate::process::preload;
 use crate::volume::{Volume, own_mounts, tool};
 
 /// A preloaded library that turns fsync into a no-op.
@@ -82,7 +83,7 @@ pub async fn run(options: Options) -> Result<PowerCutReport> {
         std::fs::write(&source, NO_SYNC)?;
         // The compiler that Rust links with.
         tool(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
-        plan.environment.push(("LD_PRELOAD".to_owned(), library.display().to_string()));
+        plan.environment.push(("LD_PRELOAD".to_owned(), preload(library.display())));
     }
     let mut cluster = Cluster::create(plan)?;
     for disk in &disks {

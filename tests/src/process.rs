@@ -1,5 +1,7 @@
 //! The launcher for every long-running process in a test: spawning, signals, logs and cleanup.
 
+use std::ffi::OsString;
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -102,6 +104,17 @@ pub fn wait_until_stopped(pid: u32) {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process exists");
         stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with('T'))
     });
+}
+
+/// The variables that set this process's clock and time zone, for a child that inherits no others.
+pub fn clock_variables() -> impl Iterator<Item = (OsString, OsString)> {
+    let is_of_clock = |name: &str| ["TZ", "LD_PRELOAD", "NO_FAKE_STAT"].contains(&name) || name.starts_with("FAKE");
+    std::env::vars_os().filter(move |(name, _)| name.to_str().is_some_and(is_of_clock))
+}
+
+/// A value of `LD_PRELOAD` that adds `library` to the inherited ones, such as the fake clock of `.ci/extended future`.
+pub fn preload(library: impl Display) -> String {
+    std::env::var("LD_PRELOAD").map_or_else(|_| library.to_string(), |inherited| format!("{library} {inherited}"))
 }
 
 /// Opens a log for appending, so that it spans restarts.

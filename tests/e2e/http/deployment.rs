@@ -12,7 +12,7 @@ use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
-use raftbank_tests::process::{Process, free_address};
+use raftbank_tests::process::{Process, free_address, preload};
 use serde_json::json;
 
 const NGINX: &str = "/usr/sbin/nginx";
@@ -247,7 +247,7 @@ async fn authors_are_named_through_nss_and_a_reused_uid_gets_its_new_name() {
     };
     become_user("maker", 1);
     let environment = [
-        ("LD_PRELOAD", library),
+        ("LD_PRELOAD", preload(library)),
         ("NSS_WRAPPER_PASSWD", passwd.display().to_string()),
         ("NSS_WRAPPER_GROUP", group.display().to_string()),
     ];

@@ -9,7 +9,7 @@ use std::sync::mpsc as threads;
 use raftbank_api::{LinkCommand, PartitionCommand, PartitionReply, RelayReply, RelayRequest, RelayStatusReply};
 use raftbank_channel::public;
 use raftbank_tests::binaries::daemon;
-use raftbank_tests::process::Process;
+use raftbank_tests::process::{Process, clock_variables};
 use raftbank_tests::wait::{POLL_TIMEOUT, until};
 use raftbank_wire::admission::{Answer, Hello, Roster, RosterEntry, Secret, ask};
 use raftbank_wire::client::Connection;
@@ -47,7 +47,7 @@ pub fn configure(dir: &Path, log: &str) -> PathBuf {
 /// The relay's command line, with an empty environment.
 pub fn program(config: &Path) -> Command {
     let mut command = daemon("raftbank-relayd", config).unwrap();
-    command.env_clear();
+    command.env_clear().envs(clock_variables());
     command
 }
 
