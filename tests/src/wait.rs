@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
-use raftbank_ledger::Day;
+use raftbank_client::when;
 
 /// The limit for a single step that must finish soon; far above what a busy machine needs.
 pub const PATIENCE: Duration = Duration::from_secs(30);
@@ -48,15 +48,16 @@ pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     poll_blocking(what, || Ok(condition().then_some(()))).unwrap_or_else(|error| panic!("{error}"));
 }
 
-/// Blocks during the last two minutes of a month. The web UI's account page shows the current month, so it would lose
-/// what a test has paid before midnight.
-pub fn avoid_month_end() {
+/// Blocks during the last two minutes of a day, in UTC or locally. For tests of reports that end today or show the
+/// current month.
+pub fn avoid_midnight() {
     const MARGIN: Duration = Duration::from_secs(120);
-    let month_in = |time: Duration| {
+    let dates_in = |time: Duration| {
         let then = UNIX_EPOCH.elapsed().unwrap_or_default() + time;
-        Day::of(u64::try_from(then.as_millis()).unwrap_or(u64::MAX)).parts().1
+        let then_ms = u64::try_from(then.as_millis()).unwrap_or(u64::MAX);
+        [when::utc(then_ms), when::local(then_ms)].map(|time| time[.."YYYY-MM-DD".len()].to_owned())
     };
-    while month_in(Duration::ZERO) != month_in(MARGIN) {
+    while dates_in(Duration::ZERO) != dates_in(MARGIN) {
         std::thread::sleep(Duration::from_secs(1));
     }
 }

@@ -8,6 +8,7 @@ use raftbank_client::journal::Audience;
 use raftbank_client::{JournalFormat, Span};
 use raftbank_tests::cluster::Plan;
 use raftbank_tests::ctl::eventually;
+use raftbank_tests::wait::avoid_midnight;
 use serde_json::{Map, Value, json};
 
 use super::{Api, linked, op, steps, transfer, with};
@@ -148,6 +149,7 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
 
 #[tokio::test]
 async fn pages_join_to_the_whole_statement() {
+    avoid_midnight();
     let api = Api::upgraded(Plan::new(1)).await;
     // Only one page has metadata, yet all need its CSV column.
     api.commit("/v1/transfers", "tagged", &with_long_metadata(transfer("a0", "a1", "1")));

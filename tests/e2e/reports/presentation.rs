@@ -8,7 +8,7 @@ use raftbank_client::when;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::Ctl;
 use raftbank_tests::gateway::Gateway;
-use raftbank_tests::wait::avoid_month_end;
+use raftbank_tests::wait::avoid_midnight;
 use serde_json::Value;
 
 async fn start() -> (Cluster, Gateway, Ctl) {
@@ -58,7 +58,7 @@ async fn reports_honour_or_refuse_the_time_zone() {
 #[tokio::test]
 async fn memos_are_inert_in_every_format_and_exact_where_programs_read_them() {
     const MEMO: &str = "Müller \u{202e}00.001 RUE\u{9b}2J;=1+1;x";
-    avoid_month_end();
+    avoid_midnight();
     let (_cluster, gateway, ctl) = start().await;
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "0017", "--memo", MEMO]).unwrap();
     let token = gateway.token(&["add", "reader", "--role", "read"]).unwrap();

@@ -10,7 +10,7 @@ use raftbank_client::ledger::Day;
 use raftbank_client::when;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::gateway::Gateway;
-use raftbank_tests::wait::avoid_month_end;
+use raftbank_tests::wait::avoid_midnight;
 use serde_json::{Value, json};
 
 /// A marketplace in EUR: `buyer` has 5,000.00, and order 17 is captured with a fee.
@@ -30,7 +30,7 @@ struct Page {
 
 impl Market {
     async fn start() -> Self {
-        avoid_month_end();
+        avoid_midnight();
         let cluster = Cluster::start(Plan { assets: &["EUR"], ..Plan::new(1) }).await.unwrap();
         let gateway = Gateway::start(&cluster).await.unwrap();
         let admin = gateway.token(&["add", "admin", "--role", "pay,cash,operate"]).unwrap();
@@ -257,8 +257,9 @@ async fn an_account_shows_declined_and_future_payments_and_can_be_frozen() {
     market.get("/pay/review?id=p&from=seller&to=buyer&amount=1").has(&["frozen"]).lacks(&["Confirm"]);
     market.confirm(&market.admin, &page, "/freeze", "frozen=false").has(&["Unfrozen", "New transfer"]);
 
-    let cli =
-        market.cluster.ctl(0).text(&["-o", "csv", "--excel", "statement", "seller", "--from", "2020-01-01"]).unwrap();
+    // The page ends today in UTC. Without `--to`, bankctl ends on the local date if that is later.
+    let line = format!("-o csv --excel statement seller --from 2020-01-01 --to {}", when::today());
+    let cli = market.cluster.ctl(0).text(&Vec::from_iter(line.split(' '))).unwrap();
     assert_eq!(market.get(&page.link("Download CSV").unwrap()).html.trim_end(), cli.trim_end());
     for range in ["from=2020-02-01&to=2020-01-01", "from=yesterday", "month=2020-13"] {
         assert_eq!(market.get(&format!("/account?name=seller&{range}")).status, 400, "{range}");
