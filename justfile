@@ -49,7 +49,7 @@ sim seeds="2000":
 
 # Check that the tests catch each mutant: `just mutants --only ack-before-sync`
 mutants *arguments:
-    cargo run --release -p raftbank-tests -- mutants {{arguments}}
+    cargo run -p raftbank-tests -- mutants {{arguments}}
 
 # Inject faults into real clusters (disk faults need root)
 torture minutes="5":

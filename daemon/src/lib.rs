@@ -9,9 +9,6 @@
 // These macros panic on a closed pipe: use `raftbank_service::output`.
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
-#[macro_use]
-extern crate raftbank_mutants;
-
 pub mod args;
 pub mod commands;
 pub mod config;

@@ -181,10 +181,7 @@ impl ActiveFaults {
             PartitionCommand::Show => {}
             PartitionCommand::Set { groups, for_ms } => {
                 self.require_members()?;
-                let groups = match groups::parse(groups, &self.members) {
-                    Err(_) if mutant!(TypoHeals) => return self.partition(&PartitionCommand::Heal, now),
-                    parsed => parsed.map_err(FaultError)?,
-                };
+                let groups = groups::parse(groups, &self.members).map_err(FaultError)?;
                 self.put(FaultKind::Partition(groups), expiry(now, *for_ms)?);
             }
             PartitionCommand::Heal => self.put(FaultKind::Partition(Vec::new()), None),

@@ -11,9 +11,6 @@
 // These macros panic on a closed pipe: use `raftbank_service::output`.
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
-#[macro_use]
-extern crate raftbank_mutants;
-
 pub mod admin;
 pub mod admission;
 pub mod args;

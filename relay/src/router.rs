@@ -274,9 +274,7 @@ impl Router {
     pub fn partition(&mut self, command: &PartitionCommand, now: Instant) -> Result<PartitionReply, FaultError> {
         self.advance(now);
         self.faults.partition(command, now)?;
-        if !mutant!(PartitionLeaks) {
-            self.purge();
-        }
+        self.purge();
         let (groups, heals_in_ms) = self.faults.show_partition(now);
         if *command != PartitionCommand::Show {
             let shown: Vec<_> = groups.iter().map(|group| group.join(",")).collect();

@@ -49,6 +49,11 @@ pub fn workspace() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().map_or_else(|| PathBuf::from("."), Path::to_path_buf)
 }
 
+/// The target directory of the running test.
+pub fn target_dir() -> Result<PathBuf> {
+    Ok(profile_dir()?.parent().context("the target directory")?.to_owned())
+}
+
 /// `target/PROFILE` of the running test.
 fn profile_dir() -> Result<PathBuf> {
     let own = std::env::current_exe().context("the test's own path")?;
@@ -74,9 +79,8 @@ fn newest(dir: &Path) -> Option<SystemTime> {
 
 /// Builds into `dir`, which is `TARGET/PROFILE`.
 fn cargo_build(dir: &Path) -> Result<()> {
-    let target = dir.parent().context("the target directory")?;
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.current_dir(workspace()).args(["build", "--quiet", "--target-dir"]).arg(target);
+    command.current_dir(workspace()).args(["build", "--quiet", "--target-dir"]).arg(target_dir()?);
     if dir.ends_with("release") {
         command.arg("--release");
     }

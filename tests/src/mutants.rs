@@ -1,7 +1,10 @@
 //! Mutation testing: enables the mutants of `raftbank-mutants` one at a time, and checks that a test fails for each.
 //!
-//! The unit tests are built once with all mutants compiled in. An environment variable selects the active one.
+//! The tests are built once, from a copy of the sources with all [`patches`] applied and the feature `mutants` on. An
+//! environment variable selects the active mutant.
 
+pub mod copy;
+pub mod patches;
 mod table;
 
 use std::collections::BTreeMap;
@@ -14,7 +17,7 @@ use raftbank_mutants::{Mutant, VARIABLE};
 use serde_json::Value;
 
 pub use self::table::suites;
-use crate::binaries::workspace;
+use crate::binaries::{target_dir, workspace};
 
 /// A suite that takes longer hangs, which does not count as killing the mutant.
 const SUITE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -69,13 +72,16 @@ fn candidates(mutant: Mutant) -> impl Iterator<Item = TestSuite> {
 /// Prints which suite kills each of these mutants, and checks that it passes without one. Returns whether all were
 /// killed.
 pub fn run(mutants: &[Mutant], seeds: u64) -> Result<bool> {
-    println!("building the tests with all mutants");
-    let programs = build(&Vec::from_iter(mutants.iter().flat_map(|mutant| suites(*mutant))))?;
+    let dir = target_dir()?.join("mutants");
+    let sources = dir.join("sources");
+    copy::update(&workspace(), &sources, &patches::apply(&workspace())?)?;
+    println!("building the tests with all mutants in {}", dir.display());
+    let programs = build(&sources, &dir.join("target"))?;
     let run_suite = |suite: TestSuite, mutant: Option<Mutant>, seeds: u64| -> Result<Option<String>> {
         let (dir, arguments) = suite.tests();
         for program in programs.get(dir).with_context(|| format!("no tests of {dir} were built"))? {
             let mut command = Command::new(program);
-            command.args(&arguments).env("SEEDS", seeds.to_string());
+            command.current_dir(&sources).args(&arguments).env("SEEDS", seeds.to_string());
             command.envs(matches!(suite, TestSuite::Crate(_)).then_some(("RAFTBANK_LONG", "1")));
             let failure = caught(&mut command, mutant)?;
             if failure.is_some() {
@@ -121,45 +127,40 @@ fn failing_seed(failure: &str) -> Option<u64> {
     failure.strip_prefix("seed ")?.split_once(':')?.0.parse().ok()
 }
 
-/// The crates whose unit tests run, and those whose integration tests also do, because they need none of our programs.
-const CRATES: [(&str, &[&str]); 2] = [
-    ("--lib", &["ledger", "index", "node", "relay", "channel", "daemon", "tests"]),
-    ("--tests", &["consensus", "store"]),
+/// The packages whose unit tests are built. It is always all of them: another selection would change the features of
+/// their dependencies, and so rebuild everything.
+const PACKAGES: [&str; 9] = [
+    "raftbank-channel",
+    "raftbank-consensus",
+    "raftbank-index",
+    "raftbank-ledger",
+    "raftbank-node",
+    "raftbank-relayd",
+    "raftbank-store",
+    "raftbank-tests",
+    "raftbankd",
 ];
+/// Their integration tests that need none of the programs.
+const INTEGRATION_TESTS: [&str; 2] = ["scripts", "store"];
 
-/// Builds these suites with the mutants compiled in. Returns the executables by crate directory.
-fn build(used: &[TestSuite]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
+/// Builds the tests of the patched `sources`. Returns the executables by crate directory.
+fn build(sources: &Path, target: &Path) -> Result<BTreeMap<String, Vec<PathBuf>>> {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    command.current_dir(sources).args(["test", "--quiet", "--no-run", "--message-format=json-render-diagnostics"]);
+    command.arg("--target-dir").arg(target).args(["--features", "raftbank-tests/mutants", "--lib"]);
+    command.args(PACKAGES.iter().flat_map(|name| ["-p", name]));
+    command.args(INTEGRATION_TESTS.iter().flat_map(|name| ["--test", name]));
+    if !cfg!(debug_assertions) {
+        command.arg("--release");
+    }
+    let output = command.stderr(Stdio::inherit()).output().context("cargo test")?;
+    ensure!(output.status.success(), "the patched sources in {} do not build", sources.display());
     let mut built: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
-    for (kind, dirs) in CRATES {
-        let wanted = dirs.iter().filter(|dir| used.iter().any(|suite| suite.tests().0 == **dir));
-        let crates = Vec::from_iter(wanted.map(|dir| match *dir {
-            "daemon" => "raftbankd".to_owned(),
-            "relay" => "raftbank-relayd".to_owned(),
-            dir => format!("raftbank-{dir}"),
-        }));
-        if crates.is_empty() {
-            continue;
-        }
-        let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        command.current_dir(workspace()).args(["test", "--quiet", "--no-run", "--message-format=json", kind]);
-        command.args(["--features", "raftbank-ledger/mutants", "-p", "raftbank-ledger"]);
-        // The crates of the other group do not depend on the node.
-        if kind == "--lib" {
-            command.args(["--features", "raftbank-node/mutants", "-p", "raftbank-node"]);
-        }
-        command.args(crates.iter().flat_map(|name| ["-p", name]));
-        if !cfg!(debug_assertions) {
-            command.arg("--release");
-        }
-        let output = command.stderr(Stdio::inherit()).output().context("cargo test")?;
-        ensure!(output.status.success(), "the tests with mutants cannot be built");
-        for line in output.stdout.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
-            let message: Value = serde_json::from_slice(line)?;
-            if let (Some(program), Some(manifest)) = (message["executable"].as_str(), message["manifest_path"].as_str())
-            {
-                let dir = Path::new(manifest).parent().and_then(Path::file_name).context("a crate's folder")?;
-                built.entry(dir.to_string_lossy().into_owned()).or_default().push(program.into());
-            }
+    for line in output.stdout.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
+        let message: Value = serde_json::from_slice(line)?;
+        if let (Some(program), Some(manifest)) = (message["executable"].as_str(), message["manifest_path"].as_str()) {
+            let dir = Path::new(manifest).parent().and_then(Path::file_name).context("a crate's folder")?;
+            built.entry(dir.to_string_lossy().into_owned()).or_default().push(program.into());
         }
     }
     Ok(built)

@@ -211,10 +211,6 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
             }
         }
         if let Some(group) = newest {
-            if mutant!(DurableBeforeSync) {
-                shared.durable.store(group, Ordering::Release);
-                shared.wake.notify_one();
-            }
             let started = Instant::now();
             shared.busy(true);
             store.sync()?;

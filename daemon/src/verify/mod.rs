@@ -113,7 +113,7 @@ fn walk<R: Reader>(
             "the checkpoint covers {} blocks, but this chain has only {}: it was truncated or rolled back",
             against.size, report.blocks
         )),
-        (Some(_), _) if report.blocks < total && !mutant!(CutTailVerifies) => {
+        (Some(_), _) if report.blocks < total => {
             Some(format!("the chain ends with block {}, but {total} blocks were applied", report.height))
         }
         (Some(verifier), _) => verifier.check_sums().err().map(|violation| violation.to_string()),

@@ -1,6 +1,5 @@
 //! One session: encrypts and decrypts data frames.
 
-use raftbank_mutants::mutant;
 use snow::{HandshakeState, StatelessTransportState};
 
 use crate::error::Rejected::{self, Damaged};
@@ -64,7 +63,7 @@ impl Session {
         if number >= NUMBERS {
             return Err(Damaged);
         }
-        if !self.window.is_new(number) && !mutant!(FrameTakenTwice) {
+        if !self.window.is_new(number) {
             return Ok(None);
         }
         let chunks = sealed.len() / SEALED_CHUNK_BYTES + 1;

@@ -6,9 +6,6 @@
 //! ones. Readers take a [`View`] from the [`Index`]. `docs/internals/index.md` has the design.
 #![forbid(unsafe_code)]
 
-#[macro_use]
-extern crate raftbank_mutants;
-
 mod account_metadata;
 mod audit;
 mod blocks;

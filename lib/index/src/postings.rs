@@ -66,9 +66,6 @@ impl Writer {
         if let Some(terms) = terms {
             self.terms = Some(Box::new(terms));
         }
-        if mutant!(DroppedPosting) && next.position.0 % 7 == 3 {
-            return;
-        }
         scratch.clear();
         mention::put(scratch, self.last, next, terms);
         memtable.append(row, scratch);

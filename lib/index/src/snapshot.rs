@@ -94,7 +94,7 @@ impl Snapshot {
         let header = view.header(self.height)?;
         let checked = bytes.split_last_chunk().filter(|(body, crc)| crc32fast::hash(body).to_be_bytes() == **crc);
         let body = checked.and_then(|(body, _)| body.split_first_chunk::<32>());
-        let body = body.filter(|(hash, _)| **hash == header.hash().0 || mutant!(SnapshotOfAnotherHeight));
+        let body = body.filter(|(hash, _)| **hash == header.hash().0);
         Ok(body.and_then(|(_, body)| Replay::from_snapshot(genesis, &header, body, view.salt).ok()))
     }
 

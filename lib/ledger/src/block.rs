@@ -7,7 +7,6 @@ use crate::merkle;
 use crate::names::{NodeName, RequestId};
 use crate::outcome::Outcome;
 use crate::request::{Request, TRANSACTION_BYTES_MAX};
-use crate::rules;
 
 /// The maximum size of a block.
 pub const BLOCK_BYTES_MAX: usize = 4 << 20;
@@ -64,16 +63,12 @@ pub struct Header {
 impl Header {
     /// Canonical bytes, field by field in the order of the struct.
     pub fn encode(&self) -> Vec<u8> {
-        self.encode_with_link(self.previous, self.term)
-    }
-
-    fn encode_with_link(&self, previous: Hash, term: u64) -> Vec<u8> {
         let mut out = Vec::with_capacity(240);
         out.extend_from_slice(&self.version.to_be_bytes());
         out.extend_from_slice(&self.cluster_id.0);
         out.extend_from_slice(&self.height.to_be_bytes());
-        out.extend_from_slice(&previous.0);
-        out.extend_from_slice(&term.to_be_bytes());
+        out.extend_from_slice(&self.previous.0);
+        out.extend_from_slice(&self.term.to_be_bytes());
         put_text8(&mut out, self.proposer.as_str());
         out.extend_from_slice(&self.time_ms.to_be_bytes());
         out.extend_from_slice(&self.request_count.to_be_bytes());
@@ -106,19 +101,13 @@ impl Header {
 
     /// The block's hash: SHA-256 of a domain line and the header's bytes.
     pub fn hash(&self) -> Hash {
-        Hash::of(&[BLOCK_DOMAIN, &self.hashed()])
-    }
-
-    /// The hashed bytes, which equal the canonical bytes.
-    fn hashed(&self) -> Vec<u8> {
-        let (previous, term) = rules::hashed_link(self.previous, self.term);
-        self.encode_with_link(previous, term)
+        Hash::of(&[BLOCK_DOMAIN, &self.encode()])
     }
 
     /// The hashed bytes before the nonce, which is last.
     pub(crate) fn hashed_prefix(&self) -> Vec<u8> {
         let mut bytes = BLOCK_DOMAIN.to_vec();
-        bytes.extend_from_slice(&self.hashed());
+        bytes.extend_from_slice(&self.encode());
         bytes.truncate(bytes.len() - 8);
         bytes
     }

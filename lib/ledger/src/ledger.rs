@@ -122,7 +122,8 @@ impl Ledger {
         let changes = self.changes_of(executed.height, executed.effects);
         self.apply(&changes);
         self.tree.apply(executed.tree);
-        rules::record_ids(&mut self.ids, &executed.ids);
+        // Ids never expire, so a retry is recognised however late it comes.
+        assert!(self.ids.insert_all(&executed.ids), "request ids are unique");
         Ok(changes)
     }
 

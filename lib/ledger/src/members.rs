@@ -16,7 +16,6 @@ use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
 use crate::names::NodeName;
 use crate::outcome::Refusal;
-use crate::rules;
 
 /// The maximum number of voters.
 pub const VOTERS_MAX: usize = 7;
@@ -177,7 +176,8 @@ impl Members {
             // The previous voters are lost. The survivor signs checkpoints for the whole history, under the new id.
             after.past.clear();
         } else if !after.voters().eq(before.iter().map(|(number, member)| (*number, member))) {
-            if !rules::may_change_voters(self.unsigned) {
+            // Voters change one at a time (Raft thesis §4.1): not while the previous change awaits its checkpoint.
+            if self.unsigned.is_some() {
                 return Err(Refusal::ChangeUnderWay);
             }
             if after.voters().next().is_none() {

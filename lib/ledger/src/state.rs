@@ -274,7 +274,7 @@ impl State {
         // Eviction must keep up with the rows that blocks add, and one transaction can add hundreds.
         let rows = executed.effects.holds.rows.len() + executed.effects.refunds.len();
         let evictions = fetching::EVICTIONS_PER_STEP + 2 * executed.requests().max(rows);
-        let changes = rules::hand_over(self.ledger.adopt(executed)?);
+        let changes = Arc::new(self.ledger.adopt(executed)?);
         self.ledger.evict_rows(evictions);
         let log = self.log.push(tip.hash);
         self.tip = tip.clone();

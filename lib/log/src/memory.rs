@@ -257,10 +257,8 @@ impl Inner {
             }
             self.syncs += 1;
         }
-        rules::sync(|| {
-            self.make_durable();
-            Ok(())
-        })
+        self.make_durable();
+        Ok(())
     }
 
     fn sync_watermark(&mut self) -> Result<(), StoreError> {
@@ -272,7 +270,7 @@ impl Inner {
     /// Recovers the log, and replays the records that are known to be committed.
     fn opened(&mut self) -> Result<Opened, StoreError> {
         let MemoryImage { meta, hard, incarnations, records } = &self.current;
-        let applied = rules::replay_end(self.watermark.committed);
+        let applied = self.watermark.committed;
         let (block_map, state) = self.replayed(applied).and_then(Replayer::finish).map_err(replay_failed)?;
         self.summary = LogSummary { applied, block_map, ..LogSummary::default() };
         records.iter().for_each(|record| self.summary.push(record.index, record.term));

@@ -1,23 +1,20 @@
 //! Mutants: deliberate bugs that are enabled one at a time to check that the tests catch them. Many are modelled on
 //! bugs that real replicated systems have shipped.
 //!
-//! Other crates mark the site of a mutant with [`mutant!`]. Without the feature `mutants`, which no release build
-//! has, the macro is the constant `false` and the code that selects a mutant is not compiled.
+//! [`mutant!`] guards each bug, in a `rules/mutants.rs` file or in a patch under `tests/mutants/`. The programs do not
+//! depend on this crate.
 #![forbid(unsafe_code)]
 
 mod list;
-#[cfg(any(feature = "mutants", test))]
 mod selection;
 
 pub use list::Mutant;
-#[cfg(any(feature = "mutants", test))]
 pub use selection::{flip, is};
 
-/// The environment variable that names the mutant to enable. Only builds with the feature `mutants` read it.
+/// The environment variable that names the mutant to enable.
 pub const VARIABLE: &str = "RAFTBANK_MUTANT";
 
 /// True if that mutant, or one of those, is enabled. With `flips`, true on every other evaluation in the process.
-#[cfg(feature = "mutants")]
 #[macro_export]
 macro_rules! mutant {
     ($mutant:ident, flips) => {
@@ -26,19 +23,6 @@ macro_rules! mutant {
     ($($mutant:ident)|+) => {
         $($crate::is($crate::Mutant::$mutant))||+
     };
-}
-
-/// Always `false` in this build. A name that is not a [`Mutant`] is still a compile error.
-#[cfg(not(feature = "mutants"))]
-#[macro_export]
-macro_rules! mutant {
-    ($mutant:ident, flips) => {
-        $crate::mutant!($mutant)
-    };
-    ($($mutant:ident)|+) => {{
-        $(const _: $crate::Mutant = $crate::Mutant::$mutant;)+
-        false
-    }};
 }
 
 #[cfg(test)]

@@ -1,6 +1,4 @@
 //! The list of mutants.
-//!
-//! The methods are `#[inline]`, so their strings are compiled only into the crates that call them: the test suites.
 
 macro_rules! mutants {
     ($($mutant:ident $name:literal $what:literal)*) => {
@@ -15,13 +13,11 @@ macro_rules! mutants {
             pub const ALL: [Self; [$($name),*].len()] = [$(Self::$mutant),*];
 
             /// The name on the command line and in the environment.
-            #[inline]
             pub fn name(self) -> &'static str {
                 match self { $(Self::$mutant => $name,)* }
             }
 
             /// Describes the bug, and cites a public occurrence if there is one.
-            #[inline]
             pub fn describe(self) -> &'static str {
                 match self { $(Self::$mutant => $what,)* }
             }
@@ -31,7 +27,6 @@ macro_rules! mutants {
 
 impl Mutant {
     /// Looks up a mutant by name.
-    #[inline]
     pub fn find(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mutant| mutant.name() == name)
     }

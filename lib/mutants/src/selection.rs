@@ -15,6 +15,7 @@ static SELECTED: AtomicU8 = AtomicU8::new(UNREAD);
 ///
 /// # Panics
 /// If the variable names no mutant: a run that silently enabled nothing would prove nothing.
+#[inline]
 pub fn is(mutant: Mutant) -> bool {
     if SELECTED.load(Ordering::Relaxed) == UNREAD {
         let name = std::env::var(VARIABLE).ok().filter(|name| !name.is_empty());

@@ -26,7 +26,7 @@
 //! | `membership` | membership changes, key rotation, rolling upgrades |
 //! | `checkpoints` | signing and distributing checkpoints |
 //! | `health` | findings, `status`, `doctor` and `watch` |
-//! | `rules` | the safety rules that mutation testing covers |
+//! | `rules` | safety rules, one small function each |
 //! | [`driver`], [`ticker`] | the event loop's order of work, shared by the daemon and the simulator |
 //!
 //! A component, such as `Batcher` or `Peers`, changes only its own state and does not know the [`Node`]. It emits

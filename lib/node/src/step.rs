@@ -10,7 +10,6 @@ use crate::blocks::log_writer::SyncWaiter;
 use crate::event::{Event, Now};
 use crate::message::DropReason;
 use crate::node::Node;
-use crate::rules;
 
 impl Node {
     /// Handles one event and appends the resulting actions, in order. `more` promises another event before they are
@@ -142,8 +141,8 @@ impl Node {
                 self.inputs.extend(self.reads.next_barrier());
             }
             if self.leadership.is_stopping() {
-                let is_possible = !self.batcher.is_busy() && self.peers.has_quorum(&self.cx);
-                self.inputs.extend(self.leadership.step_down(rules::transfers_before_exit(is_possible)));
+                let can_transfer = !self.batcher.is_busy() && self.peers.has_quorum(&self.cx);
+                self.inputs.extend(self.leadership.step_down(can_transfer));
             }
         }
         self.inputs.pop_front()

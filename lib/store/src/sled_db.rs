@@ -12,7 +12,7 @@
 
 use crate::{counts, crashsafe, io_watchdog::IoWatchdog, panics};
 use raftbank_index::os_error;
-use raftbank_log::{StoreError, rules};
+use raftbank_log::StoreError;
 use std::{
     fs::{File, OpenOptions},
     io::{self, ErrorKind},
@@ -164,7 +164,7 @@ impl SledDb {
         }
         self.tree.guard("flushing", |db| db.flush())?;
         if self.is_durable {
-            rules::sync(|| sync_handle(&self.handle, &self.handle_path))?;
+            sync_handle(&self.handle, &self.handle_path)?;
         }
         self.dirty = false;
         self.unsynced_bytes = 0;

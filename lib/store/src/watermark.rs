@@ -13,7 +13,7 @@
 //! committed block [32] · closed u8 (0/1) · CRC-32 of all preceding bytes.
 
 use crate::{counts, crashsafe};
-use raftbank_log::{StoreError, rules};
+use raftbank_log::StoreError;
 use std::{
     fs::{File, OpenOptions},
     os::unix::fs::FileExt,
@@ -128,10 +128,8 @@ impl WatermarkFile {
         if !self.dirty {
             return Ok(());
         }
-        rules::sync(|| {
-            counts::synced();
-            self.file.sync_data().map_err(|error| StoreError::io("syncing", &self.path, error))
-        })?;
+        counts::synced();
+        self.file.sync_data().map_err(|error| StoreError::io("syncing", &self.path, error))?;
         self.dirty = false;
         Ok(())
     }

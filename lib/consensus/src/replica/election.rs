@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::paxos::Fetching;
 use super::rules::{self, VoteRequest};
-use super::{NUMBER_MAX, Replica, RoleState};
+use super::{Delivery, NUMBER_MAX, Replica, RoleState};
 use crate::message::{Body, LogEnd};
 use crate::{HardState, NodeId, Term};
 
@@ -45,10 +45,11 @@ impl Replica {
             // No request has left yet, because this node's own vote is waiting for a slow disk. Another campaign would
             // only queue behind it.
             self.reset_election_timer();
-        } else if rules::needs_pre_vote(&self.configs.others()) {
-            self.ask_pre_votes();
-        } else {
+        } else if self.configs.others().is_empty() {
             self.campaign(false);
+        } else {
+            // With other voters, the term is incremented only after a successful pre-vote (§9.6).
+            self.ask_pre_votes();
         }
     }
 
@@ -153,8 +154,8 @@ impl Replica {
             self.become_follower(term, None); // a pre-candidate gives up its own campaign
             self.hard.vote = Some(from);
             self.reset_election_timer();
-            let (delivery, grant) = rules::vote_grant(self.log.end());
-            self.send(from, delivery, grant);
+            // A vote is sent only once it is durable (§3.8).
+            self.send(from, Delivery::Gated, Body::VoteReply(Some(self.log.end())));
         } else {
             self.eager(from, Body::VoteReply(None));
         }

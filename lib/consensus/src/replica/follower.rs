@@ -40,7 +40,8 @@ impl Replica {
     /// AppendEntries (§3.5).
     pub(super) fn append(&mut self, from: NodeId, term: Term, append: Append) {
         let Some(term) = rules::accepted_term(self.hard.term, term) else {
-            return rules::reject_stale_append(self, from, &append);
+            // The sender is told the current term and nothing else: an append reply could confirm its reads.
+            return self.eager(from, Body::Stale);
         };
         if !well_formed(term, &append) {
             return;

@@ -123,11 +123,11 @@ impl Replica {
         }
         if let Some(members) = &members {
             assert!(
-                rules::is_single_change(self.configs.current(), members),
+                self.configs.current().is_single_change(members),
                 "more than one voter changes at once: {members:?}"
             );
         }
-        rules::append_proposal(self, Record { index: last_index + 1, term, entry: Some(entry), members });
+        self.splice(vec![Record { index: last_index + 1, term, entry: Some(entry), members }]);
     }
 
     /// Handles an append reply of the current term.
@@ -153,7 +153,8 @@ impl Replica {
     /// Advances the commit index after a sync or an acknowledgement.
     pub(super) fn advance_commit(&mut self) {
         let RoleState::Leader(leader) = &mut self.state else { return };
-        let on_quorum = self.configs.reached(leader, rules::own_match_index(&self.log), |peer| peer.matched);
+        // The leader counts its own copy of a record only once that is durable (§10.2.1).
+        let on_quorum = self.configs.reached(leader, self.log.synced(), |peer| peer.matched);
         if let Some(index) = rules::leader_commit(&self.log, self.hard.term, on_quorum) {
             if !self.piggybacks_commit {
                 leader.append_to_all();

@@ -36,9 +36,9 @@ impl Configurations {
         self.quorum = rules::quorum(self.current().voters.len());
     }
 
-    /// The configuration in effect.
+    /// The configuration in effect: the latest in the log, committed or not (§4.1).
     pub fn current(&self) -> &Members {
-        rules::effective_members(&self.all).expect("the committed membership is always present")
+        &self.all.last().expect("the committed membership is always present").1
     }
 
     /// Tracks an appended record.
@@ -90,7 +90,8 @@ impl Configurations {
 
     /// Whether `granted` is a quorum, counting this node if `own` is set and it is a voter.
     pub fn is_quorum<'a>(&self, granted: impl Iterator<Item = &'a NodeId>, own: bool) -> bool {
-        let others = granted.filter(|id| rules::counts_for_quorum(self.current(), **id)).count();
+        // Learners do not count (§4.2.1).
+        let others = granted.filter(|id| self.current().voters.contains(id)).count();
         others + usize::from(own && self.votes()) >= self.quorum
     }
 
@@ -101,7 +102,7 @@ impl Configurations {
     /// The highest value that a quorum has reached, where this node is at `own`.
     pub fn reached(&self, leader: &Leader, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
         let value = |id: &NodeId| if *id == self.id { own } else { leader.peers.get(id).map_or(0, &of) };
-        let mut values: Vec<u64> = rules::quorum_members(self.current()).map(value).collect();
+        let mut values: Vec<u64> = self.current().voters.iter().map(value).collect();
         values.sort_unstable_by(|a, b| b.cmp(a));
         values[self.quorum - 1]
     }
@@ -116,8 +117,8 @@ impl Configurations {
             if let Some(next) = &record.members {
                 // A refounding jumps to a single voter. Only members that joined later can receive that record.
                 let is_refounding = |members: &Members| next.voters.len() == 1 && !members.has(self.id);
-                let jumps =
-                    members.is_some_and(|members| !rules::is_single_change(members, next) && !is_refounding(members));
+                // Otherwise one voter changes at a time, so that the old and new quorums intersect (§4.1).
+                let jumps = members.is_some_and(|members| !members.is_single_change(next) && !is_refounding(members));
                 if jumps || !rules::change_follows_noop(term, record) || !next.is_valid() {
                     return Some(record.index);
                 }

@@ -11,7 +11,7 @@
 //!    against this leader's log.
 //! 3. A reply is evidence only for the term and round that it answers.
 //!
-//! `rules/plain.rs` states these and the other rules of the protocol, one function each.
+//! `rules/plain.rs` states most of these and the other rules of the protocol, one function each.
 
 mod election;
 mod follower;
@@ -134,7 +134,8 @@ impl Replica {
             "timers must satisfy 1 <= heartbeat < minimum election timeout <= maximum: {timers:?}"
         );
         let configs = Configurations::open(id, durable.committed, durable.members.clone(), &durable.tail);
-        let hard = rules::recovered_hard_state(&durable);
+        // Term and vote survive a restart; otherwise a node could vote twice in one term (§3.8).
+        let hard = durable.hard;
         let log = Log::open(durable, cache_bytes_max);
         assert!(
             log.last_term() <= hard.term,
@@ -171,7 +172,8 @@ impl Replica {
         };
         replica.members_changed();
         replica.reset_election_timer();
-        replica.commit_to(rules::recovered_commit(&replica.log));
+        // Only applied records are known to be committed. The rest of the log may still be overwritten.
+        replica.commit_to(replica.log.commit());
         let output = replica.finish();
         (replica, output)
     }
@@ -297,7 +299,7 @@ impl Replica {
             Body::AppendReply(reply) if term == self.hard.term => self.handle_append_reply(from, &reply),
             // A reply of an older term is irrelevant, and no correct member sends one of a newer term.
             Body::AppendReply(_) => {}
-            Body::Stale if term > self.hard.term => rules::step_down(self, term),
+            Body::Stale if term > self.hard.term => self.become_follower(term, None),
             Body::Stale => {}
         }
     }

@@ -34,9 +34,6 @@ impl Writer {
 
     #[inline]
     fn push(&mut self, memtable: &mut Memtable, id: &[u8], position: Position) {
-        if mutant!(ForgottenId) && position.0 % 11 == 5 {
-            return;
-        }
         let hash = keys::hash(self.salt, id);
         let stripe = keys::stripe_of(hash);
         let new = || memtable.open(keys::with(&keys::bucket(stripe), position.0), Vec::new());

@@ -108,7 +108,7 @@ impl Overlay<'_> {
     /// Releases a hold's funds.
     pub(super) fn void(&mut self, by: &RequestId, id: &RequestId) -> Result<(), Refusal> {
         self.holds.find(id)?;
-        rules::release(&mut self.holds, id, by);
+        self.holds.close(id, PendingStatus::Voided, 0, Some(by));
         Ok(())
     }
 }

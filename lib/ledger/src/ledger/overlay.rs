@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::hold_overlay::HoldOverlay;
-use super::{BlockContext, BookedLine, Effects, Executed, Ledger, Parties, Slot, TransactionResult, rules};
+use super::{BlockContext, BookedLine, Effects, Executed, Ledger, Parties, Slot, TransactionResult};
 use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::archive::Fetched;
@@ -123,7 +123,9 @@ impl<'a> Overlay<'a> {
     pub(super) fn record_hashed(&self, hash: ShortHash, id: &RequestId) -> Option<&IdRecord> {
         let in_parent = |parent: &&'a Executed| parent.ids.get(hash, id).or_else(|| parent.effects.hold_ids.get(id));
         let uncommitted = || self.parents.iter().rev().find_map(in_parent);
-        rules::find_id(self.ids.get(hash, id), || {
+        // An id is taken as soon as a request uses it, even within the same block.
+        let in_block = self.ids.get(hash, id);
+        in_block.or_else(|| {
             self.hold_ids.get(id).or_else(uncommitted).or_else(|| self.ledger.record_hashed(self.fetched, hash, id))
         })
     }

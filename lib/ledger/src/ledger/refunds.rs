@@ -89,7 +89,8 @@ impl Overlay<'_> {
                 self.pay_step((&balance.payee, payer), share, force, progress)?;
                 progress.record(part.0, balance.payee.clone(), payer.clone(), share);
             }
-            for cap @ RefundCap { id, .. } in rules::counted(&balance.caps).iter().filter(|_| units > 0) {
+            // A refund of a payment's step, leg or capture counts towards all of its caps.
+            for cap @ RefundCap { id, .. } in balance.caps.iter().filter(|_| units > 0) {
                 let after = Returned::after(rules::refunded(self, id).cloned(), cap, units, by);
                 progress.undo.push(Undo::Refund((*id).clone(), self.refunds.insert((*id).clone(), after)));
             }

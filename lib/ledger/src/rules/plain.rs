@@ -1,6 +1,4 @@
-//! The rules of amounts, totals, members and headers. Those types call them, so they take only primitives.
-
-use crate::hash::Hash;
+//! The rules of amounts and totals. Those types call them, so they take only primitives.
 
 /// A payment moves at least one minor unit.
 #[inline]
@@ -12,14 +10,4 @@ pub fn is_payable(units: u64) -> bool {
 #[inline]
 pub fn split_by_sign(balance: i128) -> (i128, i128) {
     (balance.max(0), balance.min(0))
-}
-
-/// Voters change one at a time (Raft thesis §4.1): not while the previous change awaits its checkpoint.
-pub fn may_change_voters(unsigned_change: Option<u64>) -> bool {
-    unsigned_change.is_none()
-}
-
-/// A block's hash covers its predecessor's hash and its term, and through them the whole chain.
-pub fn hashed_link(previous: Hash, term: u64) -> (Hash, u64) {
-    (previous, term)
 }

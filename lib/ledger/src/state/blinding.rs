@@ -1,6 +1,6 @@
 //! The seeds of the blocks that a state executes, and the salts of its leaves: see [`crate::blinding`].
 
-use super::{State, rules};
+use super::State;
 use crate::blinding::{LEVEL_BLINDED, Salt, Seed};
 use crate::hash::Hash;
 use crate::ledger::{BACKFILL_PER_BLOCK, Executed};
@@ -37,6 +37,7 @@ impl State {
     /// Returns the seed of the block after `previous`, on top of the uncommitted `parents`.
     pub(super) fn next_seed(&self, parents: &[&Executed], previous: &Hash) -> Option<Seed> {
         let secret = || self.secret.expect("State::set_secret precedes the first blinded block");
-        (self.ledger.level(parents) >= LEVEL_BLINDED).then(|| rules::block_seed(secret(), previous))
+        // Each block has its own seed, so a salt from one receipt reveals nothing about another block.
+        (self.ledger.level(parents) >= LEVEL_BLINDED).then(|| secret().of_block_after(previous))
     }
 }

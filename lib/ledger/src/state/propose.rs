@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 
-use super::{State, rules};
+use super::State;
 use crate::archive::Fetched;
 use crate::blinding::Blinding;
 use crate::block::{HEADER_VERSION, HEADER_VERSION_BLINDED, Header};
@@ -56,11 +56,10 @@ impl State {
             None => (self.tip.hash, self.tip.height, self.tip.time_ms),
         };
         let parents: Vec<&Executed> = parents.iter().map(|(_, executed)| *executed).collect();
-        rules::execute_at(time_ms, earliest_ms, |time_ms| {
-            let blinding_seed = self.next_seed(&parents, &previous);
-            let context = BlockContext { height: height + 1, time_ms, blinding_seed };
-            self.ledger.execute(context, fetched, &parents, batch, None)
-        })
+        let blinding_seed = self.next_seed(&parents, &previous);
+        // Block times never decrease, even if the leader's clock is set back.
+        let context = BlockContext { height: height + 1, time_ms: time_ms.max(earliest_ms), blinding_seed };
+        self.ledger.execute(context, fetched, &parents, batch, None)
     }
 }
 

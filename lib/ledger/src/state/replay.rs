@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Delta, State, Tip, rules};
+use super::{Delta, State, Tip};
 use crate::archive::Fetched;
 use crate::blinding::Seed;
 use crate::block::{Block, Header};
@@ -165,7 +165,8 @@ impl Replay {
     /// The state root is not that of the last block.
     pub fn finish_with(self, evicted: Vec<Leaf>) -> Result<State, Violation> {
         let Self(mut state) = self;
-        rules::finish_replay(&mut state.ledger, evicted);
+        // The replay has restored everything but the state tree, which is built only once.
+        state.ledger.tree = state.ledger.build_tree(evicted);
         let (expected, found) = (state.ledger.root(), state.tip.state_root);
         if found != expected {
             return Err(Violation::StateRoot { expected, found });

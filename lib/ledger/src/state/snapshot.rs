@@ -8,12 +8,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{Replay, State, Tip, rules};
+use super::{Replay, State, Tip};
 use crate::account_state::AccountState;
 use crate::asset::{ASSETS_KEY, Assets};
 use crate::blinding::{Blinding, Seed, put_optional, read_optional};
 use crate::block::{Block, Header};
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_bytes32, put_text8};
+use crate::controls::Controls;
 use crate::hash::Hash;
 use crate::holds::{Pending, Pendings};
 use crate::ledger::{Backfill, Ledger};
@@ -118,7 +119,7 @@ fn read_ledger(ledger: &mut Ledger, reader: &mut Reader<'_>) -> Result<(), Decod
     registry.members.read_past(reader)?;
     registry.assets = values.get(ASSETS_KEY).map(|bytes| Assets::decode(bytes)).transpose()?.unwrap_or_default();
     registry.level = values.get(LEVEL_KEY).and_then(|bytes| level::parse(bytes));
-    registry.controls = rules::restored_controls(values);
+    registry.controls = Controls::of(values);
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use crate::block::{Block, HEADER_VERSION, HEADER_VERSION_BLINDED, Header};
 use crate::hash::Hash;
 use crate::ledger::{BlockContext, Decision, Executed};
 use crate::violation::Violation;
-use crate::{level, merkle};
+use crate::{level, merkle, pow};
 
 impl State {
     /// Decodes a block of this chain and runs the checks that need no execution: canonical form, cluster, difficulty,
@@ -122,7 +122,7 @@ impl Block {
             return Err(Violation::Difficulty { expected: difficulty, found: header.difficulty });
         }
         let hash = header.hash();
-        if !rules::has_proof_of_work(&hash, difficulty) {
+        if !pow::meets(&hash, difficulty) {
             return Err(Violation::ProofOfWork { hash, difficulty });
         }
         if usize::try_from(header.request_count).ok() != Some(self.entries.len()) {

@@ -1,24 +1,9 @@
-//! The mutants that both stores share. Each function follows its plain rule, unless the mutation suite has enabled a
-//! mutant that breaks it. In a shipped build `mutant!` is the constant `false`.
+//! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
 
 use raftbank_consensus::{HardState, Index};
 use raftbank_mutants::mutant;
 
 use super::plain;
-use crate::error::StoreError;
-
-/// Runs `fsync`.
-///
-/// # Errors
-/// That of `fsync`.
-pub fn sync(fsync: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
-    if mutant!(SyncDoesNothing) { Ok(()) } else { fsync() }
-}
-
-/// Returns the last record to replay at startup, given the watermark's commit index.
-pub fn replay_end(committed: Index) -> Index {
-    if mutant!(ReplaySkipped) { 0 } else { plain::replay_end(committed) }
-}
 
 /// Returns true if the stored term and vote are older than the watermark's.
 pub fn hard_state_lost(stored: HardState, synced: HardState) -> bool {

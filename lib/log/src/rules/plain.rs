@@ -2,11 +2,6 @@
 
 use raftbank_consensus::{HardState, Index};
 
-/// Startup replays the log up to the watermark's commit index. Later records wait for a leader to commit them.
-pub fn replay_end(committed: Index) -> Index {
-    committed
-}
-
 /// A node that has lost its term or vote could vote twice in one term.
 pub fn hard_state_lost(stored: HardState, synced: HardState) -> bool {
     let vote_lost = stored.term == synced.term && synced.vote.is_some() && stored.vote != synced.vote;

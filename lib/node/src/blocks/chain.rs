@@ -180,7 +180,7 @@ impl Chain {
     pub fn precheck(&mut self, message: &Message) -> Result<(), (Index, Violation)> {
         let mut parent = message.previous().and_then(|(index, term)| self.block_at(index, term));
         let last = message.records().last().map_or(0, |record| record.index);
-        for record in rules::records_to_check(message) {
+        for record in message.records() {
             if record.index <= self.applied || self.is_validated(record.index, record.term) {
                 parent = self.block_at(record.index, record.term);
                 continue;
@@ -214,12 +214,14 @@ impl Chain {
         let mut latest_ms = self.time_before(records.first()?.index);
         let blocks = records.iter().filter(|record| record.index > self.applied);
         let times = blocks.filter_map(|record| Some((record, Header::of_block(record.entry.as_ref()?).ok()?.time_ms)));
-        let uncommitted = times.filter_map(|(record, time_ms)| {
-            let advances = time_ms > latest_ms;
+        let mut furthest = None;
+        for (record, time_ms) in times {
+            if time_ms > latest_ms && record.term == term && record.index > commit {
+                furthest = Some((record.index, time_ms));
+            }
             latest_ms = latest_ms.max(time_ms);
-            (record.term == term && record.index > commit).then_some(advances.then_some((record.index, time_ms)))
-        });
-        uncommitted.take(rules::blocks_with_checked_time()).flatten().last()
+        }
+        furthest
     }
 
     /// Caches the result of a block that this node built on the end of its log, so that it is not executed twice.
@@ -233,7 +235,8 @@ impl Chain {
         for write in writes {
             if let Write::Splice { from, records } = write {
                 let unchanged = usize::try_from(from.saturating_sub(self.applied + 1)).unwrap_or(usize::MAX);
-                self.validated.truncate(rules::validated_after_splice(unchanged));
+                // If the validated blocks stayed, their replacements would be acknowledged without being executed.
+                self.validated.truncate(unchanged);
                 self.unvalidated.truncate(self.unvalidated.partition_point(|record| record.index < *from));
                 let before = self.member_changes.len();
                 self.member_changes.retain(|(index, _)| index < from);
@@ -249,13 +252,11 @@ impl Chain {
     pub fn validate_next(&mut self, cx: &Context) -> Option<Validation> {
         let is_next = |record: &Record| record.index == self.last_validated() + 1;
         let record = self.unvalidated.front().is_some_and(is_next).then(|| self.unvalidated.pop_front()).flatten()?;
-        if !rules::executes_before_acknowledging() {
-            return Some(Validation::Passed(record.index));
-        }
         if let Some(ids) = self.ids_to_fetch(&record) {
             self.unvalidated.push_front(record);
             return Some(Validation::NeedsLookup(ids));
         }
+        // Every block is executed before it is acknowledged, so a leader with a corrupt state cannot commit one.
         Some(match self.execute(&record, cx) {
             Ok(block) => {
                 self.validated.push_back(ValidatedRecord { term: record.term, block });
@@ -330,7 +331,8 @@ impl Chain {
         assert_eq!(record.index, self.applied + 1, "records are committed in order, each once");
         let (mut write, mut notice) =
             (StateWrite { index: record.index, term: record.term, height: None, delta: None }, None);
-        if let Some((delta, committed)) = rules::applied_or_fatal(self.commit_block(record, balances, cx))? {
+        // A committed block that cannot be applied stops the node. It is never skipped.
+        if let Some((delta, committed)) = self.commit_block(record, balances, cx)? {
             (write.height, write.delta, notice) = (Some(delta.tip.height), Some(delta), Some(committed));
         }
         self.applied = record.index;

@@ -9,7 +9,6 @@ use crate::blocks::pipeline::{Proposal, Waiters};
 use crate::blocks::queue::Draft;
 use crate::membership::roster::roster;
 use crate::node::Node;
-use crate::rules;
 
 impl Node {
     /// Builds the next block, if this node is the leader and one is due. All its earlier blocks must be in its chain.
@@ -104,9 +103,10 @@ impl Node {
         let newest = self.batcher.pipeline.newest().map(|proposal| proposal.index);
         for (ticket, decisions) in waiters.each() {
             let is_recorded = |request: &Request| self.chain.state().request_with(fetched, &request.id).is_some();
+            // Only the committed chain counts: a block in flight may still be lost, and the request would then be new.
             let is_final = || {
                 let requests = self.tracker.get(ticket).map(|tracked| tracked.kind.requests());
-                rules::is_final(requests.unwrap_or_default().iter().all(is_recorded))
+                requests.unwrap_or_default().iter().all(is_recorded)
             };
             match newest.filter(|_| !is_final()) {
                 Some(index) => self.batcher.park(ticket, index),
@@ -155,9 +155,6 @@ impl Node {
         let entry = Entry::from(executed.block_bytes(&header));
         let members = executed.members().map(|members| Box::new(roster(members)));
         self.chain.proposed(entry.clone(), header, executed);
-        if rules::responds_before_commit() {
-            self.respond_to_block(height, &waiters);
-        }
         let (index, bytes, proposed_ms) = (last_index + 1, entry.len(), self.cx.now_ms());
         let proposal = Proposal { index, term, height, bytes, proposed_ms, is_exclusive, waiters };
         self.tracker.announce_proposal(&proposal, &self.peers, &mut self.cx);

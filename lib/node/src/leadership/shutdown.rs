@@ -5,7 +5,6 @@
 //! an election.
 
 use crate::node::Node;
-use crate::rules;
 
 /// The deadline for a graceful shutdown.
 const SHUTDOWN_MS: u64 = 2_000;
@@ -15,7 +14,8 @@ impl Node {
     pub(crate) fn stop_if_done(&mut self) {
         let Some(stopping_ms) = self.leadership.stopping_ms(self.cx.now_ms()) else { return };
         let is_needed = self.leadership.is_needed() || self.tracker.has_clients();
-        let waits = rules::transfers_before_exit(is_needed && self.peers.has_quorum(&self.cx));
+        // Waiting for a successor spares the cluster an election timeout.
+        let waits = is_needed && self.peers.has_quorum(&self.cx);
         if stopping_ms >= SHUTDOWN_MS || !self.batcher.is_busy() && !waits {
             self.stop(0, "stopped on request".to_owned());
         }

@@ -7,7 +7,6 @@ use crate::node::Node;
 use crate::requests::kind::{Read, RequestKind};
 use crate::requests::responses::{account_details, balance};
 use crate::requests::tracked::Origin;
-use crate::rules;
 
 /// More accounts than this never fit into one response, as a row has over 40 bytes. Only 0.2.0 clients list them all.
 const ACCOUNTS_LISTED_MAX: usize = REPLY_BYTES_MAX as usize / 40;
@@ -64,8 +63,8 @@ impl Node {
                     );
                 }
                 self.reads.listed = (second, listed);
-                let accounts = state.accounts().filter(|(_, account)| rules::is_listed(account));
-                let accounts = accounts.map(|(account, state)| (account.as_str().to_owned(), state.encode())).collect();
+                let accounts =
+                    state.accounts().map(|(account, state)| (account.as_str().to_owned(), state.encode())).collect();
                 NodeReply::Accounts(AccountsReply { height, accounts })
             }
             Read::Get(key) => match state.value(key) {

@@ -18,7 +18,6 @@ use crate::peers::table::Peers;
 use crate::requests::inclusions::Announcement;
 use crate::requests::tracked::{Origin, Ticket};
 use crate::requests::tracker::RequestTracker;
-use crate::rules;
 
 impl RequestTracker {
     /// On the leader: remembers which entries of a proposal belong to forwarded requests, and tells their senders.
@@ -83,7 +82,9 @@ impl RequestTracker {
             }
             let is_proven = self.inclusions.source(written.height, written.index) == Some(source);
             let is_possible = tracked.attempts > 0 && written.height > tracked.height;
-            written.duplicate = !rules::is_own_copy(is_proven, is_possible);
+            // That the recorded request could be this one's own copy is not enough: it could equally have been
+            // acknowledged to an earlier submission.
+            written.duplicate = !is_proven;
             is_in_doubt |= is_possible && !is_proven;
         }
         is_in_doubt

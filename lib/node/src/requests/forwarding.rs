@@ -65,7 +65,7 @@ impl RequestTracker {
         match reply.filter(|reply| matches_request(&tracked.kind, reply)) {
             // Whatever the peer's reason (not the leader, overloaded), the request is retried until its deadline.
             None | Some(NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })) => {
-                tracked.attempts = rules::attempts_after_return(tracked.attempts);
+                // The attempt still counts: a duplicate of its frame may yet reach a leader.
                 if matches!(tracked.stage, Stage::Forwarded { to, .. } if to == from) {
                     tracked.stage = Stage::Waiting;
                 }

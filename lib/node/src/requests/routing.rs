@@ -14,7 +14,6 @@ use crate::requests::kind::{LevelCheck, Read, RequestKind};
 use crate::requests::parse::ParsedRequest;
 use crate::requests::tracked::{Origin, Stage, Ticket};
 use crate::requests::tracker::NextStep;
-use crate::rules;
 
 const IS_OVERLOADED: &str = "too many requests are in flight on this node; retry shortly";
 
@@ -84,8 +83,9 @@ impl Node {
             Ok(parsed) => parsed,
             Err(error) => return origin.respond(error.into(), &mut self.cx),
         };
+        // A read skips the read index (Raft thesis §6.4) only if its client accepts a stale result.
         if let RequestKind::Read(read) = &parsed.kind
-            && rules::reads_locally(parsed.local)
+            && parsed.local
         {
             return origin.respond(self.read(read, parsed.local), &mut self.cx);
         }

@@ -93,7 +93,7 @@ impl RequestTracker {
         expired: &[Box<TrackedRequest>],
         blocks: Option<&[&Executed]>,
     ) -> BTreeSet<&'a RequestId> {
-        if !rules::searches_for_copies(&ids) {
+        if ids.is_empty() {
             return BTreeSet::new();
         }
         let Some(blocks) = blocks else { return ids };

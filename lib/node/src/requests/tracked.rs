@@ -8,7 +8,6 @@ use crate::action::Notice;
 use crate::context::Context;
 use crate::message::{Body, CallId};
 use crate::requests::kind::RequestKind;
-use crate::rules;
 
 /// Numbers the requests that a node tracks, in order of arrival. Unrelated to the client's request id.
 pub(crate) type Ticket = u64;
@@ -101,8 +100,8 @@ impl TrackedRequest {
         self.stage = Stage::Forwarded { to, at_ms: now_ms, since_ms };
         let timeout_ms = u32::try_from(self.deadline_ms.saturating_sub(now_ms)).unwrap_or(u32::MAX);
         let is_retry = self.attempts > 1;
-        let request = if is_retry { rules::retry(&mut self.kind, timeout_ms) } else { self.kind.to_wire(timeout_ms) };
-        let request = match request {
+        // A retry repeats the request unchanged. Its id makes it idempotent.
+        let request = match self.kind.to_wire(timeout_ms) {
             // An older leader executes the refund as it is.
             NodeRequest::Write { request, by, timeout_ms }
                 if self.remainder.is_some() && its_level >= Some(REMAINDER_LEVEL) =>

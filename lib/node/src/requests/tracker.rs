@@ -14,7 +14,6 @@ use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
 use crate::requests::responses::{balances, decided, recorded};
 use crate::requests::tracked::{LookupState, Origin, RemainderRefund, Stage, TIMEOUT_MS_MAX, Ticket, TrackedRequest};
-use crate::rules;
 
 /// The most requests that a node tracks.
 const REQUESTS_MAX: usize = 65_536;
@@ -284,11 +283,7 @@ impl RequestTracker {
         self.by_origin.remove(&tracked.origin);
         self.bytes -= tracked.bytes;
         match &tracked.kind {
-            RequestKind::Write { request, .. } => {
-                if let Some(request) = rules::pending_to_release(request) {
-                    self.adjust_pending(ticket, request, -1);
-                }
-            }
+            RequestKind::Write { request, .. } => self.adjust_pending(ticket, request, -1),
             RequestKind::Batch(_) => _ = self.batches.remove(&ticket),
             RequestKind::Read(_) => {}
         }

@@ -1,7 +1,6 @@
-//! The node's rules that mutation testing covers, one small function each. Read them in `plain.rs`.
+//! The node's safety rules, one small function each. Read them in `plain.rs`.
 //!
-//! Builds with the feature `mutants`, and this crate's unit tests, call each rule through its namesake in
-//! `mutants.rs`, which can break it. Other builds do not compile that file.
+//! Unit tests and the mutation suite call them through the wrappers in `mutants.rs`, which no other build compiles.
 
 #[cfg(any(test, feature = "mutants"))]
 mod mutants;

@@ -91,7 +91,7 @@ pub(super) struct Committed<'a> {
     pub ranges: &'a [Range],
     pub last: Index,
     /// The hash of its last block, according to the watermark.
-    pub head: Option<[u8; 32]>,
+    pub head: [u8; 32],
     pub limits: raftbank_index::Limits,
 }
 
@@ -216,7 +216,7 @@ impl Committed<'_> {
         }
         let state = indexer.state_watched(on_progress)?;
         summary.head = state.tip().hash;
-        if state.cluster_id() != self.meta.cluster_id || self.head.is_some_and(|head| head != summary.head.0) {
+        if state.cluster_id() != self.meta.cluster_id || self.head != summary.head.0 {
             return Err(DeriveError::OtherChain);
         }
         Ok((sled, Derived { indexer, state, summary, changes }))

@@ -192,7 +192,8 @@ fn load(
 ) -> Result<Loaded, StoreError> {
     let Checked { files, hard, incarnations } = check_hard_state(open_files(layout.clone(), meta.clone())?)?;
     let Files { sled, recorded, mut notes, .. } = files;
-    let committed = raftbank_log::rules::replay_end(recorded.committed);
+    // The log is replayed up to here. Later records wait for a leader to commit them.
+    let committed = recorded.committed;
     let (mut sled, active, unreadable) = read_active(sled, &recorded, committed, on_progress)?;
     let torn = unreadable
         .map_or(Ok(Vec::new()), |(index, unreadable)| torn_tail(sled.tree(), &recorded, index, unreadable))?;
@@ -211,7 +212,7 @@ fn load(
         ));
     }
     let ranges = ranges::list(layout, meta.incarnation, active.first)?;
-    let head = rules::expected_head(&recorded);
+    let head = recorded.head;
     let log =
         Committed { layout, meta, ranges: &ranges, last: committed.min(active.last_index), head, limits: limits.index };
     let (sled, derived) = log.derive(sled, on_progress, &mut notes)?;

@@ -1,10 +1,12 @@
 //! The rules of the protocol, one small function each. Read them in `plain.rs`.
 //!
-//! The replica calls a rule through the function of the same name in `mutants.rs`, where the mutation suite can break
-//! it. Without the feature `mutants`, that function does nothing but call the plain rule.
+//! Unit tests and the mutation suite call them through the wrappers in `mutants.rs`, which no other build compiles.
 
+#[cfg(any(test, feature = "mutants"))]
 mod mutants;
 mod plain;
 
+#[cfg(any(test, feature = "mutants"))]
 pub(super) use self::mutants::*;
-pub(super) use self::plain::{Merge, VoteRequest};
+#[cfg(not(any(test, feature = "mutants")))]
+pub(super) use self::plain::*;

@@ -1,16 +1,16 @@
-//! Every mutant of this crate. Each function returns the result of its namesake in `plain.rs`, unless the mutation suite
-//! has enabled a mutant that breaks the rule. In a shipped build `mutant!` is the constant `false`.
+//! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
 
 use std::collections::BTreeMap;
 
 use raftbank_mutants::mutant;
 
-use super::plain::{self, Merge, VoteRequest};
+use super::plain;
+pub use super::plain::{Merge, VoteRequest};
 use crate::log::Log;
 use crate::message::{Append, AppendReply, Body, LogEnd};
 use crate::replica::reads::Read;
 use crate::replica::{Delivery, Replica, RoleState};
-use crate::{BarrierId, Durable, HardState, Index, Members, NodeId, Protocol, Record, Role, Term, Timers};
+use crate::{BarrierId, HardState, Index, NodeId, Protocol, Record, Role, Term, Timers};
 
 // Quorums and membership.
 
@@ -18,37 +18,11 @@ pub fn quorum(voters: usize) -> usize {
     if mutant!(HalfIsQuorum) { voters.div_ceil(2) } else { plain::quorum(voters) }
 }
 
-pub fn quorum_members(members: &Members) -> impl Iterator<Item = &NodeId> {
-    let learners = if mutant!(LearnerCounts) { &members.learners[..] } else { &[] };
-    plain::quorum_members(members).iter().chain(learners)
-}
-
-pub fn counts_for_quorum(members: &Members, id: NodeId) -> bool {
-    plain::counts_for_quorum(members, id) || mutant!(LearnerCounts)
-}
-
-pub fn effective_members(in_log: &[(Index, Members)]) -> Option<&Members> {
-    if mutant!(ChangeAtCommit) { in_log.first().map(|(_, members)| members) } else { plain::effective_members(in_log) }
-}
-
-pub fn is_single_change(old: &Members, new: &Members) -> bool {
-    plain::is_single_change(old, new) || mutant!(TwoVotersInABlock)
-}
-
 pub fn change_follows_noop(previous_term: Term, change: &Record) -> bool {
     plain::change_follows_noop(previous_term, change) || mutant!(ChangeBeforeNoop)
 }
 
-// Terms and restarts.
-
-pub fn recovered_hard_state(durable: &Durable) -> HardState {
-    let hard = plain::recovered_hard_state(durable);
-    if mutant!(VoteForgotten) { HardState { vote: None, ..hard } } else { hard }
-}
-
-pub fn recovered_commit(log: &Log) -> Index {
-    if mutant!(ReplaysUndecided) { log.last_index() } else { plain::recovered_commit(log) }
-}
+// Terms.
 
 pub fn is_term_plausible(term: Term, limit: Term) -> bool {
     plain::is_term_plausible(term, limit) || mutant!(TermUnbounded)
@@ -65,10 +39,6 @@ pub fn is_term_durable(current: HardState, synced: HardState) -> bool {
 
 // Elections.
 
-pub fn needs_pre_vote(other_voters: &[NodeId]) -> bool {
-    plain::needs_pre_vote(other_voters) && !mutant!(NoPreVote)
-}
-
 pub fn is_electable(protocol: Protocol, candidate: LogEnd, voter: LogEnd) -> bool {
     plain::is_electable(protocol, candidate, voter) || mutant!(NoLogCheck)
 }
@@ -83,11 +53,6 @@ pub fn vote_request(log_end: LogEnd, transfer: bool) -> (Delivery, Body) {
         return (Delivery::Eager, Body::Vote(log_end));
     }
     plain::vote_request(log_end, transfer)
-}
-
-pub fn vote_grant(log_end: LogEnd) -> (Delivery, Body) {
-    let (delivery, body) = plain::vote_grant(log_end);
-    (if mutant!(VoteNotSynced) { Delivery::Eager } else { delivery }, body)
 }
 
 pub fn log_to_adopt(votes: &BTreeMap<NodeId, LogEnd>, fetching: Option<NodeId>) -> Option<(&NodeId, &LogEnd)> {
@@ -140,10 +105,6 @@ pub fn acknowledge(follower: &Replica, mut reply: AppendReply, carries_records: 
 
 // Commits.
 
-pub fn own_match_index(log: &Log) -> Index {
-    if mutant!(LeaderCountsUnsynced) { log.last_index() } else { plain::own_match_index(log) }
-}
-
 pub fn leader_commit(log: &Log, term: Term, on_quorum: Index) -> Option<Index> {
     if mutant!(OlderTermCommit) {
         return (on_quorum > log.commit()).then_some(on_quorum);
@@ -178,28 +139,6 @@ pub fn is_known_round(latest: u64, reply: &AppendReply) -> bool {
 }
 
 // State transitions.
-
-pub fn step_down(replica: &mut Replica, term: Term) {
-    if mutant!(LeaderKeepsLeading) && replica.role() == Role::Leader {
-        replica.hard = HardState { term, vote: Some(replica.id) };
-    } else {
-        plain::step_down(replica, term);
-    }
-}
-
-pub fn reject_stale_append(follower: &mut Replica, from: NodeId, append: &Append) {
-    plain::reject_stale_append(follower, from);
-    if mutant!(StaleReplyVouches) {
-        follower.reply_to_append(from, append.round, None, true, true);
-    }
-}
-
-pub fn append_proposal(leader: &mut Replica, record: Record) {
-    plain::append_proposal(leader, record);
-    if mutant!(LeaderCountsUnsynced) {
-        leader.advance_commit();
-    }
-}
 
 pub fn continue_adoption(candidate: &mut Replica, from: NodeId, end: Index) {
     if !mutant!(AdoptsHalfALog | PromisesOfOldMembers) {

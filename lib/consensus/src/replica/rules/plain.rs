@@ -1,6 +1,6 @@
 //! The quorum, election, append, commit and read rules as they ship. § refers to Ongaro's thesis.
 //!
-//! All are pure functions, except for the state transitions at the end.
+//! All are pure functions, except for the state transition at the end.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::log::Log;
 use crate::message::{Append, AppendReply, Body, LogEnd};
 use crate::replica::reads::Read;
 use crate::replica::{Delivery, Replica, RoleState, TERM_STEP_MAX};
-use crate::{BarrierId, Durable, HardState, Index, Members, NodeId, Protocol, Record, Term, Timers};
+use crate::{BarrierId, HardState, Index, NodeId, Protocol, Record, Term, Timers};
 
 // Quorums and membership.
 
@@ -17,42 +17,12 @@ pub fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// Only voters count towards a quorum; learners do not (§4.2.1).
-pub fn quorum_members(members: &Members) -> &[NodeId] {
-    &members.voters
-}
-
-/// A vote counts only if it comes from one of the [`quorum_members`].
-pub fn counts_for_quorum(members: &Members, id: NodeId) -> bool {
-    quorum_members(members).contains(&id)
-}
-
-/// The latest membership in the log applies, committed or not (§4.1).
-pub fn effective_members(in_log: &[(Index, Members)]) -> Option<&Members> {
-    in_log.last().map(|(_, members)| members)
-}
-
-/// At most one voter is added or removed at a time, so that the old and new quorums intersect (§4.1).
-pub fn is_single_change(old: &Members, new: &Members) -> bool {
-    old.is_single_change(new)
-}
-
 /// A membership change is never the first record of its term: the leader's no-op precedes it.
 pub fn change_follows_noop(previous_term: Term, change: &Record) -> bool {
     previous_term == change.term
 }
 
-// Terms and restarts.
-
-/// Term and vote survive a restart; otherwise a node could vote twice in one term (§3.8).
-pub fn recovered_hard_state(durable: &Durable) -> HardState {
-    durable.hard
-}
-
-/// After a restart, only applied records are known to be committed. The rest of the log may still be overwritten.
-pub fn recovered_commit(log: &Log) -> Index {
-    log.commit()
-}
+// Terms.
 
 /// A term above the limit is not adopted, so that a faulty peer cannot exhaust the terms.
 pub fn is_term_plausible(term: Term, limit: Term) -> bool {
@@ -80,11 +50,6 @@ pub struct VoteRequest {
     pub transfer: bool,
 }
 
-/// A node increments its term only after a successful pre-vote, unless it is the only voter (§9.6).
-pub fn needs_pre_vote(other_voters: &[NodeId]) -> bool {
-    !other_voters.is_empty()
-}
-
 /// The election restriction: in Raft, the candidate's log is at least as up to date as the voter's (§3.6.1). A Paxos
 /// candidate fetches what it lacks instead.
 pub fn is_electable(protocol: Protocol, candidate: LogEnd, voter: LogEnd) -> bool {
@@ -102,11 +67,6 @@ pub fn is_vote_available(voter: &Replica, request: VoteRequest) -> bool {
 /// A candidate requests votes only once its own term and vote are durable.
 pub fn vote_request(log_end: LogEnd, transfer: bool) -> (Delivery, Body) {
     (Delivery::Gated, if transfer { Body::TransferVote(log_end) } else { Body::Vote(log_end) })
-}
-
-/// A vote is sent only once it is durable (§3.8).
-pub fn vote_grant(log_end: LogEnd) -> (Delivery, Body) {
-    (Delivery::Gated, Body::VoteReply(Some(log_end)))
 }
 
 /// A Paxos candidate adopts the most up-to-date log among its voters. A tie goes to the one it is already fetching.
@@ -178,11 +138,6 @@ pub fn acknowledge(follower: &Replica, reply: AppendReply, carries_records: bool
 
 // Commits.
 
-/// The leader counts its own copy of a record only once that is durable (§10.2.1).
-pub fn own_match_index(log: &Log) -> Index {
-    log.synced()
-}
-
 /// The leader's new commit index, given the highest index that is durable on a quorum. Only a record of the current
 /// term commits by counting replicas: an older one could still be overwritten (§3.6.2, figure 3.7).
 pub fn leader_commit(log: &Log, term: Term, on_quorum: Index) -> Option<Index> {
@@ -211,21 +166,6 @@ pub fn is_known_round(latest: u64, reply: &AppendReply) -> bool {
 }
 
 // State transitions.
-
-/// A node that is told of a newer term adopts it and becomes a follower (§3.3).
-pub fn step_down(replica: &mut Replica, term: Term) {
-    replica.become_follower(term, None);
-}
-
-/// The sender of a stale append is told the current term and nothing else: an append reply could confirm its reads.
-pub fn reject_stale_append(follower: &mut Replica, from: NodeId) {
-    follower.eager(from, Body::Stale);
-}
-
-/// A proposal is only appended. Replicas are counted when a sync or an acknowledgement completes.
-pub fn append_proposal(leader: &mut Replica, record: Record) {
-    leader.splice(vec![record]);
-}
 
 /// A Paxos candidate has adopted records up to `end`. They may change the membership, so its votes are counted again;
 /// it leads only once it has the whole log.

@@ -12,14 +12,13 @@ use crate::asset::{Asset, Money};
 use crate::day::Day;
 use crate::hash::Hash;
 use crate::holds::Pending;
-use crate::ids::{IdRecord, Ids};
-use crate::ledger::hold_overlay::HoldOverlay;
+use crate::ids::IdRecord;
 use crate::ledger::transaction::Undo;
 use crate::ledger::{Decision, Executed, Overlay, Parties, Slot};
 use crate::names::{Account, Author, RequestId};
 use crate::outcome::{Outcome, Refusal};
 use crate::refunds::Returned;
-use crate::request::{AmountLimit, RefundCap};
+use crate::request::AmountLimit;
 use crate::smt::Leaf;
 use crate::table::Table;
 use crate::totals::{Prefix, Totals};
@@ -34,13 +33,6 @@ pub fn check_transfer(overlay: &Overlay<'_>, parties: Parties, amount: Money) ->
         }
     }
     plain::check_transfer(overlay, parties, amount)
-}
-
-pub fn has_funds(overlay: &Overlay<'_>, from: &Account, mut payer: AccountState, amount: Money) -> bool {
-    if mutant!(FundsOfBlockBefore) {
-        payer.balance = overlay.ledger.registry.account(from).map_or(0, |state| state.balance);
-    }
-    plain::has_funds(overlay, from, payer, amount)
 }
 
 pub fn drawable(source: AccountState, held: Balance) -> u64 {
@@ -83,23 +75,10 @@ pub fn check_growth(
     }
 }
 
-pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
-    plain::release(holds, id, by);
-    if mutant!(VoidKeepsHold) {
-        let hold = holds.get(id).cloned().expect("the hold was just voided");
-        holds.add_held(&hold.from, hold.amount.into());
-    }
-}
-
 // Refunds.
 
 pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Returned> {
     plain::refunded(overlay, id).filter(|_| !mutant!(ReversalNotCounted))
-}
-
-pub fn counted<'a, 'b>(caps: &'b [RefundCap<'a>]) -> &'b [RefundCap<'a>] {
-    let caps = if mutant!(CaptureRefundNotUnderHold) { &caps[..1] } else { caps };
-    plain::counted(&caps[usize::from(mutant!(StepRefundNotCounted) && caps[0].position.is_some())..])
 }
 
 // Atomicity.
@@ -121,24 +100,9 @@ pub fn roll_back_transaction(overlay: &mut Overlay<'_>, mut log: Vec<Undo>) {
 
 // Request ids.
 
-pub fn find_id<'a>(
-    in_block: Option<&'a IdRecord>,
-    earlier: impl FnOnce() -> Option<&'a IdRecord>,
-) -> Option<&'a IdRecord> {
-    plain::find_id(in_block.filter(|_| !mutant!(RepeatInBlockTwice)), earlier)
-}
-
 pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
     let outcome = if mutant!(DuplicateSaysCommitted) { Outcome::Committed } else { record.outcome };
     plain::decide_repeat(&IdRecord { outcome, ..*record }, digest)
-}
-
-pub fn record_ids(ids: &mut Ids, used: &Table<RequestId, IdRecord>) {
-    plain::record_ids(ids, used);
-    let expired = used.rows().first().and_then(|(_, record)| record.height.checked_sub(8));
-    if mutant!(IdExpires) {
-        expired.into_iter().for_each(|height| ids.retain_above(height));
-    }
 }
 
 pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {

@@ -10,15 +10,14 @@ use crate::archive::Fetched;
 use crate::asset::{Asset, Money};
 use crate::day::Day;
 use crate::hash::Hash;
-use crate::holds::{Pending, PendingStatus};
-use crate::ids::{IdRecord, Ids};
-use crate::ledger::hold_overlay::HoldOverlay;
+use crate::holds::Pending;
+use crate::ids::IdRecord;
 use crate::ledger::transaction::Undo;
 use crate::ledger::{BACKFILL_PER_BLOCK, Decision, Executed, Mode, Overlay, Parties, Slot};
 use crate::names::{Account, Author, RequestId};
 use crate::outcome::Refusal;
 use crate::refunds::Returned;
-use crate::request::{AmountLimit, RefundCap};
+use crate::request::AmountLimit;
 use crate::smt::{Leaf, LeafKind};
 use crate::table::Table;
 use crate::totals::{Prefix, Totals};
@@ -36,8 +35,7 @@ pub fn check_transfer(overlay: &Overlay<'_>, Parties { from, to }: Parties, amou
     if overlay.mode == Mode::Replay {
         return Ok(());
     }
-    #[allow(unused_qualifications, reason = "the parent module selects the plain rule or its mutant")]
-    if !super::has_funds(overlay, overlay.name(from), payer, amount) {
+    if !has_funds(overlay, overlay.name(from), payer, amount) {
         return Err(Refusal::InsufficientFunds);
     }
     if payee.balance + Balance::from(amount) > BALANCE_MAX {
@@ -92,7 +90,7 @@ pub fn check_limit(limit: Option<&AmountLimit>, asset: Asset, sum: Balance) -> R
 
 /// An account can spend its current balance plus its overdraft limit, less its open holds. `world` has no limit.
 #[inline]
-pub fn has_funds(overlay: &Overlay<'_>, from: &Account, payer: AccountState, amount: Money) -> bool {
+fn has_funds(overlay: &Overlay<'_>, from: &Account, payer: AccountState, amount: Money) -> bool {
     from.is_world() || payer.balance + Balance::from(payer.overdraft()) - overlay.holds.held(from) >= amount.into()
 }
 
@@ -144,11 +142,6 @@ pub fn check_growth(
     raise.map_or(Ok(()), |raise| check_transfer(overlay, parties, raise))
 }
 
-/// A void releases the whole hold and moves nothing.
-pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
-    holds.close(id, PendingStatus::Voided, 0, Some(by));
-}
-
 // Refunds.
 
 /// Every earlier refund of a payment counts: in this block, in uncommitted blocks, in memory or in the archive.
@@ -157,11 +150,6 @@ pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Retu
     let committed = || overlay.ledger.registry.refunds.get(id);
     let archived = || overlay.fetched.found.get(id)?.refund.as_ref();
     overlay.refunds.get(id).or_else(uncommitted).or_else(committed).or_else(archived)
-}
-
-/// A refund of a payment's step, leg or capture counts towards all of its caps.
-pub fn counted<'a, 'b>(caps: &'b [RefundCap<'a>]) -> &'b [RefundCap<'a>] {
-    caps
 }
 
 // Atomicity.
@@ -180,15 +168,6 @@ pub fn roll_back_transaction(overlay: &mut Overlay<'_>, log: Vec<Undo>) {
 
 // Request ids.
 
-/// An id is taken as soon as a request uses it, even within the same block.
-#[inline]
-pub fn find_id<'a>(
-    in_block: Option<&'a IdRecord>,
-    earlier: impl FnOnce() -> Option<&'a IdRecord>,
-) -> Option<&'a IdRecord> {
-    in_block.or_else(earlier)
-}
-
 /// A retry gets the original outcome, even a refusal. A different request under the same id is not executed.
 pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
     if record.digest == digest {
@@ -196,11 +175,6 @@ pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
     } else {
         Decision::IdReused
     }
-}
-
-/// The ids of a committed block never expire.
-pub fn record_ids(ids: &mut Ids, used: &Table<RequestId, IdRecord>) {
-    assert!(ids.insert_all(used), "request ids are unique");
 }
 
 /// A lookup that predates the last eviction may miss ids that are no longer in memory.

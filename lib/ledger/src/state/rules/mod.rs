@@ -1,4 +1,4 @@
-//! The rules for building, validating and restoring the chain, one small function each. Read them in `plain.rs`.
+//! The rules for validating a block, one small function each. Read them in `plain.rs`.
 //!
 //! Unit tests and the mutation suite call them through the wrappers in `mutants.rs`, which no other build compiles.
 

@@ -1,5 +1,4 @@
-//! The mutants of the sled store. Each function follows its plain rule, unless the mutation suite has enabled a mutant
-//! that breaks it. In a shipped build `mutant!` is the constant `false`.
+//! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
 
 use raftbank_consensus::{HardState, Index, Term};
 use raftbank_log::StoreError;
@@ -24,9 +23,4 @@ pub fn check_end(
         return Ok(());
     }
     plain::check_end(tree, watermark, hard, last_index, last_term)
-}
-
-/// Returns the hash that the last committed block must have. The mutants skip this check, which would otherwise mask them.
-pub fn expected_head(watermark: &Watermark) -> Option<[u8; 32]> {
-    (!mutant!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)).then_some(watermark.head)
 }
