@@ -4,15 +4,14 @@
 //! tampering is never mistaken for a mistyped path. The exception is a file that a later version may have written,
 //! which exits with 2.
 
-use std::fs::{File, Permissions};
+use std::fs::File;
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use atomic_write_file::AtomicWriteFile;
-use atomic_write_file::unix::OpenOptionsExt as _;
 use raftbank_api::{FailKind, NEWER_VERSION};
+use raftbank_os::file::read_prefix_from;
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, ProofError, normalize, read_limit};
 
 use crate::failure::Failure;
@@ -60,9 +59,8 @@ pub fn unreadable(path: &Path, error: &io::Error) -> Failure {
 
 /// Reads a text file, up to one byte more than `bytes_max` so that the caller can detect an oversized one.
 pub fn text(path: &Path, bytes_max: usize) -> Result<String, Failure> {
-    let mut bytes = Vec::new();
     let limit = u64::try_from(bytes_max).unwrap_or(u64::MAX).saturating_add(1);
-    open(path)?.take(limit).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
+    let bytes = read_prefix_from(&mut open(path)?, limit).map_err(|error| unreadable(path, &error))?;
     String::from_utf8(bytes).map_err(|error| {
         let valid = error.utf8_error().valid_up_to();
         if bytes_max < error.as_bytes().len() {
@@ -79,9 +77,7 @@ pub fn canonical(path: &Path, bytes_max: usize) -> Result<String, Failure> {
 
 /// The bytes of such a file, for [`normalize`].
 pub fn raw(path: &Path, bytes_max: usize) -> Result<Vec<u8>, Failure> {
-    let mut bytes = Vec::new();
-    open(path)?.take(read_limit(bytes_max)).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
-    Ok(bytes)
+    read_prefix_from(&mut open(path)?, read_limit(bytes_max)).map_err(|error| unreadable(path, &error))
 }
 
 /// Reads a keys file.
@@ -139,19 +135,6 @@ pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
     written.map_err(|error| Failure::usage("unwritable", format!("cannot write {}: {error}", path.display())))
 }
 
-/// Replaces a file atomically, and syncs it and its directory. The file gets exactly `mode`, or the umask's default.
-pub fn replace(path: &Path, content: &[u8], mode: Option<u32>) -> io::Result<()> {
-    let mut options = AtomicWriteFile::options();
-    // A secret must not inherit a wider mode, or another owner, from the file that it replaces.
-    options.mode(mode.unwrap_or(0o666)).preserve_mode(false).preserve_owner(false);
-    let mut file = options.open(path)?;
-    if let Some(mode) = mode {
-        file.set_permissions(Permissions::from_mode(mode))?;
-    }
-    file.write_all(content)?;
-    file.commit()
-}
-
 /// Returns the failure for a file that is malformed or fails verification.
 pub fn unproven(path: &Path, error: &ProofError) -> Failure {
     let name = if is_stdin(path) { "standard input".into() } else { path.display().to_string() };
@@ -171,22 +154,9 @@ pub fn not_valid(code: &str, message: impl Into<String>) -> Failure {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt;
     use std::path::Path;
 
-    use super::{keys, one_stdin, replace, text};
-
-    #[test]
-    fn replace_sets_the_requested_mode_and_leaves_no_temporary_file() {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let path = dir.path().join("file");
-        for (content, mode) in [("public", 0o666), ("secret", 0o600)] {
-            replace(&path, content.as_bytes(), Some(mode)).expect("written");
-            assert_eq!(std::fs::read_to_string(&path).expect("readable"), content);
-            assert_eq!(path.metadata().expect("it exists").permissions().mode() & 0o777, mode);
-        }
-        assert_eq!(std::fs::read_dir(dir.path()).expect("listed").count(), 1);
-    }
+    use super::{keys, one_stdin, text};
 
     #[test]
     fn missing_file_exits_with_2_and_malformed_file_with_6() {

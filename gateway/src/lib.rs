@@ -31,7 +31,6 @@ pub mod listen;
 pub mod metrics;
 pub mod monitoring;
 pub mod position;
-mod private_file;
 pub mod problem;
 pub mod program;
 pub mod proxy;

@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use prometheus_client::encoding::{EncodeLabelSet, LabelSetEncoder};
 use prometheus_client::metrics::counter::Counter;
@@ -13,6 +13,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
+use raftbank_os::time::now;
 
 use crate::witness::WitnessMetrics;
 
@@ -79,7 +80,7 @@ impl Metrics {
         let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("raftbank_http_build", "Gateway version", version);
         let started = Gauge::<i64>::default();
-        started.set(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs().cast_signed()));
+        started.set(now().as_secs().cast_signed());
         registry.register("process_start_time_seconds", "Start of the gateway in Unix time", started);
         let witnesses = WitnessMetrics::new(&mut registry);
         Self { witnesses, registry, latencies, responses, batched, connections, streams, certificate, tokens_file_ok }

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use raftbank_client::text::BOM;
 use raftbank_client::when;
+use raftbank_os::time::now;
 use raftbank_service::Failure;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -81,7 +82,7 @@ impl Identity {
     /// # Errors
     /// It has expired or is not valid yet.
     pub fn check_dates(&self) -> Result<(), Failure> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = now();
         let utc = |time: Duration| when::utc(time.as_secs().saturating_mul(1_000));
         let why = match self.validity {
             Some((start, _)) if now < start => {

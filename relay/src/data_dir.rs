@@ -1,12 +1,12 @@
 //! The relay's data directory. Its only file, `members`, lets a restarted relay admit nodes immediately. If the file is
 //! lost, the relay relearns the member list from the nodes that connect.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use atomic_write_file::AtomicWriteFile;
 use atomic_write_file::unix::OpenOptionsExt;
+use raftbank_os::file::read_prefix;
 use raftbank_wire::frame::ADMISSION_BYTES_MAX;
 use raftbank_wire::hello;
 
@@ -19,13 +19,11 @@ const FILE_NAME: &str = "members";
 /// # Errors
 /// The file is unreadable or corrupt.
 pub fn read(dir: &Path) -> io::Result<Option<ClusterInfo>> {
-    let file = match File::open(dir.join(FILE_NAME)) {
-        Ok(file) => file,
+    let bytes = match read_prefix(&dir.join(FILE_NAME), ADMISSION_BYTES_MAX.into()) {
+        Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
-    let mut bytes = Vec::new();
-    file.take(u64::from(ADMISSION_BYTES_MAX)).read_to_end(&mut bytes)?;
     hello::parse(&bytes).map(Some).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
 }
 

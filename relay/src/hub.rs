@@ -4,9 +4,10 @@ mod unconfirmed;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayDiagnosis, RelayStatusReply};
+use raftbank_os::time::now_ms;
 use raftbank_service::watchdog::Watchdog;
 use raftbank_wire::admission::Hello;
 use raftbank_wire::control::Control;
@@ -403,8 +404,7 @@ impl HubState {
             return;
         }
         // The clock only orders commands issued at different relays.
-        let unix_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-        let earliest = u64::try_from(unix_ms).unwrap_or(0).max(self.router.faults_version().saturating_add(1));
+        let earliest = now_ms().max(self.router.faults_version().saturating_add(1));
         let jitter = if self.other_relays.is_empty() { 0 } else { self.router.rng.random_range(0..VERSION_JITTER) };
         let now = Instant::now();
         let version = self.router.publish_faults(now, earliest.saturating_add(jitter));

@@ -2,13 +2,14 @@
 
 use std::io::Write;
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use raftbank_api::NEWER_VERSION;
 use raftbank_ledger::{Genesis, Hash, MemberKey, Members, NodeName};
+use raftbank_os::time::{now, utc_seconds};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, KeyKind, SignerKey, encryption_key, normalize};
 use raftbank_wire::admission::RosterEntry;
 use raftbank_wire::inquiry::Inquiry;
@@ -79,14 +80,8 @@ pub fn new_key() -> SignerKey {
     SignerKey::new("raftbank", KeyKind::Node, &rand::random()).expect("the name is valid")
 }
 
-/// Returns the current Unix time.
-pub fn now() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
-}
-
 fn rfc3339(unix_s: u64) -> String {
-    // humantime cannot format years after 9999.
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(unix_s.min(253_402_300_799))).to_string()
+    utc_seconds(unix_s.saturating_mul(1_000))
 }
 
 impl Bundle {

@@ -8,6 +8,7 @@ use clap::Args;
 use raftbank_client::bodies::KeysBody;
 use raftbank_client::voter_keys;
 use raftbank_ledger::{Asset, Engine, Genesis, LEVEL_MAX, MemberKey, VOTERS_MAX};
+use raftbank_os::time::now_ms;
 use raftbank_proofs::SignerKey;
 use raftbank_wire::admission::Secret;
 use serde_json::json;
@@ -148,7 +149,7 @@ fn genesis_file(args: &NewArgs, keys: &[SignerKey]) -> String {
     let dir = std::path::absolute(&args.dir).unwrap_or_default();
     let name = dir.file_name().and_then(|name| name.to_str()).filter(|name| name.len() <= NAME_BYTES_MAX);
     let name = toml::Value::from(name.unwrap_or("raftbank"));
-    let (salt, engine, time_ms) = (rand::random::<u128>(), args.engine, bundle::now().as_millis());
+    let (salt, engine, time_ms) = (rand::random::<u128>(), args.engine, now_ms());
     let member = |(member, key): (&Placement, &SignerKey)| {
         format!("\"{}\" = \"{}\"\n", member.name, MemberKey(key.verifier().public()))
     };

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use raftbank_api::{Interest, WatchEvent};
 use raftbank_client::{NodeClient, when};
+use raftbank_os::time::now_ms;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -124,8 +125,7 @@ pub async fn messages(context: &Context, dir: &Path, filter: MessageFilter) -> R
         && let Some(event) = events.recv().await
     {
         if let Some(new_leader) = leaders.new_leader(&event) {
-            let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
-            context.out.result(watch::render(event).0, || format!("{}  {new_leader}", when::clock(now_ms)));
+            context.out.result(watch::render(event).0, || format!("{}  {new_leader}", when::clock(now_ms())));
         } else if filter.includes(&event, &mut last) {
             let (object, text) = watch::render(event);
             context.out.result(object, || text);

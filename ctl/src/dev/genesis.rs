@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use raftbank_ledger::{Account, Asset, Engine, Genesis, LEVEL_MIN};
+use raftbank_os::time::now_ms;
 
 use super::layout::{Layout, write};
 use super::process::run;
@@ -94,7 +94,7 @@ impl Layout {
         assets: &[Asset],
         accounts: &Accounts,
     ) -> Result<(), Failure> {
-        let time_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
+        let time_ms = now_ms();
         let salt = format!("{:032x}", rand::random::<u128>());
         let parameters = format!(
             "name = \"raftbank-dev\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = 8\ntime_ms = {time_ms}\n"

@@ -6,13 +6,14 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::NodeName;
+use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
 use raftbank_wire::paths::RELAYS_MAX;
 use serde_json::{Value, json};
 
 use super::gateway::{Gateway, HTTP};
 use crate::failure::Failure;
-use crate::{files, local};
+use crate::local;
 
 /// The name of the first relay.
 pub const RELAY: &str = "relay";
@@ -172,11 +173,11 @@ pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
 
 /// Like [`write()`], for a file that only its owner may read.
 pub fn write_private(path: &Path, text: &str) -> Result<(), Failure> {
-    replace(path, text, Some(0o600))
+    replace(path, text, Some(PRIVATE_MODE))
 }
 
 fn replace(path: &Path, text: &str, mode: Option<u32>) -> Result<(), Failure> {
-    files::replace(path, text.as_bytes(), mode)
+    raftbank_os::write::replace(path, text.as_bytes(), mode, Owner::Writer)
         .map_err(|error| Failure::internal(format!("{}: {error}", path.display())))
 }
 

@@ -1,10 +1,11 @@
 //! Reads the paths and names in configuration and genesis files. Validation is left to the daemons (`--check-config`).
 
 use std::fs::OpenOptions;
-use std::io::{ErrorKind, Read};
+use std::io::ErrorKind;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use raftbank_os::file::read_text_from;
 use rustix::fs::OFlags;
 use thiserror::Error;
 use toml::{Table, Value};
@@ -90,12 +91,8 @@ pub fn text(path: &Path) -> Result<String, FileError> {
     if file.metadata().is_ok_and(|meta| !meta.is_file()) {
         return Err(invalid("not a regular file".to_owned()));
     }
-    let mut text = String::new();
-    file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text).map_err(|error| invalid(error.to_string()))?;
-    if text.len() as u64 > FILE_BYTES_MAX {
-        return Err(invalid(format!("larger than {FILE_BYTES_MAX} bytes")));
-    }
-    Ok(text)
+    let text = read_text_from(&mut &file, FILE_BYTES_MAX).map_err(|error| invalid(error.to_string()))?;
+    text.ok_or_else(|| invalid(format!("larger than {FILE_BYTES_MAX} bytes")))
 }
 
 /// Reads a TOML file.

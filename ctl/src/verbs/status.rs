@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use raftbank_api::{Finding, MemberPart, RelayConnection, StatusReply, StorageReply};
 use raftbank_client::bodies::{StatusBody, StorageBody};
+use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
 use super::doctor::{backup, bytes, level, scrub};
@@ -74,8 +75,8 @@ fn as_text(status: &StatusReply, storage: Option<&StorageReply>, out: Out) -> St
     ];
     if let Some(storage) = storage {
         lines.push(format!("storage  log {}, index {}", bytes(storage.log_bytes), bytes(storage.index_bytes)));
-        lines.push(format!("scrub    {}", scrub::describe(storage, scrub::now_ms())));
-        lines.push(format!("backup   {}", backup::describe(storage, scrub::now_ms())));
+        lines.push(format!("scrub    {}", scrub::describe(storage, now_ms())));
+        lines.push(format!("backup   {}", backup::describe(storage, now_ms())));
     }
     if status.pending > 0 {
         lines.push(format!("pending  {} requests", status.pending));

@@ -4,10 +4,11 @@
 mod state;
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use clap::Args;
 use raftbank_api::FailKind;
+use raftbank_os::time::now;
 use raftbank_proofs::{Checkpoint, Keys};
 use serde_json::json;
 
@@ -133,8 +134,7 @@ async fn cosign_latest(
         let extends = consistency::extends(node, &old.head, new.clone()).await;
         extends.map_err(|failure| with_evidence(failure, state, Some(&new)))?;
     }
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs());
-    new.sign(&state.key, now);
+    new.sign(&state.key, now().as_secs());
     // Stored before the signature is published.
     state.remember(new.clone())?;
     Ok(new)

@@ -1,11 +1,11 @@
 //! The simple writes: `open`, `overdraft`, `annotate`, `close`, `credit`, `debit` and `put`.
 
-use std::io::Read;
 use std::path::Path;
 
 use clap::Args;
 use raftbank_client::{account, money};
 use raftbank_ledger::{Account, Money, Operation, VALUE_BYTES_MAX};
+use raftbank_os::file::read_prefix_from;
 
 use super::submit::send;
 use crate::args::{AssetArg, DateArg, DryRunArg, IdArg, MemoArg, MetaArg, WriteArgs};
@@ -177,11 +177,9 @@ pub struct PutArgs {
 pub async fn put(context: &mut Context, args: PutArgs) -> Result<(), Failure> {
     let mut value = args.value.into_bytes();
     if value == b"-" {
-        value.clear();
         // Read one byte past the limit, to detect an oversized value.
-        let input = files::open(Path::new("-"))?;
-        let read = input.take(VALUE_BYTES_MAX as u64 + 1).read_to_end(&mut value);
-        read.map_err(|error| Failure::internal(format!("cannot read standard input: {error}")))?;
+        let read = read_prefix_from(&mut files::open(Path::new("-"))?, VALUE_BYTES_MAX as u64 + 1);
+        value = read.map_err(|error| Failure::internal(format!("cannot read standard input: {error}")))?;
     }
     let write = WriteArgs { id: args.id, meta: MetaArg::default(), dry_run: args.dry_run };
     send(context, write, DateArg::default(), Operation::Put { key: args.key.into_bytes(), value }).await

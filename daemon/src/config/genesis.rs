@@ -1,12 +1,12 @@
 //! The genesis file, which defines the initial members and block 0.
 
 use std::collections::BTreeMap;
-use std::io::Read;
 use std::path::Path;
 
 use raftbank_ledger::{
     Block, Genesis, GenesisError, GenesisInfo, Hash, LEVEL_MAX, MemberKey, MemberNumber, NodeName, Private,
 };
+use raftbank_os::file::read_text;
 use raftbank_service::Failure;
 
 use crate::failure::invalid;
@@ -48,13 +48,9 @@ impl GenesisBlock {
     /// Reads and validates a genesis file.
     pub fn load(path: &Path) -> Result<Self, Failure> {
         let fail = |what: String| Failure::Usage(format!("genesis file {}: {what}", path.display()));
-        let mut text = String::new();
-        std::fs::File::open(path)
-            .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text))
-            .map_err(|error| Failure::unreadable(path, error, fail))?;
-        if text.len() as u64 > FILE_BYTES_MAX {
-            return Err(fail(format!("is longer than {FILE_BYTES_MAX} bytes")));
-        }
+        let text = read_text(path, FILE_BYTES_MAX)
+            .map_err(|error| Failure::unreadable(path, error, fail))?
+            .ok_or_else(|| fail(format!("is longer than {FILE_BYTES_MAX} bytes")))?;
         Self::parse(path, &text)
     }
 

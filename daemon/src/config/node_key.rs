@@ -4,16 +4,16 @@
 //! The file also keeps previous keys, newest first. The previous one is needed until the cluster has registered the new
 //! one, and to sign that change.
 
-use std::fs::{self, File, Permissions};
-use std::io::{ErrorKind, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::fs::{self, Permissions};
+use std::io::ErrorKind;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use atomic_write_file::AtomicWriteFile;
-use atomic_write_file::unix::OpenOptionsExt as _;
 use raftbank_api::{NodeReply, NodeRequest, StatusReply};
 use raftbank_ledger::{MemberKey, NodeName};
+use raftbank_os::file::read_prefix;
+use raftbank_os::write::{Owner, PRIVATE_MODE, replace_private};
 use raftbank_proofs::{KeyKind, SignerKey};
 use raftbank_service::Failure;
 use raftbank_wire::client::NodeConnection;
@@ -27,7 +27,6 @@ const NAME: &str = "raftbank";
 const KEYS_MAX: usize = 8;
 /// Exceeds any valid file.
 const BYTES_MAX: u64 = 4_096;
-const MODE: u32 = 0o600;
 
 /// Reads the node's keys, the newest first.
 ///
@@ -104,13 +103,8 @@ fn renew_keeping(
     }
     let key = SignerKey::new(NAME, KeyKind::Node, &random::seed()?).expect("a name");
     let keys: String = [&key].into_iter().chain(&previous).take(KEYS_MAX).map(SignerKey::secret).collect();
-    let write = || {
-        // The previous file's mode may be too wide. Its owner is kept.
-        let mut file = AtomicWriteFile::options().mode(MODE).preserve_mode(false).preserve_owner(true).open(path)?;
-        file.write_all(keys.as_bytes())?;
-        file.commit()
-    };
-    write().map_err(|source| Failure::of_setting("node.key", path, source))?;
+    replace_private(path, keys.as_bytes(), Owner::Previous)
+        .map_err(|source| Failure::of_setting("node.key", path, source))?;
     Ok(key)
 }
 
@@ -132,26 +126,22 @@ pub fn line(node: &NodeName, key: &SignerKey) -> String {
 
 /// Returns `None` if the file does not exist.
 fn read(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
-    let failed = |source| Failure::of_setting("node.key", path, source);
-    let file = match File::open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(failed(error)),
-    };
-    let mut bytes = Vec::new();
-    file.take(BYTES_MAX).read_to_end(&mut bytes).map_err(failed)?;
-    Ok(Some(bytes))
+    match read_prefix(path, BYTES_MAX) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Failure::of_setting("node.key", path, error)),
+    }
 }
 
 /// Restricts the file to its owner. Returns a warning to log if its mode was wider.
 pub fn restrict_mode(path: &Path) -> Option<String> {
     let mode = fs::metadata(path).ok()?.permissions().mode() & 0o7777;
-    if mode & !MODE == 0 {
+    if mode & !PRIVATE_MODE == 0 {
         return None;
     }
-    let (narrowed, path) = (fs::set_permissions(path, Permissions::from_mode(MODE)), path.display());
+    let (narrowed, path) = (fs::set_permissions(path, Permissions::from_mode(PRIVATE_MODE)), path.display());
     Some(match narrowed {
-        Ok(()) => format!("this node's private key {path} had mode {mode:04o}; changed it to {MODE:04o}"),
+        Ok(()) => format!("this node's private key {path} had mode {mode:04o}; changed it to {PRIVATE_MODE:04o}"),
         Err(error) => {
             format!("this node's private key {path} has mode {mode:04o}, which cannot be restricted: {error}")
         }

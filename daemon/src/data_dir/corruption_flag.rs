@@ -2,9 +2,10 @@
 //! again until an operator has intervened.
 
 use std::fs::File;
-use std::io::{Read, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use raftbank_os::file::{read_prefix_from, sync_dir};
 use raftbank_service::Failure;
 
 const FILE_NAME: &str = "corrupt";
@@ -45,10 +46,7 @@ pub fn read(data_dir: &Path) -> Result<Option<String>, Failure> {
             return Err(failure.at("node.data_dir", data_dir));
         }
     };
-    let mut bytes = Vec::new();
-    opened
-        .take(REASON_BYTES_MAX)
-        .read_to_end(&mut bytes)
+    let bytes = read_prefix_from(&mut &opened, REASON_BYTES_MAX)
         .map_err(Failure::io(format!("cannot read {}", path.display())))?;
     let reason = String::from_utf8_lossy(&bytes).trim().to_owned();
     // The disk may have been full when the flag was written.
@@ -66,7 +64,7 @@ pub fn write(data_dir: &Path, reason: &str) -> std::io::Result<()> {
         Ok(mut created) => {
             created.write_all(text.as_bytes())?;
             created.sync_all()?;
-            File::open(data_dir)?.sync_all()
+            sync_dir(data_dir)
         }
         Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(()),
         Err(error) => Err(error),

@@ -5,13 +5,13 @@
 
 pub mod corruption_flag;
 
-use std::fs::{self, File};
-use std::io::{ErrorKind, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use atomic_write_file::AtomicWriteFile;
 use raftbank_ledger::{Block, MemberKey, MemberNumber};
+use raftbank_os::file::read_prefix;
+use raftbank_os::write::{Owner, replace_private};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
 use raftbank_service::Failure;
 use raftbank_store::{Meta, SledStore, StoreError};
@@ -83,12 +83,8 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<GenesisB
 }
 
 pub(crate) fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
-    let write = || {
-        let mut file = AtomicWriteFile::options().mode(0o600).open(dir.join(name))?;
-        file.write_all(content)?;
-        file.commit()
-    };
-    write().map_err(|source| of_store(StoreError::Io { what: format!("writing to {}", dir.display()), source }))
+    replace_private(&dir.join(name), content, Owner::Writer)
+        .map_err(|source| of_store(StoreError::Io { what: format!("writing to {}", dir.display()), source }))
 }
 
 /// Keeps block 0 in a new data directory. The node then starts without a genesis file, and ignores `node.genesis`.
@@ -130,13 +126,11 @@ pub fn joined(config: &Config) -> Result<Option<Join>, Failure> {
 }
 
 fn read(path: &Path) -> Result<Option<Join>, Failure> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(read_limit(JOIN_BYTES_MAX)).read_to_end(&mut bytes));
-    match read {
-        Ok(_) => {}
+    let bytes = match read_prefix(path, read_limit(JOIN_BYTES_MAX)) {
+        Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Failure::io(format!("cannot read {}", path.display()))(error)),
-    }
+    };
     let join = normalize(&bytes, JOIN_BYTES_MAX).and_then(|text| Join::parse(&text));
     join.map(Some).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
 }

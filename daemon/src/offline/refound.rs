@@ -4,9 +4,9 @@
 //! acknowledged them. All of it is re-executed into a new data directory. The old one is kept beside it as evidence.
 
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use raftbank_ledger::{Block, Hash, MemberChange, Operation, Outcome, Request, RequestId, State};
+use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 use raftbank_store::{Expected, Reader, SledStore, Store};
 
@@ -96,9 +96,7 @@ pub(crate) fn force(
         Ok(Request::new(id, Operation::Member(change)).expect("within its bounds"))
     };
     let requests = changes.into_iter().map(request).collect::<Result<_, Failure>>()?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let now_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
-    let block = writer.execute(requests, now_ms, term, config.node.id.clone())?;
+    let block = writer.execute(requests, now_ms(), term, config.node.id.clone())?;
     match block.entries.iter().find(|entry| entry.outcome != Outcome::Committed) {
         Some(entry) => {
             Err(Failure::Usage(format!("{} cannot become the only member: {}", config.node.id, entry.outcome.code())))

@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use raftbank_os::file::{parent_dir, sync_dir};
 use raftbank_service::Failure;
 use raftbank_store::SledStore;
 
@@ -107,9 +108,8 @@ pub fn build<T>(staged: &Path, fill: impl FnOnce(&Path) -> Result<T, Failure>) -
 /// Renames a directory durably. `to` must be absent or empty.
 pub fn rename(from: &Path, to: &Path) -> Result<(), Failure> {
     fs::rename(from, to).map_err(Failure::io(format!("moving {} to {}", from.display(), to.display())))?;
-    let parent = to.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let synced = File::open(parent).and_then(|parent| parent.sync_all());
-    synced.map_err(Failure::io(format!("syncing {}", parent.display())))
+    let parent = parent_dir(to);
+    sync_dir(parent).map_err(Failure::io(format!("syncing {}", parent.display())))
 }
 
 /// Returns the path `dir.suffix`.

@@ -5,10 +5,10 @@
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::path::Path;
-use std::time::Instant;
 
 use atomic_write_file::AtomicWriteFile;
 use raftbank_api::{BackupVerification, LastBackup};
+use raftbank_os::time::now_ms;
 
 const BACKUP: &str = "backup";
 const VERIFICATION: &str = "backup-verified";
@@ -53,6 +53,6 @@ fn read_record(path: &Path) -> Option<(u64, String)> {
 
 fn write_record(path: &Path, word: impl Display) -> io::Result<()> {
     let mut file = AtomicWriteFile::open(path)?;
-    writeln!(file, "{} {word}", super::clock::now(Instant::now()).wall_ms)?;
+    writeln!(file, "{} {word}", now_ms())?;
     file.commit()
 }

@@ -1,11 +1,11 @@
 //! The `raftbank-httpd token` commands, which edit the tokens file.
 
 use std::path::Path;
-use std::time::UNIX_EPOCH;
 
 use nix::unistd::User;
 use raftbank_client::ledger::{Author, Hash, RequestId};
 use raftbank_client::text::visible;
+use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 
 use super::document::{Document, ParseResult, TokenTable};
@@ -50,8 +50,7 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
         }
     }
     // Under the lock, so that it is later than the revocation of the name's last holder.
-    let now_ms = u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()).ok();
-    token.created_ms = now_ms.filter(|_| token.rights.has(Role::Spend));
+    token.created_ms = token.rights.has(Role::Spend).then(now_ms);
     let mut issued = issue(path, &document, &mut token)?;
     if !token.rights.up_to.is_empty() && !token.rights.may_pay() && !token.rights.has(Role::Approve) {
         issued.warnings.push("--up-to limits payments, and this token can make none".to_owned());

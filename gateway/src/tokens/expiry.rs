@@ -1,23 +1,24 @@
 //! When a token expires.
 
 use std::fmt;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use raftbank_client::api::When;
 use raftbank_client::when;
+use raftbank_os::time::{TIME_MS_MAX, millis, now, parse_utc, utc_seconds};
 use serde::{Deserialize, Serialize};
 
-/// The first moment at which a secret no longer works. Stored as RFC 3339 in UTC.
+/// The first moment at which a secret no longer works, as a Unix time. Stored as RFC 3339 in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct Expiry(SystemTime);
+pub struct Expiry(Duration);
 
 /// The year 10000, which RFC 3339 cannot express.
-const END: Duration = Duration::from_secs(253_402_300_800);
+const END: Duration = Duration::from_millis(TIME_MS_MAX + 1);
 
 impl Expiry {
     /// Long past.
-    pub(super) const EPOCH: Self = Self(UNIX_EPOCH);
+    pub(super) const EPOCH: Self = Self(Duration::ZERO);
 
     /// Reads `--expires`: a duration from now, a time, or the last valid day in UTC.
     ///
@@ -30,7 +31,7 @@ impl Expiry {
             )
         };
         let since_epoch = match (humantime::parse_duration(text), when::when(text)) {
-            (Ok(duration), _) => UNIX_EPOCH.elapsed().unwrap_or_default().saturating_add(duration),
+            (Ok(duration), _) => now().saturating_add(duration),
             (_, Ok(When::Time(ms))) => Duration::from_millis(ms),
             (_, Ok(day @ When::Day(_))) => match when::in_blocks(day, false) {
                 Ok(When::Time(last_ms)) => Duration::from_millis(last_ms + 1),
@@ -43,15 +44,15 @@ impl Expiry {
         if seconds >= END.as_secs() {
             return Err(expected());
         }
-        if since_epoch <= UNIX_EPOCH.elapsed().unwrap_or_default() {
+        if since_epoch <= now() {
             return Err(format!("{text:?} is not in the future"));
         }
-        Ok(Self(UNIX_EPOCH + Duration::from_secs(seconds)))
+        Ok(Self(Duration::from_secs(seconds)))
     }
 
     /// The time until then; `None` once it has passed.
     pub fn remaining(self) -> Option<Duration> {
-        self.0.duration_since(SystemTime::now()).ok()
+        self.0.checked_sub(now())
     }
 
     /// Whether it has passed.
@@ -62,7 +63,7 @@ impl Expiry {
 
 impl fmt::Display for Expiry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        humantime::format_rfc3339_seconds(self.0).fmt(f)
+        f.write_str(&utc_seconds(millis(self.0)))
     }
 }
 
@@ -70,8 +71,9 @@ impl TryFrom<String> for Expiry {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let time = humantime::parse_rfc3339(&text);
-        time.map(Self).map_err(|_| format!("invalid expiry {text:?}; write it in UTC, as in \"2027-03-31T18:00:00Z\""))
+        let time = parse_utc(&text);
+        time.map(Self)
+            .ok_or_else(|| format!("invalid expiry {text:?}; write it in UTC, as in \"2027-03-31T18:00:00Z\""))
     }
 }
 

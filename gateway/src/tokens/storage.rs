@@ -1,13 +1,13 @@
 //! Reads, locks and replaces the tokens file.
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read};
+use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use raftbank_os::file::read_prefix;
+use raftbank_os::write::{Owner, replace_private};
 use raftbank_service::Failure;
-
-use crate::private_file;
 
 /// The size that no command grows the file beyond. Gateways up to 0.3.0 refuse a larger one.
 pub const WRITE_BYTES_MAX: usize = 4 << 20;
@@ -21,10 +21,9 @@ pub fn invalid(path: &Path, why: impl std::fmt::Display) -> Failure {
 
 /// The first `limit` bytes. A missing file is empty.
 pub fn read(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
-    let mut bytes = Vec::new();
-    match File::open(path).and_then(|file| file.take(limit as u64).read_to_end(&mut bytes)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unusable(path)(error)),
-        _ => Ok(bytes),
+    match read_prefix(path, limit as u64) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        read => read.map_err(unusable(path)),
     }
 }
 
@@ -51,7 +50,7 @@ pub fn lock(path: &Path) -> Result<File, Failure> {
 
 /// Replaces the file atomically and durably.
 pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    private_file::replace(path, text).map_err(unusable(path))
+    replace_private(path, text.as_bytes(), Owner::Directory).map_err(unusable(path))
 }
 
 fn unusable(path: &Path) -> impl FnOnce(io::Error) -> Failure {

@@ -1,9 +1,8 @@
 //! `add-checkpoint`: gets one witness to cosign one head.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use axum::http::StatusCode;
 use raftbank_client::NodeClient;
+use raftbank_os::time::now;
 use raftbank_proofs::{Checkpoint, ConsistencyProof, Head, SignatureLine, VerifierKey};
 
 use super::setup::{Setup, Witness};
@@ -53,8 +52,7 @@ pub async fn add_checkpoint(
         match (status, size) {
             (StatusCode::OK, _) => {
                 *known = head.size;
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                return cosignature(&witness.key, head, &text, now.as_secs());
+                return cosignature(&witness.key, head, &text, now().as_secs());
             }
             (StatusCode::CONFLICT, Some(size)) if size > head.size => return Err(ahead(client, size).await),
             (StatusCode::CONFLICT, Some(size)) => *known = size,

@@ -1,11 +1,12 @@
 //! Loads the files that `[witness]` names, and creates the submission key.
 
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftbank_os::file::read_prefix;
+use raftbank_os::write::{Owner, replace_private};
 use raftbank_proofs::{KEYS_BYTES_MAX, KeyKind, Keys, SignerKey, VerifierKey, normalize, read_limit};
 use raftbank_service::Failure;
 use rand::TryRng;
@@ -13,7 +14,7 @@ use rand::rngs::SysRng;
 use tokio_rustls::rustls::ClientConfig;
 
 use super::transport::{Endpoint, client_config};
-use crate::{config, private_file};
+use crate::config;
 
 const KEYS: &str = "witness.keys";
 const SUBMISSION_KEY: &str = "witness.submission_key";
@@ -100,7 +101,8 @@ pub fn submission_key(config: &config::Witness) -> Result<(VerifierKey, bool), F
         let random = SysRng.try_fill_bytes(&mut seed);
         random.map_err(|error| Failure::io("cannot generate a key")(io::Error::other(error)))?;
         let key = SignerKey::new(&keys.origin(), KeyKind::Node, &seed).expect("an origin is a valid key name");
-        private_file::replace(path, &key.secret()).map_err(|error| Failure::of_setting(SUBMISSION_KEY, path, error))?;
+        replace_private(path, key.secret().as_bytes(), Owner::Directory)
+            .map_err(|error| Failure::of_setting(SUBMISSION_KEY, path, error))?;
     }
     Ok((read_submission_key(path, &keys)?.verifier(), is_new))
 }
@@ -131,9 +133,8 @@ fn read_submission_key(path: &Path, keys: &Keys) -> Result<SignerKey, Failure> {
 }
 
 fn read(setting: &str, path: &Path, bytes_max: usize) -> Result<String, Failure> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(read_limit(bytes_max)).read_to_end(&mut bytes));
-    read.map_err(|error| Failure::unreadable(path, error, |why| invalid(setting, path, why)))?;
+    let read = read_prefix(path, read_limit(bytes_max));
+    let bytes = read.map_err(|error| Failure::unreadable(path, error, |why| invalid(setting, path, why)))?;
     normalize(&bytes, bytes_max).map_err(|error| invalid(setting, path, error))
 }
 

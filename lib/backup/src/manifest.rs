@@ -1,10 +1,9 @@
 //! An increment's manifest: TOML between a version line and a checksum of itself.
 
-use std::fs::File;
-use std::io::Read;
 use std::path::Path;
 
 use raftbank_ledger::Hash;
+use raftbank_os::file::read_prefix;
 use serde::{Deserialize, Serialize};
 
 use crate::chunk;
@@ -124,11 +123,7 @@ pub(crate) fn is_increment_file(name: &str) -> bool {
 }
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    let mut content = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut content))
-        .map_err(Error::reading(path))?;
-    Ok(content)
+    read_prefix(path, FILE_BYTES_MAX).map_err(Error::reading(path))
 }
 
 mod hex {

@@ -6,10 +6,11 @@
 //! this process has created.
 
 use std::fs::{File, TryLockError};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use raftbank_os::file::read_prefix_from;
 use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
@@ -88,9 +89,7 @@ impl Partial {
         let file = File::from(openat(self.open().ok()?, name, flags, Mode::empty()).ok()?);
         let is_roots = |uid| uid == 0 && self.owner.is_some_and(|owner| owner.uid != 0);
         file.metadata().ok().filter(|metadata| metadata.is_file() && !is_roots(metadata.uid()))?;
-        let mut content = Vec::new();
-        file.take(FILE_BYTES_MAX).read_to_end(&mut content).ok()?;
-        Some(content)
+        read_prefix_from(&mut &file, FILE_BYTES_MAX).ok()
     }
 
     pub fn remove(&self, name: &str) -> Result<(), Error> {

@@ -2,14 +2,12 @@
 //! directory never replaces a file. Increments directly in the directory are one more backup.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+
+use raftbank_os::time::{parse_utc, utc_seconds};
 
 use crate::directory::{increment_name, increment_numbers, list};
 use crate::error::Error;
 use crate::manifest::{MANIFEST, Manifest};
-
-/// The last second that a name can express.
-const SECONDS_MAX: u64 = 253_402_300_799;
 
 /// A backup with at least one increment, intact or not.
 #[derive(Clone, Debug)]
@@ -57,9 +55,9 @@ fn member(name: Option<String>, dir: PathBuf, named_ms: u64) -> Option<Member> {
 
 /// A name such as `20261130T180412Z-3fa9c1d2e07b` for a backup that follows `members`, even if the clock went back.
 pub(crate) fn new_name(members: &[Member], now_ms: u64, random: u64) -> String {
-    let seconds = members.last().map_or(0, |last| last.time_ms / 1_000 + 1).max(now_ms / 1_000).min(SECONDS_MAX);
-    let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds));
-    format!("{}-{:012x}", time.to_string().replace(['-', ':'], ""), random >> 16)
+    let seconds = members.last().map_or(0, |last| last.time_ms / 1_000 + 1).max(now_ms / 1_000);
+    let time = utc_seconds(seconds.saturating_mul(1_000));
+    format!("{}-{:012x}", time.replace(['-', ':'], ""), random >> 16)
 }
 
 /// The time in a backup's name, or `None` for any other name.
@@ -69,5 +67,5 @@ pub(crate) fn time_of(name: &str) -> Option<u64> {
         return None;
     }
     let time = format!("{}-{}-{}:{}:{}", &time[..4], &time[4..6], &time[6..11], &time[11..13], &time[13..]);
-    Some(humantime::parse_rfc3339(&time).ok()?.duration_since(UNIX_EPOCH).ok()?.as_secs() * 1_000)
+    Some(parse_utc(&time)?.as_secs() * 1_000)
 }

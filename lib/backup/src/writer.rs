@@ -1,12 +1,13 @@
 //! Adds an increment to a backup. Each chunk is synced under its final name in `partial/`, so an interrupted run loses
 //! at most one chunk of work, and never touches an earlier increment.
 
-use std::fs::{DirBuilder, File};
+use std::fs::DirBuilder;
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use raftbank_ledger::{Block, Hash};
+use raftbank_os::file::{parent_dir, sync_dir};
 use raftbank_proofs::{Checkpoint, Keys, origin};
 
 use crate::chain::{ChainTracker, Tip};
@@ -215,16 +216,12 @@ fn create_dir(dir: &Path) -> Result<(), Error> {
     if dir.is_dir() {
         return Ok(());
     }
-    let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let parent = parent_dir(dir);
     if parent != dir && !parent.exists() {
         create_dir(parent)?;
     }
     match DirBuilder::new().mode(DIRECTORY_MODE).create(dir) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(Error::io("create", dir)(error)),
-        _ => sync_dir(parent),
+        _ => sync_dir(parent).map_err(Error::io("sync", parent)),
     }
-}
-
-fn sync_dir(dir: &Path) -> Result<(), Error> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(Error::io("sync", dir))
 }

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
+use raftbank_os::file::sync_dir;
 use sbbf_rs_safe::Filter;
 
 use crate::segment::Segment;
@@ -131,7 +132,7 @@ impl GroupFilter {
         let written = self.write(&staged, meter).and_then(|()| fs::rename(&staged, &self.path));
         written.inspect_err(|_| _ = fs::remove_file(&staged)).map_err(Error::io("writing", &self.path))?;
         let dir = self.path.parent().expect("the file is in the index's directory");
-        seal::sync_dir(dir).map_err(Error::io("syncing", dir))
+        sync_dir(dir).map_err(Error::io("syncing", dir))
     }
 
     fn write(&self, path: &Path, meter: &mut dyn FnMut(u64)) -> io::Result<()> {

@@ -8,6 +8,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
+use raftbank_os::file::sync_dir;
+
 use crate::Error;
 
 /// The file's name.
@@ -113,11 +115,6 @@ impl Seal {
         }
         Ok(true)
     }
-}
-
-/// Makes the names in a directory durable.
-pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
 }
 
 pub(crate) fn unreadable(path: &Path, error: io::Error) -> Error {

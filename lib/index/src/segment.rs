@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use lsm_tree::config::{FilterPolicy, PinningPolicy};
 use lsm_tree::{AbstractTree, AnyTree, Cache, Config, DescriptorTable, Guard, SeqNo, SequenceNumberCounter, Slice};
+use raftbank_os::file::sync_dir;
 use sbbf_rs_safe::Filter;
 
 use crate::group_filter::{self, GroupFilter};
@@ -146,7 +147,7 @@ impl Tables {
             fields.extend([group.id, group.keys()]);
         }
         let seal = Seal::write(dir, fields, meter)?;
-        seal::sync_dir(&self.dir).map_err(Error::io("syncing", &self.dir))?;
+        sync_dir(&self.dir).map_err(Error::io("syncing", &self.dir))?;
         Ok(self.segment(span, seal, filter, group, tree))
     }
 

@@ -8,12 +8,14 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use raftbank_os::file::sync_dir;
+
 use crate::chunk::ChunkCache;
 use crate::progress::{OnProgress, Progress};
 use crate::segment::{Segment, Tables};
 use crate::snapshot::Snapshot;
 use crate::worker::Job;
-use crate::{Error, View, seal};
+use crate::{Error, View};
 
 /// How long a reader waits for the indexer to reach a committed block.
 const CATCH_UP_MAX: Duration = Duration::from_secs(30);
@@ -118,7 +120,7 @@ impl Index {
                 removed.map_err(Error::io("removing", &path))?;
             }
         }
-        seal::sync_dir(dir).map_err(Error::io("syncing", dir))?;
+        sync_dir(dir).map_err(Error::io("syncing", dir))?;
         let current = Current {
             view,
             queue: VecDeque::new(),

@@ -7,6 +7,7 @@ use std::io::{BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, Fetched, Header, Replay, State, Violation};
+use raftbank_os::file::sync_dir;
 
 use crate::progress::{OnProgress, Progress};
 use crate::{Error, View, seal};
@@ -63,7 +64,7 @@ impl Snapshot {
             replay.write_snapshot(put)?;
             file.write_all(&crc.finalize().to_be_bytes())?;
             file.into_inner()?.sync_all()?;
-            seal::sync_dir(dir)
+            sync_dir(dir)
         };
         // A torn file would take up space, and count as one of the newest.
         write().inspect_err(|_| _ = fs::remove_file(&path)).map_err(Error::io("writing", &path))?;

@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 use std::ffi::OsString;
-use std::io::Read;
 use std::path::Path;
 
 use config::{ConfigError, Environment, File, FileFormat, Value, ValueKind};
 use raftbank_codec::excerpt;
+use raftbank_os::file::read_text;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
@@ -37,13 +37,9 @@ pub trait Settings: DeserializeOwned {
     /// # Errors
     /// A one-line message that names the file and, if there is one, the key.
     fn load(path: &Path) -> Result<Self, Failure> {
-        let mut text = String::new();
-        std::fs::File::open(path)
-            .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text))
-            .map_err(|error| Failure::unreadable(path, error, |what| invalid(path, &what)))?;
-        if text.len() as u64 > FILE_BYTES_MAX {
-            return Err(invalid(path, &format!("is longer than {FILE_BYTES_MAX} bytes")));
-        }
+        let text = read_text(path, FILE_BYTES_MAX)
+            .map_err(|error| Failure::unreadable(path, error, |what| invalid(path, &what)))?
+            .ok_or_else(|| invalid(path, &format!("is longer than {FILE_BYTES_MAX} bytes")))?;
         read(path, &text, None)
     }
 

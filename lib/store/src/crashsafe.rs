@@ -14,9 +14,7 @@ use std::{
 
 /// Syncs the entries of a directory.
 pub(crate) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
-    File::open(dir)
-        .and_then(|handle| handle.sync_all())
-        .map_err(|error| StoreError::io("syncing the directory", dir, error))
+    raftbank_os::file::sync_dir(dir).map_err(|error| StoreError::io("syncing the directory", dir, error))
 }
 
 /// Syncs a file's data and metadata.

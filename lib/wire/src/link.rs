@@ -6,8 +6,9 @@
 mod backoff;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
+use raftbank_os::time;
 use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -176,8 +177,7 @@ impl Introduction {
     /// Adopts `faults` if they are newer, and returns whether they were.
     pub fn adopt_faults(&mut self, faults: &Faults) -> bool {
         // The version is a timestamp. Without a bound, a faulty relay could make its faults permanent.
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let is_plausible = faults.version <= u64::try_from((now + CLOCK_SKEW_MAX).as_millis()).unwrap_or(u64::MAX);
+        let is_plausible = faults.version <= time::millis(time::now() + CLOCK_SKEW_MAX);
         let is_newer = is_plausible && faults.version > self.hello.faults.version;
         if is_newer {
             (self.hello.faults, self.faults_at) = (faults.clone(), Instant::now());

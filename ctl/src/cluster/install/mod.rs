@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use clap::Args;
 use nix::unistd::User;
+use raftbank_os::time;
 use rustix::fs::{FlockOperation, flock};
 use tokio::time::{Instant, sleep};
 
@@ -23,7 +24,7 @@ use self::plan::Plan;
 pub use self::record::unfinished;
 use self::record::{Record, Stage};
 use self::restore::Restore;
-use super::bundle::{self, Bundle};
+use super::bundle::Bundle;
 use super::config::ETC;
 use super::systemd::{self, BACKUP_TIMER, GATEWAY, NODE, RELAY};
 use crate::context::Context;
@@ -71,7 +72,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     let inquiry = bundle.inquiry()?;
     let record = Record::new(Path::new(ETC), &inquiry);
     if record.stage()? < Stage::Initialized {
-        bundle.check_time(bundle::now())?;
+        bundle.check_time(time::now())?;
     }
     let restore = args.restore.as_deref().map(|dir| Restore::new(&bundle, dir, &args.source)).transpose()?;
     let listen = network::relay_socket(&bundle, args.nat).await?;

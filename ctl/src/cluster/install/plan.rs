@@ -5,13 +5,13 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use raftbank_os::write::{Owner, replace_private};
 use raftbank_wire::admission::Secret;
 
 use super::record::Stage;
 use crate::cluster::bundle::{Bundle, unwritable};
 use crate::cluster::config::ConfigFile;
 use crate::failure::Failure;
-use crate::files;
 use crate::local::paths::instances;
 
 /// An installation that the files on this machine allow.
@@ -149,15 +149,15 @@ impl<'a> Plan<'a> {
 
     /// The secrets are root's until `systemd-tmpfiles` has set their owners.
     pub fn write_files(&self) -> Result<(), Failure> {
-        write_private(&self.etc.join("relay.secret"), &format!("{}\n", self.bundle.secret))?;
-        write_private(&self.etc.join("node.key"), &format!("{}\n", self.bundle.key))?;
+        write_secret(&self.etc.join("relay.secret"), &format!("{}\n", self.bundle.secret))?;
+        write_secret(&self.etc.join("node.key"), &format!("{}\n", self.bundle.key))?;
         self.configs.iter().try_for_each(ConfigFile::write)
     }
 
     /// Writes the genesis file or the join file.
     pub fn write_origin(&self) -> Result<(), Failure> {
         let path = if self.bundle.joins { self.join_file() } else { self.etc.join("genesis.toml") };
-        write_private(&path, &self.bundle.origin_text().unwrap_or_default())
+        write_secret(&path, &self.bundle.origin_text().unwrap_or_default())
     }
 
     /// The arguments of `raftbankd` that name its configuration.
@@ -181,8 +181,8 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn write_private(path: &Path, text: &str) -> Result<(), Failure> {
-    files::replace(path, text.as_bytes(), Some(0o600)).map_err(|error| unwritable(path, &error))
+fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
+    replace_private(path, text.as_bytes(), Owner::Writer).map_err(|error| unwritable(path, &error))
 }
 
 /// The entries of a directory, except for the one that a new file system has.

@@ -1,9 +1,11 @@
 //! The record of a bundle's use on this machine. It is kept with the configuration, so it outlives the data directory.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use raftbank_os::file::sync_dir;
+use raftbank_os::write::{Owner, replace};
 use raftbank_wire::inquiry::Inquiry;
 
 use crate::cluster::bundle::unwritable;
@@ -54,8 +56,8 @@ impl Record {
     pub fn write(&self, stage: Stage) -> Result<(), Failure> {
         let write = || {
             fs::create_dir_all(&self.dir)?;
-            File::open(self.dir.join(".."))?.sync_all()?;
-            files::replace(&self.path, format!("{stage:?}\n").to_lowercase().as_bytes(), Some(0o644))
+            sync_dir(&self.dir.join(".."))?;
+            replace(&self.path, format!("{stage:?}\n").to_lowercase().as_bytes(), Some(0o644), Owner::Writer)
         };
         write().map_err(|error| unwritable(&self.path, &error))
     }

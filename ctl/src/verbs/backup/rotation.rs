@@ -8,11 +8,13 @@ use clap::Args;
 use raftbank_backup::{Backup, CHUNK_BYTES, Error, Increment, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::Hash;
+use raftbank_os::time::now_ms;
+use raftbank_os::write::{Owner, replace};
 
 use crate::failure::Failure;
 use crate::files;
 use crate::output::{note, progress};
-use crate::verbs::doctor::{bytes, scrub::now_ms};
+use crate::verbs::doctor::bytes;
 
 /// Shorter ages are mistakes, such as `1m` for a month, that would fill the disk.
 const AGE_MIN: Duration = Duration::from_secs(24 * 3_600);
@@ -137,7 +139,7 @@ impl Rotation {
     pub fn remember(&self, increment: &Increment) {
         let Some(path) = &self.state else { return };
         let line = format!("{} {}\n", increment.checksum, increment.dir.display());
-        if let Err(error) = files::replace(path, line.as_bytes(), None) {
+        if let Err(error) = replace(path, line.as_bytes(), None, Owner::Writer) {
             note(&format!("warning: the backup is complete, but {} cannot be written: {error}", path.display()));
         }
     }

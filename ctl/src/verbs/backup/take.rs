@@ -7,6 +7,7 @@ use raftbank_api::{ApiError, FailKind, UNSUPPORTED};
 use raftbank_backup::{Error, Increment, Tip, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Hash, merkle};
+use raftbank_os::time::now_ms;
 use raftbank_proofs::{Checkpoint, Keys, VotersProof};
 use serde_json::json;
 
@@ -15,7 +16,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::not_valid;
 use crate::output::{note, progress, progress_bar};
-use crate::verbs::doctor::{bytes, scrub::now_ms};
+use crate::verbs::doctor::bytes;
 
 const USE_LOCAL: &str = "check bankctl status; --local copies what this node has, which may lack recent payments";
 /// The polling interval for the signature of a membership change.

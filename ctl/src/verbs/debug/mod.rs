@@ -12,12 +12,12 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use clap::{Args, Subcommand};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use raftbank_ledger::without_private;
+use raftbank_os::time::{now, now_ms, utc_seconds};
 use serde_json::json;
 
 use self::parts::{BundleFile, PART_BYTES_MAX};
@@ -94,7 +94,7 @@ async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> 
 }
 
 fn default_name() -> PathBuf {
-    let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
+    let time = utc_seconds(now_ms());
     PathBuf::from(format!("raftbank-debug-{}.tar.gz", time.replace([':', '-'], "")))
 }
 
@@ -123,7 +123,7 @@ fn manifest(parts: &[BundleFile]) -> String {
          values, and debug and trace log lines. Accounts, ids and amounts in messages are replaced with ‹›.\n\
          The cluster's name is included.\n\n{}\n",
         env!("CARGO_PKG_VERSION"),
-        humantime::format_rfc3339_seconds(SystemTime::now()),
+        utc_seconds(now_ms()),
         summary(parts)
     )
 }
@@ -132,7 +132,7 @@ fn manifest(parts: &[BundleFile]) -> String {
 fn pack(file: File, path: &Path, parts: &[BundleFile]) -> io::Result<()> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let top_dir = name.strip_suffix(".tar.gz").filter(|name| !name.is_empty()).unwrap_or("raftbank-debug");
-    let mtime = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |time| time.as_secs());
+    let mtime = now().as_secs();
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::default()));
     for BundleFile { name, text } in parts {
         let Ok(text) = text else { continue };

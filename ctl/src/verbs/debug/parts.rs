@@ -7,9 +7,10 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use raftbank_client::{ApiError, NodeClient};
+use raftbank_os::time::utc_millis;
 use serde::Serialize;
 use serde_json::{Value, json};
 use toml::Table;
@@ -293,8 +294,7 @@ fn entry(line: &str) -> Option<String> {
     if is_plain && !(message.starts_with("thread '") && message.contains(" panicked at ")) {
         return None;
     }
-    let time = Duration::from_micros(text("__REALTIME_TIMESTAMP")?.parse().ok()?);
-    let time = humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH.checked_add(time)?);
+    let time = utc_millis(text("__REALTIME_TIMESTAMP")?.parse::<u64>().ok()? / 1_000);
     let (who, pid) = (text("SYSLOG_IDENTIFIER").unwrap_or("?"), text("_PID").unwrap_or("?"));
     Some(format!("{time} {who}[{pid}] <{priority}>: {}\n", message.replace('\n', "\\n")))
 }

@@ -1,12 +1,13 @@
 //! Checks that the data directory, the key and the sockets exist, are intact, and have safe owners and modes.
 
 use std::fs::{self, Metadata};
-use std::io::{ErrorKind, Read};
+use std::io::ErrorKind;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::Path;
 
 use raftbank_api::Finding;
 use raftbank_ledger::Private;
+use raftbank_os::file::read_prefix;
 
 use super::view::HostView;
 use crate::local::absent::{AFTER_FULL_DISK, OTHER_NODES};
@@ -163,14 +164,13 @@ fn key(path: &Path) -> Option<Finding> {
 fn corruption_flag(view: &HostView, dir: &Path) -> Option<Finding> {
     let check = "data.marker";
     let path = dir.join("corrupt");
-    let mut reason = Vec::new();
-    match fs::File::open(&path) {
+    let reason = match read_prefix(&path, REASON_BYTES_MAX) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             return Some(Finding::ok(check, "no corruption flag is set"));
         }
-        Err(error) => reason.extend(error.to_string().into_bytes()),
-        Ok(file) => drop(file.take(REASON_BYTES_MAX).read_to_end(&mut reason)),
-    }
+        Err(error) => error.to_string().into_bytes(),
+        Ok(reason) => reason,
+    };
     let reason = String::from_utf8_lossy(&reason).split_whitespace().collect::<Vec<_>>().join(" ");
     let remedy = format!(
         "first compare the nodes: bankctl verify on each of the others, raftbankd --verify {} here; if this node \

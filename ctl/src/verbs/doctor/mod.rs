@@ -22,6 +22,7 @@ use std::sync::Arc;
 use clap::Args;
 use raftbank_api::{FailKind, Finding, Level};
 use raftbank_client::bodies::FindingBody;
+use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
 pub use self::disk::bytes;
@@ -68,11 +69,12 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
         clock::check(&view),
         relay::check(&view),
         units::check(&view),
-        backup::check_verification(&view, scrub::now_ms()),
+        backup::check_verification(&view, now_ms()),
     );
     let mut cluster = cluster::check(&view, cluster_id.as_deref());
-    let scrub = Vec::from_iter(scrub::check(&view, scrub::now_ms()));
-    let backup = Vec::from_iter(backup::check(&view, scrub::now_ms()).into_iter().chain(verification));
+    // The node runs on this machine, so it has the same clock.
+    let scrub = Vec::from_iter(scrub::check(&view, now_ms()));
+    let backup = Vec::from_iter(backup::check(&view, now_ms()).into_iter().chain(verification));
     let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
     // On a machine that was never set up, all other findings follow from that.
     let is_blank = view.why.as_ref().is_some_and(|why| why.code == "not_configured");

@@ -1,7 +1,5 @@
 //! The scrub. A start does not read sealed files, so only a recent scrub shows that they are intact.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use raftbank_api::{Finding, StorageReply, UNSUPPORTED};
 
 use super::disk::bytes;
@@ -57,10 +55,4 @@ pub fn age(then_ms: u64, now_ms: u64) -> String {
         seconds @ 120..7_200 => format!("{} min", seconds / 60),
         seconds => format!("{} h", seconds / 3_600),
     }
-}
-
-/// The wall clock in Unix milliseconds. The node runs on this machine, so it has the same clock.
-pub fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

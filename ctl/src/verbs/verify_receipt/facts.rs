@@ -52,7 +52,7 @@ pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
     rows.facts.extend(originals.iter().flat_map(|original| of_original(original)));
     rows.push("request id", request.id.as_str());
     rows.push("author", request.by.as_ref().map_or("not recorded", |author| author.as_str()));
-    rows.push("recorded", utc(time_ms));
+    rows.push("recorded", readable_time(time_ms));
 
     let is_partial = |step: &Step| matches!(step, Step::PartialPost { .. });
     let leaves_hold = has(&["pending", "hold", "adjust"])
@@ -77,7 +77,7 @@ pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64)
     facts.extend(state.map(|state| fact("balance", state.asset.tell(state.balance))));
     let open = state.filter(|state| !state.is_closed());
     facts.extend(open.map(|state| fact("overdraft", state.asset.show_overdraft(state.overdraft()))));
-    facts.push(fact("as of", utc(time_ms)));
+    facts.push(fact("as of", readable_time(time_ms)));
     facts.extend(open.map(|_| fact("not shown", "holds and freezes, which reduce what can be spent")));
     facts.extend(
         open.map(|_| fact("not shown", "the balance by value date: a payment counts from when it is recorded")),
@@ -204,7 +204,7 @@ impl Rows {
 
     fn expiry(&mut self, timeout_ms: u64) {
         match self.executed_ms {
-            Some(time_ms) => self.push("expires", utc(time_ms.saturating_add(timeout_ms))),
+            Some(time_ms) => self.push("expires", readable_time(time_ms.saturating_add(timeout_ms))),
             None => self.push("timeout", format!("{timeout_ms} ms")),
         }
     }
@@ -341,7 +341,7 @@ fn movement(amount: Money, from: &Account, to: &Account) -> String {
     format!("{amount} from {from} to {to}")
 }
 
-fn utc(time_ms: u64) -> String {
+fn readable_time(time_ms: u64) -> String {
     when::utc(time_ms).replace('T', " ").replace('Z', " UTC")
 }
 

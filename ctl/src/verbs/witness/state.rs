@@ -5,6 +5,7 @@ use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use raftbank_os::write::{self, Owner};
 use raftbank_proofs::{Checkpoint, KeyKind, SignerKey};
 use rand::TryRng;
 use rand::rngs::SysRng;
@@ -129,7 +130,7 @@ fn lock(state: &Path) -> Result<File, Failure> {
 
 /// Replaces a file atomically and durably.
 pub(super) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
-    files::replace(path, content, Some(mode)).map_err(|error| unwritable(path, &error))
+    write::replace(path, content, Some(mode), Owner::Writer).map_err(|error| unwritable(path, &error))
 }
 
 #[cfg(test)]

@@ -2,11 +2,11 @@
 //!
 //! The stored balances are not read. They follow from the log.
 
-use std::fs::File;
-use std::io::{ErrorKind, Read};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::Hash;
+use raftbank_os::file::read_prefix;
 use raftbank_service::Failure;
 use raftbank_store::RawRows;
 
@@ -196,9 +196,7 @@ fn read_small(path: &Path) -> std::io::Result<Vec<u8>> {
     if !std::fs::metadata(path)?.is_file() {
         return Err(ErrorKind::NotFound.into());
     }
-    let mut bytes = Vec::new();
-    File::open(path)?.take(2 * WATERMARK_PAGE_BYTES as u64).read_to_end(&mut bytes)?;
-    Ok(bytes)
+    read_prefix(path, 2 * WATERMARK_PAGE_BYTES as u64)
 }
 
 /// The bytes before a trailing CRC-32, if it matches.

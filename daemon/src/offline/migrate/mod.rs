@@ -16,9 +16,10 @@ mod source;
 mod survey;
 
 use std::fs::File;
-use std::io::{BufReader, Read};
+use std::io::BufReader;
 use std::path::Path;
 
+use raftbank_os::file::read_prefix;
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, Export, ExportError, Head, ProofError, normalize, read_limit};
 use raftbank_service::config::Settings;
 use raftbank_service::{Failure, disk, output};
@@ -103,9 +104,8 @@ fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path
 
 fn read_checkpoint(path: &Path) -> Result<Head, Failure> {
     let usage = |why: String| Failure::Usage(format!("--checkpoint {}: {why}", path.display()));
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(read_limit(CHECKPOINT_BYTES_MAX)).read_to_end(&mut bytes));
-    read.map_err(|error| Failure::unreadable(path, error, usage))?;
+    let read = read_prefix(path, read_limit(CHECKPOINT_BYTES_MAX));
+    let bytes = read.map_err(|error| Failure::unreadable(path, error, usage))?;
     let checkpoint = normalize(&bytes, CHECKPOINT_BYTES_MAX).and_then(|text| Checkpoint::parse(&text));
     Ok(checkpoint.map_err(|error| usage(error.to_string()))?.head)
 }

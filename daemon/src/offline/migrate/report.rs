@@ -1,11 +1,11 @@
 //! The output of `--migrate`, for people and as JSON.
 
 use std::path::PathBuf;
-use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{Hash, NodeName, State, Tip};
+use raftbank_os::time::utc_seconds;
 use serde_json::{Value, json};
 
 use super::names::Renames;
@@ -173,11 +173,10 @@ fn survey_json(old: &ChainSummary) -> Value {
 
 fn survey_rows(old: &ChainSummary) -> Vec<(&'static str, String)> {
     // RFC 3339 ends with the year 9999.
-    let last_block = Duration::from_millis(old.head.time_ms.min(253_402_300_799_000));
     let mut rows = vec![
         ("old cluster", format!("{} ({})", old.genesis.hash(), old.parameters.members.join(", "))),
         ("old head", format!("{} (block {}, {} requests in all)", old.head.hash(), old.head.height, old.requests)),
-        ("last block", humantime::format_rfc3339_seconds(UNIX_EPOCH + last_block).to_string()),
+        ("last block", utc_seconds(old.head.time_ms)),
     ];
     if let Some((meta, end)) = &old.node {
         let rejoining = if meta.is_rejoining { "; still rejoining" } else { "" };

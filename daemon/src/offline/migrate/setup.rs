@@ -1,10 +1,8 @@
 //! Supplies what a configuration of format 3 lacks: a path for the new data directory, a node key and a relay secret.
 
-use std::fs::{File, OpenOptions};
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use raftbank_os::write::create_private;
 use raftbank_proofs::SignerKey;
 use raftbank_service::Failure;
 use raftbank_wire::admission::Secret;
@@ -53,7 +51,7 @@ pub fn credentials(config: &Config) -> Result<(SignerKey, Vec<PathBuf>), Failure
         created.push(key.clone());
     }
     if !data_dir::exists(secret) {
-        let written = write_private(secret, &Secret::new(random::seed()?).to_text());
+        let written = create_private(secret, Secret::new(random::seed()?).to_text().as_bytes());
         written.map_err(|error| with_remedy(Failure::of_setting("relay.secret", secret, error), "secret", "relay"))?;
         created.push(secret.clone());
     }
@@ -69,16 +67,6 @@ fn with_remedy(failure: Failure, key: &str, section: &str) -> Failure {
         )),
         other => other,
     }
-}
-
-fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-    let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
-    if written.is_err() {
-        let _ = std::fs::remove_file(path); // the next run would take an empty file for the secret
-    }
-    written?;
-    File::open(std::path::absolute(path)?.parent().unwrap_or(path))?.sync_all()
 }
 
 fn aside(dir: &Path) -> PathBuf {

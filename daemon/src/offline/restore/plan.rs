@@ -1,13 +1,13 @@
 //! Decides which blocks of a backup are restored, before any is executed.
 
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use raftbank_backup::{Backup, Error, Mark, Survey};
+use raftbank_os::file::read_prefix;
+use raftbank_os::time::utc_seconds;
 use raftbank_proofs::{KEYS_BYTES_MAX, Keys, normalize, read_limit};
 use raftbank_service::Failure;
 
-use super::report::utc;
 use crate::args::{Args, CONFIG_PATH};
 use crate::offline::progress::ProgressLine;
 
@@ -58,7 +58,7 @@ impl Plan {
         let offer = |Mark { height, time_ms }, keys: bool| {
             format!(
                 "block {height}, made at {}. To restore up to it:\n  {}",
-                utc(time_ms),
+                utc_seconds(time_ms),
                 command(args, this, height, keys)
             )
         };
@@ -128,9 +128,8 @@ fn quoted(path: &Path) -> String {
 }
 
 fn read_keys(path: &Path) -> Result<Keys, Failure> {
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(read_limit(KEYS_BYTES_MAX)).read_to_end(&mut bytes));
-    read.map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))?;
+    let read = read_prefix(path, read_limit(KEYS_BYTES_MAX));
+    let bytes = read.map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))?;
     let keys = normalize(&bytes, KEYS_BYTES_MAX).and_then(|text| Keys::parse(&text));
     keys.map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
 }

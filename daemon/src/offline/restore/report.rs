@@ -1,11 +1,10 @@
 //! The output of a restore and of its dry run.
 
-use std::fmt::Display;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
 
 use raftbank_ledger::{Hash, Tip, Total, Totals};
+use raftbank_os::time::utc_seconds;
 use serde_json::{Value, json};
 
 use super::dropped::{Control, FILE_NAME, Listed, Summary};
@@ -15,8 +14,6 @@ use crate::config::Config;
 use crate::data_dir;
 use crate::format::grouped;
 
-/// The last millisecond that RFC 3339 can express.
-const TIME_MS_MAX: u64 = 253_402_300_799_999;
 /// The most damaged files that are named.
 const DAMAGE_MAX: usize = 20;
 
@@ -46,7 +43,7 @@ impl Replayed {
         if output == Output::Json {
             return self.json(None).to_string();
         }
-        let (height, time) = (self.tip.height, utc(self.tip.time_ms));
+        let (height, time) = (self.tip.height, utc_seconds(self.tip.time_ms));
         let result = format!("dry run: the backup restores up to block {height}, made at {time}; nothing was changed");
         [self.details(None), vec![result]].concat().join("\n")
     }
@@ -118,7 +115,7 @@ impl Replayed {
             format!("totals    {positive} and {negative}; accounts: {}", grouped(*accounts))
         }));
         if let Some(Cut::Time(time_ms)) = plan.cut {
-            lines.push(format!("the cut is at {}", utc(time_ms)));
+            lines.push(format!("the cut is at {}", utc_seconds(time_ms)));
         }
         if plan.cut.is_some() && tip.height == survey.end && survey.obstacle.is_none() {
             lines.push("warning: nothing was dropped, because the backup has no block after the cut".to_owned());
@@ -152,7 +149,12 @@ impl Restored {
             return object.to_string();
         }
         let mut lines = replayed.details(Some(dir));
-        lines.push(format!("restored {} up to block {}, made at {}", dir.display(), tip.height, utc(tip.time_ms)));
+        lines.push(format!(
+            "restored {} up to block {}, made at {}",
+            dir.display(),
+            tip.height,
+            utc_seconds(tip.time_ms)
+        ));
         lines.push(format!("{node} is the only member of cluster {identity}, at feature level {level}"));
         lines.extend(is_key_new.then(|| format!("created its private key {}", config.node.key.display())));
         lines.extend(
@@ -194,8 +196,4 @@ fn list<T>(lines: &mut Vec<String>, what: &str, advice: &str, items: &Listed<T>,
         lines.extend((more > 0).then(|| format!("  and {} more", grouped(more))));
         lines.push(String::new());
     }
-}
-
-pub fn utc(time_ms: u64) -> impl Display {
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(time_ms.min(TIME_MS_MAX)))
 }

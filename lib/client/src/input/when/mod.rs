@@ -5,19 +5,15 @@
 
 mod typed;
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use jiff::civil::Date;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{SignedDuration, Timestamp, Zoned};
 use raftbank_api::{ApiError, When};
 use raftbank_ledger::Day;
+use raftbank_os::time::{TIME_MS_MAX, utc_millis};
 
 use crate::input::names::usage_error;
-
-/// The last millisecond of the year 9999.
-const TIME_MS_MAX: u64 = 253_402_300_799_999;
 
 const EXPECTED: &str = "use a date (2026-11-30, yesterday), a time (18:00, \"2026-11-30 18:00 UTC\"), a relative time \
                         (-7d) or a block height (120)";
@@ -216,7 +212,7 @@ pub fn utc(time_ms: u64) -> String {
     if time_ms > TIME_MS_MAX {
         return format!("{time_ms} ms after 1970");
     }
-    humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(time_ms)).to_string()
+    utc_millis(time_ms)
 }
 
 /// Formats a time in the local zone.
