@@ -2,23 +2,10 @@
 
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use raftbank_api::When;
 use raftbank_client::{Span, when};
 use raftbank_ledger::{Day, TIMEOUT_MS_MAX};
-
-/// The output format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Format {
-    /// Human-readable text.
-    Table,
-    /// A single JSON object.
-    Json,
-    /// One JSON object per line.
-    Jsonl,
-    /// Comma-separated values.
-    Csv,
-}
 
 /// The `--id` flag of a write.
 #[derive(Clone, Debug, Default, Args)]

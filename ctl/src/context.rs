@@ -9,9 +9,9 @@ use raftbank_client::api::When;
 use raftbank_client::{ApiError, NodeClient, RelayClient};
 use tokio::time::timeout;
 
-use crate::args::{Format, duration};
+use crate::args::duration;
 use crate::local::sockets;
-use crate::output::{Out, note, waiting};
+use crate::output::{Format, Out, note, waiting};
 
 /// The default timeout. It is extended for a cluster with slow timers.
 const TIMEOUT: Duration = Duration::from_secs(5);

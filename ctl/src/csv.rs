@@ -8,8 +8,6 @@ use raftbank_client::journal::csv::{Cells, cells, table, write_rows};
 use raftbank_client::text::{BOM, write_row};
 use serde_json::Value;
 
-use crate::output::bytes;
-
 /// The leading columns; the others follow in alphabetical order.
 const FIRST: [&str; 24] = [
     "line",
@@ -63,19 +61,12 @@ pub fn take_bom() -> bool {
     audience() == Audience::Spreadsheet && !HAS_BEGUN.swap(true, Ordering::Relaxed)
 }
 
-/// Prints finished CSV.
-pub fn emit(text: &str) {
-    if take_bom() {
-        bytes(BOM.as_bytes());
-    }
-    bytes(text.as_bytes());
-}
-
-/// Prints an object, with these columns or with all that it has.
-pub fn print(columns: &[&str], object: &Value) {
+/// The next piece of output: an object, with these columns or with all that it has.
+pub fn render(columns: &[&str], object: &Value) -> String {
+    let mut text = if take_bom() { BOM.to_owned() } else { String::new() };
     let rows = rows(object);
     if !columns.is_empty() {
-        return emit(&table(columns, &rows));
+        return text + &table(columns, &rows);
     }
     let mut columns: Vec<String> = Vec::new();
     for row in &rows {
@@ -83,13 +74,12 @@ pub fn print(columns: &[&str], object: &Value) {
     }
     columns.sort_by_key(|name| (FIRST.iter().position(|first| first == name).unwrap_or(FIRST.len()), name.clone()));
     let mut last = COLUMNS.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut text = String::new();
     if *last != columns && !columns.is_empty() {
         write_row(&mut text, &columns);
     }
     write_rows(&mut text, &columns, &rows);
-    emit(&text);
     *last = columns;
+    text
 }
 
 /// Columns and cells of each row.

@@ -28,11 +28,10 @@ use clap::error::ErrorKind;
 
 pub use crate::cli::command;
 
-use crate::args::Format;
 use crate::cli::Verb;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::Out;
+use crate::output::{Format, Out};
 
 /// Parses the command line, runs the command and returns the exit code.
 pub fn run() -> u8 {

@@ -6,13 +6,14 @@ use std::cell::RefCell;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use raftbank_api::Level;
 use raftbank_client::text::{visible, visible_json};
 use raftbank_codec::excerpt;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::args::Format;
 use crate::csv;
 use crate::failure::Failure;
 
@@ -25,6 +26,19 @@ static READER_HAS_GONE: AtomicBool = AtomicBool::new(false);
 tokio::task_local! {
     /// The buffered output of a command that runs concurrently with others.
     static CAPTURED: RefCell<Vec<Printed>>;
+}
+
+/// The output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Format {
+    /// Human-readable text.
+    Table,
+    /// A single JSON object.
+    Json,
+    /// One JSON object per line.
+    Jsonl,
+    /// Comma-separated values.
+    Csv,
 }
 
 /// A piece of buffered output.
@@ -74,6 +88,18 @@ impl Out {
         Self { format, stale: false, colour: wanted && io::stdout().is_terminal() && format == Format::Table }
     }
 
+    /// Formats a finding's level, padded to a fixed width and coloured.
+    pub fn level(&self, level: Level) -> String {
+        // Pad first, because escape codes have no width.
+        let text = format!("{:<7}", level.as_str());
+        match level {
+            Level::Ok => self.green(&text),
+            Level::Note => text,
+            Level::Warning => self.bold(&text),
+            Level::Problem => self.red(&text),
+        }
+    }
+
     /// True if results are JSON.
     pub fn is_json(&self) -> bool {
         matches!(self.format, Format::Json | Format::Jsonl)
@@ -88,7 +114,7 @@ impl Out {
     pub fn rows(&self, columns: &[&str], object: impl Serialize, text: impl FnOnce() -> String) {
         match self.format {
             Format::Table => line(&text()),
-            Format::Csv => csv::print(columns, &to_object(object)),
+            Format::Csv => bytes(csv::render(columns, &to_object(object)).as_bytes()),
             Format::Json | Format::Jsonl => self.json(to_object(object)),
         }
     }

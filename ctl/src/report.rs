@@ -11,10 +11,9 @@ use raftbank_client::{JsonStyle, JsonWriter};
 use serde::Serialize;
 
 pub use self::table::Table;
-use crate::args::Format;
 use crate::csv;
 use crate::failure::Failure;
-use crate::output::{self, Out, SCHEMA, progress_bar, reader_has_gone};
+use crate::output::{self, Format, Out, SCHEMA, progress_bar, reader_has_gone};
 
 /// Output is held back up to this size and for this time, so that a short report appears whole or not at all.
 const BUFFER_BYTES: usize = 256 << 10;

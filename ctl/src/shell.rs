@@ -14,12 +14,11 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use self::input::Input;
-use crate::args::Format;
 use crate::cli::{self, Args, Verb};
 use crate::context::{Context, SPINNER_DELAY};
 use crate::failure::Failure;
 use crate::files;
-use crate::output::{Out, Printed, bounded, capture, line, note, reader_has_gone, visible_lines};
+use crate::output::{Format, Out, Printed, bounded, capture, line, note, reader_has_gone, visible_lines};
 
 const HELP: &str = "\
 use ACCOUNT       select the account for query, credit N and debit N

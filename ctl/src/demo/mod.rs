@@ -13,11 +13,10 @@ use serde_json::json;
 use tokio::signal::ctrl_c;
 
 use self::tour::{Tour, step_failed};
-use crate::args::Format;
 use crate::context::Context;
 use crate::dev::{Cluster, Options};
 use crate::failure::Failure;
-use crate::output::note;
+use crate::output::{Format, note};
 
 /// `demo`.
 #[derive(Clone, Debug, Args)]

@@ -7,8 +7,7 @@ use raftbank_client::NodeClient;
 use raftbank_ledger::NodeName;
 use tokio::time::sleep;
 
-use super::gateway::HTTP;
-use super::layout::{self, Layout};
+use super::layout::{self, HTTP, Layout};
 use super::supervisor::ALREADY_RUNNING;
 use super::{control, process};
 use crate::failure::Failure;

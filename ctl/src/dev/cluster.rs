@@ -9,9 +9,9 @@ use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
-use super::gateway::{Gateway, HTTP};
+use super::gateway::Gateway;
 use super::genesis::{self, Accounts};
-use super::layout::Layout;
+use super::layout::{HTTP, Layout};
 use super::supervisor::Supervisor;
 use super::{add, control, migrate, process};
 use crate::failure::Failure;

@@ -8,15 +8,13 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-use super::layout::{self, Layout};
+use super::layout::{self, HTTP, Layout};
 use super::process;
 use crate::failure::Failure;
 use crate::local::command::find_own;
 use crate::local::files::table;
 use crate::output::note;
 
-/// The gateway's process name, and the prefix of its files.
-pub const HTTP: &str = "http";
 /// The token's name, recorded as the author of its requests.
 const TOKEN: &str = "dev";
 const ROLES: &str = "read,pay,cash,approve,audit,operate";

@@ -11,12 +11,13 @@ use raftbank_wire::admission::Secret;
 use raftbank_wire::paths::RELAYS_MAX;
 use serde_json::{Value, json};
 
-use super::gateway::{Gateway, HTTP};
 use crate::failure::Failure;
 use crate::local;
 
 /// The name of the first relay.
 pub const RELAY: &str = "relay";
+/// The gateway's process name, and the prefix of its files.
+pub const HTTP: &str = "http";
 /// Linux's limit on a Unix socket path, excluding the terminating NUL.
 const SOCKET_PATH_MAX: usize = 107;
 
@@ -144,11 +145,8 @@ impl Layout {
     }
 
     /// Writes `cluster.json`, privately because it contains the gateway token. A process that is down has a null pid.
-    pub fn write_cluster_file(
-        &self,
-        pids: &BTreeMap<String, Option<u32>>,
-        http: Option<&Gateway>,
-    ) -> Result<(), Failure> {
+    /// `http` is the gateway's entry.
+    pub fn write_cluster_file(&self, pids: &BTreeMap<String, Option<u32>>, http: Option<Value>) -> Result<(), Failure> {
         let pid = |name: &str| pids.get(name).copied().flatten();
         let relays = self.relays();
         let node =
@@ -160,7 +158,7 @@ impl Layout {
         let relays: Vec<Value> = relays.iter().zip(&self.ports).map(relay).collect();
         let mut cluster = json!({ "relay": relays[0], "relays": relays, "nodes": nodes });
         if let Some(http) = http {
-            cluster["http"] = http.entry(pid(HTTP));
+            cluster["http"] = http;
         }
         write_private(&self.dir.join("cluster.json"), &format!("{cluster:#}\n"))
     }
@@ -224,7 +222,7 @@ fn relays_of(dir: &Path) -> Option<usize> {
 
 fn members(genesis: &Path) -> Result<Vec<String>, Failure> {
     let invalid = |what: String| Failure::usage("bad_genesis", what);
-    let members = match super::migrate::old_members(genesis) {
+    let members = match old_members(genesis) {
         Some(members) => members,
         None => local::files::genesis(genesis).map_err(|error| invalid(error.to_string()))?.members,
     };
@@ -236,6 +234,11 @@ fn members(genesis: &Path) -> Result<Vec<String>, Failure> {
         Some(error) => Err(invalid(format!("{}: {error}", genesis.display()))),
         None => Ok(members),
     }
+}
+
+/// The members in a genesis file of format 3, which lists them without keys.
+pub fn old_members(genesis: &Path) -> Option<Vec<String>> {
+    local::files::table(genesis).ok()?.remove("members")?.try_into().ok()
 }
 
 #[cfg(test)]

@@ -11,20 +11,14 @@ use raftbank_api::FailKind;
 use serde_json::Value;
 use tokio::process::Command;
 
-use super::layout::Layout;
+use super::layout::{Layout, old_members};
 use crate::failure::Failure;
-use crate::local::files::table;
 use crate::output::note;
 
 const ARCHIVE: &str = "format3";
 /// The migrated data directory has the first of these files, and that of a member that joined has the second.
 const REPORT: &str = "migration.json";
 const JOIN: &str = "join";
-
-/// The members in a genesis file of format 3, which lists them without keys.
-pub fn old_members(genesis: &Path) -> Option<Vec<String>> {
-    table(genesis).ok()?.remove("members")?.try_into().ok()
-}
 
 /// Whether the cluster was created with format 3, migrated or not.
 pub fn is_old_cluster(layout: &Layout) -> bool {

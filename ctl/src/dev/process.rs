@@ -9,8 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
-use super::gateway::HTTP;
-use super::layout::Layout;
+use super::layout::{HTTP, Layout};
 use crate::failure::Failure;
 use crate::output::note;
 

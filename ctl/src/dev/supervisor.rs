@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::gateway::{Gateway, HTTP};
-use super::layout::Layout;
+use super::gateway::Gateway;
+use super::layout::{HTTP, Layout};
 use super::process::{spawn, terminate};
 use crate::failure::Failure;
 use crate::local::paths::NodePaths;
@@ -244,7 +244,8 @@ impl Supervisor {
     /// Rewrites `cluster.json` with the current pids.
     fn publish(&self, slots: &BTreeMap<String, Slot>) -> Result<(), Failure> {
         let pids = slots.iter().map(|(name, slot)| (name.clone(), slot.pid)).collect();
-        self.shared.layout.write_cluster_file(&pids, self.http())
+        let http = self.http().map(|http| http.entry(slots.get(HTTP).and_then(|slot| slot.pid)));
+        self.shared.layout.write_cluster_file(&pids, http)
     }
 }
 

@@ -12,11 +12,10 @@ use raftbank_client::{ScanAt, ScannedAccount, TrialBalance, when};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 use tempfile::SpooledTempFile;
 
-use crate::args::Format;
 use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
-use crate::output::{progress, to_object};
+use crate::output::{Format, progress, to_object};
 use crate::report::{ReportOutput, Table};
 
 /// The last is present only if a listed account is frozen, so that other importers see no change.

@@ -9,11 +9,11 @@ use raftbank_ledger::{Block, Entry, Header, Outcome};
 use raftbank_proofs::block_json;
 use serde_json::json;
 
-use crate::args::{Format, SpanArg, height};
+use crate::args::{SpanArg, height};
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
-use crate::output::{export_line, line, reader_has_gone, shown, table};
+use crate::output::{Format, export_line, line, reader_has_gone, shown, table};
 
 /// The maximum number of requests per block that `blocks` shows.
 const REQUESTS_SHOWN: usize = 5;

@@ -5,11 +5,11 @@ use raftbank_client::{JournalFormat, Span};
 use raftbank_proofs::block_json;
 
 use super::blocks;
-use crate::args::{Format, SpanArg};
+use crate::args::SpanArg;
 use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
-use crate::output::{Out, export_line, line};
+use crate::output::{Format, Out, export_line, line};
 use crate::report::{INCOMPLETE, ReportOutput};
 
 /// The export formats.

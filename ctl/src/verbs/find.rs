@@ -8,10 +8,10 @@ use raftbank_client::{
 };
 use serde_json::{Value, json};
 
-use crate::args::{Format, SpanArg, pair};
+use crate::args::{SpanArg, pair};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{note, to_object};
+use crate::output::{Format, note, to_object};
 use crate::report::{ReportOutput, Table};
 use crate::{csv, describe};
 

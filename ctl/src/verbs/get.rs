@@ -11,11 +11,11 @@ use raftbank_client::text::write_row;
 use raftbank_ledger::KEY_BYTES_MAX;
 use serde_json::{Value, json};
 
-use crate::args::{Format, number};
+use crate::args::number;
 use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
-use crate::output::{bytes, line, note, visible_lines};
+use crate::output::{Format, bytes, line, note, visible_lines};
 use crate::report::{ReportOutput, Table};
 
 const KEY_COLUMNS: [&str; 3] = ["bytes", "key", "key_base64"];

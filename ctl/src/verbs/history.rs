@@ -5,9 +5,10 @@ use raftbank_client::bodies::HistoryBody;
 use raftbank_client::{PostingFilter, PostingStream, Span, account};
 
 use super::postings::PostingWriter;
-use crate::args::{Format, SpanArg, number};
+use crate::args::{SpanArg, number};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::output::Format;
 use crate::report::ReportOutput;
 
 /// `history`.

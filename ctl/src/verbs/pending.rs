@@ -8,11 +8,10 @@ use raftbank_client::{Held, account, when};
 use raftbank_ledger::{Account, Pending};
 use serde_json::json;
 
-use crate::args::Format;
 use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
-use crate::output::{note, table, to_object};
+use crate::output::{Format, note, table, to_object};
 use crate::report::ReportOutput;
 
 /// The row limit of the table; the other formats list all holds.

@@ -6,11 +6,10 @@ use raftbank_proofs::request_json;
 use serde_json::{Value, json};
 
 use super::get;
-use crate::args::Format;
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
-use crate::output::{json_line, note, table};
+use crate::output::{Format, json_line, note, table};
 
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
     let QueueReply { node, leader, total, rows } = context.node.queue().await?;

@@ -5,11 +5,10 @@ use raftbank_client::bodies::RequestBody;
 use raftbank_client::{Culprit, Hold, HoldChange, RefundablePart, Returned, Shown, request_id, when};
 use raftbank_ledger::{LineKind, Pending, PendingStatus};
 
-use crate::args::Format;
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
-use crate::output::progress;
+use crate::output::{Format, progress};
 
 /// `show`.
 #[derive(Clone, Debug, Args)]

@@ -7,10 +7,10 @@ use raftbank_client::bodies::StatementBody;
 use raftbank_client::{PostingFilter, PostingStream, Span, StatementHeader, StatementPage, account};
 
 use super::postings::PostingWriter;
-use crate::args::{Format, SpanArg, number};
+use crate::args::{SpanArg, number};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::note;
+use crate::output::{Format, note};
 use crate::report::ReportOutput;
 
 /// A page is held in memory.

@@ -8,8 +8,9 @@ use raftbank_client::bodies::{StatusBody, StorageBody};
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
-use super::doctor::{backup, bytes, level, scrub};
+use super::doctor::{backup, scrub};
 use crate::context::Context;
+use crate::describe::bytes;
 use crate::failure::Failure;
 use crate::local::absent;
 use crate::output::{Out, table};
@@ -93,7 +94,7 @@ fn as_text(status: &StatusReply, storage: Option<&StorageReply>, out: Out) -> St
     lines.extend([String::new(), table(["MEMBER", "REACHABLE", ">HEIGHT"], rows)]);
     lines.extend((!status.findings.is_empty()).then(String::new));
     for finding in &status.findings {
-        lines.push(format!("{}  {}", level(finding.level, out), finding.message));
+        lines.push(format!("{}  {}", out.level(finding.level), finding.message));
         lines.extend(finding.remedy.as_ref().map(|remedy| format!("         -> {remedy}")));
     }
     lines.join("\n")

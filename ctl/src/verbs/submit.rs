@@ -7,11 +7,11 @@ use raftbank_ledger::{Operation, Refusal, Request, RequestId, Step, Transaction}
 
 use super::accounts::terms;
 use super::totals_text::attested;
-use crate::args::{DateArg, Format, WriteArgs};
+use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
-use crate::output::{self, lines, note, shown};
+use crate::output::{self, Format, lines, note, shown};
 
 /// The maximum number of balances that are printed after a write.
 const BALANCES_SHOWN: usize = 10;

@@ -6,24 +6,8 @@ use raftbank_client::text::visible;
 use raftbank_client::when;
 
 use super::document::document;
-use super::session::Visitor;
-use crate::rights::{Rights, Role};
-
-/// The start page that suits a token's roles.
-pub fn home(rights: &Rights) -> &'static str {
-    let has = |role| rights.need(role).is_ok();
-    if has(Role::Approve) && !has(Role::Operate) {
-        "/approvals"
-    } else if !rights.sees_all() {
-        "/accounts"
-    } else if has(Role::Operate) {
-        "/"
-    } else if has(Role::Audit) {
-        "/month-end"
-    } else {
-        "/payments"
-    }
-}
+use super::session::{Visitor, home};
+use crate::rights::Role;
 
 /// A page with navigation. `section` is the path of the entry to highlight.
 pub fn page(visitor: &Visitor, section: &str, title: &str, body: &Markup) -> Markup {

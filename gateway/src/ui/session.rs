@@ -18,12 +18,12 @@ use serde::de::DeserializeOwned;
 
 use super::document::bare;
 use super::error_page::{ErrorPage, alert};
-use super::layout::home;
 use crate::api::input::Whole;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
 use crate::problem::Problem;
 use crate::proxy;
+use crate::rights::{Rights, Role};
 
 /// The name of the session cookie, which holds the token.
 const COOKIE_NAME: &str = "raftbank";
@@ -209,6 +209,22 @@ fn page(to: &str, problem: Option<&Problem>) -> Markup {
             p { a href="/check" { "Verify a receipt" } " without logging in." }
         },
     )
+}
+
+/// The start page that suits a token's roles.
+pub fn home(rights: &Rights) -> &'static str {
+    let has = |role| rights.need(role).is_ok();
+    if has(Role::Approve) && !has(Role::Operate) {
+        "/approvals"
+    } else if !rights.sees_all() {
+        "/accounts"
+    } else if has(Role::Operate) {
+        "/"
+    } else if has(Role::Audit) {
+        "/month-end"
+    } else {
+        "/payments"
+    }
 }
 
 #[cfg(test)]

@@ -4,11 +4,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, Hash};
-use raftbank_proofs::{Keys, ProofError};
+use raftbank_proofs::Keys;
 
 use crate::chain::Tip;
 use crate::error::Error;
-use crate::manifest::{KEYS, MANIFEST, Manifest};
+use crate::listing::{increment_name, increment_numbers, list};
+use crate::manifest::{KEYS, MANIFEST, Manifest, parse};
 use crate::set::backups;
 use crate::survey::Survey;
 
@@ -29,27 +30,6 @@ pub struct Increment {
     pub manifest: Manifest,
     /// The manifest's checksum, which identifies the increment and all before it.
     pub checksum: Hash,
-}
-
-pub(crate) fn increment_name(number: usize) -> String {
-    format!("{number:06}")
-}
-
-/// The names in a directory, sorted.
-pub(crate) fn list(dir: &Path) -> Result<Vec<String>, Error> {
-    let names = fs::read_dir(dir)
-        .and_then(|entries| entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect());
-    let mut names: Vec<String> = names.map_err(Error::io("read", dir))?;
-    names.sort();
-    Ok(names)
-}
-
-/// The numbers of the increments in a directory, in order.
-pub(crate) fn increment_numbers(dir: &Path) -> Result<Vec<usize>, Error> {
-    let number = |name: &String| name.parse().ok().filter(|number| *number > 0 && increment_name(*number) == *name);
-    let mut numbers: Vec<usize> = list(dir)?.iter().filter_map(number).collect();
-    numbers.sort_unstable();
-    Ok(numbers)
 }
 
 impl Backup {
@@ -179,12 +159,4 @@ impl Increment {
         let file = self.manifest.file(KEYS).expect("every manifest lists a keys file");
         parse(&self.keys_path(), &file.read(&self.dir)?, Keys::parse)
     }
-}
-
-/// Parses the content of a keys file or checkpoint.
-pub(crate) fn parse<T>(path: &Path, content: &[u8], parse: fn(&str) -> Result<T, ProofError>) -> Result<T, Error> {
-    parse(&String::from_utf8_lossy(content)).map_err(|error| match error.is_newer() {
-        true => Error::Newer(path.to_owned()),
-        false => Error::corrupt(path, error),
-    })
 }

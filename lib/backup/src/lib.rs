@@ -7,6 +7,7 @@ mod chain;
 mod chunk;
 mod directory;
 mod error;
+mod listing;
 mod manifest;
 mod partial;
 mod prune;

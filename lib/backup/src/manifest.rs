@@ -4,6 +4,7 @@ use std::path::Path;
 
 use raftbank_ledger::Hash;
 use raftbank_os::file::read_prefix;
+use raftbank_proofs::ProofError;
 use serde::{Deserialize, Serialize};
 
 use crate::chunk;
@@ -124,6 +125,14 @@ pub(crate) fn is_increment_file(name: &str) -> bool {
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
     read_prefix(path, FILE_BYTES_MAX).map_err(Error::reading(path))
+}
+
+/// Parses the content of a keys file or checkpoint.
+pub(crate) fn parse<T>(path: &Path, content: &[u8], parse: fn(&str) -> Result<T, ProofError>) -> Result<T, Error> {
+    parse(&String::from_utf8_lossy(content)).map_err(|error| match error.is_newer() {
+        true => Error::Newer(path.to_owned()),
+        false => Error::corrupt(path, error),
+    })
 }
 
 mod hex {

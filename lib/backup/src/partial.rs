@@ -14,8 +14,8 @@ use raftbank_os::file::read_prefix_from;
 use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
-use crate::directory::list;
 use crate::error::Error;
+use crate::listing::list;
 use crate::manifest::{FILE_BYTES_MAX, is_increment_file};
 
 pub(crate) const PARTIAL: &str = "partial";

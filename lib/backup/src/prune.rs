@@ -8,8 +8,9 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use crate::chain::Tip;
-use crate::directory::{Backup, increment_name, increment_numbers, list};
+use crate::directory::Backup;
 use crate::error::Error;
+use crate::listing::{increment_name, increment_numbers, list};
 use crate::manifest::is_increment_file;
 use crate::partial::Partial;
 use crate::set::{Member, members};

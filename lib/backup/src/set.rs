@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use raftbank_os::time::{parse_utc, utc_seconds};
 
-use crate::directory::{increment_name, increment_numbers, list};
 use crate::error::Error;
+use crate::listing::{increment_name, increment_numbers, list};
 use crate::manifest::{MANIFEST, Manifest};
 
 /// A backup with at least one increment, intact or not.

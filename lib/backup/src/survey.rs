@@ -12,9 +12,9 @@ use raftbank_proofs::{Checkpoint, Keys};
 
 use crate::chain::{ChainTracker, Tip};
 use crate::chunk;
-use crate::directory::{increment_name, increment_numbers, list, parse};
 use crate::error::Error;
-use crate::manifest::{self, CHECKPOINT, FileEntry, KEYS, MANIFEST, Manifest};
+use crate::listing::{increment_name, increment_numbers, list};
+use crate::manifest::{self, CHECKPOINT, FileEntry, KEYS, MANIFEST, Manifest, parse};
 
 /// A block's height and time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,8 +12,9 @@ use raftbank_proofs::{Checkpoint, Keys, origin};
 
 use crate::chain::{ChainTracker, Tip};
 use crate::chunk::{self, Encoder};
-use crate::directory::{Backup, Increment, increment_name, list};
+use crate::directory::{Backup, Increment};
 use crate::error::Error;
+use crate::listing::{increment_name, list};
 use crate::manifest::{CHECKPOINT, FileEntry, KEYS, MANIFEST, Manifest};
 use crate::partial::{DIRECTORY_MODE, PARTIAL, Partial};
 use crate::set::{self, Member};

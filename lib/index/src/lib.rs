@@ -17,6 +17,7 @@ mod hold_steps;
 mod ids;
 mod indexer;
 mod keys;
+mod listing;
 mod memtable;
 mod mention;
 mod merge;

@@ -267,7 +267,7 @@ impl Drop for Segment {
 
 /// A checksum over the ends of a segment's tables.
 fn table_ends(dir: &Path) -> Result<u64, Error> {
-    let mut paths = crate::shared::list(&dir.join(TREE).join("tables"))?;
+    let mut paths = crate::listing::list(&dir.join(TREE).join("tables"))?;
     paths.sort();
     let mut crc = crc32fast::Hasher::new();
     for path in paths {

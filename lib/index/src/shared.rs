@@ -4,13 +4,14 @@ use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use raftbank_os::file::sync_dir;
 
 use crate::chunk::ChunkCache;
+use crate::listing::list;
 use crate::progress::{OnProgress, Progress};
 use crate::segment::{Segment, Tables};
 use crate::snapshot::Snapshot;
@@ -189,9 +190,4 @@ impl Index {
         let bytes = sizes.chain(groups).chain(view.segments.iter().map(|segment| segment.seal.bytes())).sum();
         Ok(Usage { segments: view.segments.len() as u64, bytes, snapshot: snapshots.last().map(|last| last.height) })
     }
-}
-
-pub(crate) fn list(dir: &Path) -> Result<Vec<PathBuf>, Error> {
-    let paths = fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-    paths.map_err(Error::io("listing", dir))
 }

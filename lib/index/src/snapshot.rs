@@ -36,7 +36,7 @@ impl Snapshot {
 
     /// The snapshots in a directory, the oldest first.
     pub fn list(dir: &Path) -> Result<Vec<Self>, Error> {
-        let mut all: Vec<Self> = crate::shared::list(dir)?.into_iter().filter_map(Self::named).collect();
+        let mut all: Vec<Self> = crate::listing::list(dir)?.into_iter().filter_map(Self::named).collect();
         all.sort();
         Ok(all)
     }

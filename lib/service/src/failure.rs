@@ -2,13 +2,10 @@
 
 use std::io;
 use std::path::Path;
-use std::process::ExitCode;
 
-use raftbank_codec::excerpt;
 use thiserror::Error;
 
 use crate::disk::{self, Diagnosis, Fault};
-use crate::journal;
 
 /// Exit code: an internal or transient error. A supervisor should restart the daemon.
 pub const EXIT_INTERNAL: u8 = 1;
@@ -99,25 +96,6 @@ impl Failure {
             },
         }
     }
-}
-
-/// Converts the result of a daemon's `main` to an exit code, and prints a failure that occurred before logging started.
-pub fn exit(name: &str, result: Result<u8, Failure>) -> ExitCode {
-    result
-        .unwrap_or_else(|failure| {
-            let reason = escaped(&excerpt(&failure.to_string(), REASON_CHARS_MAX));
-            crate::output::note(format_args!("{}{name}: {reason}", journal::error_prefix()));
-            failure.exit_code()
-        })
-        .into()
-}
-
-/// A reason may quote a file, whose control and bidirectional characters must not reach a terminal.
-fn escaped(reason: &str) -> String {
-    let is_unsafe = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    let escape =
-        |c: char| if is_unsafe(c) && !matches!(c, '\n' | '\t') { c.escape_unicode().to_string() } else { c.into() };
-    reason.chars().map(escape).collect()
 }
 
 #[cfg(test)]

@@ -14,4 +14,5 @@ pub mod signals;
 pub mod watchdog;
 
 pub use disk::user_name;
-pub use failure::{EXIT_CORRUPT, EXIT_DISK, EXIT_INTERNAL, EXIT_USAGE, Failure, exit};
+pub use failure::{EXIT_CORRUPT, EXIT_DISK, EXIT_INTERNAL, EXIT_USAGE, Failure};
+pub use output::exit;

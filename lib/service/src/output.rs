@@ -3,8 +3,12 @@
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
+use std::process::ExitCode;
 
-use crate::failure::{EXIT_INTERNAL, Failure};
+use raftbank_codec::excerpt;
+
+use crate::failure::{EXIT_INTERNAL, Failure, REASON_CHARS_MAX};
+use crate::journal;
 
 /// Writes to standard output.
 ///
@@ -44,4 +48,23 @@ pub fn note(line: impl Display) {
 /// Like [`note`], without the line break.
 pub fn status(text: impl Display) {
     let _ = io::stderr().write_all(text.to_string().as_bytes());
+}
+
+/// Converts the result of a daemon's `main` to an exit code, and prints a failure that occurred before logging started.
+pub fn exit(name: &str, result: Result<u8, Failure>) -> ExitCode {
+    result
+        .unwrap_or_else(|failure| {
+            let reason = escaped(&excerpt(&failure.to_string(), REASON_CHARS_MAX));
+            note(format_args!("{}{name}: {reason}", journal::error_prefix()));
+            failure.exit_code()
+        })
+        .into()
+}
+
+/// A reason may quote a file, whose control and bidirectional characters must not reach a terminal.
+fn escaped(reason: &str) -> String {
+    let is_unsafe = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let escape =
+        |c: char| if is_unsafe(c) && !matches!(c, '\n' | '\t') { c.escape_unicode().to_string() } else { c.into() };
+    reason.chars().map(escape).collect()
 }

@@ -11,10 +11,10 @@ use raftbank_ledger::Hash;
 use raftbank_os::time::now_ms;
 use raftbank_os::write::{Owner, replace};
 
+use crate::describe::bytes;
 use crate::failure::Failure;
 use crate::files;
 use crate::output::{note, progress};
-use crate::verbs::doctor::bytes;
 
 /// Shorter ages are mistakes, such as `1m` for a month, that would fill the disk.
 const AGE_MIN: Duration = Duration::from_secs(24 * 3_600);

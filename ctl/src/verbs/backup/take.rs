@@ -13,10 +13,10 @@ use serde_json::json;
 
 use super::rotation::Rotation;
 use crate::context::Context;
+use crate::describe::bytes;
 use crate::failure::Failure;
 use crate::files::not_valid;
 use crate::output::{note, progress, progress_bar};
-use crate::verbs::doctor::bytes;
 
 const USE_LOCAL: &str = "check bankctl status; --local copies what this node has, which may lack recent payments";
 /// The polling interval for the signature of a membership change.

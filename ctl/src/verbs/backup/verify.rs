@@ -7,10 +7,10 @@ use raftbank_client::{ApiError, NodeClient, signer, when};
 use serde_json::json;
 
 use crate::context::Context;
+use crate::describe::bytes;
 use crate::failure::Failure;
 use crate::files;
 use crate::output::{note, progress};
-use crate::verbs::doctor::bytes;
 
 pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: bool) -> Result<(), Failure> {
     let trusted = keys.map(files::keys).transpose()?;

@@ -4,10 +4,9 @@ use raftbank_api::FailKind;
 use raftbank_client::bodies::WrittenBody;
 use serde_json::json;
 
-use crate::args::Format;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{failure_json, to_object};
+use crate::output::{Format, failure_json, to_object};
 
 #[derive(Debug, Default)]
 pub struct Tally {

@@ -12,6 +12,7 @@ use rustix::io::Errno;
 use raftbank_api::Finding;
 
 use super::view::HostView;
+use crate::describe::bytes;
 use crate::local::files;
 
 /// With less free space, a node is about to stop.
@@ -275,15 +276,6 @@ fn measure(dir: &Path, limit: Duration) -> Result<Vec<Duration>, Errno> {
     }
     times.sort_unstable();
     Ok(times)
-}
-
-/// Formats a size in binary units.
-pub fn bytes(bytes: u64) -> String {
-    match bytes {
-        0..0x10_0000 => format!("{} KiB", bytes >> 10),
-        0x10_0000..0x4000_0000 => format!("{} MiB", bytes >> 20),
-        _ => format!("{:.1} GiB", bytes as f64 / f64::from(1 << 30)),
-    }
 }
 
 #[cfg(test)]

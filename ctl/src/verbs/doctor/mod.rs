@@ -25,7 +25,6 @@ use raftbank_client::bodies::FindingBody;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
-pub use self::disk::bytes;
 pub use self::view::{ConfigArgs, HostView};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -103,18 +102,6 @@ fn has_problem(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.level == Level::Problem)
 }
 
-/// Formats a level, padded to a fixed width and coloured.
-pub fn level(level: Level, out: Out) -> String {
-    // Pad first, because escape codes have no width.
-    let text = format!("{:<7}", level.as_str());
-    match level {
-        Level::Ok => out.green(&text),
-        Level::Note => text,
-        Level::Warning => out.bold(&text),
-        Level::Problem => out.red(&text),
-    }
-}
-
 fn as_text(findings: &[Finding], out: Out) -> String {
     let width = findings.iter().map(|finding| finding.check.len()).max().unwrap_or(0);
     let (mut lines, mut group) = (Vec::new(), "");
@@ -124,7 +111,7 @@ fn as_text(findings: &[Finding], out: Out) -> String {
             lines.push(String::new());
         }
         group = prefix;
-        lines.push(format!("{}  {:<width$}  {}", level(finding.level, out), finding.check, finding.message));
+        lines.push(format!("{}  {:<width$}  {}", out.level(finding.level), finding.check, finding.message));
         if let Some(remedy) = &finding.remedy {
             lines.push(format!("{:7}  {:<width$}  -> {remedy}", "", ""));
         }

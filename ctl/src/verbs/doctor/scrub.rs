@@ -2,8 +2,8 @@
 
 use raftbank_api::{Finding, StorageReply, UNSUPPORTED};
 
-use super::disk::bytes;
 use super::view::HostView;
+use crate::describe::bytes;
 
 const CHECK: &str = "data.scrub";
 /// Added to two intervals, so that a short interval does not make every running scrub overdue.

@@ -13,12 +13,11 @@ use raftbank_api::{
 };
 
 use super::{HostView, as_json, as_text, backup, clock, cluster, data_dir, examine, scrub};
-use crate::args::Format;
 use crate::local::absent::Absence;
 use crate::local::files::{GenesisFile, NodeFile};
 use crate::local::paths::NodePaths;
 use crate::local::users::CurrentUser;
-use crate::output::Out;
+use crate::output::{Format, Out};
 
 fn view(dir: &Path) -> HostView {
     let node = NodeFile { data_dir: Some(dir.join("data")), key: dir.join("key"), ..NodeFile::default() };

@@ -57,7 +57,7 @@ pub fn scratch() -> TempDir {
 pub fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let (mut all, mut dirs) = (BTreeMap::new(), vec![dir.to_owned()]);
     while let Some(next) = dirs.pop() {
-        for path in crate::shared::list(&next).unwrap() {
+        for path in crate::listing::list(&next).unwrap() {
             if path.is_dir() {
                 dirs.push(path);
             } else {

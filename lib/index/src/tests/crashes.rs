@@ -55,7 +55,7 @@ fn crash_at_any_step_loses_no_sealed_segment() {
             let kept = archived(crashed.path());
             assert!(kept == pair[0].1 || kept == pair[1].1, "{kept:?} of {:?}", state.keys());
             let restarted = serve(crashed.path(), &chain, &mut random).unwrap();
-            let dirs = crate::shared::list(crashed.path()).unwrap().into_iter().filter(|path| path.is_dir());
+            let dirs = crate::listing::list(crashed.path()).unwrap().into_iter().filter(|path| path.is_dir());
             assert_eq!(dirs.count(), restarted.index().view().segments.len(), "leftovers are removed");
         }
     }
