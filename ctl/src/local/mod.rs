@@ -2,8 +2,8 @@
 //!
 //! Everything here is read-only, has a timeout, and reads a bounded amount.
 
-pub mod absent;
 pub mod command;
+pub mod diagnosis;
 pub mod files;
 pub mod paths;
 pub mod ranges;

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::absent::{Absence, OTHER_NODES, diagnose};
+use super::diagnosis::{Absence, OTHER_NODES, diagnose};
 use super::files;
 use super::paths::NodePaths;
 

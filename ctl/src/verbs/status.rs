@@ -12,7 +12,7 @@ use super::doctor::{backup, scrub};
 use crate::context::Context;
 use crate::describe::bytes;
 use crate::failure::Failure;
-use crate::local::absent;
+use crate::local::diagnosis;
 use crate::output::{Out, table};
 
 /// The minimum time for diagnosing an unreachable node, even if the request used up the timeout.
@@ -27,7 +27,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
         Err(error) if error.code == "unreachable" => {
             let socket = context.node.socket().await;
             let left = context.timeout.saturating_sub(started.elapsed()).max(DIAGNOSIS_TIMEOUT_MIN);
-            let absence = absent::diagnose(&socket, Path::new("/"), left).await;
+            let absence = diagnosis::diagnose(&socket, Path::new("/"), left).await;
             let message = format!("no response from a node at {}: {}", socket.display(), absence.message);
             return Err(Failure { next: absence.next, ..Failure::new(error.kind, absence.code, message) });
         }

@@ -22,7 +22,7 @@ use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_REQUEST, KIND_STREA
 use crate::frame::{Frame, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, ReadTimeouts, Ticket, next_frame};
 use crate::hello::{ClientHello, ServerHello, greet};
 use crate::queue::Queue;
-use crate::quiet;
+use crate::split_socket;
 use raftbank_api::software::{LEVEL_MAX, Software, announced_cluster};
 use raftbank_api::{ApiError, FailKind, NodeRequest, Question, Reply};
 
@@ -371,7 +371,7 @@ fn explain(error: &io::Error) -> String {
 
 /// The connection's task.
 async fn run_connection<R: Reply>(stream: UnixStream, shared: Arc<Shared<R>>) {
-    let (reader, mut socket) = match quiet::split(stream) {
+    let (reader, mut socket) = match split_socket::split(stream) {
         Ok(halves) => halves,
         Err(error) => return shared.end(&error.to_string()),
     };

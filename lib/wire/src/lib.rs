@@ -27,9 +27,9 @@ pub mod paths;
 #[cfg(test)]
 mod properties;
 pub mod queue;
-mod quiet;
 mod seal;
 pub mod server;
+mod split_socket;
 pub mod timer;
 pub mod user_names;
 

@@ -10,7 +10,7 @@ use raftbank_ledger::Private;
 use raftbank_os::file::read_prefix;
 
 use super::view::HostView;
-use crate::local::absent::{AFTER_FULL_DISK, OTHER_NODES};
+use crate::local::diagnosis::{AFTER_FULL_DISK, OTHER_NODES};
 use crate::local::ranges::{self, RangeError};
 use crate::local::users;
 

@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 pub use self::view::{ConfigArgs, HostView};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::absent::CHECK_DISK;
+use crate::local::diagnosis::CHECK_DISK;
 use crate::local::in_time;
 use crate::output::Out;
 

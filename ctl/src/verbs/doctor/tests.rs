@@ -13,7 +13,7 @@ use raftbank_api::{
 };
 
 use super::{HostView, as_json, as_text, backup, clock, cluster, data_dir, examine, scrub};
-use crate::local::absent::Absence;
+use crate::local::diagnosis::Absence;
 use crate::local::files::{GenesisFile, NodeFile};
 use crate::local::paths::NodePaths;
 use crate::local::users::CurrentUser;

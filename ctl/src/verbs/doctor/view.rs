@@ -9,7 +9,7 @@ use raftbank_client::{ApiError, NodeClient, RelayClient};
 
 use super::blinding::Blinded;
 use crate::context::Context;
-use crate::local::absent::{self, Absence};
+use crate::local::diagnosis::{self, Absence};
 use crate::local::files::{self, FileError, GenesisFile, NodeFile};
 use crate::local::in_time;
 use crate::local::paths::NodePaths;
@@ -81,7 +81,7 @@ impl HostView {
         } else {
             let left = total.saturating_sub(begun.elapsed());
             let paths = args.config.as_ref().map(|_| view.paths.clone());
-            view.why = Some(absent::diagnose_at(&view.paths.socket, paths, Path::new("/"), left).await);
+            view.why = Some(diagnosis::diagnose_at(&view.paths.socket, paths, Path::new("/"), left).await);
         }
         view.limit = total;
         view.without_samples()

@@ -20,7 +20,7 @@ use crate::frame::{Frame, FrameError, REQUEST_BYTES_MAX, ReadTimeouts, next_fram
 use crate::hello::{self, ClientHello, HelloError, ServerHello};
 use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::Queue;
-use crate::quiet;
+use crate::split_socket;
 use crate::user_names::User;
 
 /// Limits of a connection's reply queue. Above them streams wait or lag.
@@ -77,7 +77,7 @@ pub(super) async fn serve<Q: Question>(
     let queue = Queue::counted(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX, unread);
     let connection = Connection::new(Arc::clone(&queue), config.stall);
     let permits = Arc::new(Semaphore::new(config.in_flight_max));
-    let (reader, mut writer) = match quiet::split(stream) {
+    let (reader, mut writer) = match split_socket::split(stream) {
         Ok(halves) => halves,
         Err(error) => return tracing::warn!("closed a client connection: {error}"),
     };
