@@ -32,11 +32,6 @@ impl Rights {
         [Role::Pay, Role::Cash, Role::Operate].into_iter().any(|role| self.has(role))
     }
 
-    /// Whether it may force the transfers and refunds that it may make.
-    pub fn may_force(&self) -> bool {
-        self.has(Role::Force)
-    }
-
     /// Whether it may choose value dates.
     pub fn may_date(&self) -> bool {
         !self.has(Role::Spend)

@@ -277,7 +277,7 @@ async fn movements_stream_in_order_and_end_with_the_span_summary() {
             NodeReply::Movements { rows: Vec::new() },
             NodeReply::Movements { rows: last },
         ] {
-            assert!(responder.send_wait(&reply).await);
+            assert!(responder.send(&reply));
         }
         let moved = MovedReply { from: 0, to: 2, before: 3, after: 4, state: Some(state.encode()) };
         responder.finish(&NodeReply::Moved(moved));

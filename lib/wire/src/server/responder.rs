@@ -70,15 +70,7 @@ impl<R: Reply> Responder<R> {
         !self.is_closed() && self.frame(reply, MORE).is_some_and(|frame| self.connection.queue.push(frame).is_ok())
     }
 
-    /// Like [`Responder::send`], but waits for room in the queue.
-    pub async fn send_wait(&self, reply: &R) -> bool {
-        match self.frame(reply, MORE) {
-            Some(frame) if !self.is_closed() => self.connection.queue.push_wait(frame).await.is_ok(),
-            _ => false,
-        }
-    }
-
-    /// Like [`Responder::send_wait`], for a thread outside the runtime.
+    /// Like [`Responder::send`], but waits for room in the queue. For a thread outside the runtime.
     pub fn send_blocking(&self, reply: &R) -> bool {
         match self.frame(reply, MORE) {
             Some(frame) if !self.is_closed() => {

@@ -24,6 +24,17 @@ use crate::hello::{self, ClientHello, ServerHello, greet};
 const LIMIT: Duration = Duration::from_secs(20);
 const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: Some(LIMIT), frame: LIMIT };
 
+/// Returns false if the stream has ended.
+async fn send_when_room(responder: &Responder<NodeReply>, reply: &NodeReply) -> bool {
+    while !responder.send(reply) {
+        if responder.is_closed() {
+            return false;
+        }
+        sleep(Duration::from_millis(5)).await;
+    }
+    true
+}
+
 /// A server with a stub handler. `Balance` returns the name's length, `Get` and writes get no response, `Blocks`
 /// streams, `Watch` streams until it is cancelled, and `Status` drops the responder.
 struct TestServer {
@@ -84,7 +95,7 @@ async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>, unanswered: w
             NodeRequest::Blocks { to: Some(When::Height(to)), .. } => {
                 streams.spawn(async move {
                     for n in 0..to {
-                        if !responder.send_wait(&NodeReply::Block { bytes: vec![n as u8; 100_000] }).await {
+                        if !send_when_room(&responder, &NodeReply::Block { bytes: vec![n as u8; 100_000] }).await {
                             return;
                         }
                     }
@@ -93,7 +104,7 @@ async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>, unanswered: w
             }
             NodeRequest::Watch(_) => {
                 streams.spawn(async move {
-                    while responder.send_wait(&NodeReply::Progress { done: 0, total: 0 }).await {
+                    while send_when_room(&responder, &NodeReply::Progress { done: 0, total: 0 }).await {
                         sleep(Duration::from_millis(1)).await;
                     }
                 });
