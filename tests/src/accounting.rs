@@ -79,7 +79,7 @@ fn run(ctl: &Ctl, program: &str, arguments: &[&str]) -> Result<Option<String>> {
     let output = Command::new(program).args(arguments).current_dir(ctl.file("")).env("LC_ALL", "C.UTF-8").output();
     let output = match output {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            raftbank_codec::skipped(format!("{program} is not installed"));
+            raftbank_os::skipped(format!("{program} is not installed"));
             return Ok(None);
         }
         output => output.with_context(|| program.to_owned())?,

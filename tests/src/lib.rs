@@ -37,7 +37,7 @@ pub fn seed(default: u64) -> u64 {
 pub fn has_python(what: &str) -> bool {
     let found = std::process::Command::new("python3").arg("--version").output().is_ok();
     if !found {
-        raftbank_codec::skipped(format!("{what} needs python3"));
+        raftbank_os::skipped(format!("{what} needs python3"));
     }
     found
 }

@@ -8,10 +8,6 @@
 mod excerpt;
 #[cfg(any(test, feature = "testing"))]
 pub mod hostile;
-#[cfg(feature = "testing")]
-mod skip;
-#[cfg(feature = "testing")]
-pub use skip::skipped;
 
 use bincode::Options;
 use serde::Serialize;

@@ -111,7 +111,7 @@ mod tests {
         let path = dir.path().join("file");
         fs::write(&path, "old").unwrap();
         if path.metadata().unwrap().uid() != 0 || chown(dir.path(), Some(11), Some(11)).is_err() {
-            return raftbank_codec::skipped("only root can write for another user");
+            return crate::skipped("only root can write for another user");
         }
         for (owner, uid) in [(Owner::Writer, 0), (Owner::Previous, 12), (Owner::Directory, 11)] {
             chown(&path, Some(12), Some(12)).unwrap();

@@ -36,7 +36,7 @@ fn conversion_without_enough_space_changes_nothing() {
     let log = fs::OpenOptions::new().write(true).open(dir.path().join("sled/db")).unwrap();
     let length = log.metadata().unwrap().len();
     if let Err(error) = log.set_len(disk.f_blocks * disk.f_frsize) {
-        return raftbank_codec::skipped(format!("this file system has no sparse file of its own size: {error}"));
+        return raftbank_os::skipped(format!("this file system has no sparse file of its own size: {error}"));
     }
     // Should the check be missing, the copy must not fill the disk.
     let watch = crate::syscalls::watch(dir.path(), |op, _| match op {

@@ -43,7 +43,7 @@ fn startup_cost_does_not_grow_with_the_chain() {
     // One range, and two flushes.
     assert!(few.1.max(many.1) <= 32 + 2 * 16);
     let Some((few, many)) = few.0.zip(many.0) else {
-        return raftbank_codec::skipped("no I/O accounting in this kernel");
+        return raftbank_os::skipped("no I/O accounting in this kernel");
     };
     // The active range varies in size, and is read three times: to copy it, by sled, and to check it.
     assert!(many <= few + 4 * LIMITS.range_bytes);

@@ -54,7 +54,7 @@ fn timer() -> String {
 #[tokio::test]
 async fn the_timer_begins_new_backups_and_every_off_site_copy_survives() {
     if Command::new("rsync").arg("--version").output().is_err() {
-        return raftbank_codec::skipped("rsync is not installed");
+        return raftbank_os::skipped("rsync is not installed");
     }
     let (mut cluster, ctl) = single_node().await;
     // As 0.3.0's timer left it.
@@ -231,7 +231,7 @@ async fn mistyped_commands_are_refused_and_failed_verification_is_reported() {
 async fn root_does_not_block_the_owner_of_the_directory() {
     const USER: u32 = 4_242;
     if !rustix::process::geteuid().is_root() {
-        return raftbank_codec::skipped("only root can act as another user");
+        return raftbank_os::skipped("only root can act as another user");
     }
     let (cluster, ctl) = single_node().await;
     let (dir, bankctl) = (ctl.file("bk"), ctl.file("bankctl"));

@@ -224,7 +224,7 @@ fn full_tmpfs_is_found_without_a_node() {
     fs::create_dir(&small).unwrap();
     let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", "size=32m", "tmpfs"]).arg(&small).output();
     if !mounted.is_ok_and(|output| output.status.success()) {
-        raftbank_codec::skipped("only root can mount a tmpfs");
+        raftbank_os::skipped("only root can mount a tmpfs");
         return;
     }
     let config = dir.path().join("n1.toml");

@@ -155,7 +155,7 @@ async fn shell_accepts_any_text_and_continues_after_a_bad_line() {
 #[tokio::test]
 async fn shell_runs_all_pasted_lines() {
     if Command::new("script").arg("--version").output().is_err() {
-        raftbank_codec::skipped("`script` is needed for a terminal");
+        raftbank_os::skipped("`script` is needed for a terminal");
         return;
     }
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();

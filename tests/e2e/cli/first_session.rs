@@ -20,7 +20,7 @@ impl Session {
     /// `None` on a machine with an installed cluster, because `bankctl` would default to that.
     fn start() -> Option<Self> {
         if Path::new("/run/raftbank").exists() {
-            raftbank_codec::skipped("this machine has a /run/raftbank");
+            raftbank_os::skipped("this machine has a /run/raftbank");
             return None;
         }
         let dir = tempfile::tempdir().unwrap();

@@ -224,7 +224,7 @@ async fn rebuild_without_inodes_or_descriptors_exits_with_7_and_names_the_limit(
 async fn failed_background_write_exits_with_7_promptly() {
     let traces = |command: &mut Command| command.output().is_ok_and(|output| output.status.success());
     if !traces(Command::new("strace").args(["-qq", "-o", "/dev/null", "true"])) {
-        return raftbank_codec::skipped("strace may not trace here");
+        return raftbank_os::skipped("strace may not trace here");
     }
     let mut cluster = Fixture::new(1).await;
     let mut acknowledged = Vec::new();

@@ -24,7 +24,7 @@ impl Journal {
     fn create(cluster: &Fixture) -> Option<Self> {
         let tried = Command::new("unshare").args(["-m", "mount", "--bind", "/tmp", "/run"]).output();
         if !tried.is_ok_and(|output| output.status.success()) {
-            raftbank_codec::skipped("mount namespaces are unavailable");
+            raftbank_os::skipped("mount namespaces are unavailable");
             return None;
         }
         let run = cluster.file("run");

@@ -88,7 +88,7 @@ async fn foreign_data_directory_is_not_reported_as_a_disk_failure() {
     let cluster = Fixture::new(1).await;
     let root = Command::new("id").arg("-u").output().is_ok_and(|output| output.stdout == b"0\n");
     if !root {
-        return raftbank_codec::skipped("only root can run a node as another user");
+        return raftbank_os::skipped("only root can run a node as another user");
     }
     let chmod = |mode: &str, path: &Path| {
         assert!(Command::new("chmod").args(["-R", mode]).arg(path).status().unwrap().success());

@@ -28,7 +28,7 @@ pub struct Disk {
 pub fn skipped() -> bool {
     let dir = tempfile::tempdir().unwrap();
     let made = Disk::try_create(FileSystem::Ext4, dir.path(), &dir.path().join("m"), 8 << 20);
-    made.map_err(|error| raftbank_codec::skipped(format!("cannot mount a disk: {error}"))).is_err()
+    made.map_err(|error| raftbank_os::skipped(format!("cannot mount a disk: {error}"))).is_err()
 }
 
 impl Disk {

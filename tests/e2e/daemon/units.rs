@@ -24,7 +24,7 @@ fn skipped() -> bool {
     let made = Command::new("unshare").args(["--map-root-user", "--mount", "sh", "-c", probe]).output();
     let skipped = !made.is_ok_and(|output| output.status.success());
     if skipped {
-        raftbank_codec::skipped("mount namespaces are unavailable");
+        raftbank_os::skipped("mount namespaces are unavailable");
     }
     skipped
 }

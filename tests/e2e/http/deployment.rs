@@ -19,7 +19,7 @@ const NGINX: &str = "/usr/sbin/nginx";
 
 fn are_installed(programs: &[&str]) -> bool {
     let missing = programs.iter().find(|name| Command::new(name).arg("-h").output().is_err());
-    missing.inspect(|name| raftbank_codec::skipped(format!("{name} is not installed"))).is_none()
+    missing.inspect(|name| raftbank_os::skipped(format!("{name} is not installed"))).is_none()
 }
 
 fn openssl(dir: &Path, arguments: &str) -> String {
@@ -235,7 +235,7 @@ fn unusable_certificates_are_refused_with_their_cause() {
 async fn authors_are_named_through_nss_and_a_reused_uid_gets_its_new_name() {
     let library = format!("/usr/lib/{}-linux-gnu/libnss_wrapper.so", std::env::consts::ARCH);
     if !Path::new(&library).exists() {
-        return raftbank_codec::skipped("libnss-wrapper is not installed");
+        return raftbank_os::skipped("libnss-wrapper is not installed");
     }
     let dir = tempfile::tempdir().unwrap();
     let (passwd, group) = (dir.path().join("passwd"), dir.path().join("group"));

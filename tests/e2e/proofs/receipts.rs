@@ -70,7 +70,7 @@ fn python(dir: &Path, arguments: &[&str]) -> Option<Output> {
     match Command::new("python3").arg(verifier).args(arguments).current_dir(dir).output() {
         Ok(output) => Some(output),
         Err(error) => {
-            raftbank_codec::skipped(format!("the verifier in Python ({error})"));
+            raftbank_os::skipped(format!("the verifier in Python ({error})"));
             None
         }
     }

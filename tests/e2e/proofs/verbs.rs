@@ -17,7 +17,7 @@ use raftbank_tests::vectors::{self, SampleLedger};
 fn run(interpreter: &str, script: &str, dir: &Path, arguments: &[&str]) -> Option<(Option<i32>, String)> {
     let mut command = Command::new(interpreter);
     let output = command.arg(workspace().join(script)).args(arguments).current_dir(dir).output();
-    let output = output.inspect_err(|error| raftbank_codec::skipped(format!("{interpreter} ({error})"))).ok()?;
+    let output = output.inspect_err(|error| raftbank_os::skipped(format!("{interpreter} ({error})"))).ok()?;
     Some((output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()))
 }
 

@@ -42,7 +42,7 @@ fn bankctl_accepts_released_proofs() -> Result<()> {
 #[test]
 fn python_verifier_accepts_released_proofs() -> Result<()> {
     if Command::new("python3").arg("--version").output().is_err() {
-        raftbank_codec::skipped("python3 is not installed");
+        raftbank_os::skipped("python3 is not installed");
         return Ok(());
     }
     each_cluster(|fixture| {

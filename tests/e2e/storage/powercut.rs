@@ -7,7 +7,7 @@ use raftbank_tests::powercut::{Options, PowerCutReport, obstacle, run};
 /// The report, or `None` if this machine cannot simulate power cuts.
 async fn cut(engine: Engine, cuts: u32, seed: u64, without_sync: bool) -> Option<PowerCutReport> {
     if let Some(obstacle) = obstacle() {
-        raftbank_codec::skipped(format!("power cannot be cut here: {obstacle}"));
+        raftbank_os::skipped(format!("power cannot be cut here: {obstacle}"));
         return None;
     }
     let seed = raftbank_tests::seed(seed);

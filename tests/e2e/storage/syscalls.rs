@@ -26,7 +26,7 @@ struct Counts {
 #[tokio::test]
 async fn votes_and_acknowledgements_leave_after_the_sync() {
     if Command::new("strace").arg("-V").output().is_err() {
-        raftbank_codec::skipped("strace is not installed");
+        raftbank_os::skipped("strace is not installed");
         return;
     }
     let mut plan = Plan::new(3);
@@ -41,7 +41,7 @@ async fn votes_and_acknowledgements_leave_after_the_sync() {
     let mut cluster = match Cluster::start(plan).await {
         // The error quotes the nodes' logs.
         Err(error) if format!("{error:#}").contains("ptrace") => {
-            return raftbank_codec::skipped("strace may not trace here");
+            return raftbank_os::skipped("strace may not trace here");
         }
         started => started.unwrap(),
     };

@@ -81,7 +81,7 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
         let mut python = Command::new("python3");
         match python.arg(workspace().join("verifier/verify.py")).arg("export").arg(export.path()).output() {
             Ok(output) => assert!(output.status.success(), "seed {seed}: {}", String::from_utf8_lossy(&output.stderr)),
-            Err(error) => raftbank_codec::skipped(format!("python3 ({error})")),
+            Err(error) => raftbank_os::skipped(format!("python3 ({error})")),
         }
     }
     // This chain is never finalized.

@@ -239,7 +239,7 @@ fn manifest_with_foreign_paths_or_a_newer_version_is_rejected() {
 fn files_written_by_root_belong_to_the_directory_owner() {
     let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
     if chown(dir.path(), Some(4_242), Some(4_243)).is_err() {
-        return raftbank_codec::skipped("only root can write for another user");
+        return raftbank_os::skipped("only root can write for another user");
     }
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o2750)).unwrap();
     let all_are_handed_over = || {

@@ -38,7 +38,7 @@ fn all_agree(dir: &Path, calls: &[Vec<String>]) -> Result<()> {
     let python: Vec<String> = match python.current_dir(dir).output() {
         Ok(output) => serde_json::from_slice(&output.stdout).with_context(|| format!("{output:?}"))?,
         Err(error) => {
-            raftbank_codec::skipped(format!("python3 ({error})"));
+            raftbank_os::skipped(format!("python3 ({error})"));
             Vec::new()
         }
     };

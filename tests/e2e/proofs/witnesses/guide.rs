@@ -13,7 +13,7 @@ async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
     if let Some(tool) =
         ["curl", "jq", "python3"].iter().find(|tool| Command::new(tool).arg("--version").output().is_err())
     {
-        return raftbank_codec::skipped(format!("{tool} is not installed"));
+        return raftbank_os::skipped(format!("{tool} is not installed"));
     }
     let fixture = Fixture::witnessed(Plan { level: 3, assets: &["EUR"], ..Plan::stable(1) }).await;
     let ctl = fixture.cluster.ctl(0);

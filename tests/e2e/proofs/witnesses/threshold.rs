@@ -13,7 +13,7 @@ fn javascript_requires_the_same_witnesses() {
         let mut command = Command::new("node");
         command.arg(workspace().join("tests/browser/check-receipt.mjs")).args([&case.args[1], &case.args[3]]);
         let Ok(output) = command.current_dir(workspace().join("tests/vectors")).output() else {
-            return raftbank_codec::skipped("node is not installed");
+            return raftbank_os::skipped("node is not installed");
         };
         assert_eq!(output.status.code(), Some(case.exit.into()), "{}: {output:?}", case.why);
     }

@@ -290,7 +290,7 @@ mod tests {
             assert!(refusal(text).contains("is not a valid point in time"), "{text}");
         }
         if TimeZone::get("Europe/Berlin").is_err() {
-            return raftbank_codec::skipped("tzdata is not installed");
+            return raftbank_os::skipped("tzdata is not installed");
         }
         for (text, in_utc) in [
             ("2026-12-25T12:00[Europe/Berlin]", "2026-12-25T11:00Z"),
