@@ -1,5 +1,8 @@
 //! The state that all requests share: clients, tokens, limits and metrics.
 
+use std::borrow::Borrow;
+use std::fmt;
+use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,8 +28,28 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const PAGES_MAX: usize = 8;
 
 /// The gateway's shared state.
+///
+/// Its parts are behind a trait object for the sake of build time. The compiler proves that a route's state is `Send`
+/// and `Sync` again for each extractor and handler, and would visit every type inside it each time.
+pub struct App(Box<dyn Borrow<Parts> + Send + Sync>);
+
+impl Deref for App {
+    type Target = Parts;
+
+    fn deref(&self) -> &Parts {
+        (*self.0).borrow()
+    }
+}
+
+impl fmt::Debug for App {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Parts::fmt(self, f)
+    }
+}
+
+/// The fields of [`App`].
 #[derive(Debug)]
-pub struct App {
+pub struct Parts {
     /// The configuration at startup, without later reloads.
     pub config: Config,
     /// The client of the leader, or else of any node that responds.
@@ -61,7 +84,7 @@ impl App {
         let sockets = config.bank.nodes.clone();
         let client = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient();
         let node = |socket: PathBuf| (socket.clone(), NodeClient::of_any_cluster(socket, TIMEOUT));
-        Arc::new(Self {
+        let parts = Parts {
             nodes: sockets.into_iter().map(node).collect(),
             relays: config.bank.relays.iter().map(|socket| RelayClient::new(socket, TIMEOUT)).collect(),
             tokens: watch::Sender::new(Arc::new(tokens)),
@@ -75,7 +98,8 @@ impl App {
             pages: Semaphore::new(PAGES_MAX),
             client,
             config,
-        })
+        };
+        Arc::new(Self(Box::new(parts)))
     }
 
     /// Reloads the tokens if their file has changed.

@@ -129,11 +129,12 @@ fn failing_seed(failure: &str) -> Option<u64> {
 
 /// The packages whose unit tests are built. It is always all of them: another selection would change the features of
 /// their dependencies, and so rebuild everything.
-const PACKAGES: [&str; 9] = [
+const PACKAGES: [&str; 10] = [
     "raftbank-channel",
     "raftbank-consensus",
     "raftbank-index",
     "raftbank-ledger",
+    "raftbank-ledger-tests",
     "raftbank-node",
     "raftbank-relayd",
     "raftbank-store",

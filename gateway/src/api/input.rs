@@ -15,6 +15,7 @@ use raftbank_client::ledger::{Day, RequestId};
 use raftbank_client::{Span, request_id, when};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 use utoipa::ToSchema;
 
@@ -73,8 +74,14 @@ impl Whole {
     pub fn json<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Problem> {
         // A verb whose members may all be left out needs no body.
         let bytes: &[u8] = if self.0.is_empty() { b"{}" } else { &self.0 };
-        // Validating UTF-8 once is faster than in each string, but only `from_slice` tells where it is invalid.
-        let parsed = str::from_utf8(bytes).map_or_else(|_| serde_json::from_slice(bytes), serde_json::from_str);
+        // Validating UTF-8 once is faster than in each string, but only `from_slice` tells where it is invalid. It reads
+        // a `Value`, so that each type's parser is compiled once.
+        let parsed = match str::from_utf8(bytes) {
+            Ok(text) => serde_json::from_str(text),
+            Err(invalid) => {
+                Err(serde_json::from_slice::<Value>(bytes).err().unwrap_or_else(|| serde::de::Error::custom(invalid)))
+            }
+        };
         parsed.map_err(|error| {
             let what = if error.is_data() { "invalid request body" } else { "the body is not valid JSON" };
             Problem::usage("bad_json", format!("{what}: {error}"))

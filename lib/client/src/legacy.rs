@@ -11,6 +11,7 @@ use raftbank_ledger::{Account, Metadata, Request, RequestId, Returned};
 use raftbank_query::RefundFacts;
 use tokio::time::Instant;
 
+use crate::boxed;
 use crate::transport::answer;
 use crate::transport::retry::Retry;
 use crate::{NodeClient, account, request_id};
@@ -30,6 +31,7 @@ pub(crate) fn explain_rejection(request: &Request, error: ApiError) -> ApiError 
 
 impl NodeClient {
     /// Stands in for `Account`. The freeze and the metadata are at least as recent as the balance.
+    #[boxed(Sync)]
     pub(crate) async fn legacy_account(&self, name: &str, local: bool) -> Result<AccountReply, ApiError> {
         let begun = Instant::now();
         let reply = self.ask(NodeRequest::Balance { account: name.to_owned(), local, timeout_ms: 0 }).await?;
@@ -42,6 +44,7 @@ impl NodeClient {
     }
 
     /// The metadata of the last request that opened the account with any. Such a chain has no annotations.
+    #[boxed(Sync)]
     pub(crate) async fn legacy_account_metadata(&self, account: &Account) -> Result<Metadata, ApiError> {
         let metadata = vec![(ACCOUNT_METADATA_KEY.to_owned(), account.to_string())];
         let query = SearchQuery { metadata, limit: 1, ..SearchQuery::default() };
@@ -56,6 +59,7 @@ impl NodeClient {
     }
 
     /// Stands in for `ResolveRefund`, by the rule that a current node applies.
+    #[boxed(Sync)]
     pub(crate) async fn legacy_resolve_refund(&self, query: &RefundQuery) -> Result<RefundReply, ApiError> {
         let payment = request_id(&query.payment)?;
         let entry = self.look_up(&payment).await?.entry;

@@ -33,6 +33,11 @@ mod read;
 mod transport;
 mod write;
 
+// An `async fn` is type-checked and compiled again in each crate and codegen unit that awaits it, with all that it awaits
+// in turn. `#[boxed]` returns a `Box<dyn Future>` instead, which is compiled once; on a generic function that also takes
+// `#[inline(never)]`. Only private functions have it, and with `Sync`, so that the public futures keep their traits.
+use async_recursion::async_recursion as boxed;
+
 pub use cluster::node::{Blocks, Events};
 pub use input::names::{account, request_id};
 pub use input::request::{request, with_metadata};

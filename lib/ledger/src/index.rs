@@ -33,6 +33,12 @@ impl std::fmt::Debug for KeyHasher {
     }
 }
 
+/// A key's hash in a state that is not salted, so that a test can find two keys that collide.
+#[cfg(feature = "testing")]
+pub fn unsalted_hash(key: &[u8]) -> u64 {
+    KeyHasher(0).hash(key).spread()
+}
+
 /// The stored 32 bits of a key's hash.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ShortHash(u32);

@@ -45,8 +45,6 @@ mod slab;
 mod smt;
 mod state;
 mod table;
-#[cfg(test)]
-mod tests;
 mod totals;
 mod verb;
 mod verify;
@@ -70,6 +68,8 @@ pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, Ge
 pub use hash::{Hash, HashError, HashingFault, check_hashing};
 pub use holds::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};
 pub use ids::{IdRecord, Ids};
+#[cfg(feature = "testing")]
+pub use index::unsalted_hash;
 pub use ledger::{BACKFILL_PER_BLOCK, Blame, BookedLine, Changes, Decision, Executed, NamedAccount, value_key};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use lines::{EntryLine, HoldRef, LineKind, RelatedHold, StepSummary};

@@ -27,7 +27,7 @@ impl NodeClient {
     pub async fn account_details(&self, account: &Account, local: bool) -> Result<AccountDetails, ApiError> {
         let request = NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 };
         let AccountReply { balance, is_frozen, metadata } = match self.ask(request).await {
-            Err(error) if error.code == UNSUPPORTED => Box::pin(self.legacy_account(account.as_str(), local)).await?,
+            Err(error) if error.code == UNSUPPORTED => self.legacy_account(account.as_str(), local).await?,
             reply => answer!(reply?, NodeReply::Account(account) => account)?,
         };
         Ok(AccountDetails { balance: account_now(balance)?, is_frozen, metadata: Metadata::merged(metadata) })
@@ -73,7 +73,7 @@ impl NodeClient {
     async fn read_metadata(&self, account: &Account, local: bool) -> Result<Metadata, ApiError> {
         match self.ask(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
             Err(error) if error.code == "unknown_account" => Ok(Metadata::default()),
-            Err(error) if error.code == UNSUPPORTED => Box::pin(self.legacy_account_metadata(account)).await,
+            Err(error) if error.code == UNSUPPORTED => self.legacy_account_metadata(account).await,
             reply => answer!(reply?, NodeReply::Account(account) => Metadata::merged(account.metadata)),
         }
     }

@@ -6,6 +6,7 @@ use raftbank_api::ApiError;
 use raftbank_ledger::{Account, FROZEN_PREFIX, frozen_key};
 
 use crate::NodeClient;
+use crate::boxed;
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
@@ -44,6 +45,7 @@ impl NodeClient {
     }
 
     /// Adds the frozen accounts of one page of keys, and returns the cursor of the next.
+    #[boxed(Sync)]
     async fn read_frozen(
         &self,
         after: Option<Vec<u8>>,

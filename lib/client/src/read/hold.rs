@@ -3,6 +3,7 @@
 use raftbank_api::ApiError;
 use raftbank_ledger::{Amount, EntryLine, LineKind, Money, Pending, PendingStatus, RelatedHold, RequestId, Step};
 
+use crate::boxed;
 use crate::{Found, Moved, NodeClient};
 
 /// The most captures and adjustments that are listed. A metered hold can have millions.
@@ -44,6 +45,7 @@ pub struct HoldChange {
 
 impl NodeClient {
     /// The hold that a request placed, captured or voided. A refused request may name one that does not exist.
+    #[boxed(Sync)]
     pub(super) async fn hold(&self, found: &Found, wanted: &RequestId) -> Result<Option<Hold>, ApiError> {
         let request = &found.entry.request;
         let places_it =

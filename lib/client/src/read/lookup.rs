@@ -7,6 +7,7 @@ use raftbank_ledger::{Account, Asset, Block, Day, Entry, RequestId};
 use tokio::time::{Instant, sleep};
 
 use crate::NodeClient;
+use crate::boxed;
 
 /// The pause between polls of a node that is behind.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -85,6 +86,7 @@ impl NodeClient {
     }
 
     /// Waits until this node has applied a block. The timeout counts from `begun`.
+    #[boxed(Sync)]
     pub(crate) async fn wait_for_height(&self, height: u64, begun: Instant) -> Result<(), ApiError> {
         loop {
             let reached = ApiError::unless_reached(self.status().await?.height, height);

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeRequest, UNSUPPORTED};
 use raftbank_ledger::{Entry, Header, Outcome, Pending, RelatedHold, RequestId};
 
+use crate::boxed;
 use crate::{Found, Moved, NodeClient};
 
 /// A block's height and an index in it.
@@ -92,6 +93,7 @@ impl NodeClient {
     }
 
     /// The holds with these ids. A node below `height_min` might show them before they ended.
+    #[boxed(Sync)]
     async fn holds_at_least_at(
         &self,
         ids: &[String],

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use raftbank_api::{ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery};
 use raftbank_ledger::{Metadata, Pending, RelatedHold};
 
+use crate::boxed;
 use crate::read::accounts::moved;
 use crate::read::upgraded::Responses;
 use crate::transport::{damaged, unexpected};
@@ -34,6 +35,7 @@ impl NodeClient {
         Self::search_page(self.start_at_upgraded(NodeRequest::SearchLines(Box::new(search)), None).await?).await
     }
 
+    #[boxed(Sync)]
     pub(crate) async fn search_page((mut reply, mut stream): Responses) -> Result<SearchPage, ApiError> {
         let mut rows = Vec::new();
         let mut holds: HashMap<(u64, u32), Vec<RelatedHold>> = HashMap::new();

@@ -10,6 +10,7 @@ use raftbank_ledger::{
     Account, Amount, Asset, Balance, EntryLine, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
 };
 
+use crate::boxed;
 use crate::read::lookup::Found;
 use crate::transport::{answer, damaged};
 use crate::{Hold, Moved, NodeClient};
@@ -101,6 +102,7 @@ impl NodeClient {
         Ok(found)
     }
 
+    #[boxed(Sync)]
     async fn refundable_parts(
         &self,
         found: &Found,

@@ -6,6 +6,7 @@ use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED};
 use tokio::time::{Instant, sleep};
 
 use super::lookup::POLL_INTERVAL;
+use crate::boxed;
 use crate::{NodeClient, Stream};
 
 /// The first response to a request, and the stream of the others.
@@ -13,6 +14,7 @@ pub(crate) type Responses = (NodeReply, Stream<NodeRequest>);
 
 impl NodeClient {
     /// Starts a streaming request at the current node.
+    #[boxed(Sync)]
     pub(crate) async fn start(&self, request: NodeRequest) -> Result<Responses, ApiError> {
         let mut stream = self.stream(request).await?;
         Ok((stream.next().await?, stream))
@@ -20,6 +22,7 @@ impl NodeClient {
 
     /// Starts a read at a node that supports it. A node other than the current one must first reach `height`, or
     /// without one the current node's height, which includes whatever [`NodeClient::catch_up`] waited for.
+    #[boxed(Sync)]
     pub(crate) async fn start_at_upgraded(
         &self,
         request: NodeRequest,
@@ -27,7 +30,7 @@ impl NodeClient {
     ) -> Result<Responses, ApiError> {
         match self.start(request.clone()).await {
             Err(error) if error.code == UNSUPPORTED => {
-                Box::pin(self.start_at_alternate(request, height)).await?.ok_or_else(|| {
+                self.start_at_alternate(request, height).await?.ok_or_else(|| {
                     let message = format!("this request needs a newer node; upgrade the node first ({error})");
                     ApiError { message, ..error }
                 })
@@ -52,6 +55,7 @@ impl NodeClient {
     }
 
     /// Returns `None` if no node that responds supports the request. Waits up to the timeout for those that are behind.
+    #[boxed(Sync)]
     async fn start_at_alternate(
         &self,
         request: NodeRequest,

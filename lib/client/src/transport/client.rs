@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::pin::{ClusterPin, OTHER_CLUSTER, is_other_cluster};
 use super::retry::{Heard, Next, Retry};
 use super::stream::Stream;
+use crate::boxed;
 
 /// The pause between attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -197,8 +198,7 @@ impl<Q: Question> Client<Q> {
     async fn connection(&self, limit: Duration) -> Result<Connection<Q>, ClientError> {
         let connection = match self.endpoints.try_lock().ok().and_then(|endpoints| endpoints.open()) {
             Some(connection) => connection,
-            // Boxed, so that connecting does not enlarge the future of every request.
-            None => Box::pin(self.connected(limit)).await?,
+            None => self.connected(limit).await?,
         };
         if let Some(pace) = &self.pace {
             let patience = connection.patience().min(SUGGESTED_TIMEOUT_MAX);
@@ -207,6 +207,8 @@ impl<Q: Question> Client<Q> {
         Ok(connection)
     }
 
+    #[boxed(Sync)]
+    #[inline(never)]
     async fn connected(&self, limit: Duration) -> Result<Connection<Q>, ClientError> {
         let deadline = Instant::now() + limit;
         let Ok(mut endpoints) = timeout_at(deadline, self.endpoints.lock()).await else {
@@ -240,6 +242,8 @@ impl<Q: Question> Client<Q> {
         Retry::among(self.daemons)
     }
 
+    #[boxed(Sync)]
+    #[inline(never)]
     pub(crate) async fn ask_until_settled(&self, mut request: Q, retry: &mut Retry) -> Result<Q::Reply, ApiError> {
         if let Some(author) = &self.author {
             request.set_author(author);
@@ -320,6 +324,12 @@ impl<Q: Question> Client<Q> {
     /// # Errors
     /// No daemon is reachable.
     pub async fn stream(&self, request: Q) -> Result<Stream<Q>, ApiError> {
+        self.open_stream(request).await
+    }
+
+    #[boxed(Sync)]
+    #[inline(never)]
+    async fn open_stream(&self, request: Q) -> Result<Stream<Q>, ApiError> {
         let connection = self.connection(self.timeout).await.map_err(|error| unreachable::<Q>(&error))?;
         let responses = connection.stream(&request).await;
         Ok(Stream { responses, limit: self.timeout(), _connection: connection })

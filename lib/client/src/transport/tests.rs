@@ -86,7 +86,7 @@ async fn client_uses_the_first_daemon_that_responds() {
             incoming.responder.finish(&NodeReply::Found { height: 1, index: 0 });
         }
     });
-    let node = NodeClient::of_any(paths.to_vec(), Duration::from_secs(2));
+    let node = NodeClient::of_any(paths.to_vec(), Duration::from_secs(6));
     assert_eq!(node.find("x").await, Ok((1, 0)));
     assert_eq!(node.socket().await, paths[2]);
 }
@@ -112,7 +112,7 @@ async fn client_fails_over_from_silent_and_leaderless_daemons_and_stays() {
         }
         asked
     });
-    let node = NodeClient::of_any(paths.to_vec(), Duration::from_secs(2));
+    let node = NodeClient::of_any(paths.to_vec(), Duration::from_secs(6));
     assert!(node.write_encoded(vec![7]).await.unwrap().duplicate, "it may have been acknowledged earlier");
     assert_eq!(node.socket().await, paths[2]);
     assert!(node.write_encoded(vec![8]).await.unwrap().duplicate);

@@ -5,6 +5,7 @@ use raftbank_ledger::{Entry, Request};
 
 use super::refusal::{self, Culprit};
 use super::report::WriteReport;
+use crate::boxed;
 use crate::read::accounts::after;
 use crate::transport::{answer, damaged, unexpected};
 use crate::{AccountAfter, NodeClient};
@@ -30,6 +31,7 @@ impl NodeClient {
         Ok(self.dry_run_with_funds(request, false).await?.0)
     }
 
+    #[boxed(Sync)]
     pub(super) async fn report_dry_run(&self, request: &Request, is_remainder: bool) -> Result<WriteReport, ApiError> {
         let (DryRun { written, entry, balances, culprit }, funds) =
             self.dry_run_with_funds(request, is_remainder).await?;

@@ -5,6 +5,7 @@ use raftbank_api::ApiError;
 use raftbank_ledger::{LineKind, Operation, Request};
 
 use super::report::WriteReport;
+use crate::boxed;
 use crate::input::names::usage_error;
 use crate::{NodeClient, legacy};
 
@@ -25,27 +26,27 @@ impl NodeClient {
     /// # Errors
     /// The write has no outcome; see the [crate documentation](crate).
     pub async fn execute(&self, request: &Request, options: WriteOptions) -> Result<WriteReport, ApiError> {
-        // The rare paths are boxed, so that they do not enlarge the future of every payment.
         if matches!(request.operation, Operation::Annotate { .. }) {
             if request.metadata.is_empty() {
                 return Err(usage_error("bad_metadata", "an annotation needs at least one pair of metadata"));
             }
-            Box::pin(self.check_annotation(request)).await?;
+            self.check_annotation(request).await?;
         }
         let report = match options.is_dry_run {
-            true => Box::pin(self.report_dry_run(request, options.is_remainder)).await,
+            true => self.report_dry_run(request, options.is_remainder).await,
             false => self.report_write(request, options).await,
         };
         let mut report = report.map_err(|error| legacy::explain_rejection(request, error))?;
         if report.is_committed() && !matches!(request.operation, Operation::Transfer { .. }) {
-            report.warnings = Box::pin(self.find_warnings(request)).await;
+            report.warnings = self.find_warnings(request).await;
         }
         Ok(report)
     }
 
+    #[boxed(Sync)]
     async fn report_write(&self, request: &Request, options: WriteOptions) -> Result<WriteReport, ApiError> {
         let (mut written, balances) = match options.is_remainder {
-            true => Box::pin(self.submit_remainder(request)).await?,
+            true => self.submit_remainder(request).await?,
             false => self.write_with_balances(request).await?,
         };
         written.duplicate &= !options.has_generated_id;
@@ -57,12 +58,12 @@ impl NodeClient {
                 .any(|step| !matches!(step.kind, LineKind::Transfer | LineKind::Hold | LineKind::Open))
         };
         if !report.is_committed() {
-            (report.culprit, report.funds) = Box::pin(self.explain_one(&report.written)).await;
+            (report.culprit, report.funds) = self.explain_one(&report.written).await;
         } else if request.attestation().is_some() {
-            report.entry = Some(Box::pin(self.attested(&report.written)).await?);
+            report.entry = Some(self.attested(&report.written).await?);
         } else if request.transaction().is_some() && has_effects() {
             // The write has committed, so a failure to read it back must not become an error.
-            report.entry = Box::pin(self.recorded(&report.written)).await.ok();
+            report.entry = self.recorded(&report.written).await.ok();
         }
         Ok(report)
     }

@@ -6,6 +6,7 @@ use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, RefundQuery, Refu
 use raftbank_ledger::{Account, Asset, Operation, Pending, Refundable, Request, RequestId, Step, movements};
 
 use super::send::with_balances;
+use crate::boxed;
 use crate::input::names::usage_error;
 use crate::transport::{answer, damaged, unexpected};
 use crate::{AccountAfter, NodeClient, money, request_id};
@@ -204,6 +205,7 @@ impl NodeClient {
     }
 
     /// A node that is behind may lack the payment, or refunds of it. It is asked again once it has caught up.
+    #[boxed(Sync)]
     async fn resolve_refund(&self, query: &RefundQuery, is_remainder: bool) -> Result<PreparedRefund, ApiError> {
         let reply = match self.ask_refund(query, 0).await {
             Ok(reply) if reply.is_recorded || !is_remainder => reply,
@@ -222,7 +224,7 @@ impl NodeClient {
 
     async fn ask_refund(&self, query: &RefundQuery, height_min: u64) -> Result<RefundReply, ApiError> {
         match self.ask(NodeRequest::ResolveRefund { query: query.clone(), height_min }).await {
-            Err(error) if error.code == UNSUPPORTED => Box::pin(self.legacy_resolve_refund(query)).await,
+            Err(error) if error.code == UNSUPPORTED => self.legacy_resolve_refund(query).await,
             reply => answer!(reply?, NodeReply::Refund(refund) => refund),
         }
     }

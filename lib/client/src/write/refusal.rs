@@ -8,6 +8,7 @@ use raftbank_ledger::{Account, Entry, Operation, Pending, Step, accounts_named};
 use raftbank_query::recorded_cause;
 use tokio::time::{Instant, timeout_at};
 
+use crate::boxed;
 use crate::read::accounts::after;
 use crate::transport::answer;
 use crate::{AccountAfter, NodeClient};
@@ -81,6 +82,7 @@ impl NodeClient {
     }
 
     /// Returns one cause per outcome.
+    #[boxed(Sync)]
     async fn explain(&self, outcomes: &[&Written]) -> Vec<RefusalCause> {
         let deadline = Instant::now() + EXPLANATION_TIMEOUT;
         let mut causes = vec![RefusalCause::default(); outcomes.len()];

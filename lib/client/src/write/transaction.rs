@@ -9,6 +9,7 @@ use raftbank_ledger::{
     Transaction,
 };
 
+use crate::boxed;
 use crate::input::json::Amount;
 use crate::input::names::usage_error;
 use crate::input::steps::{NewStep, Sources};
@@ -111,6 +112,7 @@ impl<'a> Builder<'a> {
         Ok(Self { node, assets, accounts, prefetched, holds: BTreeMap::new(), originals: BTreeMap::new() })
     }
 
+    #[boxed(Sync)]
     async fn step(&mut self, step: &NewStep) -> Result<Step, ApiError> {
         let step = match step {
             NewStep::Transfer { from, to, amount, asset, memo, force } => {

@@ -7,6 +7,7 @@ use raftbank_api::HELD_ROWS_MAX;
 use raftbank_ledger::{Amount, Day, Money, Operation, Pending, Refundable, Request, RequestId, Step, Transaction};
 
 use crate::NodeClient;
+use crate::boxed;
 
 /// Pages of open holds that are searched for a warning.
 const HOLD_PAGES_MAX: usize = 20;
@@ -67,6 +68,7 @@ impl NodeClient {
         self.find_warnings(request).await.iter().map(Warning::to_string).collect()
     }
 
+    #[boxed(Sync)]
     pub(super) async fn find_warnings(&self, request: &Request) -> Vec<Warning> {
         let refunded: Vec<&RequestId> = match &request.operation {
             Operation::Close { account } => {

@@ -9,6 +9,7 @@ use raftbank_ledger::DecodeError;
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, sleep};
 
+use crate::boxed;
 use crate::transport::{answer, damaged};
 use crate::{NodeClient, Span};
 
@@ -31,12 +32,14 @@ pub fn convert<R, T>(rows: Vec<R>, convert: impl FnMut(R) -> Result<T, DecodeErr
 
 impl NodeClient {
     /// Fetches one page from a node that supports reports, without retrying.
+    #[boxed(Sync)]
     pub(super) async fn first_page(&self, query: &ReportQuery) -> Result<ReportReply, ApiError> {
         let request = NodeRequest::Report(Box::new(query.clone()));
         answer!(self.last_at_upgraded(request, query.height, |_, _| {}).await?, NodeReply::Report(page) => *page)
     }
 
     /// Fetches a page at a fixed height. Any node has the same one, so this retries for the length of the timeout.
+    #[boxed(Sync)]
     pub(super) async fn later_page(&self, query: &ReportQuery) -> Result<ReportReply, ApiError> {
         let deadline = Instant::now() + self.timeout();
         loop {
@@ -50,6 +53,7 @@ impl NodeClient {
     }
 
     /// Whether any page from `query` on has a row.
+    #[boxed(Sync)]
     pub(super) async fn has_rows(&self, mut query: ReportQuery) -> Result<bool, ApiError> {
         loop {
             let ReportReply { rows, next, .. } = self.later_page(&query).await?;

@@ -10,6 +10,7 @@ use raftbank_query::{Posting, Report, wire};
 use super::Opening;
 use super::cursor::PageCursor;
 use super::pages::{convert, query};
+use crate::boxed;
 use crate::transport::{answer, damaged};
 use crate::{NodeClient, Span};
 
@@ -192,6 +193,7 @@ impl NodeClient {
         Ok(AccountSummary { header: statement.header, postings, chart })
     }
 
+    #[boxed(Sync)]
     pub(super) async fn open_statement(
         &self,
         account: Account,

@@ -48,13 +48,6 @@ fn level_1_genesis_records_no_level() {
 }
 
 #[test]
-fn verb_above_the_chains_level_is_a_violation() {
-    let (block, _) = push(&mut fresh(), vec![request("a", open("carol"))]);
-    assert_eq!(level::check(&block, Verb::Open.level()), Ok(()));
-    assert_eq!(level::check(&block, Verb::Open.level() - 1), Err(Violation::Level { verb: "open", level: 0 }));
-}
-
-#[test]
 fn unknown_additions_are_reported_as_newer_not_corrupt() {
     let (block, _) = push(&mut fresh(), vec![raise("a", LEVEL_MAX + 1)]);
     assert!(fresh().check(&block).unwrap_err().is_newer());

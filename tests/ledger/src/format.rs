@@ -156,7 +156,7 @@ fn golden_bytes_with_assets() {
 
 #[test]
 fn format_reference_contains_the_golden_bytes() {
-    let text = include_str!("../../../../docs/reference/formats.md");
+    let text = include_str!("../../../docs/reference/formats.md");
     let missing: Vec<&str> = HEADER
         .into_iter()
         .chain(GENESIS_BLOCK.into_iter().skip(8).take(2))

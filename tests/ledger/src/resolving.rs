@@ -3,15 +3,12 @@
 use std::collections::VecDeque;
 
 use super::*;
-use crate::index::KeyHasher;
 
 /// Two names with the same hash in a state that is not salted.
 fn colliding_names() -> (String, String) {
     let mut seen = BTreeMap::new();
     let mut names = (0..).map(|number| format!("name{number}"));
-    names
-        .find_map(|name| Some((seen.insert(KeyHasher(0).hash(name.as_bytes()).spread(), name.clone())?, name)))
-        .unwrap()
+    names.find_map(|name| Some((seen.insert(unsalted_hash(name.as_bytes()), name.clone())?, name))).unwrap()
 }
 
 /// Executes each batch on top of up to `depth` uncommitted ones, and commits them all.

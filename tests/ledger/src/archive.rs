@@ -41,7 +41,7 @@ pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
             leaves.extend(replay.hold_leaf(&id, &hold));
         }
         leaves.extend(row.refund.filter(Returned::is_refunded).map(|total| {
-            replay.refund_leaf(&id, &total, last_to(&|changes| changes.refunds.contains_key(&id)).seed())
+            replay.refund_leaf(&id, &total, last_to(&|changes| changes.refunds().any(|(other, _)| *other == id)).seed())
         }));
     }
     replay.finish_with(leaves).unwrap()

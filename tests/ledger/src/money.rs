@@ -400,8 +400,8 @@ proptest! {
                 },
                 (5, Some(old)) => Operation::Post { pending: old.id, amount: Some(of(asset, units)).filter(|_| units % 2 == 0), memo: String::new() },
                 (6, Some(old)) => Operation::Void { pending: old.id },
-                (7 | 8, Some(old)) if old.operation.payment().is_some() => {
-                    let whole = old.operation.payment().unwrap().2;
+                (7 | 8, Some(old)) if single_payment(&old.operation).is_some() => {
+                    let whole = single_payment(&old.operation).unwrap();
                     refund(&old, Some(of(whole.asset, units)))
                 }
                 _ => pay(from, to, of(asset, units)),
@@ -420,7 +420,7 @@ proptest! {
                 Operation::Reverse { original, amount: Some(amount), .. } if done => {
                     let sum = refunded.entry(original.id.to_string()).or_default();
                     *sum += Balance::from(*amount);
-                    prop_assert!(*sum <= original.operation.payment().unwrap().2.into(), "refunds exceed the original");
+                    prop_assert!(*sum <= single_payment(&original.operation).unwrap().into(), "refunds exceed the original");
                 }
                 Operation::Open { account, overdraft, .. } | Operation::Overdraft { account, overdraft, .. } if done => {
                     limits.insert(name((0..5).find(|at| name(*at) == account.as_str()).unwrap()), (*overdraft).into());

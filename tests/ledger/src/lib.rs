@@ -1,4 +1,6 @@
-//! Shared test fixtures: a small ledger, and helpers that act as its leader.
+//! Tests of the ledger's rules and formats. This file has their fixtures: a small ledger, and helpers that act as its
+//! leader.
+#![cfg(test)]
 #![allow(clippy::unwrap_used)]
 
 mod archive;
@@ -32,8 +34,7 @@ mod wallet_format;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-
-use crate::*;
+use raftbank_ledger::*;
 
 fn account(name: &str) -> Account {
     Account::parse(name).unwrap()
@@ -121,6 +122,17 @@ fn post(id: &str, value: u64) -> Operation {
 
 fn void(id: &str) -> Operation {
     Operation::Void { pending: RequestId::parse(id).unwrap() }
+}
+
+/// The amount of an operation that moves or reserves money in a single transfer.
+fn single_payment(operation: &Operation) -> Option<Money> {
+    match operation {
+        Operation::Transfer { amount, .. }
+        | Operation::Pending { amount, .. }
+        | Operation::Credit { amount, .. }
+        | Operation::Debit { amount, .. } => Some(*amount),
+        _ => None,
+    }
 }
 
 /// Executes, mines and commits a batch as a leader would.

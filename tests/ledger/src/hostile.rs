@@ -60,7 +60,7 @@ fn operation() -> impl Strategy<Value = Operation> {
     let original = (id(), prop::option::of(day()), non_refund_operation(), 1..=Amount::MAX, "\\PC{0,40}");
     let refund = original.prop_filter_map("not refundable", |(id, date, operation, units, memo)| {
         let amount =
-            operation.payment().map(|(.., whole)| Money { amount: Amount::new(units).unwrap(), asset: whole.asset });
+            single_payment(&operation).map(|whole| Money { amount: Amount::new(units).unwrap(), asset: whole.asset });
         let original = Box::new(Original {
             metadata: Default::default(),
             id,

@@ -65,7 +65,7 @@ fn invalid_genesis_is_rejected() {
 
 #[test]
 fn sample_genesis_file_is_valid() {
-    let text = include_str!("../../../../etc/genesis.toml");
+    let text = include_str!("../../../etc/genesis.toml");
     let sample: Genesis = toml::from_str(text).unwrap();
     let (state, _) = State::new(&sample.block().unwrap()).unwrap();
     assert_eq!((state.account_count(), state.members().voters().count(), state.difficulty()), (0, 3, 8));
