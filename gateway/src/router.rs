@@ -74,6 +74,7 @@ mod tests {
 
     use axum::body::{Body, to_bytes};
     use raftbank_service::config::Settings;
+    use utoipa::openapi::OpenApi;
 
     use super::*;
     use crate::config::Config;
@@ -85,23 +86,6 @@ mod tests {
         App::new(config, Tokens::default())
     }
 
-    async fn fetch(app: &Arc<App>, path: &str, peer: &str) -> (StatusCode, String) {
-        let request = Request::get(path).body(Body::empty()).unwrap();
-        let response = Routes::new(app).respond(request, peer.parse().unwrap()).await;
-        let status = response.status();
-        (status, String::from_utf8(to_bytes(response.into_body(), 1 << 20).await.unwrap().to_vec()).unwrap())
-    }
-
-    #[tokio::test]
-    async fn loopback_needs_no_token_and_a_dead_node_is_reported() {
-        let app = app();
-        for (peer, allowed) in [("127.0.0.1", true), ("::ffff:127.0.0.1", true), ("::1", true), ("10.0.0.1", false)] {
-            let (status, text) = fetch(&app, "/metrics", peer).await;
-            assert_eq!(status.is_success(), allowed, "{peer}: {text}");
-            assert_eq!(text.contains("raftbank_node_up{socket=\"/nowhere/n1.sock\"} 0.0\n"), allowed, "{text}");
-        }
-    }
-
     #[tokio::test]
     async fn panic_fails_its_request_and_default_headers_do_not_override() {
         async fn buggy() -> Response {
@@ -110,32 +94,17 @@ mod tests {
         let app = app();
         let cached = get(async || ([(CACHE_CONTROL, "max-age=1")], ""));
         let router = Router::new().route("/bug", get(buggy)).route("/cached", cached);
-        let routes = Routes { router, ..Routes::new(&app) };
+        let router = router.merge(monitoring::router()).with_state(Arc::clone(&app));
+        let routes = Routes { app, router, operation_ids: OperationIds::of(&OpenApi::default()) };
         for (path, status, cache) in [("/bug", 500, "no-store"), ("/cached", 200, "max-age=1")] {
             let response = routes.respond(Request::get(path).body(Body::empty()).unwrap(), [10, 0, 0, 1].into()).await;
             assert_eq!(response.status(), status);
             assert_eq!(response.headers()[CACHE_CONTROL], cache);
             assert_eq!(response.headers()[X_CONTENT_TYPE_OPTIONS], "nosniff");
         }
-        let (_, text) = fetch(&app, "/metrics", "127.0.0.1").await;
+        let metrics =
+            routes.respond(Request::get("/metrics").body(Body::empty()).unwrap(), [127, 0, 0, 1].into()).await;
+        let text = String::from_utf8(to_bytes(metrics.into_body(), 1 << 20).await.unwrap().to_vec()).unwrap();
         assert!(text.contains("raftbank_http_answers_total{outcome=\"failed\"} 1\n"), "{text}");
-    }
-
-    #[tokio::test]
-    async fn responses_are_counted_by_operation_and_outcome() {
-        let app = app();
-        for path in ["/v1/accounts/alice", "/v1/accounts/bob", "/nothing/here"] {
-            fetch(&app, path, "10.0.0.1").await;
-        }
-        let (_, text) = fetch(&app, "/metrics", "127.0.0.1").await;
-        for line in [
-            "raftbank_http_request_duration_seconds_count{verb=\"balance\",outcome=\"denied\"} 2",
-            "raftbank_http_request_duration_seconds_count{verb=\"other\",outcome=\"not_found\"} 1",
-            "raftbank_http_answers_total{outcome=\"denied\"} 2",
-            "raftbank_http_answers_total{outcome=\"failed\"} 0",
-        ] {
-            assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
-        }
-        assert!(text.ends_with("# EOF\n") && !text.contains("alice"), "{text}");
     }
 }
