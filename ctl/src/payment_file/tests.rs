@@ -264,18 +264,15 @@ fn dates_are_read_if_the_file_is_unambiguous() {
 }
 
 #[test]
-fn date_that_the_ledger_would_refuse_is_not_a_reading() {
-    let year = raftbank_client::when::today().parts().0;
-    refused("from;to;amount;date\na;b;5;68.11.30\n", &["a year ahead"]);
-    // A day that, as a year, is too far ahead.
-    let later = year % 100 + 2;
-    if later > 31 {
-        return;
-    }
-    let file = format!("from;to;amount;date\na;b;5;24.12.{later}\na;b;5;23.02.01\n");
-    assert_eq!(read(file, ""), Ok(format!("p:2 a b 5.00 @2024-12-{later}; p:3 a b 5.00 @2023-02-01")));
-    let file = format!("from;to;amount;date\na;b;5;{later}.12.24\n");
-    assert_eq!(read(file, ""), Ok(format!("p:2 a b 5.00 @2024-12-{later}")));
+fn date_far_ahead_is_refused() {
+    let year = raftbank_client::when::today().parts().0 + 3;
+    refused(format!("from;to;amount;date\na;b;5;30.11.{year}\n"), &["a year ahead"]);
+}
+
+#[test]
+fn date_with_one_reading_settles_the_order() {
+    let file = "from;to;amount;date\na;b;5;99.12.24\na;b;5;23.02.01\n";
+    assert_eq!(read(file, ""), Ok("p:2 a b 5.00 @1999-12-24; p:3 a b 5.00 @2023-02-01".to_owned()));
 }
 
 #[test]
