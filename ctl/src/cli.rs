@@ -252,7 +252,9 @@ pub fn command() -> Command {
 pub fn parse(words: impl IntoIterator<Item = impl Into<std::ffi::OsString> + Clone>) -> Result<Args, clap::Error> {
     let words: Vec<std::ffi::OsString> = words.into_iter().map(Into::into).collect();
     let mut matches = command().try_get_matches_from(&words)?;
-    if matches.contains_id("by") && authors(&words).len() > 1 {
+    // Counted first, because `authors` builds and parses the whole command a second time.
+    let by_count = words.iter().filter(|word| word.as_encoded_bytes().starts_with(b"--by")).count();
+    if by_count > 1 && matches.contains_id("by") && authors(&words).len() > 1 {
         return Err(command().error(ErrorKind::ArgumentConflict, "--by is given twice, with different names"));
     }
     Args::from_arg_matches_mut(&mut matches)
