@@ -25,7 +25,7 @@ pub fn program(name: &str) -> Result<PathBuf> {
     let newest = SOURCES.iter().filter_map(|source| newest(&workspace().join(source))).max();
     if PROGRAMS.iter().any(|program| modified(&dir.join(program)) < newest) {
         eprintln!("rebuilding the programs under test: their sources are newer");
-        // Build all default members, so that nothing is recompiled with other features.
+        // Build all of them together, so that nothing is recompiled with other features.
         cargo_build(&dir)?;
         // Cargo does not touch a program that is up to date. The clock is not used, because it may be faked.
         for path in PROGRAMS.map(|program| dir.join(program)) {
@@ -80,10 +80,8 @@ fn newest(dir: &Path) -> Option<SystemTime> {
 /// Builds into `dir`, which is `TARGET/PROFILE`.
 fn cargo_build(dir: &Path) -> Result<()> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.current_dir(workspace()).args(["build", "--quiet", "--target-dir"]).arg(target_dir()?);
-    if dir.ends_with("release") {
-        command.arg("--release");
-    }
+    let build: &[&str] = if dir.ends_with("release") { &["build", "--release"] } else { &["dev-build"] };
+    command.current_dir(workspace()).args(build).args(["--quiet", "--target-dir"]).arg(target_dir()?);
     let status = command.status().context("cargo build")?;
     ensure!(status.success(), "`cargo build` failed");
     Ok(())

@@ -26,6 +26,9 @@ pub mod vectors;
 pub mod volume;
 pub mod wait;
 
+use std::process::Command;
+use std::sync::LazyLock;
+
 /// The seed of a randomised test: `default`, unless `SEED` is set. It is printed, so a failure shows it.
 pub fn seed(default: u64) -> u64 {
     let seed = std::env::var("SEED").map_or(default, |seed| seed.parse().expect("SEED is a number"));
@@ -33,9 +36,19 @@ pub fn seed(default: u64) -> u64 {
     seed
 }
 
+/// A command for `python3`. It bypasses a version manager's shim, which takes longer to start than Python does.
+pub fn python() -> Command {
+    static PROGRAM: LazyLock<String> = LazyLock::new(|| {
+        let asked = Command::new("python3").args(["-c", "import sys; print(sys.executable, end='')"]).output();
+        let path = asked.ok().and_then(|output| String::from_utf8(output.stdout).ok());
+        path.filter(|path| !path.is_empty()).unwrap_or_else(|| "python3".to_owned())
+    });
+    Command::new(&*PROGRAM)
+}
+
 /// Whether `python3` is installed. If not, prints that the calling test skips `what`.
 pub fn has_python(what: &str) -> bool {
-    let found = std::process::Command::new("python3").arg("--version").output().is_ok();
+    let found = python().arg("--version").output().is_ok();
     if !found {
         raftbank_os::skipped(format!("{what} needs python3"));
     }

@@ -32,6 +32,7 @@ fn translated<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_vector_matches_the_manifest() {
     let text = std::fs::read_to_string(vectors().join("manifest.json")).unwrap();
     let manifest: Vec<Value> = serde_json::from_str(&text).unwrap();

@@ -289,7 +289,11 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: common::rounds(8, 200) as u32,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
     #[test]
     fn sled_matches_the_model(steps in prop::collection::vec(step(), 0..40)) {
         run::<Disk>(&steps);

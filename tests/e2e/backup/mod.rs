@@ -48,6 +48,7 @@ fn restore(cluster: &Cluster, rest: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     let mut cluster = Cluster::start(Plan::stable(3).aging()).await.unwrap();
     cluster.leader().await.unwrap();

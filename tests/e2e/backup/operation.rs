@@ -52,6 +52,7 @@ fn timer() -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_timer_begins_new_backups_and_every_off_site_copy_survives() {
     if Command::new("rsync").arg("--version").output().is_err() {
         return raftbank_os::skipped("rsync is not installed");

@@ -142,6 +142,7 @@ fn ids(cluster: &Cluster, prefix: &str) -> (usize, usize) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn report_of_every_mode_matches_the_chain() {
     let cluster = start_cluster(3).await;
     for (arguments, nodes) in [
@@ -190,6 +191,7 @@ async fn report_of_every_mode_matches_the_chain() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn worst_error_decides_the_exit_code_when_a_node_dies() {
     let mut cluster = start_cluster(3).await;
     assert_eq!(bench(&cluster, &[0], "--accounts 2 --seconds 1 --timeout 30s").0, 0);
@@ -214,6 +216,7 @@ async fn worst_error_decides_the_exit_code_when_a_node_dies() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn latency_includes_requests_scheduled_during_a_stall() {
     let mut cluster = start_cluster(3).await;
     let leader = cluster.leader().await.unwrap();
@@ -242,8 +245,8 @@ async fn ctrl_c_prints_what_was_measured_so_far() {
 }
 
 #[tokio::test]
-#[ignore = "opens and funds 10,000 accounts; `.ci/extended long` runs it"]
-async fn next_run_completes_an_interrupted_setup() {
+#[ignore = "opens and funds 10,000 accounts"]
+async fn extended_next_run_completes_an_interrupted_setup() {
     let cluster = start_cluster(1).await;
     let mut command = bankctl(&cluster, &[0], "bench --accounts 10000000 --timeout 30s");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

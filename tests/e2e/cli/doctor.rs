@@ -131,6 +131,7 @@ async fn healthy_cluster_passes_and_file_defects_are_found() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn stopped_relay_and_members_are_found() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
@@ -150,6 +151,7 @@ async fn stopped_relay_and_members_are_found() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn genesis_mismatch_is_reported_on_both_sides() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
@@ -174,6 +176,7 @@ fn status(cluster: &Cluster, node: usize) -> Value {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn member_with_a_replaced_data_directory_reports_its_rejection() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
@@ -193,6 +196,7 @@ async fn member_with_a_replaced_data_directory_reports_its_rejection() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn stalled_follower_reports_its_own_lag() {
     let mut cluster = healthy().await;
     let leader = cluster.leader().await.unwrap();

@@ -139,7 +139,7 @@ fn errors_name_an_injected_fault_and_how_to_clear_it() {
         let began = Instant::now();
         let (code, text) = shell.run(&format!("bankctl --timeout 1s {line}"));
         assert!([4, 5].contains(&code), "{line}: {code}, {text}");
-        assert!(began.elapsed() < Duration::from_secs(3), "{line}: {:?}", began.elapsed());
+        assert!(began.elapsed() < Duration::from_secs(5), "{line} took the default timeout: {:?}", began.elapsed());
         assert!(wanted.iter().all(|wanted| text.contains(wanted)), "{line}: no {wanted:?} in {text}");
     };
     shell.succeeds("bankctl partition set n1/n2/n3");

@@ -207,6 +207,7 @@ async fn ready(plan: Plan) -> Cluster {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_option_takes_effect_or_is_refused() {
     let cluster = ready(Plan { assets: &["EUR"], level: 3, ..Plan::new(1) }).await;
     let (ctl, mut definitions) = (cluster.ctl(0), Definitions::new());

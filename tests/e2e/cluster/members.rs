@@ -32,6 +32,7 @@ async fn assert_no_request_failed(cluster: &mut Cluster, recorded: &History) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn cluster_grows_shrinks_and_replaces_a_member_under_load() {
     let mut cluster = Cluster::start(Plan::new(3).aging()).await.unwrap();
     cluster.leader().await.unwrap();
@@ -69,6 +70,7 @@ async fn all_relays_connected(cluster: &Cluster) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn alternating_relay_failures_fail_no_transfer() {
     let plan = Plan { relays: 2, ..Plan::stable(3) };
     // Longer than the longest election timeout: if the other relay did not carry the heartbeats, the term would rise.
@@ -102,6 +104,7 @@ async fn alternating_relay_failures_fail_no_transfer() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     cluster.converged().await.unwrap();

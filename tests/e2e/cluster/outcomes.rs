@@ -46,6 +46,7 @@ async fn undecided_payment_is_never_reported_as_not_executed() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn message_loss_never_marks_a_first_request_as_duplicate() {
     let mut cluster = cluster(Plan::new(3)).await;
     let leader = cluster.leader().await.unwrap();

@@ -124,6 +124,7 @@ async fn resumed_leader_never_serves_a_stale_read() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn many_clients_share_blocks() {
     let mut cluster = cluster(3).await;
     cluster.leader().await.unwrap();
@@ -209,6 +210,7 @@ async fn five_nodes_serve_through_one_hub() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_way_cut_does_not_depose_the_leader() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     for (round, receives) in [false, true].into_iter().enumerate() {

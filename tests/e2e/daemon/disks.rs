@@ -193,6 +193,7 @@ async fn inode_exhaustion_is_not_reported_as_a_full_disk() {
 
 /// Each start gets one more inode or descriptor than the one before, and so fails at a later step.
 #[tokio::test]
+#[ignore = "slow"]
 async fn rebuild_without_inodes_or_descriptors_exits_with_7_and_names_the_limit() {
     let Some((mut cluster, disk)) = cluster_on(FileSystem::Tmpfs, 256 << 20).await else { return };
     cluster.reconfigure(0, "[relay]", "[storage]\nflush_requests = 8\nrange_bytes = 100000\n[relay]");

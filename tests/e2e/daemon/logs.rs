@@ -43,6 +43,8 @@ async fn payment_is_acknowledged_before_it_is_logged() {
     // The request that got no response was never executed.
     cluster.start(0);
     cluster.leader().await.unwrap();
+    // A new leader applies its last blocks only once its own term commits; a linearizable read waits for that.
+    cluster.balance(0, "bob").await;
     assert_eq!(cluster.wait_for_status(0).await.height, acknowledged);
 }
 

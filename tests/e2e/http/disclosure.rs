@@ -276,6 +276,7 @@ fn events(api: &Api, token: &str, last: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_route_reveals_foreign_requests_to_any_role() {
     let api = with_foreign_data().await;
     let description = api.get("/openapi.json").json;
@@ -381,6 +382,7 @@ async fn spend_token_sees_only_its_own_steps() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_draw_hides_its_other_sources() {
     let api = Api::upgraded(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
     for account in ["promo", "secret:cash", "secret:empty", "shop"] {

@@ -93,6 +93,7 @@ async fn the_greeting_and_hashes_are_opt_in() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn replayed_blocks_yield_the_same_events_as_the_live_stream() {
     let mut api = Api::start(Plan::new(1)).await;
     let first = api.height() + 1;

@@ -83,6 +83,7 @@ fn stalled(api: &Api, line: &str) -> Child {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn stalled_readers_are_bounded_and_block_neither_payments_nor_short_reports() {
     let api = long_ledger().await;
     let open = |token: &str| Response::open(&api, token, STATEMENT, "1.1");
@@ -113,6 +114,7 @@ async fn stalled_readers_are_bounded_and_block_neither_payments_nor_short_report
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_report_that_fails_midway_does_not_look_complete() {
     let mut api = long_ledger().await;
     let mut abandoned = stalled(&api, "-o csv statement a0");

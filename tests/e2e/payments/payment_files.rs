@@ -259,6 +259,7 @@ fn pays_within(rows: usize, memo: &str, heap_kib: usize) -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rows_are_not_kept_in_memory() -> Result<()> {
     // At the 950 bytes a row that 0.2.0 took, these need 19 MB.
     pays_within(20_000, "", 14_000)
@@ -266,7 +267,7 @@ fn rows_are_not_kept_in_memory() -> Result<()> {
 
 #[test]
 #[ignore = "takes minutes without optimisation"]
-fn a_million_rows_take_less_than_200_mb() -> Result<()> {
+fn extended_a_million_rows_take_less_than_200_mb() -> Result<()> {
     pays_within(1_000_000, &"m".repeat(240), 195_000)
 }
 

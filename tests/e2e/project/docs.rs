@@ -26,7 +26,9 @@ fn files(dir: &Path, suffixes: &[&str], found: &mut Vec<PathBuf>) -> Result<()> 
 }
 
 fn pages() -> Result<Vec<PathBuf>> {
-    let mut pages = Vec::from(["README.md", "CONTRIBUTING.md", "SECURITY.md"].map(|name| workspace().join(name)));
+    let mut pages = Vec::from(
+        ["README.md", "CONTRIBUTING.md", "SECURITY.md", "tests/README.md"].map(|name| workspace().join(name)),
+    );
     files(&workspace().join("docs"), &[".md"], &mut pages)?;
     files(&workspace().join("clients"), &[".md"], &mut pages)?;
     ensure!(pages.len() > 10, "the pages are somewhere else: {pages:?}");

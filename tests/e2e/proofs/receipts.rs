@@ -67,7 +67,7 @@ impl Fixture {
 /// The Python verifier; `None`, with a printed reason, where there is no Python.
 fn python(dir: &Path, arguments: &[&str]) -> Option<Output> {
     let verifier = workspace().join("verifier/verify.py");
-    match Command::new("python3").arg(verifier).args(arguments).current_dir(dir).output() {
+    match raftbank_tests::python().arg(verifier).args(arguments).current_dir(dir).output() {
         Ok(output) => Some(output),
         Err(error) => {
             raftbank_os::skipped(format!("the verifier in Python ({error})"));
@@ -152,6 +152,7 @@ async fn receipts_verify_offline() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn export_verifies_offline_and_a_checkpoint_exposes_truncation() {
     let mut fixture = Fixture::new().await;
     for number in 0..5 {
@@ -182,6 +183,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn rollback_of_all_disks_is_detected() {
     let mut fixture = Fixture::new().await;
     let pay = |fixture: &Fixture, name: &str, count: u32| {

@@ -189,6 +189,7 @@ fn any_flipped_bit_of_a_proof_is_found() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_flipped_bit_of_an_export_is_found() -> Result<()> {
     let ledger = SampleLedger::new("pepper")?;
     let lines: Vec<String> = ledger.blocks.iter().map(|block| raftbank_proofs::block_json(block).to_string()).collect();

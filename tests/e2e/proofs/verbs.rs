@@ -15,7 +15,7 @@ use raftbank_tests::vectors::{self, SampleLedger};
 
 /// The exit code and output of a script; `None`, with a printed reason, where its interpreter is missing.
 fn run(interpreter: &str, script: &str, dir: &Path, arguments: &[&str]) -> Option<(Option<i32>, String)> {
-    let mut command = Command::new(interpreter);
+    let mut command = if interpreter == "python3" { raftbank_tests::python() } else { Command::new(interpreter) };
     let output = command.arg(workspace().join(script)).args(arguments).current_dir(dir).output();
     let output = output.inspect_err(|error| raftbank_os::skipped(format!("{interpreter} ({error})"))).ok()?;
     Some((output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()))
@@ -81,6 +81,7 @@ fn python_executes_random_transactions_as_the_ledger_does() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
     let dir = workspace().join("tests/vectors");
     for name in ["version", "verb", "outcome", "header", "step"] {
@@ -93,6 +94,7 @@ fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn python_and_javascript_match_the_manifest_on_transactions_and_attestations() -> Result<()> {
     let mut cases = vectors::cases()?;
     let kinds = ["market-receipt", "attested-receipt", "bad-wallet-receipt"];

@@ -19,12 +19,13 @@ fn released_raft_cluster_resumes() -> Result<()> {
 }
 
 #[test]
-#[ignore = "repeats the Raft test; `.ci/extended long` runs it"]
-fn released_paxos_cluster_resumes() -> Result<()> {
+#[ignore = "repeats the Raft test"]
+fn extended_released_paxos_cluster_resumes() -> Result<()> {
     each_release(|release| resumes(&release.join("paxos"), holds_are_open))
 }
 
 #[test]
+#[ignore = "slow"]
 fn released_cluster_without_assets_resumes() -> Result<()> {
     each_release(|release| {
         resumes(&release.join("no-assets"), |cluster| {

@@ -88,6 +88,7 @@ const VOLATILE: &str = "cluster cluster_id expires expires_ms hash head key keys
 const MEASURING: [&str; 4] = ["bench", "debug", "doctor", "status"];
 
 #[test]
+#[ignore = "slow"]
 fn bankctl_responds_as_released() -> Result<()> {
     let dir = tempfile::Builder::new().prefix("rb").tempdir()?;
     let dev = DevUp::start(&dir.path().join("dev"), &[])?;

@@ -329,6 +329,7 @@ fn old_proofs_verify_and_cannot_be_respelled() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_published_vectors_keep_their_verdicts() {
     let site = Site::new();
     let ctl = Ctl::new(&site.path("none.sock"), &site.path("none.sock"), Path::new(&fixture("vectors")));

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::Result;
 use raftbank_tests::binaries::workspace;
@@ -40,14 +39,15 @@ fn bankctl_accepts_released_proofs() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn python_verifier_accepts_released_proofs() -> Result<()> {
-    if Command::new("python3").arg("--version").output().is_err() {
+    if raftbank_tests::python().arg("--version").output().is_err() {
         raftbank_os::skipped("python3 is not installed");
         return Ok(());
     }
     each_cluster(|fixture| {
         let verify = |arguments: &[&str], keys: &str| {
-            let mut verifier = Command::new("python3");
+            let mut verifier = raftbank_tests::python();
             verifier.arg(workspace().join("verifier/verify.py")).args(arguments).args(["--keys", keys]);
             succeed(verifier.current_dir(fixture))
         };

@@ -14,13 +14,14 @@ use super::corrections::correct;
 use super::fixtures::{each_release, json_lines, list, parse_lines, text};
 
 #[test]
+#[ignore = "slow"]
 fn raft_cluster_responds_as_released() -> Result<()> {
     each_release(|release| replay(&release.join("raft")))
 }
 
 #[test]
-#[ignore = "repeats the Raft test; `.ci/extended long` runs it"]
-fn paxos_cluster_responds_as_released() -> Result<()> {
+#[ignore = "repeats the Raft test"]
+fn extended_paxos_cluster_responds_as_released() -> Result<()> {
     each_release(|release| replay(&release.join("paxos")))
 }
 

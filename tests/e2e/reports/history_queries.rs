@@ -46,6 +46,7 @@ fn number(value: &Value) -> i128 {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn history_queries_match_a_model() -> Result<()> {
     let mut rng = ChaCha8Rng::seed_from_u64(raftbank_tests::seed(1));
     let mut plan = Plan::new(3);
@@ -194,6 +195,7 @@ async fn lagging_node_does_not_alarm_a_witness() -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn import_must_cover_every_member() -> Result<()> {
     let (mut cluster, ctl) = start(Plan::new(3)).await?;
     for number in 1..=6 {

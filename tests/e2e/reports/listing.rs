@@ -17,8 +17,8 @@ fn name(number: usize) -> String {
 }
 
 #[tokio::test]
-#[ignore = "opens 80,000 accounts; `.ci/extended long` runs it"]
-async fn a_follower_lists_more_accounts_than_fit_into_a_message() {
+#[ignore = "opens 80,000 accounts"]
+async fn extended_a_follower_lists_more_accounts_than_fit_into_a_message() {
     let mut cluster = Cluster::start(Plan { timers: Some([100, 5_000, 8_000]), ..Plan::new(3) }).await.unwrap();
     let leader = cluster.leader().await.unwrap();
     let node = cluster.node((leader + 1) % 3).within(Duration::from_secs(120));

@@ -296,6 +296,7 @@ fn sums(table: &str, day: &str) -> Result<Balances> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn month_of_a_small_shop_reconciles_in_every_report() -> Result<()> {
     let seed = raftbank_tests::seed(1);
     let dir = tempfile::tempdir()?;

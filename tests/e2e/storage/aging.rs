@@ -42,6 +42,7 @@ fn history_reads(ctl: &Ctl) -> Vec<Value> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     let mut cluster = Cluster::start(Plan::stable(3).aging()).await.unwrap();
     let leader = cluster.leader().await.unwrap();

@@ -11,8 +11,8 @@ use raftbank_tests::damage::templates::Templates;
 use raftbank_tests::damage::verdict::{Verdict, classify};
 
 #[tokio::test]
-#[ignore = "copies and opens a data directory hundreds of times; `.ci/extended long` runs it"]
-async fn every_corruption_is_detected_or_harmless() {
+#[ignore = "copies and opens a data directory hundreds of times"]
+async fn extended_every_corruption_is_detected_or_harmless() {
     let seed = raftbank_tests::seed(1);
     let scratch = scratch_dir().unwrap();
     let report = run(&DamageOptions {

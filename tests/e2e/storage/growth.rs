@@ -35,8 +35,8 @@ fn generated_ledger_has_one_block_per_transfer() -> Result<()> {
 }
 
 #[test]
-#[ignore = "a benchmark of two minutes; `.ci/extended long` runs it"]
-fn every_part_runs_at_a_tiny_size() -> Result<()> {
+#[ignore = "a benchmark of two minutes"]
+fn extended_every_part_runs_at_a_tiny_size() -> Result<()> {
     let dir = tempfile::tempdir()?;
     // The programs under test are in the same directory as `raftbank-tests`.
     program("bankctl")?;

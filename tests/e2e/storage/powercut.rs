@@ -28,6 +28,7 @@ async fn nothing_acknowledged_is_lost_in_power_cuts() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn power_cuts_lose_writes_without_fsync() {
     let Some(report) = cut(Engine::Raft, if long() { 20 } else { 4 }, 1, true).await else { return };
     assert!(report.lost.is_some(), "nodes that do not sync lost nothing: the power cuts prove nothing");

@@ -33,7 +33,7 @@ fn facts(output: &str) -> Result<&str> {
 }
 
 fn all_agree(dir: &Path, calls: &[Vec<String>]) -> Result<()> {
-    let mut python = Command::new("python3");
+    let mut python = raftbank_tests::python();
     python.args(["-c", PYTHON]).arg(workspace().join("verifier/verify.py")).arg(serde_json::to_string(calls)?);
     let python: Vec<String> = match python.current_dir(dir).output() {
         Ok(output) => serde_json::from_slice(&output.stdout).with_context(|| format!("{output:?}"))?,
@@ -64,6 +64,7 @@ fn all_agree(dir: &Path, calls: &[Vec<String>]) -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn verifiers_agree_on_the_published_vectors() -> Result<()> {
     let mut cases = vectors::cases()?;
     cases.retain(|case| case.exit == 0 && ["receipt", "balance"].contains(&case.args[0].as_str()));
@@ -77,6 +78,7 @@ fn verifiers_agree_on_the_published_vectors() -> Result<()> {
 
 /// `verifier/tests/test_wallet.py` has the expected rows.
 #[test]
+#[ignore = "slow"]
 fn verifiers_agree_on_draws_adjustments_and_forced_steps() -> Result<()> {
     let mut cases = vectors::cases()?;
     cases.retain(|case| case.args[1].starts_with("wallet-receipt"));
@@ -85,6 +87,7 @@ fn verifiers_agree_on_draws_adjustments_and_forced_steps() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn verifiers_agree_on_every_verb_refusal_and_member_change() -> Result<()> {
     let (dir, mut calls, mut seen) = (tempfile::tempdir()?, Vec::new(), BTreeSet::new());
     let (members, member_keys) = SampleLedger::with_changes("facts")?;

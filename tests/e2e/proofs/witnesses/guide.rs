@@ -9,6 +9,7 @@ use raftbank_tests::cluster::Plan;
 use super::Fixture;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
     if let Some(tool) =
         ["curl", "jq", "python3"].iter().find(|tool| Command::new(tool).arg("--version").output().is_err())

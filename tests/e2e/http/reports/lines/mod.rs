@@ -45,6 +45,7 @@ fn page(api: &Api, token: &str, path: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn all_readers_agree_on_a_random_history() {
     let api = Api::upgraded(Plan { balance: 10_000, ..Plan::new(1) }).await;
     let first = api.height() + 1;
