@@ -10,7 +10,7 @@ extended *parts:
 
 # Build all programs and run the demo
 demo:
-    cargo build --release && target/release/bankctl demo
+    cargo dev-build && target/debug/bankctl demo
 
 # Run the Rust tests
 test:
