@@ -172,7 +172,6 @@ fn survey_json(old: &ChainSummary) -> Value {
 }
 
 fn survey_rows(old: &ChainSummary) -> Vec<(&'static str, String)> {
-    // RFC 3339 ends with the year 9999.
     let mut rows = vec![
         ("old cluster", format!("{} ({})", old.genesis.hash(), old.parameters.members.join(", "))),
         ("old head", format!("{} (block {}, {} requests in all)", old.head.hash(), old.head.height, old.requests)),

@@ -1,8 +1,15 @@
 //! Leaders with several blocks in flight.
 //!
-//! Every run checks the [`invariants`] of a pipeline. Random faults seldom find one full, so every third seed is
-//! directed at it: its links are slower than its disks, [`contests`] fill the pipeline with requests that depend on
-//! each other, and [`strikes`] hit the leader at that moment.
+//! Every run draws its own bounds for the pipeline, and checks its [`invariants`]. Random faults seldom find one full,
+//! so every third seed is directed at it:
+//!
+//! - Links take 6 to 28 ms and a sync at most 2 ms, so the pipeline fills.
+//! - [`contests`] fill it with requests that depend on each other.
+//! - With two or more blocks in flight, [`strikes`] crash, pause or cut off the leader, or make it hand over or change
+//!   the members. Or the clocks jump, and one follower receives a pipeline whose later block it must reject.
+//! - Two runs in five start below level 3 and finalize under load. The level record is usually struck in flight.
+//! - In the end the leader of an idle cluster loses its blocks. Their requests must be answered without further
+//!   traffic.
 
 mod contests;
 mod invariants;
