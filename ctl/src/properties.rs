@@ -19,6 +19,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
+    #[ignore = "slow"]
     fn shell_line_is_split_or_rejected(
         text in "\\PC{0,40}|[a-z0-9 '\"-]{0,40}|(transfer|put|link|partition|use) [a-z0-9 '\".=/-]{0,30}",
     ) {

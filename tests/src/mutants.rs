@@ -44,7 +44,7 @@ impl TestSuite {
             Self::ClusterSim => ("tests", vec!["sim::tests::seeds_hold", "--skip", "consensus_sim"]),
             Self::ConsensusSim => ("tests", vec!["consensus_sim::tests::seeds_hold"]),
             Self::Named(dir, name) => (dir, vec![name]),
-            Self::Crate(dir) => (dir, Vec::new()),
+            Self::Crate(dir) => (dir, vec!["--include-ignored"]),
         }
     }
 

@@ -199,6 +199,7 @@ fn invalid_value_errors(path: &[String], verb: &Command) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn invalid_value_error_says_what_is_expected() {
     let mut all = command();
     all.build();

@@ -35,6 +35,7 @@ fn codes(output: &Output) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn usage_errors_are_json() {
     for verb in bankctl::command().get_subcommands().map(|verb| verb.get_name().to_owned()) {
         let words = [verb.as_str(), "--timeout", "soon"];

@@ -32,6 +32,7 @@ fn shell_continues_after_an_overlong_line() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors_quote_only_a_part_of_long_input() {
     let long = "x".repeat(100_000);
     let script = format!("{long}\nblock {long}\nstatus --{long}\n");

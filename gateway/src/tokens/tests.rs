@@ -219,6 +219,7 @@ fn other_spellings_of_the_file_load_and_can_be_edited() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn full_file_takes_no_new_secret_but_revocations_take_effect() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");

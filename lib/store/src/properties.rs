@@ -138,6 +138,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
+    #[ignore = "slow"]
     fn random_bytes_are_rejected_or_canonical(
         key in prop::sample::select(&b"rohm"[..]),
         noise in vec(prop_oneof![2 => Just(0_u8), 1 => 0_u8..4, 1 => any::<u8>()], 0..140),

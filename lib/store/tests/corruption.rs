@@ -87,6 +87,7 @@ fn record_key(index: u64, part: u16) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flipped_bits_are_detected_or_harmless() {
     let base = tempfile::tempdir().unwrap();
     let intact = base.path().join("intact");

@@ -155,6 +155,7 @@ fn assert_covers(kinds: &BTreeSet<String>, wanted: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn start_flush_merge_and_seal_survive_each_failure() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, BEFORE);
@@ -170,6 +171,7 @@ fn start_flush_merge_and_seal_survive_each_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rebuild_survives_each_failure() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, BEFORE);

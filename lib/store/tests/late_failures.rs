@@ -196,6 +196,7 @@ fn run_until_prompt(nth: u64) -> Outcome {
 }
 
 #[test]
+#[ignore = "slow"]
 fn late_write_failure_is_reported_within_a_second() {
     let every = common::rounds(3, 1);
     let next = AtomicU64::new(1);

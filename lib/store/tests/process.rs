@@ -121,6 +121,7 @@ fn kill_repeatedly(shell: &str, rounds: u64) -> u64 {
 
 /// `ulimit -f` stands in for a full disk: the file cannot grow, and the signal for it is ignored.
 #[test]
+#[ignore = "slow"]
 fn full_disk_is_an_io_error_not_corruption() {
     let base = tempfile::tempdir().unwrap();
     SledStore::create(base.path(), &common::meta(), &common::genesis()).unwrap();

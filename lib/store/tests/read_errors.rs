@@ -82,6 +82,7 @@ fn read_error_during_a_rebuild_is_never_corruption() {
 
 /// sled takes the failed read for the end of its log, and the watermark cannot contradict it.
 #[test]
+#[ignore = "slow"]
 fn read_error_beyond_the_watermark_loses_no_record() {
     let chain = aged::chain(LAST);
     let dir = with_a_lagging_watermark(&chain);

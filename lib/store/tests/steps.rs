@@ -109,12 +109,14 @@ fn crash_at_any_step_loses_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn crash_at_any_step_of_a_conversion_loses_nothing() {
     let chain = aged::chain(LAST);
     crash_at_each_step(aged::format_7(&chain, BEFORE).path(), &chain, LAST_CONVERTING);
 }
 
 #[test]
+#[ignore = "slow"]
 fn disk_failure_at_any_step_loses_nothing() {
     let chain = aged::chain(LAST);
     fail_at_each_step(aged::directory(SMALL, &chain, BEFORE).path(), &chain, LAST);

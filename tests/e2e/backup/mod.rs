@@ -126,6 +126,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     let mut cluster = Cluster::start(Plan::stable(1)).await.unwrap();
     cluster.leader().await.unwrap();
@@ -181,6 +182,7 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn only_a_backup_with_a_quorum_counts() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();

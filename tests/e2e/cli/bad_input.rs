@@ -104,6 +104,7 @@ async fn invalid_commands_are_rejected() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn ledger_refusals_exit_with_3() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
@@ -149,6 +150,7 @@ async fn ledger_refusals_exit_with_3() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_overdraft_with_many_transfers_in_flight() {
     let mut plan = Plan::new(3);
     plan.balance = 1_000;
@@ -199,6 +201,7 @@ async fn malformed_requests_from_another_client_reach_no_block() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn invalid_fault_commands_change_nothing() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     // The relay learns the members' names from them.

@@ -62,6 +62,7 @@ fn over_http(http: &Value, line: &str, body: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn dev_cluster_starts_restarts_crashed_processes_and_resumes() {
     let dir = tempfile::tempdir().unwrap();
     let up = DevUp::start(&dir.path().join("bank"), &[]).unwrap();
@@ -133,6 +134,7 @@ fn without_restart_a_node_stays_down_until_it_is_started() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_killed_leader_stays_down_and_its_successor_can_be_watched() {
     let dir = tempfile::tempdir().unwrap();
     // The node that leads at first must still lead when it is killed, even on a busy machine.
@@ -238,6 +240,7 @@ fn dev_up_stops_the_orphans_of_a_killed_predecessor() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn demo_succeeds() {
     let output = Command::new(program("bankctl").unwrap()).arg("demo").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);

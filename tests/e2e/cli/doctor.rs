@@ -70,6 +70,7 @@ async fn healthy() -> Cluster {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn healthy_cluster_passes_and_file_defects_are_found() {
     let cluster = healthy().await;
     // Findings about the host are outside the test's control.

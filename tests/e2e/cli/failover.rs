@@ -43,6 +43,7 @@ async fn wait_for_in_flight(cluster: &Cluster, node: usize, count: u64) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn timeout_adapts_to_a_slow_cluster() {
     let timers = Some([500, 2_500, 6_000]);
     let mut cluster = Cluster::start(Plan { timers, ..Plan::new(3) }).await.unwrap();
@@ -55,6 +56,7 @@ async fn timeout_adapts_to_a_slow_cluster() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn client_fails_over_from_a_dead_or_isolated_node() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();

@@ -132,6 +132,7 @@ fn words_of_the_manual_are_commands() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors_name_an_injected_fault_and_how_to_clear_it() {
     let Some(shell) = Session::start() else { return };
     shell.succeeds("bankctl open a && bankctl credit a 100");

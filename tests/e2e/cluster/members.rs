@@ -144,6 +144,7 @@ async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn refound_recovers_from_quorum_loss() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();

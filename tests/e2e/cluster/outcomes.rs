@@ -15,6 +15,7 @@ async fn cluster(plan: Plan) -> Cluster {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn undecided_payment_is_never_reported_as_not_executed() {
     // The long timeouts let a command reach a leader that has just lost the others.
     let mut cluster = cluster(Plan::stable(3)).await;

@@ -84,6 +84,7 @@ fn as_old_node(cluster: &Cluster) -> PathBuf {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn old_node_takes_every_refund_and_a_retry_across_its_upgrade_gets_the_first_outcome() {
     let mut cluster = Cluster::start(Plan { level: 2, ..Plan::new(1) }).await.unwrap();
     cluster.leader().await.unwrap();

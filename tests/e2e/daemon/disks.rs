@@ -74,17 +74,20 @@ async fn full(kind: FileSystem) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn full_tmpfs_exits_with_7_until_space_is_freed() {
     full(FileSystem::Tmpfs).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn full_ext4_exits_with_7_until_space_is_freed() {
     full(FileSystem::Ext4).await;
 }
 
 /// The same without root, through a file size limit of 48 MiB. With SIGXFSZ ignored, the write fails instead.
 #[tokio::test]
+#[ignore = "slow"]
 async fn file_size_limit_exits_with_7() {
     let mut cluster = Fixture::new(1).await;
     cluster.spawn(0, cluster.command_within(0, "trap '' XFSZ; ulimit -f 98304; exec \"$@\""));

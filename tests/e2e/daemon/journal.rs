@@ -126,6 +126,7 @@ async fn lines_have_priorities_and_fields() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn stalled_or_missing_journal_does_not_block_the_node() {
     let mut cluster = Fixture::new(1).await;
     let Some(journal) = Journal::create(&cluster) else { return };

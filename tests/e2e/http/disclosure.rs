@@ -308,6 +308,7 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn foreign_lines_inherit_nothing_from_their_holds() {
     let api = Api::upgraded(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
     for account in ["shop", "fees"] {
@@ -431,6 +432,7 @@ async fn a_draw_hides_its_other_sources() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_cursor_of_a_search_confirms_no_guess() {
     let api = with_foreign_data().await;
     // More than a node examines in one call.

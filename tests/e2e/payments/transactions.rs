@@ -172,6 +172,7 @@ fn the_statement_of_a_closed_month_stays_as_it_is() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn metadata_is_found_and_exported_and_stays_text() -> Result<()> {
     let (_up, ctl, _dir) = market()?;
     assert!(!ctl.text(&words("export --format csv"))?.contains("metadata"));

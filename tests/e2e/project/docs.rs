@@ -100,6 +100,7 @@ fn citations(source: &str) -> Vec<(String, String)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pages_cited_in_code_exist() -> Result<()> {
     let (mut sources, mut wrong, mut count, mut cited) = (Vec::new(), Vec::new(), 0, 0);
     let suffixes = [".rs", ".py", ".sh", ".toml", ".service", ".target", "justfile", "run", "build-deb"];

@@ -168,6 +168,7 @@ fn check_flips(
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_flipped_bit_of_a_proof_is_found() -> Result<()> {
     let ledger = SampleLedger::new("pepper")?;
     let keys = ledger.keys()?;

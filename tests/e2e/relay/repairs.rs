@@ -50,6 +50,7 @@ async fn reset_relay(cluster: &mut Cluster, relay: usize, directory: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn old_and_new_members_report_a_relay_that_missed_member_changes() {
     let mut cluster = Cluster::start(Plan { relays: 2, ..Plan::new(1) }).await.unwrap();
     cluster.leader().await.unwrap();

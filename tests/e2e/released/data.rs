@@ -132,6 +132,7 @@ fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_join_file_and_an_export_make_data_directories() -> Result<()> {
     each_release(|release| {
         let cluster = Restored::unpack(&release.join("raft"))?;

@@ -70,6 +70,7 @@ fn assert_balances_match(ctl: &Ctl, span: &[&str]) -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn accounting_programs_accept_any_name_memo_and_asset() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let assets = ["EUR:2", "C3:3", "GOLD:0", "WEI:18", "NULL:2", "TRUE:1", "AUTO:2"];

@@ -169,6 +169,7 @@ async fn ledger_is_imported_from_its_export() -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn lagging_node_does_not_alarm_a_witness() -> Result<()> {
     let (mut cluster, _) = start(Plan::new(3)).await?;
     let leader = cluster.leader().await?;

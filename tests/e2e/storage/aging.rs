@@ -107,6 +107,7 @@ fn known(dir: &Path, ids: &[RequestId]) -> Result<usize, StoreError> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn corrupt_sealed_range_is_fatal_and_corrupt_index_is_rebuilt() {
     let mut cluster = Cluster::start(Plan::new(1).aging()).await.unwrap();
     cluster.leader().await.unwrap();

@@ -274,6 +274,7 @@ fn compare_metadata_search(reader: &Reader<'_, View>, model: &Model<'_>, random:
 }
 
 #[test]
+#[ignore = "slow"]
 fn pages_equal_a_replay_of_the_chain_up_to_their_height() {
     for seed in 1..cases(6, 40) {
         println!("seed {seed}");

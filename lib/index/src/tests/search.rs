@@ -56,6 +56,7 @@ fn text_matches_ids_accounts_memos_metadata_and_amounts_in_any_case() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn scan_is_bounded_and_resumes_while_metadata_takes_one_read() {
     let mut chain = chain(1 << 16);
     chain.push(2, vec![tagged("needle", open("needle"), &[("order", "17")])]);

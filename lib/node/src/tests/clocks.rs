@@ -34,6 +34,7 @@ fn finding(cluster: &mut Cluster, at: usize, check: &str) -> Option<String> {
 const SIZES: [(usize, usize); 6] = [(2, 0), (3, 0), (3, 1), (4, 1), (5, 0), (5, 2)];
 
 #[test]
+#[ignore = "slow"]
 fn leader_clock_jump_moves_a_timestamp_by_at_most_ten_seconds() {
     for (members, down) in SIZES {
         for jump_ms in [15_000, HOUR_MS, YEARS_MS, -15_000, -HOUR_MS, -YEARS_MS] {
@@ -187,6 +188,7 @@ fn every_node_reports_the_wrong_clock_and_its_offset() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn single_node_follows_its_clock_and_reports_jumps() {
     let (mut cluster, leader) = setup(1, 0);
     cluster.skew_ms[0] = 9_000;

@@ -233,6 +233,7 @@ fn leader_without_a_quorum_reports_a_stalled_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recurring_finding_is_counted_instead_of_logged() {
     let mut cluster = Cluster::new(3);
     cluster.leader();

@@ -21,6 +21,7 @@ async fn restart(cluster: &mut Cluster, node: usize) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn two_voters_rotate_their_keys_and_one_keys_file_verifies_old_and_new() {
     let mut cluster = Cluster::start(Plan::new(2)).await.unwrap();
     cluster.converged().await.unwrap();
