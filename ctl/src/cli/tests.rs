@@ -74,6 +74,7 @@ fn aliases_mean_their_commands() {
         ("withdraw a 1", "debit a 1"),
         ("holds a", "pending a"),
         ("capture h --amount 1", "post h --amount 1"),
+        ("adjust h --expires-in 2h", "adjust h --pending 2h"),
         ("search rent", "find rent"),
         ("refund r", "reverse r"),
     ] {

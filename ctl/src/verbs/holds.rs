@@ -64,7 +64,7 @@ pub struct AdjustArgs {
     #[arg(required_unless_present = "pending", allow_hyphen_values = true)]
     amount: Option<String>,
     /// Let the hold expire this long from now: 1ms to 366d. Default: unchanged.
-    #[arg(long, value_name = "DURATION", value_parser = hold_timeout)]
+    #[arg(long, visible_alias = "expires-in", value_name = "DURATION", value_parser = hold_timeout)]
     pending: Option<u64>,
     #[command(flatten)]
     asset: AssetArg,
