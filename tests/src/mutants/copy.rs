@@ -52,6 +52,7 @@ pub fn sources(root: &Path) -> Result<BTreeSet<PathBuf>> {
 }
 
 #[cfg(test)]
+#[allow(clippy::unwrap_used)]
 mod tests {
     use std::time::SystemTime;
 
