@@ -45,9 +45,9 @@ ABILITIES = [
     ("sweep", "POST /transactions", "sweep", DRAW),
     ("reverse", "POST /requests/{id}/reverse", "refund",
      f"{MONEY}, - id payment, - amount amount, step step step, {FORCE}"),
-    ("transfer", "POST /holds", "hold",
-     f"{WRITE}, {PARTIES}, memo memo memo, asset asset asset, pending expires_in_s seconds, "
-     "four-eyes four_eyes four_eyes"),
+    *[(command, "POST /holds", "hold",
+       f"{WRITE}, {PARTIES}, memo memo memo, asset asset asset, {expiry} expires_in_s seconds, "
+       "four-eyes four_eyes four_eyes") for command, expiry in [("hold", "expires-in"), ("transfer", "pending")]],
     ("post", "POST /holds/{id}/post", "post", f"{MONEY}, - id hold, amount amount amount, partial final final"),
     ("adjust", "POST /holds/{id}/adjust", "adjust",
      f"{WRITE}, - id hold, - amount amount, asset asset asset, pending expires_in_s seconds"),
@@ -104,7 +104,7 @@ def commands(*path):
     found = {" ".join(path): set(re.findall(r"^ +(?:-\w, )?--([a-z-]+)", text, re.MULTILINE))} if path else {}
     # The top-level help has its commands in several groups.
     listed = re.search(r"\nCommands:\n(.*?)\n\n" if path else r"Usage:(.*?)\nOptions:", text, re.DOTALL)
-    for name in re.findall(r"^  ([a-z-]+)  ", listed[1] if listed else "", re.MULTILINE):
+    for name in re.findall(r"^  ([a-z-]+)(?:, |  )", listed[1] if listed else "", re.MULTILINE):
         if name == "asset" or not (name == "help" or " ".join((*path, name)) in OTHER_COMMANDS):
             found.update(commands(*path, name))
     return {name: flags for name, flags in found.items() if name not in OTHER_COMMANDS}
