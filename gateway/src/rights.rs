@@ -18,7 +18,7 @@ mod transaction;
 use raftbank_client::Found;
 use raftbank_client::ledger::{Account, EntryLine, Prefix, Request};
 
-pub use self::budget::{Budget, Refunded};
+pub use self::budget::Budget;
 pub use self::denied::Denied;
 pub use self::draws::{draw_behind, involves_draw};
 pub use self::limit::Limit;

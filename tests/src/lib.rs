@@ -21,6 +21,7 @@ pub mod proofs;
 pub mod rules;
 pub mod sim;
 pub mod supervisor;
+pub mod tap;
 pub mod torture;
 pub mod vectors;
 pub mod volume;

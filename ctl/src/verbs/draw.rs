@@ -1,14 +1,13 @@
 //! `draw` and `sweep`: pay from several accounts in order.
 
 use clap::Args;
+use raftbank_client::Form;
 use raftbank_client::bodies::{Amount, NewStep, Sources};
-use raftbank_ledger::Step;
 
-use super::submit::send_shortcut;
+use super::submit::send_step;
 use crate::args::{AssetArg, DateArg, MemoArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::typed::check_amount;
 
 /// `draw`.
 #[derive(Clone, Debug, Args)]
@@ -55,10 +54,6 @@ pub async fn sweep(context: &mut Context, args: SweepArgs) -> Result<(), Failure
 async fn run(context: &mut Context, args: SweepArgs, typed: Option<String>) -> Result<(), Failure> {
     let SweepArgs { from, to, asset, memo, date, write } = args;
     let from = Sources(from.split(',').map(|name| name.trim().to_owned()).collect());
-    let step = NewStep::Draw { from, to, amount: typed.clone().map(Amount), asset: asset.asset, memo: memo.memo };
-    let prepared = context.answer(context.node.transaction(&[step])).await.map_err(|failed| failed.error)?;
-    if let (Some(typed), [Step::Draw { amount: Some(amount), .. }]) = (&typed, &prepared.transaction.steps[..]) {
-        check_amount(typed, amount.asset)?;
-    }
-    send_shortcut(context, write, date, prepared.operation()).await
+    let step = NewStep::Draw { from, to, amount: typed.map(Amount), asset: asset.asset, memo: memo.memo };
+    send_step(context, write, date, step, Form::Single).await
 }

@@ -1,14 +1,14 @@
 //! `post`, `adjust` and `void`: the writes that use a hold. `hold` and `transfer --pending` create one.
 
 use clap::Args;
-use raftbank_client::{money, request_id};
-use raftbank_ledger::{Money, Operation, RequestId, Step};
+use raftbank_client::Form;
+use raftbank_client::bodies::{Amount, NewStep};
+use raftbank_ledger::Step;
 
-use super::submit::{send, send_step};
+use super::submit::{build_step, send_built, send_step};
 use crate::args::{AssetArg, DateArg, MemoArg, WriteArgs, hold_timeout};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::typed::check_amount;
 
 /// `post`.
 #[derive(Clone, Debug, Args)]
@@ -38,14 +38,9 @@ pub struct PostArgs {
 }
 
 pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> {
-    let pending = request_id(&args.pending)?;
-    let (amount, memo) = (read_amount(context, &pending, args.amount.as_deref(), &args.asset).await?, args.memo.memo);
-    match amount.filter(|_| args.partial) {
-        Some(amount) => {
-            send_step(context, args.write, args.date, Step::PartialPost { hold: pending, amount, memo }).await
-        }
-        None => send(context, args.write, args.date, Operation::Post { pending, amount, memo }).await,
-    }
+    let (amount, asset, memo) = (args.amount.map(Amount), args.asset.asset, args.memo.memo);
+    let step = NewStep::Post { hold: args.pending, amount, asset, memo, is_final: Some(!args.partial) };
+    send_step(context, args.write, args.date, step, Form::Single).await
 }
 
 /// `adjust`.
@@ -73,9 +68,14 @@ pub struct AdjustArgs {
 }
 
 pub async fn adjust(context: &mut Context, args: AdjustArgs) -> Result<(), Failure> {
-    let hold = request_id(&args.hold)?;
-    let amount = read_amount(context, &hold, args.amount.as_deref(), &args.asset).await?;
-    send_step(context, args.write, DateArg::default(), Step::Adjust { hold, amount, timeout_ms: args.pending }).await
+    let (amount, asset) = (args.amount.map(Amount), args.asset.asset);
+    let step = NewStep::Adjust { hold: args.hold, amount, asset, expires_in_s: args.pending.map(|_| 1) };
+    let mut built = build_step(context, &args.write, step, Form::Single).await?;
+    // The flag has milliseconds, and a step in JSON only seconds.
+    if let [Step::Adjust { timeout_ms, .. }] = &mut built.prepared.transaction.steps[..] {
+        *timeout_ms = args.pending;
+    }
+    send_built(context, args.write, DateArg::default(), built).await
 }
 
 /// `void`.
@@ -90,23 +90,5 @@ pub struct VoidArgs {
 }
 
 pub async fn void(context: &mut Context, args: VoidArgs) -> Result<(), Failure> {
-    let operation = Operation::Void { pending: request_id(&args.pending)? };
-    send(context, args.write, DateArg::default(), operation).await
-}
-
-/// Reads an amount in the asset of a hold, and checks the asset that the user expects.
-async fn read_amount(
-    context: &Context,
-    hold: &RequestId,
-    typed: Option<&str>,
-    expected: &AssetArg,
-) -> Result<Option<Money>, Failure> {
-    let mut amount = None;
-    if let Some(typed) = typed {
-        check_amount(typed, amount.insert(context.node.amount_held(typed, hold).await?).asset)?;
-    }
-    if let Some(stated) = &expected.asset {
-        money::check_asset(Some(stated), context.node.asset_held(hold).await?)?;
-    }
-    Ok(amount)
+    send_step(context, args.write, DateArg::default(), NewStep::Void { hold: args.pending }, Form::Single).await
 }

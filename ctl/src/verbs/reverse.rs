@@ -1,14 +1,14 @@
 //! `reverse` (alias `refund`): refunds a payment.
 
 use clap::Args;
-use raftbank_client::{PreparedRefund, request_id};
-use raftbank_ledger::{Money, Operation, Step};
+use raftbank_client::bodies::{Amount, NewStep};
+use raftbank_client::{Form, request_id};
+use raftbank_ledger::Operation;
 
 use super::submit;
 use crate::args::{AssetArg, DateArg, MemoArg, WriteArgs, number};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::typed::check_amount;
 
 /// `reverse`.
 #[derive(Clone, Debug, Args)]
@@ -47,12 +47,9 @@ pub struct ReverseArgs {
 
 pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure> {
     let payment = request_id(&args.payment)?;
-    let id = args.write.id.id.as_deref().map(request_id).transpose()?;
-    let (amount, memo) = (args.amount.as_deref(), args.memo.memo);
-    let reversal = match args.force {
-        true => context.node.forced_refund(&payment, args.step, amount, memo).await,
-        false => context.node.refund(id.as_ref(), &payment, args.step, amount, memo).await,
-    };
+    let (amount, asset, memo) = (args.amount.map(Amount), args.asset.asset, args.memo.memo);
+    let step = NewStep::Reverse { request: args.payment, step: args.step, amount, asset, memo, force: args.force };
+    let reversal = submit::build_step(context, &args.write, step, Form::Single).await;
     if let Err(error) = &reversal
         && error.code == "not_reversible"
         && let Ok(found) = context.node.look_up(&payment).await
@@ -60,34 +57,17 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
     {
         let hint =
             format!("to pay it again, use bankctl transfer; to see the original payment: bankctl show {}", original.id);
-        return Err(Failure::from(error.clone()).hint(hint));
+        return reversal.map(drop).map_err(|error| error.hint(hint));
     }
     let refund = reversal.map_err(|error| match error.message.contains(" leg") {
-        true => Failure::from(error).hint(format!("bankctl show {payment} lists its steps; select one with --step N")),
-        false => error.into(),
+        true => error.hint(format!("bankctl show {payment} lists its steps; select one with --step N")),
+        false => error,
     })?;
-    refund.check_asset(args.asset.asset.as_deref())?;
-    let PreparedRefund { operation, is_remainder, .. } = refund;
-    if let Some((typed, amount)) = args.amount.as_deref().zip(partial_amount(&operation)) {
-        check_amount(typed, amount.asset)?;
-    }
-    submit::submit(context, args.write, args.date, operation, is_remainder).await.map_err(|mut failure| {
+    submit::send_built(context, args.write, args.date, refund).await.map_err(|mut failure| {
         // The refund may be sent as a transaction of one step, whose number is not the one given with --step.
         if let Some(step) = failure.culprit.step.take() {
             failure.message = failure.message.replacen(&format!("step {step}: "), "", 1);
         }
         failure
     })
-}
-
-/// The amount of a refund in either of its two forms, unless it refunds everything.
-fn partial_amount(refund: &Operation) -> Option<Money> {
-    match refund {
-        Operation::Reverse { amount, .. } => *amount,
-        Operation::Transaction(transaction) => match transaction.steps[..] {
-            [Step::Refund { amount, .. }] => amount,
-            _ => None,
-        },
-        _ => None,
-    }
 }

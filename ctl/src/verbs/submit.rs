@@ -1,9 +1,11 @@
 //! Sends or dry-runs a write, and prints its outcome.
 
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written};
-use raftbank_client::bodies::{NewMetadata, WrittenBody};
-use raftbank_client::{AccountAfter, WriteOptions, WriteReport, request, request_id, with_metadata};
-use raftbank_ledger::{Operation, Refusal, Request, RequestId, Step, Transaction};
+use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
+use raftbank_client::{
+    AccountAfter, Built, Draft, Execution, Form, WriteOptions, WriteReport, request, request_id, with_metadata,
+};
+use raftbank_ledger::{Effect, Operation, Refusal, Request, RequestId};
 
 use super::accounts::terms;
 use super::totals_text::attested;
@@ -12,6 +14,7 @@ use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
 use crate::output::{self, Format, lines, note, shown};
+use crate::typed::check_amount;
 
 /// The maximum number of balances that are printed after a write.
 const BALANCES_SHOWN: usize = 10;
@@ -21,21 +24,42 @@ pub async fn send(context: &mut Context, write: WriteArgs, date: DateArg, operat
     submit(context, write, date, operation, false).await
 }
 
-/// Sends a step that has no single verb.
-pub async fn send_step(context: &mut Context, write: WriteArgs, date: DateArg, step: Step) -> Result<(), Failure> {
-    step.check().map_err(|error| Failure::usage("bad_argument", error.to_string()))?;
-    let transaction = Transaction::new(vec![step], Vec::new());
-    send_shortcut(context, write, date, Operation::Transaction(Box::new(transaction))).await
-}
-
-/// Sends a transaction of one step that the user did not write as one. Its number appears only in JSON.
-pub async fn send_shortcut(
+/// Builds and sends one step.
+pub async fn send_step(
     context: &mut Context,
     write: WriteArgs,
     date: DateArg,
-    transaction: Operation,
+    step: NewStep,
+    form: Form,
 ) -> Result<(), Failure> {
-    send(context, write, date, transaction).await.map_err(|failure| match failure.message.strip_prefix("step 0: ") {
+    let built = build_step(context, &write, step, form).await?;
+    send_built(context, write, date, built).await
+}
+
+/// Builds one step, and checks that its amount is not ambiguous.
+pub async fn build_step(context: &Context, write: &WriteArgs, step: NewStep, form: Form) -> Result<Built, Failure> {
+    let (id, steps) = (write.id.id.as_deref().map(request_id).transpose()?, [step]);
+    let mut draft = Draft::new(&steps, form);
+    (draft.id, draft.needs_holds) = (id.as_ref(), false);
+    let built = context.answer(context.node.build(draft)).await.map_err(|failed| failed.error)?;
+    let typed = match &steps[0] {
+        NewStep::Transfer { amount, .. } | NewStep::Hold { amount, .. } => Some(amount),
+        NewStep::Post { amount, .. }
+        | NewStep::Adjust { amount, .. }
+        | NewStep::Reverse { amount, .. }
+        | NewStep::Draw { amount, .. }
+        | NewStep::Open { overdraft: amount, .. } => amount.as_ref(),
+        NewStep::Void { .. } => None,
+    };
+    typed.zip(built.asset).map_or(Ok(()), |(Amount(typed), asset)| check_amount(typed, asset))?;
+    Ok(built)
+}
+
+/// Sends the result of [`build_step`]. If that is a transaction, the step's number appears only in JSON.
+pub async fn send_built(context: &mut Context, write: WriteArgs, date: DateArg, built: Built) -> Result<(), Failure> {
+    let (is_remainder, operation) = (built.is_remainder, built.into_operation().map_err(|failed| failed.error)?);
+    let sent = submit(context, write, date, operation, is_remainder).await;
+    sent.map_err(|failure| match failure.message.strip_prefix("step 0: ") {
         Some(message) if !context.out.is_json() => Failure { message: message.to_owned(), ..failure },
         _ => failure,
     })
@@ -48,7 +72,7 @@ pub fn build(write: &WriteArgs, date: DateArg, operation: Operation) -> Result<R
 }
 
 /// As [`send`]. `is_remainder`: the operation is a refund for which the user gave no amount.
-pub async fn submit(
+async fn submit(
     context: &mut Context,
     write: WriteArgs,
     date: DateArg,
@@ -62,15 +86,16 @@ pub async fn submit(
     if options.has_generated_id && !options.is_dry_run {
         output::new_id(id);
     }
-    let report = context.answer(context.node.execute(&request, options)).await;
-    let report = report.map_err(|error| without_outcome(id, error, options))?;
+    let execution = context.answer(context.node.execute_with_effects(&request, options)).await;
+    let execution = execution.map_err(|error| without_outcome(id, error, options))?;
+    let report = &execution.report;
     let text = match written(id, report.written.clone(), &[]) {
         Ok((_, text)) if !report.is_dry_run => text,
         Ok((_, text)) if report.written.duplicate => format!("dry run: this id was already {text}"),
         Ok(_) => "dry run: it would commit; nothing was recorded".to_owned(),
-        Err(failure) => return Err(refused(context, &request.operation, report, failure).await),
+        Err(failure) => return Err(refused(context, execution, failure)),
     };
-    print(context, text, report);
+    print(context, text, execution);
     Ok(())
 }
 
@@ -87,19 +112,26 @@ fn without_outcome(id: &str, error: ApiError, options: WriteOptions) -> Failure 
 }
 
 /// Prints a write that commits, with its warnings, the effects of its steps or its totals, and the balances.
-fn print(context: &Context, text: String, report: WriteReport) {
+fn print(context: &Context, text: String, execution: Execution) {
+    let (body, Execution { report, effects, .. }) = (WrittenBody::from(&execution), execution);
     report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
     let effects = match report.entry.as_ref().map(|entry| &entry.request.operation) {
         Some(Operation::Attest(attestation)) => attested(attestation),
+        Some(single) if !single.has_steps() => single_effects(single, &effects.unwrap_or_default()),
         _ => report.entry.as_ref().map(describe::effects).unwrap_or_default(),
     };
-    let body = WrittenBody::from(&report);
     context.out.result(body, || [vec![text], effects, balances_text(report.balances)].concat().join("\n"));
 }
 
+/// What a single capture, void or refund has moved or released.
+fn single_effects(operation: &Operation, effects: &[Effect]) -> Vec<String> {
+    let verb = operation.single_step().map_or("", |step| step.kind.participle());
+    effects.iter().map(|Effect { from, to, amount, .. }| format!("{verb} {amount}: {from} -> {to}")).collect()
+}
+
 /// Adds the leg or step and the account to a refusal. The text output also says how much money there was.
-async fn refused(context: &Context, operation: &Operation, report: WriteReport, mut failure: Failure) -> Failure {
-    let WriteReport { written, is_dry_run, culprit, funds, .. } = report;
+fn refused(context: &Context, execution: Execution, mut failure: Failure) -> Failure {
+    let WriteReport { written, is_dry_run, culprit, funds, .. } = execution.report;
     if is_dry_run && !written.duplicate {
         failure.recorded = None;
         // The last advice is to use a new id, but this one is still free.
@@ -107,14 +139,12 @@ async fn refused(context: &Context, operation: &Operation, report: WriteReport, 
     }
     let detail = match context.out.format {
         Format::Table if failure.code == Refusal::InsufficientFunds.code() && culprit.step.is_some() => {
-            context.node.refusal_detail(operation, &failure.code).await
+            execution.detail
         }
         Format::Table if failure.code == Refusal::InsufficientFunds.code() => {
             funds.map(|payer| format!("{} has {} available", payer.name, payer.state.asset.tell(payer.available())))
         }
-        Format::Table if culprit.leg.is_none() && culprit.step.is_none() => {
-            context.node.refusal_detail(operation, &failure.code).await
-        }
+        Format::Table if culprit.leg.is_none() && culprit.step.is_none() => execution.detail,
         _ => None,
     };
     let message =

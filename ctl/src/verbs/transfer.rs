@@ -3,16 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_client::bodies::NewMetadata;
-use raftbank_client::{account, money};
-use raftbank_ledger::{Leg, Operation, Step};
+use raftbank_client::Form;
+use raftbank_client::bodies::{Amount, NewMetadata, NewStep};
+use raftbank_ledger::Step;
 
 use super::{batch, submit};
 use crate::args::{AssetArg, DateArg, IdArg, MemoArg, MetaArg, WriteArgs, hold_timeout};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::payment_file::FileArgs;
-use crate::typed::check_amount;
 
 /// `transfer`.
 #[derive(Clone, Debug, Args)]
@@ -147,19 +146,27 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
             Failure::usage("bad_date", message).hint("set the date when posting it: bankctl post ID --date DAY")
         );
     }
-    let (from, to) = (account(&args.from.unwrap_or_default())?, account(&args.to.unwrap_or_default())?);
-    let typed = args.amount.unwrap_or_default();
-    let amount = context.node.amount(&typed, &from, Some(&to)).await?;
-    money::check_asset(args.asset.asset.as_deref(), amount.asset)?;
-    check_amount(&typed, amount.asset)?;
-    let (memo, write) = (args.memo.memo, WriteArgs::new(args.id, args.meta, dry_run));
-    if args.force {
-        let step = Step::ForcedTransfer(Leg { from, to, amount, memo });
-        return submit::send_step(context, write, args.date, step).await;
-    }
-    let operation = match args.pending {
-        Some(timeout_ms) => Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: args.four_eyes },
-        None => Operation::Transfer { from, to, amount, memo },
+    let [from, to, amount] = [args.from, args.to, args.amount].map(Option::unwrap_or_default);
+    let (amount, asset, memo) = (Amount(amount), args.asset.asset, args.memo.memo);
+    let step = match args.pending {
+        // The single verb gives the hold the request's id.
+        Some(_) => NewStep::Hold {
+            id: "hold".to_owned(),
+            from,
+            to,
+            amount,
+            asset,
+            expires_in_s: 1,
+            memo,
+            four_eyes: args.four_eyes,
+        },
+        None => NewStep::Transfer { from, to, amount, asset, memo, force: args.force },
     };
-    submit::send(context, write, args.date, operation).await
+    let write = WriteArgs::new(args.id, args.meta, dry_run);
+    let mut built = submit::build_step(context, &write, step, Form::Single).await?;
+    // The flag has milliseconds, and a step in JSON only seconds.
+    if let ([Step::Hold { timeout_ms, .. }], Some(exact)) = (&mut built.prepared.transaction.steps[..], args.pending) {
+        *timeout_ms = exact;
+    }
+    submit::send_built(context, write, args.date, built).await
 }

@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use clap::Args;
-use raftbank_client::{account, money};
-use raftbank_ledger::{Account, Money, Operation, VALUE_BYTES_MAX};
+use raftbank_client::bodies::{Amount, NewStep};
+use raftbank_client::{Form, account, money};
+use raftbank_ledger::{Account, Operation, VALUE_BYTES_MAX};
 use raftbank_os::file::read_prefix_from;
 
-use super::submit::send;
+use super::submit::{send, send_step};
 use crate::args::{AssetArg, DateArg, DryRunArg, IdArg, MemoArg, MetaArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -37,12 +38,8 @@ pub struct OpenArgs {
 }
 
 pub async fn open(context: &mut Context, args: OpenArgs) -> Result<(), Failure> {
-    let account = account(&args.account)?;
-    let asset = context.node.asset_to_open(&account, args.asset.as_deref()).await?;
-    let typed = args.overdraft.as_deref().unwrap_or("0");
-    let overdraft = money::overdraft(typed, asset)?;
-    check_amount(typed, asset)?;
-    send(context, args.write, DateArg::default(), Operation::Open { account, asset, overdraft }).await
+    let step = NewStep::Open { account: args.account, asset: args.asset, overdraft: args.overdraft.map(Amount) };
+    send_step(context, args.write, DateArg::default(), step, Form::Single).await
 }
 
 /// `overdraft`.
@@ -134,28 +131,24 @@ pub struct CashArgs {
 }
 
 pub async fn credit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
-    let (account, amount) = cash(context, &args, "to withdraw, use: debit").await?;
-    let memo = args.memo.memo;
-    send(context, args.write, args.date, Operation::Credit { account, amount, memo }).await
+    cash(context, args, Form::Deposit, "to withdraw, use: debit").await
 }
 
 pub async fn debit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
-    let (account, amount) = cash(context, &args, "to deposit, use: credit").await?;
-    let memo = args.memo.memo;
-    send(context, args.write, args.date, Operation::Debit { account, amount, memo }).await
+    cash(context, args, Form::Withdrawal, "to deposit, use: credit").await
 }
 
-/// Parses the account and amount. For a negative amount, the hint suggests the opposite command.
-async fn cash(context: &Context, args: &CashArgs, opposite: &str) -> Result<(Account, Money), Failure> {
+/// For a negative amount, the hint suggests the opposite command.
+async fn cash(context: &mut Context, args: CashArgs, form: Form, opposite: &str) -> Result<(), Failure> {
     let account = account(&args.account)?;
     if let Some(meant) = args.amount.strip_prefix('-').filter(|meant| money::check(meant).is_ok()) {
         let message = format!("an amount must be positive; {} is negative", args.amount);
         return Err(Failure::usage("bad_amount", message).hint(format!("{opposite} {account} {meant}")));
     }
-    let amount = context.node.amount(&args.amount, &account, None).await?;
-    money::check_asset(args.asset.asset.as_deref(), amount.asset)?;
-    check_amount(&args.amount, amount.asset)?;
-    Ok((account, amount))
+    let (from, to) =
+        if form == Form::Deposit { (Account::WORLD, account.as_str()) } else { (account.as_str(), Account::WORLD) };
+    let step = NewStep::transfer(from, to, Amount(args.amount), args.asset.asset, args.memo.memo);
+    send_step(context, args.write, args.date, step, form).await
 }
 
 /// `put`.

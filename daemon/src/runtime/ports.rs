@@ -133,7 +133,7 @@ impl Ports for Runtime {
             self.host.answer(diagnosis, self.disk.sync_figures(), responder);
             return true;
         }
-        self.clients.reply(token, reply, last)
+        self.clients.reply(token, reply, last, &self.node)
     }
 
     fn mine(&mut self, job: u64, header: Header) -> Option<Event> {

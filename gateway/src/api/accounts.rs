@@ -7,10 +7,12 @@ use axum::Json;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use raftbank_client::api::{AccountQuery, When};
-use raftbank_client::bodies::{AccountBody, AccountsBody, BalanceBody, BalanceThenBody, NewMetadata, PostingBody};
-use raftbank_client::ledger::{Account, Asset, Operation, RequestId};
+use raftbank_client::bodies::{
+    AccountBody, AccountsBody, Amount, BalanceBody, BalanceThenBody, NewMetadata, NewStep, PostingBody,
+};
+use raftbank_client::ledger::Account;
 use raftbank_client::{
-    AccountPage, ApiError, NodeClient, Posting, Report, ScanAt, Span, TrialBalance, account, money, when,
+    AccountPage, ApiError, Form, NodeClient, Posting, Report, ScanAt, Span, TrialBalance, account, when,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -117,28 +119,8 @@ enum Order {
 #[utoipa::path(post, path = "/v1/accounts", tag = "accounts", request_body = NewAccount, params(WriteParams),
     responses(Writes))]
 async fn open(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewAccount>) -> Result<Done, Problem> {
-    let account = account(&body.account)?;
-    let asset = asset_to_open(&caller, &id, &account, body.asset.as_deref()).await?;
-    let overdraft = body.overdraft.as_deref().map_or(Ok(0), |text| money::overdraft(text, asset))?;
-    let operation = Operation::Open { account, asset, overdraft };
-    Write::new(&caller, id, None, operation, None)?.with_metadata(body.metadata)?.run(mode).await
-}
-
-/// The asset of an account that the caller wants to open: the one with this code, or else the evident one.
-///
-/// # Errors
-/// The caller may not open it, which comes first because the other errors tell whether it exists.
-pub async fn asset_to_open(
-    caller: &Caller,
-    id: &RequestId,
-    account: &Account,
-    code: Option<&str>,
-) -> Result<Asset, Problem> {
-    if !caller.token.rights.sees_all() {
-        let operation = Operation::Open { account: account.clone(), asset: Asset::NONE, overdraft: 0 };
-        caller.may(id, &operation, None).map_err(|problem| problem.of(id.as_str()))?;
-    }
-    Ok(caller.client().asset_to_open(account, code).await?)
+    let step = NewStep::Open { account: body.account, asset: body.asset, overdraft: body.overdraft.map(Amount) };
+    Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(body.metadata)?.run(mode).await
 }
 
 /// List accounts with their balances.

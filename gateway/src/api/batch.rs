@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use axum::extract::{self, State};
 use axum::response::Response;
-use raftbank_client::api::{FailKind, Many, WriteOutcome, WriteResult};
-use raftbank_client::bodies::{NewMetadata, WrittenBody, null_as_default};
+use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult};
+use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody, null_as_default};
 use raftbank_client::ledger::{Leg, Operation, Request, STEPS_MAX, Step, Transaction};
-use raftbank_client::{ApiError, Culprit, request_id};
+use raftbank_client::{ApiError, Culprit, Facts, Form, STALE_FACTS, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -19,9 +19,8 @@ use super::input::{Amount, Whole, day};
 use super::json::{self, json};
 use super::query::Mode;
 use super::responses::{DryRunParam, Problems};
-use super::write::{self, Write};
+use super::write::Write;
 use crate::app::App;
-use crate::assets::AssetsOf;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
@@ -117,18 +116,16 @@ async fn batch(
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
-    let assets = app.assets.of(rows.iter().map(|row| [&*row.from, &*row.to])).await?;
     if mode == Mode::DryRun {
-        let requests = rows.iter().map(|row| row.request(&assets, &caller)).collect();
+        let mut requests = Vec::new();
+        build(&app, &caller, &rows, &mut |request| requests.push(request)).await?;
         let results = Box::pin(dry_run(&caller, &rows, requests)).await?;
         return Ok(json(&Results { results }, Some(permit)));
     }
-    let (parts, rejections) = encode(&rows, &assets, &caller);
+    let (parts, rejections) = encode(&app, &caller, &rows).await?;
     // One result for each row that was not rejected.
-    let sent = send(&caller, parts).await?;
-    let refused = Vec::from_iter(sent.iter().flatten().filter(|written| written.outcome != WriteOutcome::Committed));
-    let mut culprits = caller.client().culprits_of(&refused).await.into_iter();
-    let mut sent = sent.into_iter();
+    let (sent, culprits) = send(&caller, parts).await?;
+    let (mut sent, mut culprits) = (sent.into_iter(), culprits.into_iter());
     let mut outcome = |row: &Row<'_>| -> Result<WrittenBody, Problem> {
         let written = sent.next().unwrap_or_else(|| Err(missing()))?;
         Problem::unless_committed(&written).map_err(|problem| problem.blaming(&culprits.next().unwrap_or_default()))?;
@@ -151,8 +148,38 @@ async fn batch(
     Ok(json::response(bytes, Some(permit)))
 }
 
+/// Builds and authorizes each row, in order. One read serves all of them.
+async fn build(
+    app: &App,
+    caller: &Caller,
+    rows: &[Row<'_>],
+    each: &mut (dyn FnMut(Result<Request, Problem>) + Send),
+) -> Result<(), Problem> {
+    let query = |_| {
+        let mut query = FactsQuery::default();
+        query.accounts = rows.iter().flat_map(|row| [row.from.to_string(), row.to.to_string()]).collect();
+        query
+    };
+    let mut left = rows;
+    let resume = |facts: &Facts| {
+        while let [row, rest @ ..] = left {
+            match row.request(caller, facts) {
+                Err(problem) if problem.code == STALE_FACTS => return Err(problem),
+                request => each(request),
+            }
+            left = rest;
+        }
+        Ok(())
+    };
+    app.assets.with_facts(query, resume).await
+}
+
 /// Checks and encodes each row. Returns the requests for the node, and for each row why it is not among them.
-fn encode(rows: &[Row<'_>], assets: &AssetsOf, caller: &Caller) -> (Vec<Many>, Vec<Option<Box<Problem>>>) {
+async fn encode(
+    app: &App,
+    caller: &Caller,
+    rows: &[Row<'_>],
+) -> Result<(Vec<Many>, Vec<Option<Box<Problem>>>), Problem> {
     let (mut parts, mut bytes) = (vec![Many::default()], Vec::new());
     let mut push = |request: &Request| {
         bytes.clear();
@@ -165,22 +192,20 @@ fn encode(rows: &[Row<'_>], assets: &AssetsOf, caller: &Caller) -> (Vec<Many>, V
         }
     };
     let mut rejections = Vec::with_capacity(rows.len());
-    for row in rows {
-        rejections.push(row.request(assets, caller).inspect(&mut push).err().map(Box::new));
-    }
-    (parts, rejections)
+    build(app, caller, rows, &mut |request| rejections.push(request.inspect(&mut push).err().map(Box::new))).await?;
+    Ok((parts, rejections))
 }
 
 /// Sends the parts of a batch in sequence, and stops at the first that fails.
 ///
 /// # Errors
 /// The first part fails, so nothing else was sent.
-async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, ApiError> {
-    let (mut results, mut failed) = (Vec::new(), false);
+async fn send(caller: &Caller, parts: Vec<Many>) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
+    let (mut results, mut culprits, mut failed) = (Vec::new(), Vec::new(), false);
     for part in parts.into_iter().filter(|part| !part.is_empty()) {
         let count = part.len();
         let sent = match failed {
-            false => caller.client().write_many(part).await,
+            false => caller.client().execute_many(part).await,
             true => Err(ApiError::new(
                 FailKind::NotExecuted,
                 "not_sent",
@@ -188,7 +213,10 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
             )),
         };
         match sent {
-            Ok(sent) => results.extend(sent),
+            Ok((sent, blamed)) => {
+                results.extend(sent);
+                culprits.extend(blamed);
+            }
             Err(error) if results.is_empty() => return Err(error),
             Err(error) => {
                 failed = true;
@@ -196,7 +224,7 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
             }
         }
     }
-    Ok(results)
+    Ok((results, culprits))
 }
 
 /// Returns the outcome that each transfer would have after those before it.
@@ -272,13 +300,12 @@ fn missing() -> ApiError {
 }
 
 impl Row<'_> {
-    fn request(&self, assets: &AssetsOf, caller: &Caller) -> Result<Request, Problem> {
+    fn request(&self, caller: &Caller, facts: &Facts) -> Result<Request, Problem> {
         let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
-        caller.may_name_payer(&self.from, &self.to)?;
-        let (from, to, amount) = assets.money_between(&self.from, &self.to, &self.amount.0)?;
-        let operation = Operation::Transfer { from, to, amount, memo: self.memo.clone() };
-        write::check_asset(caller, &id, self.asset.as_deref(), &operation, None)?;
-        Ok(Write::new(caller, id, date, operation, None)?.with_metadata(self.metadata.clone())?.request)
+        let step =
+            NewStep::transfer(&*self.from, &*self.to, self.amount.clone(), self.asset.clone(), self.memo.clone());
+        let write = Write::from_facts(caller, &id, date, &[step], Form::Single, facts)?;
+        Ok(write.with_metadata(self.metadata.clone())?.request)
     }
 }
 

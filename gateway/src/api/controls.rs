@@ -85,7 +85,7 @@ async fn run(
     operation: Operation,
     metadata: NewMetadata,
 ) -> Result<Done, Problem> {
-    Write::new(caller, id, None, operation, None)?.with_metadata(metadata)?.run(mode).await
+    Write::control(caller, id, operation)?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Freeze an account.
@@ -153,7 +153,7 @@ async fn set_overdraft(
 
 async fn overdraft(caller: &Caller, id: &RequestId, account: Account, text: &str) -> Result<Operation, Problem> {
     // Rights first: the lookup would tell whether a foreign account exists.
-    caller.may(id, &Operation::Overdraft { account: account.clone(), asset: Asset::NONE, overdraft: 0 }, None)?;
+    caller.may(id, &Operation::Overdraft { account: account.clone(), asset: Asset::NONE, overdraft: 0 })?;
     let asset = caller.client().asset_of(&account, None).await.map_err(|error| Problem::from(error).of_lookup())?;
     Ok(Operation::Overdraft { account, asset, overdraft: money::overdraft(text, asset)? })
 }

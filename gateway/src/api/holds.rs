@@ -3,21 +3,19 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use raftbank_client::bodies::{HoldsBody, NewMetadata, NewStep, null_as_default};
-use raftbank_client::ledger::{Account, Operation, RequestId};
-use raftbank_client::{Held, account, money, request_id};
+use raftbank_client::ledger::{Account, RequestId};
+use raftbank_client::{Form, Held, account, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{Amount, Body, Checked, Key, MetadataOnly, Segment, day};
-use super::lookup;
-use super::payments::money_between;
 use super::query::{Mode, PostMode};
 use super::responses::{Lookups, WriteParams, Writes};
-use super::write::{self, Done, Write};
+use super::write::{Done, Write};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -120,19 +118,10 @@ pub struct HoldsPage {
 ///
 /// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
 #[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(WriteParams), responses(Writes))]
-async fn hold(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Body(body): Body<NewHold>,
-) -> Result<Done, Problem> {
-    let (from, to, amount) = money_between(&app, &caller, &id, &body.from, &body.to, &body.amount).await?;
-    let timeout_ms = body.expires_in_s.saturating_mul(1_000);
-    let NewHold { asset, memo, four_eyes, metadata, .. } = body;
-    let operation = Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes };
-    write::check_asset(&caller, &id, asset.as_deref(), &operation, None)?;
-    Write::new(&caller, id, None, operation, None)?.with_metadata(metadata)?.run(mode).await
+async fn hold(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewHold>) -> Result<Done, Problem> {
+    let NewHold { from, to, amount, asset, expires_in_s, memo, four_eyes, metadata } = body;
+    let step = NewStep::Hold { id: id.to_string(), from, to, amount, asset, expires_in_s, memo, four_eyes };
+    Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// List open holds.
@@ -195,18 +184,11 @@ async fn post(
     Key(id): Key,
     Body(body): Body<Posting>,
 ) -> Result<Done, Problem> {
-    let (pending, date) = (request_id(&hold)?, day(body.date.as_deref())?);
-    if body.is_final == Some(false) {
-        let Posting { amount, is_final, asset, memo, metadata, .. } = body;
-        let steps = [NewStep::Post { hold, amount, asset, memo, is_final }];
-        return Write::transaction(&caller, id, date, &steps).await?.with_metadata(metadata)?.run(mode).await;
-    }
-    let hold = lookup::hold(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
-    let amount = body.amount.map(|amount| money::read(&amount.0, hold.pending.amount.asset)).transpose()?;
-    let operation = Operation::Post { pending: pending.clone(), amount, memo: String::new() };
-    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, Some(&hold))?;
-    let write = Write::post(&caller, id, date, (pending, &hold), amount, body.memo).await?;
-    write.with_metadata(body.metadata)?.run(mode).await
+    let Posting { amount, is_final, asset, memo, date, metadata } = body;
+    let (hold, date) = (request_id(&hold)?.to_string(), day(date.as_deref())?);
+    let form = if is_final == Some(false) { Form::Transaction } else { Form::Single };
+    let step = NewStep::Post { hold, amount, asset, memo, is_final };
+    Write::of(&caller, id, date, &[step], form).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Adjust a hold.
@@ -224,7 +206,7 @@ async fn adjust(
 ) -> Result<Done, Problem> {
     let Adjustment { amount, asset, expires_in_s, metadata } = body;
     let steps = [NewStep::Adjust { hold, amount, asset, expires_in_s }];
-    Write::transaction(&caller, id, None, &steps).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, None, &steps, Form::Transaction).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Void a hold.
@@ -239,10 +221,6 @@ async fn void(
     Key(id): Key,
     Body(body): Body<MetadataOnly>,
 ) -> Result<Done, Problem> {
-    let pending = request_id(&hold)?;
-    let hold = lookup::hold(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
-    Write::new(&caller, id, None, Operation::Void { pending }, Some(&hold))?
-        .with_metadata(body.metadata)?
-        .run(mode)
-        .await
+    let step = NewStep::Void { hold };
+    Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(body.metadata)?.run(mode).await
 }

@@ -1,15 +1,13 @@
-//! Looks up requests and holds by an id that the caller has supplied.
+//! Looks up requests by an id that the caller has supplied.
 //!
-//! Anyone can guess an id. So every such lookup passes through here first, and nothing is said about a request or hold,
-//! not even why it cannot be refunded or which asset it has, until the caller is known to have access to it.
+//! Anyone can guess an id, so nothing is said about a request until the caller is known to have access to it.
 
-use axum::http::StatusCode;
-use raftbank_client::ledger::{Pending, RelatedHold, RequestId};
+use raftbank_client::ledger::{Pending, RequestId};
 use raftbank_client::{Found, Shown, request_id};
 
 use crate::caller::Caller;
 use crate::problem::Problem;
-use crate::rights::{Denied, Hold};
+use crate::rights::Denied;
 
 /// A request that the caller may see, without the parts that it may not.
 ///
@@ -44,55 +42,11 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
     if rights.sees_all() || caller.wrote(found) {
         return Ok(true);
     }
-    let mut holds = Vec::new();
-    if let Some(id) = request.operation.ended_hold_of_single_verb() {
-        holds.extend(any_hold(caller, id).await?.map(|hold| RelatedHold::new(id.clone(), hold)));
-    }
-    let lines = found.entry.lines(&holds);
-    // The id of a transaction's hold leads to the transaction, of which a confined token sees only some steps.
-    if rights.is_confined() && request.id != *id {
-        return Ok(lines.iter().any(|line| line.hold == Some(id) && rights.sees_line(line)));
-    }
-    Ok(rights.sees_request(request, &lines))
-}
-
-/// The hold that the caller wants to post, adjust or void, in any status.
-///
-/// # Errors
-/// It does not exist, or the caller has no access to it.
-pub async fn hold(caller: &Caller, id: &RequestId) -> Result<Hold, Problem> {
-    let rights = &caller.token.rights;
-    match any_hold(caller, id).await? {
-        Some(pending) if rights.sees(&pending.from) || rights.sees(&pending.to) => {
-            Ok(Hold { is_own: caller.created(id, &pending).await?, pending })
-        }
-        Some(_) => Err(caller.deny(Denied::Foreign)),
-        None => match visible(caller, id).await {
-            // That a foreign request is no hold would say what kind it is.
-            Ok(None) => Err(caller.deny(Denied::Foreign)),
-            Err(problem) if problem.status != StatusCode::NOT_FOUND => Err(problem),
-            _ => Err(Problem::new(StatusCode::NOT_FOUND, "unknown_pending", format!("hold {id} does not exist"))),
-        },
-    }
-}
-
-/// Checks that the caller may see what it wants to refund: a payment, or one step or leg of it.
-///
-/// # Errors
-/// There is no such request, or the caller has no access to it.
-pub async fn check_refundable(caller: &Caller, id: &RequestId, step: Option<u8>) -> Result<(), Problem> {
-    let rights = &caller.token.rights;
-    if rights.sees_all() {
-        return Ok(());
-    }
-    let entry = visible(caller, id).await?.ok_or_else(|| caller.deny(Denied::Foreign))?.entry;
-    if !rights.is_confined() || entry.request.id != *id || !entry.request.operation.has_steps() {
-        return Ok(());
-    }
-    let mut lines = entry.lines(&[]);
-    lines.retain(|line| step.is_none_or(|step| usize::from(step) == line.step));
-    let sees_all = !lines.is_empty() && lines.iter().all(|line| rights.sees_line(line));
-    if sees_all { Ok(()) } else { Err(caller.deny(Denied::Foreign)) }
+    let hold = match request.operation.ended_hold_of_single_verb() {
+        Some(hold) => any_hold(caller, hold).await?,
+        None => None,
+    };
+    Ok(caller.sees_entry(id, &found.entry, hold))
 }
 
 /// `None` if the caller has no access to it. It is not redacted.

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
 use raftbank_client::bodies::{NewMetadata, NewStep, null_as_default};
-use raftbank_client::ledger::{Account, LEGS_MAX, Leg, Money, Operation, RequestId};
-use raftbank_client::{money, request_id};
+use raftbank_client::ledger::{Account, LEGS_MAX};
+use raftbank_client::{Form, request_id};
 use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -14,7 +13,7 @@ use utoipa_axum::routes;
 use super::input::{Amount, Body, Key, Segment, day};
 use super::query::Mode;
 use super::responses::{WriteParams, Writes};
-use super::write::{self, Done, Refund, Write};
+use super::write::{Done, Write};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -144,20 +143,9 @@ pub struct Reversal {
     pub metadata: NewMetadata,
 }
 
-/// Parses the accounts and the amount of a payment.
-///
-/// # Errors
-/// A name or the amount is malformed, the payer is foreign, or there is no such account.
-pub async fn money_between(
-    app: &App,
-    caller: &Caller,
-    id: &RequestId,
-    from: &str,
-    to: &str,
-    amount: &Amount,
-) -> Result<(Account, Account, Money), Problem> {
-    caller.may_name_payer(from, to).map_err(|problem| problem.of(id.as_str()))?;
-    app.assets.of([[from, to]]).await?.money_between(from, to, &amount.0)
+/// A forced step has no single verb, and its problems name it as step 0.
+fn form(force: bool) -> Form {
+    if force { Form::Transaction } else { Form::Single }
 }
 
 /// Transfer money.
@@ -167,24 +155,10 @@ pub async fn money_between(
 /// with the same key until the status is 200, 201, 409 or 422.
 #[utoipa::path(post, path = "/v1/transfers", tag = "payments", request_body = Transfer, params(WriteParams),
     responses(Writes))]
-async fn transfer(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Body(body): Body<Transfer>,
-) -> Result<Done, Problem> {
-    let date = day(body.date.as_deref())?;
-    if body.force {
-        let Transfer { from, to, amount, asset, memo, metadata, force, .. } = body;
-        let steps = [NewStep::Transfer { from, to, amount, asset, memo, force }];
-        // Boxed, so that the rare path does not enlarge the future of every payment.
-        return Box::pin(Write::transaction(&caller, id, date, &steps)).await?.with_metadata(metadata)?.run(mode).await;
-    }
-    let (from, to, amount) = money_between(&app, &caller, &id, &body.from, &body.to, &body.amount).await?;
-    let operation = Operation::Transfer { from, to, amount, memo: body.memo };
-    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
-    Write::new(&caller, id, date, operation, None)?.with_metadata(body.metadata)?.run(mode).await
+async fn transfer(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Transfer>) -> Result<Done, Problem> {
+    let Transfer { from, to, amount, asset, memo, date, force, metadata } = body;
+    let (date, step) = (day(date.as_deref())?, NewStep::Transfer { from, to, amount, asset, memo, force });
+    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Submit a linked transfer.
@@ -192,79 +166,34 @@ async fn transfer(
 /// The legs are atomic: either all commit or none does.
 #[utoipa::path(post, path = "/v1/transfers/linked", tag = "payments", request_body = Linked, params(WriteParams),
     responses(Writes))]
-async fn linked(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Body(body): Body<Linked>,
-) -> Result<Done, Problem> {
+async fn linked(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Linked>) -> Result<Done, Problem> {
     let date = day(body.date.as_deref())?;
     if body.transfers.len() > LEGS_MAX {
         return Err(Problem::usage("bad_argument", format!("at most {LEGS_MAX} transfers can be linked")));
     }
-    for leg in &body.transfers {
-        caller.may_name_payer(&leg.from, &leg.to).map_err(|problem| problem.of(id.as_str()))?;
-    }
-    let assets = app.assets.of(body.transfers.iter().map(|leg| [&*leg.from, &*leg.to])).await?;
-    let (mut legs, mut wrong_asset) = (Vec::with_capacity(body.transfers.len()), None);
-    for (at, LinkedLeg { from, to, amount, asset, memo }) in body.transfers.into_iter().enumerate() {
-        let (from, to, amount) = assets.money_between(&from, &to, &amount.0).map_err(|problem| problem.in_leg(at))?;
-        if let Err(error) = money::check_asset(asset.as_deref(), amount.asset) {
-            wrong_asset.get_or_insert(Problem::from(error).in_leg(at));
-        }
-        legs.push(Leg { from, to, amount, memo });
-    }
-    let operation = Operation::Linked { legs };
-    if let Some(problem) = wrong_asset {
-        // Rights first, as in `write::check_asset`.
-        return Err(caller.may(&id, &operation, None).err().unwrap_or(problem).of(id.as_str()));
-    }
-    Write::new(&caller, id, date, operation, None)?.with_metadata(body.metadata)?.run(mode).await
+    let step = |LinkedLeg { from, to, amount, asset, memo }| NewStep::transfer(from, to, amount, asset, memo);
+    let steps = Vec::from_iter(body.transfers.into_iter().map(step));
+    Write::of(&caller, id, date, &steps, Form::Linked).await?.with_metadata(body.metadata)?.run(mode).await
 }
 
 /// Deposit money.
 ///
 /// Credits the account from `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/credits", tag = "payments", request_body = Cash, params(WriteParams), responses(Writes))]
-async fn credit(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Body(body): Body<Cash>,
-) -> Result<Done, Problem> {
-    let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app, &caller, &id).await?);
-    let operation = Operation::Credit { account, amount, memo: body.memo };
-    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
-    Write::new(&caller, id, date, operation, None)?.with_metadata(body.metadata)?.run(mode).await
+async fn credit(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Cash>) -> Result<Done, Problem> {
+    let Cash { account, amount, asset, memo, date, metadata } = body;
+    let (date, step) = (day(date.as_deref())?, NewStep::transfer(Account::WORLD, account, amount, asset, memo));
+    Write::of(&caller, id, date, &[step], Form::Deposit).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Withdraw money.
 ///
 /// Debits the account to `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/debits", tag = "payments", request_body = Cash, params(WriteParams), responses(Writes))]
-async fn debit(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Body(body): Body<Cash>,
-) -> Result<Done, Problem> {
-    let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app, &caller, &id).await?);
-    let operation = Operation::Debit { account, amount, memo: body.memo };
-    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
-    Write::new(&caller, id, date, operation, None)?.with_metadata(body.metadata)?.run(mode).await
-}
-
-impl Cash {
-    async fn read(&self, app: &App, caller: &Caller, id: &RequestId) -> Result<(Account, Money), Problem> {
-        let Self { account: name, amount, .. } = self;
-        // Deposits and withdrawals need the same rights.
-        caller.may_name_payer(name, Account::WORLD).map_err(|problem| problem.of(id.as_str()))?;
-        let (account, _, amount) = app.assets.of([[&**name; 2]]).await?.money_between(name, name, &amount.0)?;
-        Ok((account, amount))
-    }
+async fn debit(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Cash>) -> Result<Done, Problem> {
+    let Cash { account, amount, asset, memo, date, metadata } = body;
+    let (date, step) = (day(date.as_deref())?, NewStep::transfer(account, Account::WORLD, amount, asset, memo));
+    Write::of(&caller, id, date, &[step], Form::Withdrawal).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Refund a payment.
@@ -281,11 +210,6 @@ async fn reverse(
 ) -> Result<Done, Problem> {
     let (payment, date) = (request_id(&payment)?, day(body.date.as_deref())?);
     let Reversal { amount, step, force, asset, memo, metadata, .. } = body;
-    let write = if force {
-        let step = NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo, force };
-        Write::transaction(&caller, id, date, &[step]).await?
-    } else {
-        Write::refund(&caller, id, date, Refund { payment, step, amount, asset, memo }).await?
-    };
-    write.with_metadata(metadata)?.run(mode).await
+    let step = NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo, force };
+    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.run(mode).await
 }

@@ -83,5 +83,5 @@ async fn totals(caller: Caller, Checked(Query(query)): Checked<Query<Summed>>) -
     responses(Writes))]
 async fn attest(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewAttestation>) -> Result<Done, Problem> {
     let operation = raftbank_client::attest(prefix(&body.prefix)?);
-    Write::new(&caller, id, None, operation, None)?.with_metadata(body.metadata)?.run(mode).await
+    Write::control(&caller, id, operation)?.with_metadata(body.metadata)?.run(mode).await
 }

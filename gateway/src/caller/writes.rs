@@ -1,15 +1,17 @@
-//! Authorizes a caller's writes: fetches what [`Rights`](crate::rights::Rights) needs to decide, and checks the id.
+//! Authorizes a caller's writes: applies its [`Rights`](crate::rights::Rights) to steps, and checks the id.
+//!
+//! Anyone can guess a name or an id. So nothing is said about an account, hold or payment, not even why it cannot be
+//! refunded or which asset it has, until the caller is known to have access to it.
 
-use std::collections::BTreeSet;
-
-use raftbank_client::api::HELD_ROWS_MAX;
-use raftbank_client::ledger::{Account, AmountLimit, LineKind, Operation, RequestId, Step, StepSummary};
-use raftbank_client::{ApiError, Prepared};
+use axum::http::StatusCode;
+use raftbank_client::api::FactsQuery;
+use raftbank_client::bodies::NewStep;
+use raftbank_client::ledger::{Account, AmountLimit, Entry, Operation, Pending, RelatedHold, RequestId, Step};
+use raftbank_client::{Draft, Facts, Form, Freshness, Prepared, RecordedEntry, request_id};
 
 use super::Caller;
 use crate::problem::Problem;
-use crate::rights::{Budget, Denied, Hold, Refunded};
-use crate::tokens::Token;
+use crate::rights::{Denied, Hold, Role};
 
 impl Caller {
     /// Checks that the token may write under this id.
@@ -20,108 +22,186 @@ impl Caller {
         self.enforce(self.app.tokens.borrow().check_id(&self.token, id))
     }
 
-    /// Precedes reading the amount of a payment, which would tell whether a foreign payer exists and what it holds.
-    /// Malformed names pass, and are refused there.
-    ///
-    /// # Errors
-    /// It is restricted to accounts, and may not pay this way.
-    pub fn may_name_payer(&self, from: &str, to: &str) -> Result<(), Problem> {
-        if self.token.rights.sees_all() {
-            return Ok(());
-        }
-        let (Ok(from), Ok(to)) = (Account::parse(from), Account::parse(to)) else { return Ok(()) };
-        self.enforce(self.token.rights.check_payment(&from, &to))
-    }
-
-    /// Checks that the token may submit this operation under this id. `hold` is the hold that a post or void ends.
+    /// Checks that the token may submit this operation, which is not made of steps, under this id.
     ///
     /// # Errors
     /// Access is denied.
-    pub fn may(&self, id: &RequestId, operation: &Operation, hold: Option<&Hold>) -> Result<(), Problem> {
-        let id = self.app.tokens.borrow().check_id(&self.token, id);
-        let by_id = operation.single_step().is_some_and(|step| step.related.is_some());
-        self.enforce(match id.and_then(|()| self.token.rights.check(operation, hold)) {
-            // Guessing an id must not reveal whose payment it is.
-            Err(Denied::Account(_)) if by_id => Err(Denied::Foreign),
-            allowed => allowed,
-        })
-    }
-
-    /// Checks that the token may post this hold under this id, apart from its limit.
-    ///
-    /// # Errors
-    /// Access is denied.
-    pub fn may_post(&self, id: &RequestId, hold: &Hold) -> Result<(), Problem> {
+    pub fn may(&self, id: &RequestId, operation: &Operation) -> Result<(), Problem> {
         self.may_use(id)?;
-        self.enforce(match self.token.rights.check_post(hold) {
-            Err(Denied::Account(_)) => Err(Denied::Foreign),
-            allowed => allowed,
-        })
+        self.enforce(self.token.rights.check_control(operation))
+    }
+
+    /// Runs `decide` with all that it takes to build and authorize a draft.
+    ///
+    /// # Errors
+    /// That of `decide`, or no node responds.
+    pub async fn with_facts<T>(
+        &self,
+        draft: Draft<'_>,
+        decide: impl FnMut(&Facts) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        self.app.assets.with_facts(|freshness| self.query(draft, freshness), decide).await
+    }
+
+    fn query(&self, draft: Draft<'_>, freshness: Freshness) -> FactsQuery {
+        let (mut query, rights) = (draft.query(), &self.token.rights);
+        if rights.has(Role::Spend) {
+            query.entries.extend(query.holds.clone());
+        }
+        if rights.is_limited() && freshness == Freshness::Current {
+            query.entries.extend(draft.id.map(ToString::to_string));
+        }
+        query
+    }
+
+    /// Precedes building a step, whose errors would describe what it names. Malformed names pass, and are refused there.
+    ///
+    /// # Errors
+    /// It names something foreign.
+    pub fn may_name(&self, step: &NewStep, earlier: &[NewStep], facts: &Facts) -> Result<(), Problem> {
+        let rights = &self.token.rights;
+        let is_placed = |hold: &str| earlier.iter().any(|step| matches!(step, NewStep::Hold { id, .. } if id == hold));
+        let may_pay = |from: &str, to: &str| match (Account::parse(from), Account::parse(to)) {
+            (Ok(from), Ok(to)) => self.enforce(rights.check_payment(&from, &to)),
+            _ => Ok(()),
+        };
+        match step {
+            _ if rights.sees_all() => Ok(()),
+            NewStep::Transfer { from, to, .. } | NewStep::Hold { from, to, .. } => may_pay(from, to),
+            NewStep::Draw { from, to, .. } => from.0.iter().try_for_each(|source| may_pay(source, to)),
+            NewStep::Open { account, .. } => {
+                Account::parse(account).map_or(Ok(()), |account| self.enforce(rights.check_open(&account, 0)))
+            }
+            NewStep::Post { hold, .. } | NewStep::Adjust { hold, .. } | NewStep::Void { hold } => {
+                if is_placed(hold) {
+                    Ok(())
+                } else {
+                    self.visible_hold(&request_id(hold)?, facts).map(drop)
+                }
+            }
+            NewStep::Reverse { request, step, .. } => {
+                if is_placed(request) {
+                    Ok(())
+                } else {
+                    self.see_refunded(&request_id(request)?, *step, facts)
+                }
+            }
+        }
     }
 
     /// Checks that the token may take these steps under this id, apart from [their sum](Caller::within_limit).
     ///
     /// # Errors
-    /// Access is denied, and the problem names the step. Or no node responds.
-    pub async fn may_transact(&self, id: &RequestId, prepared: &Prepared) -> Result<(), Problem> {
-        let (Token { name, rights, .. }, transaction) = (&*self.token, &prepared.transaction);
+    /// Access is denied, and the problem names the step.
+    pub fn may_take(&self, id: &RequestId, prepared: &Prepared, facts: &Facts) -> Result<(), Problem> {
         self.may_use(id)?;
-        for (number, step) in transaction.steps.iter().enumerate() {
-            if let StepSummary { kind: LineKind::Hold, related: Some(id) } = step.summary() {
+        for (number, step) in prepared.transaction.steps.iter().enumerate() {
+            if let Step::Hold { id, .. } = step {
                 self.may_use(id).map_err(|problem| problem.in_step(number))?;
             }
         }
-        let mut own_holds = BTreeSet::new();
-        let existing = transaction.used_holds().filter(|id| transaction.hold_ids().all(|placed| placed != *id));
-        for id in BTreeSet::from_iter(existing) {
-            if let Some(hold) = prepared.holds.get(id)
-                && self.created(id, hold).await?
-            {
-                own_holds.insert(id.clone());
-            }
-        }
-        rights.check_steps(name, &own_holds, prepared).map_err(|(step, denied)| self.deny(denied).in_step(step))
+        let own = prepared.holds.iter().filter(|(id, hold)| self.has_placed(id, hold, facts));
+        let checked =
+            self.token.rights.check_steps(&self.token.name, &own.map(|(id, _)| id.clone()).collect(), prepared);
+        checked.map_err(|(step, denied)| self.deny(denied).in_step(step))
     }
 
     /// Checks the steps' sum against the token's limit. Returns the limit that the ledger must enforce on the rest.
     ///
     /// # Errors
-    /// They exceed it, and the problem names the step. Or no node responds.
-    pub async fn within_limit(&self, id: &RequestId, prepared: &Prepared) -> Result<Option<AmountLimit>, Problem> {
+    /// They exceed it, and the problem names the step.
+    pub fn within_limit(
+        &self,
+        id: &RequestId,
+        prepared: &Prepared,
+        facts: &Facts,
+    ) -> Result<Option<AmountLimit>, Problem> {
         if !self.token.rights.is_limited() {
             return Ok(None);
         }
-        let mut budget = self.budget(prepared).await?;
+        let budget = self.token.rights.budget(prepared, &facts.refunded);
         if budget.excess.is_some() && budget.stated_amounts_fit {
             // The excess rests on a read. The node may be behind, or the state has changed since the first attempt.
-            let (client, mut current) = (self.client(), prepared.clone());
-            client.catch_up().await?;
-            if self.has_written(id).await? {
+            facts.require(Freshness::Current)?;
+            if facts.entries.get(id).is_some_and(|first| self.is_author(first)) {
                 return Ok(budget.limit);
             }
-            for holds in Vec::from_iter(prepared.holds.keys().map(ToString::to_string)).chunks(HELD_ROWS_MAX) {
-                current.holds.extend(client.held_by_id(holds.to_vec()).await?.rows);
-            }
-            budget = self.budget(&current).await?;
         }
         budget.excess.map_or(Ok(budget.limit), |(step, denied)| Err(self.deny(denied).in_step(step)))
     }
 
-    async fn budget(&self, prepared: &Prepared) -> Result<Budget, ApiError> {
-        let (transaction, mut refunded) = (&prepared.transaction, Refunded::new());
-        if transaction.steps.iter().any(|step| matches!(step, Step::Refund { amount: None, .. })) {
-            let ids = Vec::from_iter(BTreeSet::from_iter(transaction.refunded_ids()).into_iter().cloned());
-            let totals = self.client().refund_totals(&ids).await?;
-            refunded.extend(ids.into_iter().zip(totals).filter_map(|(id, total)| Some((id, total?))));
-        }
-        Ok(self.token.rights.budget(prepared, &refunded))
+    /// A hold that the caller wants to end, in any status.
+    ///
+    /// # Errors
+    /// It does not exist, or the caller has no access to it.
+    pub async fn hold(&self, id: &RequestId) -> Result<Hold, Problem> {
+        let read = |facts: &Facts| {
+            let pending = self.visible_hold(id, facts)?.clone();
+            Ok(Hold { is_own: self.has_placed(id, &pending, facts), pending })
+        };
+        self.with_facts(Draft::new(&[NewStep::Void { hold: id.to_string() }], Form::Single), read).await
     }
 
-    /// Whether the chain has a request of the token's under this id. Nothing can execute under it any more.
-    async fn has_written(&self, id: &RequestId) -> Result<bool, ApiError> {
-        match self.client().look_up(id).await {
-            Err(error) if error.code == "unknown_request" => Ok(false),
-            found => Ok(self.wrote(&found?)),
+    /// Whether an entry that was found under `id` is about one of its accounts. `hold` is that of a single post or void.
+    pub fn sees_entry(&self, id: &RequestId, entry: &Entry, hold: Option<Pending>) -> bool {
+        let (request, rights) = (&entry.request, &self.token.rights);
+        let hold = request.operation.ended_hold_of_single_verb().zip(hold);
+        let holds = Vec::from_iter(hold.map(|(id, hold)| RelatedHold::new(id.clone(), hold)));
+        let lines = entry.lines(&holds);
+        // The id of a transaction's hold leads to the transaction, of which a confined token sees only some steps.
+        if rights.is_confined() && request.id != *id {
+            return lines.iter().any(|line| line.hold == Some(id) && rights.sees_line(line));
         }
+        rights.sees_request(request, &lines)
+    }
+
+    fn visible_hold<'a>(&self, id: &RequestId, facts: &'a Facts) -> Result<&'a Pending, Problem> {
+        let rights = &self.token.rights;
+        if let Some(hold) = facts.holds.get(id) {
+            return if rights.sees(&hold.from) || rights.sees(&hold.to) {
+                Ok(hold)
+            } else {
+                Err(self.deny(Denied::Foreign))
+            };
+        }
+        // That a foreign request is no hold would say what kind it is.
+        match self.visible_entry(id, facts) {
+            Err(problem) if problem.status != StatusCode::NOT_FOUND => Err(problem),
+            _ => Err(Problem::new(StatusCode::NOT_FOUND, "unknown_pending", format!("hold {id} does not exist"))),
+        }
+    }
+
+    fn see_refunded(&self, id: &RequestId, step: Option<u8>, facts: &Facts) -> Result<(), Problem> {
+        let (entry, rights) = (self.visible_entry(id, facts)?, &self.token.rights);
+        if !rights.is_confined() || entry.request.id != *id || !entry.request.operation.has_steps() {
+            return Ok(());
+        }
+        let mut lines = entry.lines(&[]);
+        lines.retain(|line| step.is_none_or(|step| usize::from(step) == line.step));
+        let sees_all = !lines.is_empty() && lines.iter().all(|line| rights.sees_line(line));
+        if sees_all { Ok(()) } else { Err(self.deny(Denied::Foreign)) }
+    }
+
+    fn visible_entry<'a>(&self, id: &RequestId, facts: &'a Facts) -> Result<&'a Entry, Problem> {
+        let recorded = facts.entry(id).map_err(|error| match error.code.as_str() {
+            "unknown_request" if !self.may_learn_is_unused(id) => self.deny(Denied::Foreign),
+            _ => Problem::from(error).of_lookup(),
+        })?;
+        let entry = &recorded.entry;
+        let hold = entry.request.operation.ended_hold_of_single_verb().and_then(|id| facts.holds.get(id)).cloned();
+        let has_access = self.token.rights.sees_all() || self.is_author(recorded) || self.sees_entry(id, entry, hold);
+        if has_access { Ok(entry) } else { Err(self.deny(Denied::Foreign)) }
+    }
+
+    /// As in [`Hold::is_own`].
+    fn has_placed(&self, id: &RequestId, hold: &Pending, facts: &Facts) -> bool {
+        match self.token.rights.has(Role::Spend) {
+            true => facts.entries.get(id).is_some_and(|placing| self.is_author(placing)),
+            false => hold.not_by.as_ref() == Some(&self.token.name),
+        }
+    }
+
+    fn is_author(&self, recorded: &RecordedEntry) -> bool {
+        self.token.is_author(recorded.entry.request.by.as_ref(), recorded.time_ms)
     }
 }

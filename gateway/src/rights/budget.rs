@@ -80,12 +80,6 @@ impl Rights {
             limit: (self.is_limited() && transaction.steps.iter().any(Step::is_open_ended)).then(|| amount_limit(left)),
         }
     }
-
-    /// What a single post without an amount may move of this hold. `None` if the token has no limit.
-    pub fn limit_of_post(&self, hold: &Pending) -> Option<AmountLimit> {
-        let asset = hold.amount.asset;
-        self.is_limited().then(|| amount_limit([(asset, limit::most(&self.up_to, asset))]))
-    }
 }
 
 /// An asset that is left out may not move, so whatever does not fit errs on the safe side.

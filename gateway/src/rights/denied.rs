@@ -27,11 +27,8 @@ pub enum Denied {
     /// could be refunded a second time.
     #[error("{0} exceeds your token's limit per request: use a token with a higher limit")]
     RefundOrPostLimit(Money),
-    /// Too much for the legs of a linked transfer together.
-    #[error("the legs total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
-    LinkedLimit(Money),
-    /// Too much for the steps of a transaction together.
-    #[error("the steps total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
+    /// Too much for the steps of a transaction, or the legs of a linked transfer, together.
+    #[error("the amounts total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
     StepsLimit(Money),
     /// A draw without an amount, by a token that has a limit.
     #[error("your token has a limit per request, so a draw must state its amount")]
@@ -69,9 +66,7 @@ impl Denied {
             Self::Account(_) | Self::Prefix(_) | Self::Foreign | Self::HiddenSources | Self::Restricted => {
                 "account_not_permitted"
             }
-            Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::LinkedLimit(_) | Self::StepsLimit(_) | Self::Sweep => {
-                "above_limit"
-            }
+            Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::StepsLimit(_) | Self::Sweep => "above_limit",
             Self::Id(_) => "id_not_permitted",
             Self::Revoked => "unauthorized",
         }

@@ -1,9 +1,8 @@
-//! Authorizes single writes.
+//! The rules for each kind of step, and for the operations that are not made of steps.
 //!
-//! Only whose money moves matters. So a post, a void and a refund are judged by the payment that they refer to, and a
-//! linked transfer by all of its legs together.
+//! Only whose money moves matters. So a post, a void and a refund are judged by the payment that they refer to.
 
-use raftbank_client::ledger::{Account, Amount, Day, Money, Movement, Operation, Pending, Prefix, movements};
+use raftbank_client::ledger::{Account, Day, Money, Operation, Pending, Prefix};
 
 use super::{Denied, Rights, Role, limit};
 
@@ -77,13 +76,12 @@ impl Rights {
         self.check_leg(from, to, if self.has(Role::Spend) { Role::Spend } else { Role::Pay })
     }
 
-    /// Checks that it may submit this operation. `hold` is the hold that a post or a void ends.
+    /// Checks that it may submit an operation that is not made of steps.
     ///
     /// # Errors
     /// The reason for the denial.
-    pub fn check(&self, operation: &Operation, hold: Option<&Hold>) -> Result<(), Denied> {
+    pub fn check_control(&self, operation: &Operation) -> Result<(), Denied> {
         match operation {
-            Operation::Open { account, overdraft, .. } => self.check_open(account, *overdraft),
             Operation::Overdraft { account, .. }
             | Operation::Annotate { account }
             | Operation::Close { account }
@@ -92,34 +90,21 @@ impl Rights {
                 self.need(Role::Operate)?;
                 self.cover(account)
             }
-            Operation::Transfer { .. }
-            | Operation::Credit { .. }
-            | Operation::Debit { .. }
-            | Operation::Linked { .. } => self.check_movements(operation, Denied::Limit),
-            Operation::Reverse { .. } => self.check_movements(operation, Denied::RefundOrPostLimit),
-            Operation::Post { amount, .. } => {
-                let hold = hold.ok_or(Denied::Foreign)?;
-                self.check_post(hold)?;
-                self.check_sum(amount.unwrap_or(hold.pending.amount), Denied::RefundOrPostLimit)
-            }
-            Operation::Void { .. } => self.check_void(hold.ok_or(Denied::Foreign)?),
-            Operation::Pending { from, to, amount, four_eyes, .. } => {
-                self.check_payment(from, to)?;
-                if *four_eyes { Ok(()) } else { self.check_sum(*amount, Denied::Limit) }
-            }
             Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. } => {
                 self.need(Role::Operate)?;
                 if self.covers_all() { Ok(()) } else { Err(Denied::Restricted) }
             }
             Operation::Attest(attestation) => self.check_attest(&attestation.prefix),
-            // Its steps cannot be judged without their holds: see `check_steps`.
-            Operation::Transaction(_) => Err(Denied::Never(operation.verb())),
-            Operation::Put { .. } | Operation::Member(_) | Operation::Asset(_) => Err(Denied::Never(operation.verb())),
+            // Whatever moves money goes through `check_steps`.
+            _ => Err(Denied::Never(operation.verb())),
         }
     }
 
-    /// Opening also reopens, and sets the account's metadata.
-    pub(super) fn check_open(&self, account: &Account, overdraft: u64) -> Result<(), Denied> {
+    /// Checks that it may open an account. That also reopens it, and sets its metadata.
+    ///
+    /// # Errors
+    /// The reason for the denial.
+    pub fn check_open(&self, account: &Account, overdraft: u64) -> Result<(), Denied> {
         if overdraft > 0 {
             self.need(Role::Operate)?;
         } else if !self.may_open() {
@@ -178,25 +163,6 @@ impl Rights {
         self.check_leg(&hold.from, &hold.to, if hold.not_by.is_some() { Role::Approve } else { Role::Pay })
     }
 
-    fn check_movements(&self, operation: &Operation, above: fn(Money) -> Denied) -> Result<(), Denied> {
-        let (mut legs, mut sums, mut above) = (Ok(()), Vec::<Money>::new(), above);
-        movements(operation, None, |Movement { from, to, amount, .. }| {
-            if legs.is_ok() {
-                legs = self.check_payment(from, to);
-            }
-            match sums.iter_mut().find(|sum| sum.asset == amount.asset) {
-                Some(sum) => {
-                    above = Denied::LinkedLimit;
-                    let both = sum.amount.get().saturating_add(amount.amount.get()).min(Amount::MAX);
-                    sum.amount = Amount::new(both).unwrap_or(sum.amount);
-                }
-                None => sums.push(amount),
-            }
-        });
-        legs?;
-        sums.into_iter().try_for_each(|sum| self.check_sum(sum, above))
-    }
-
     /// Checks that it may move money between these accounts. `world` on either side requires `cash`.
     fn check_leg(&self, from: &Account, to: &Account, role: Role) -> Result<(), Denied> {
         match (from.is_world(), to.is_world()) {
@@ -216,7 +182,11 @@ impl Rights {
         }
     }
 
-    pub(super) fn check_sum(&self, sum: Money, above: fn(Money) -> Denied) -> Result<(), Denied> {
+    /// Checks an amount against its limit.
+    ///
+    /// # Errors
+    /// What `above` makes of the amount.
+    pub fn check_sum(&self, sum: Money, above: fn(Money) -> Denied) -> Result<(), Denied> {
         if sum.amount.get() <= limit::most(&self.up_to, sum.asset) { Ok(()) } else { Err(above(sum)) }
     }
 

@@ -1,7 +1,10 @@
 #![allow(clippy::unwrap_used)]
 
 use clap::ValueEnum;
-use raftbank_client::ledger::{Amount, Asset, Author, Leg, Money, Operation, Original, Pending, RequestId};
+use raftbank_client::Prepared;
+use raftbank_client::ledger::{
+    Amount, Asset, Author, Leg, Money, Operation, Original, Pending, RequestId, Step, Transaction,
+};
 
 use super::*;
 
@@ -42,6 +45,36 @@ fn reverse(operation: Operation, units: u64) -> Operation {
 fn post(pending: &str, amount: Option<u64>) -> Operation {
     let pending = RequestId::parse(pending).unwrap();
     Operation::Post { pending, amount: amount.map(money), memo: String::new() }
+}
+
+impl Rights {
+    /// Judges a single verb by the steps that its route makes.
+    fn check(&self, operation: &Operation, hold: Option<&Hold>) -> Result<(), Denied> {
+        let (id, mut originals) = (RequestId::parse("h").unwrap(), Vec::new());
+        let steps = match operation.clone() {
+            Operation::Transfer { from, to, amount, memo } => vec![Step::Transfer(Leg { from, to, amount, memo })],
+            Operation::Credit { account: to, amount, memo } => {
+                vec![Step::Transfer(Leg { from: account("world"), to, amount, memo })]
+            }
+            Operation::Linked { legs } => legs.into_iter().map(Step::Transfer).collect(),
+            Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
+                vec![Step::Hold { id: id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes }]
+            }
+            Operation::Post { pending, amount, memo } => vec![Step::Post { hold: pending, amount, memo }],
+            Operation::Void { pending } => vec![Step::Void { hold: pending }],
+            Operation::Open { account, asset, overdraft } => vec![Step::Open { account, asset, overdraft }],
+            Operation::Reverse { original, amount, memo } => {
+                originals.push((*original).clone());
+                vec![Step::Refund { request: original.id, step: None, amount, memo, force: false }]
+            }
+            control => return self.check_control(&control),
+        };
+        let holds = hold.iter().map(|hold| (id.clone(), hold.pending.clone())).collect();
+        let own = hold.iter().filter(|hold| hold.is_own).map(|_| id.clone()).collect();
+        let prepared = Prepared { transaction: Transaction::new(steps, originals), holds };
+        let denied = self.check_steps(&Author::parse("me").unwrap(), &own, &prepared).err();
+        denied.or(self.budget(&prepared, &Default::default()).excess).map_or(Ok(()), |(_, denied)| Err(denied))
+    }
 }
 
 #[test]
@@ -150,7 +183,7 @@ fn above_its_limit_a_token_can_only_hold_for_four_eyes() {
         assert_eq!(pay.check(&operation, None), Err(Denied::Limit(money(11))));
     }
     let leg = Leg { from: account("a"), to: account("b"), amount: money(6), memo: String::new() };
-    assert_eq!(pay.check(&Operation::Linked { legs: vec![leg; 2] }, None), Err(Denied::LinkedLimit(money(12))));
+    assert_eq!(pay.check(&Operation::Linked { legs: vec![leg; 2] }, None), Err(Denied::StepsLimit(money(12))));
     let euro = Asset::new("EUR", 2).unwrap();
     assert_eq!(pay.up_to.first().map(|limit| limit.units(euro)), Some(1_050));
     assert_eq!(Limit::try_from("0.5".to_owned()).unwrap().units(Asset::NONE), 0);

@@ -81,6 +81,6 @@ fn freeze_button(visitor: &Visitor, account: &Account, is_frozen: bool) -> Marku
 async fn freeze(Submitted(visitor, Freeze { id, account, frozen }): Submitted<Freeze>) -> Result<Redirect, ErrorPage> {
     let (to, account) = (url("/account", &[("name", &account)]), name(&account)?);
     let operation = if frozen { Operation::Freeze { account } } else { Operation::Unfreeze { account } };
-    write::send(&visitor.caller, request_id(&id)?, None, operation, None).await?;
+    write::Write::control(&visitor.caller, request_id(&id)?, operation)?.send().await?;
     Ok(Redirect::to(&to))
 }

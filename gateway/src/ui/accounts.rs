@@ -8,8 +8,8 @@ use axum::response::Redirect;
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use raftbank_client::api::AccountQuery;
-use raftbank_client::ledger::Operation;
-use raftbank_client::{AccountPage, account as name};
+use raftbank_client::bodies::NewStep;
+use raftbank_client::{AccountPage, Form, account as name};
 use serde::Deserialize;
 
 use super::amounts::{balance, grouped};
@@ -17,8 +17,7 @@ use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{account, badge, guard, page, url};
 use super::session::{Submitted, Visitor};
-use crate::api::accounts::asset_to_open;
-use crate::api::write;
+use crate::api::write::Write;
 use crate::app::App;
 
 /// The page size.
@@ -91,11 +90,10 @@ async fn list(
 
 async fn open(Submitted(visitor, OpenForm { id, account, asset }): Submitted<OpenForm>) -> Result<Redirect, ErrorPage> {
     let (id, account) = (raftbank_client::request_id(&id)?, name(&account)?);
-    let code = Some(asset.as_str()).filter(|code| !code.is_empty());
-    let asset = asset_to_open(&visitor.caller, &id, &account, code).await?;
-    let to = format!("/account?name={account}");
-    write::send(&visitor.caller, id, None, Operation::Open { account, asset, overdraft: 0 }, None).await?;
-    Ok(Redirect::to(&to))
+    let asset = Some(asset).filter(|code| !code.is_empty());
+    let step = NewStep::Open { account: account.to_string(), asset, overdraft: None };
+    Write::of(&visitor.caller, id, None, &[step], Form::Single).await?.send().await?;
+    Ok(Redirect::to(&format!("/account?name={account}")))
 }
 
 /// Accounts with their balances.

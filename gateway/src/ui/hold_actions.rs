@@ -7,9 +7,10 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::ledger::{Money, Operation, RelatedHold, RequestId};
+use raftbank_client::bodies::{Amount, NewStep};
+use raftbank_client::ledger::{Money, RelatedHold, RequestId};
 use raftbank_client::money::read;
-use raftbank_client::request_id;
+use raftbank_client::{Form, request_id};
 use serde::Deserialize;
 
 use super::amounts::{balance, money};
@@ -19,9 +20,9 @@ use super::layout::{guard, hidden, metadata, page, request, time, url};
 use super::review::{Confirmation, Review};
 use super::session::{Submitted, Visitor};
 use crate::api::lookup;
-use crate::api::write::{self, Write};
+use crate::api::write::Write;
 use crate::app::App;
-use crate::rights::Hold;
+use crate::rights::{Denied, Hold};
 use crate::tokens::Token;
 
 #[derive(Deserialize)]
@@ -48,8 +49,8 @@ pub fn router() -> Router<Arc<App>> {
 /// The buttons that end a hold, if it is open and the visitor may. In a list, their names include its id.
 pub fn buttons(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) -> Markup {
     let Token { name, rights, .. } = &*visitor.caller.token;
-    let post = rights.check(&capture(id, hold.pending.amount), Some(hold));
-    let may_void = rights.check(&Operation::Void { pending: id.clone() }, Some(hold)).is_ok();
+    let post = rights.check_post(hold).and_then(|()| rights.check_sum(hold.pending.amount, Denied::RefundOrPostLimit));
+    let may_void = rights.check_void(hold).is_ok();
     let is_own = hold.pending.not_by.as_ref() == Some(name);
     let (accept, refuse) = match hold.pending.not_by {
         None if hold.pending.posted > 0 => ("Capture the rest", "Release the rest"),
@@ -78,7 +79,7 @@ pub fn buttons(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) 
 /// A hold ends only once, so unlike a payment's form this one needs no key in its URL.
 async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<Response, ErrorPage> {
     let (caller, id) = (&visitor.caller, request_id(&params.hold)?);
-    let (hold, own_page) = (lookup::hold(caller, &id).await?, url("/request", &[("id", id.as_str())]));
+    let (hold, own_page) = (caller.hold(&id).await?, url("/request", &[("id", id.as_str())]));
     let pending = &hold.pending;
     if !pending.is_open() {
         return Ok(Redirect::to(&own_page).into_response());
@@ -88,7 +89,7 @@ async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<
         None => ("Review capture", "Confirm capture", "/holds", own_page.as_str()),
     };
     let (key, amount) = (fresh_id(&visitor), plain(pending.amount));
-    let write = Write::new(caller, request_id(&key)?, None, capture(&id, pending.amount), Some(&hold))?;
+    let write = Write::of(caller, request_id(&key)?, None, &[capture(&id, Some(pending.amount))], Form::Single).await?;
     let mut review = match Review::of(&write).await {
         Ok(review) => review,
         Err(problem) => {
@@ -120,23 +121,24 @@ async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<
 
 async fn end(Submitted(visitor, form): Submitted<EndForm>) -> Result<Redirect, ErrorPage> {
     let (key, id) = (request_id(&form.id)?, request_id(&form.hold)?);
-    let hold = lookup::hold(&visitor.caller, &id).await?;
+    let hold = visitor.caller.hold(&id).await?;
     let held = hold.pending.amount;
     let amount = form.amount.map(|amount| read(&amount, held.asset)).transpose()?;
-    let operation = match (form.how.as_str(), amount) {
+    let step = match (form.how.as_str(), amount) {
         ("post", Some(reviewed)) if hold.pending.is_open() && reviewed != held => {
             return Ok(Redirect::to(&url("/holds/review", &[("hold", id.as_str()), ("seen", &plain(reviewed))])));
         }
         // The amount is stated, so a change after the check above cannot alter what moves.
-        ("post", amount) => Operation::Post { pending: id.clone(), amount, memo: String::new() },
-        _ => Operation::Void { pending: id.clone() },
+        ("post", amount) => capture(&id, amount),
+        _ => NewStep::Void { hold: id.to_string() },
     };
-    write::send(&visitor.caller, key, None, operation, Some(&hold)).await?;
+    Write::of(&visitor.caller, key, None, &[step], Form::Single).await?.send().await?;
     Ok(Redirect::to(&url("/request", &[("id", id.as_str())])))
 }
 
-fn capture(hold: &RequestId, amount: Money) -> Operation {
-    Operation::Post { pending: hold.clone(), amount: Some(amount), memo: String::new() }
+fn capture(hold: &RequestId, amount: Option<Money>) -> NewStep {
+    let amount = amount.map(|amount| Amount(plain(amount)));
+    NewStep::Post { hold: hold.to_string(), amount, asset: None, memo: String::new(), is_final: None }
 }
 
 /// An amount as a form carries it.

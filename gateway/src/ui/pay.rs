@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::ledger::Operation;
-use raftbank_client::request_id;
+use raftbank_client::bodies::NewStep;
+use raftbank_client::{Form, request_id};
 use serde::Deserialize;
 
 use super::amounts::{check_typed, ungrouped};
@@ -18,12 +18,11 @@ use super::layout::{hidden, page, request, url};
 use super::review::{Confirmation, Review, already_submitted};
 use super::session::{Submitted, Visitor};
 use crate::api::input::{Amount, day};
-use crate::api::payments::money_between;
 use crate::api::write::Write;
 use crate::app::App;
 use crate::problem::Problem;
 
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+const DAY_S: u64 = 24 * 60 * 60;
 
 /// The form as it was filled in.
 #[derive(Default, Deserialize)]
@@ -61,25 +60,34 @@ impl PaymentForm {
         .map(|(name, value)| (name, value.as_str()))
     }
 
-    async fn write<'a>(&self, app: &App, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
+    async fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
         let Self { id, from, to, amount, memo, date, how, days } = self;
         let (id, date) = (request_id(id)?, day(Some(date.trim()).filter(|date| !date.is_empty()))?);
-        let typed = Amount(ungrouped(amount).into_owned());
-        let (from, to, amount) = money_between(app, &visitor.caller, &id, from.trim(), to.trim(), &typed).await?;
-        check_typed(&typed.0, amount.asset)?;
-        let memo = memo.trim().to_owned();
-        let operation = if how == "hold" || how == "eyes" {
+        let ([from, to, memo], typed) = ([from, to, memo].map(|text| text.trim().to_owned()), ungrouped(amount));
+        let amount = Amount(typed.to_string());
+        let step = if how == "hold" || how == "eyes" {
             if date.is_some() {
                 let why = "a hold has no value date: its money counts from the day that it is captured";
                 return Err(Problem::usage("bad_date", why));
             }
             let wrong = |_| Problem::usage("bad_argument", "the expiry must be a number of days");
-            let timeout_ms = days.trim().parse::<u64>().map_err(wrong)?.saturating_mul(DAY_MS);
-            Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: how == "eyes" }
+            let expires_in_s = days.trim().parse::<u64>().map_err(wrong)?.saturating_mul(DAY_S);
+            NewStep::Hold {
+                id: id.to_string(),
+                from,
+                to,
+                amount,
+                asset: None,
+                expires_in_s,
+                memo,
+                four_eyes: how == "eyes",
+            }
         } else {
-            Operation::Transfer { from, to, amount, memo }
+            NewStep::transfer(from, to, amount, None, memo)
         };
-        Write::new(&visitor.caller, id, date, operation, None)
+        let write = Write::of(&visitor.caller, id, date, &[step], Form::Single).await?;
+        write.asset.map_or(Ok(()), |asset| check_typed(&typed, asset))?;
+        Ok(write)
     }
 }
 
@@ -98,11 +106,7 @@ async fn edit(visitor: Visitor, Query(payment): Query<PaymentForm>) -> Result<Re
 }
 
 /// The review changes nothing, so it is a GET, which Back and reload can repeat.
-async fn review_page(
-    State(app): State<Arc<App>>,
-    visitor: Visitor,
-    Query(payment): Query<PaymentForm>,
-) -> Result<Response, ErrorPage> {
+async fn review_page(visitor: Visitor, Query(payment): Query<PaymentForm>) -> Result<Response, ErrorPage> {
     if payment.id.is_empty() {
         return edit(visitor, Query(payment)).await;
     }
@@ -114,7 +118,7 @@ async fn review_page(
     let label = if ["hold", "eyes"].contains(&&*payment.how) { "Confirm hold" } else { "Confirm transfer" };
     let fields = &payment.fields();
     let confirmation = Confirmation { action: "/pay", fields, label, back: ("Edit", &url("/pay", fields)) };
-    let review = async { Review::of(&payment.write(&app, &visitor).await?).await };
+    let review = async { Review::of(&payment.write(&visitor).await?).await };
     Ok(match review.await {
         Ok(review) => {
             page(&visitor, "/pay", "Review transfer", &review.draw(&visitor, &html! {}, &confirmation)).into_response()
@@ -123,8 +127,8 @@ async fn review_page(
     })
 }
 
-async fn pay(State(app): State<Arc<App>>, Submitted(visitor, payment): Submitted<PaymentForm>) -> Response {
-    let sent = async { payment.write(&app, &visitor).await?.send().await };
+async fn pay(Submitted(visitor, payment): Submitted<PaymentForm>) -> Response {
+    let sent = async { payment.write(&visitor).await?.send().await };
     match sent.await {
         Ok(_) => Redirect::to(&url("/request", &[("id", &payment.id)])).into_response(),
         Err(problem) => {

@@ -71,7 +71,7 @@ impl PeriodForm {
             "reopen" => Operation::ReopenPeriod { from: day },
             _ => return Err(Problem::usage("bad_argument", "a period can only be closed or reopened")),
         };
-        Write::new(&visitor.caller, request_id(&self.id)?, None, operation, None)
+        Write::control(&visitor.caller, request_id(&self.id)?, operation)
     }
 }
 

@@ -101,6 +101,6 @@ async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup
 
 async fn attest(Submitted(visitor, form): Submitted<TotalsForm>) -> Result<Redirect, ErrorPage> {
     let operation = raftbank_client::attest(prefix(&form.prefix)?);
-    Write::new(&visitor.caller, request_id(&form.id)?, None, operation, None)?.send().await?;
+    Write::control(&visitor.caller, request_id(&form.id)?, operation)?.send().await?;
     Ok(Redirect::to(&url("/request", &[("id", &form.id)])))
 }

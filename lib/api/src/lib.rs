@@ -8,6 +8,7 @@
 
 mod account_page;
 mod diagnosis;
+mod execute;
 mod finding;
 mod held;
 mod history;
@@ -40,6 +41,7 @@ pub use diagnosis::{
     Diagnosis, Dropped, FolderFigures, MemberDiagnosis, Refused, RelayConnection, SOFTWARE_BYTES_MAX, SyncFigures,
     printable,
 };
+pub use execute::{ExecutedReply, FactsQuery, FactsReply};
 pub use finding::{Finding, Level};
 pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow};
 pub use history::{BalanceAtReply, HistoryReply, HistoryWindow, MovedReply, MovementRow, VerifiedReply, When};

@@ -203,6 +203,17 @@ pub enum NodeReply {
         /// The holds.
         rows: Vec<crate::RelatedHoldRow>,
     },
+    /// What the steps of a write refer to.
+    Facts(Box<crate::FactsReply>),
+    /// The complete result of a write or a dry run.
+    Executed(Box<crate::ExecutedReply>),
+    /// The results of a batch, with the causes of its refusals.
+    ExecutedMany {
+        /// As in `WrittenMany`.
+        results: Vec<WriteResult>,
+        /// One for each recorded refusal, in order. `None` for a retry whose cause only `Explain` can still find.
+        causes: Vec<Option<crate::RefusalCause>>,
+    },
 }
 
 impl NodeReply {
@@ -217,7 +228,10 @@ impl NodeReply {
         };
         match &mut self {
             Self::Written(written) | Self::WrittenWithBalances { written, .. } => judge(written),
-            Self::WrittenMany { results } => results.iter_mut().flatten().for_each(judge),
+            Self::Executed(reply) => judge(&mut reply.written),
+            Self::WrittenMany { results } | Self::ExecutedMany { results, .. } => {
+                results.iter_mut().flatten().for_each(judge)
+            }
             _ => {}
         }
         self

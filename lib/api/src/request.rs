@@ -366,6 +366,47 @@ pub enum NodeRequest {
         /// Maximum number of rows, up to [`crate::HELD_ROWS_MAX`].
         limit: u32,
     },
+    /// All that the steps of a write refer to, from this node. Response: `Facts`.
+    Facts {
+        /// The accounts, holds and payments.
+        query: Box<crate::FactsQuery>,
+        /// The request fails with `lagging` if the node has not applied this block.
+        height_min: u64,
+    },
+    /// Like `Write`, with a complete response: `Executed`.
+    Execute {
+        /// As in `Write`.
+        #[serde(with = "serde_bytes")]
+        request: Vec<u8>,
+        /// As in `Write`.
+        by: String,
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+        /// Treat it as `WriteRemainder` would.
+        is_remainder: bool,
+    },
+    /// Like `DryRun`, with a complete response: `Executed`.
+    ExecuteDryRun {
+        /// As in `Write`.
+        #[serde(with = "serde_bytes")]
+        request: Vec<u8>,
+        /// As in `Write`.
+        by: String,
+        /// The request fails with `lagging` if the node has not applied this block.
+        height_min: u64,
+        /// Treat it as `WriteRemainder` would.
+        is_remainder: bool,
+    },
+    /// Like `WriteMany`, with the causes of refusals. Response: `ExecutedMany`.
+    ExecuteMany {
+        /// As in `WriteMany`.
+        #[serde(with = "serde_bytes")]
+        requests: Vec<u8>,
+        /// As in `Write`.
+        by: String,
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+    },
 }
 
 impl Question for NodeRequest {
@@ -382,6 +423,8 @@ impl Question for NodeRequest {
             Self::Write { .. }
                 | Self::WriteWithBalances { .. }
                 | Self::WriteRemainder { .. }
+                | Self::Execute { .. }
+                | Self::ExecuteMany { .. }
                 | Self::WriteMany { .. }
                 | Self::ChangeMembers { .. }
                 | Self::Finalize { .. }
@@ -389,7 +432,7 @@ impl Question for NodeRequest {
     }
 
     fn has_author(&self) -> bool {
-        self.writes() || matches!(self, Self::DryRun { .. } | Self::ExplainedDryRun { .. })
+        self.writes() || matches!(self, Self::DryRun { .. } | Self::ExplainedDryRun { .. } | Self::ExecuteDryRun { .. })
     }
 
     fn level(&self) -> u32 {
@@ -444,6 +487,10 @@ impl Question for NodeRequest {
             | Self::HoldSteps { .. }
             | Self::Account { .. }
             | Self::WriteRemainder { .. }
+            | Self::Facts { .. }
+            | Self::Execute { .. }
+            | Self::ExecuteDryRun { .. }
+            | Self::ExecuteMany { .. }
             | Self::ResolveRefund { .. }
             | Self::Explain { .. }
             | Self::ExplainedDryRun { .. } => 3,
@@ -460,6 +507,8 @@ impl Question for NodeRequest {
         if let Self::Write { timeout_ms, .. }
         | Self::WriteWithBalances { timeout_ms, .. }
         | Self::WriteRemainder { timeout_ms, .. }
+        | Self::Execute { timeout_ms, .. }
+        | Self::ExecuteMany { timeout_ms, .. }
         | Self::WriteMany { timeout_ms, .. }
         | Self::Account { timeout_ms, .. }
         | Self::ChangeMembers { timeout_ms, .. }
@@ -484,6 +533,9 @@ impl NodeRequest {
             | Self::WriteWithBalances { by, .. }
             | Self::WriteMany { by, .. }
             | Self::WriteRemainder { by, .. }
+            | Self::Execute { by, .. }
+            | Self::ExecuteDryRun { by, .. }
+            | Self::ExecuteMany { by, .. }
             | Self::DryRun { by, .. }
             | Self::ExplainedDryRun { by, .. }
             | Self::ChangeMembers { by, .. } => Some(by),

@@ -54,6 +54,8 @@ pub struct EncodedWrite {
     pub request: Vec<u8>,
     pub by: String,
     pub is_remainder: bool,
+    /// The response is `Executed`.
+    pub wants_all: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -114,6 +116,7 @@ pub enum DaemonRequest {
     Invite(String),
     Verify(Option<(u64, [u8; 32])>),
     Explain(Vec<(u64, u32)>),
+    Facts(Box<crate::FactsQuery>),
     /// With the height of a backup to record first.
     Storage(Option<u64>),
     /// With the result of a verification to record first.
@@ -126,22 +129,26 @@ impl From<NodeRequest> for Routed {
         use {DaemonRequest as D, IndexQuery as I, LeaderRequest as W, LocalRequest as L, NodeRequest as N};
 
         let (level, mut required_height) = (request.level(), 0);
+        let wants_all = matches!(request, N::Execute { .. } | N::ExecuteDryRun { .. });
         let mut at_height = |height_min, route| {
             required_height = height_min;
             route
         };
         let write = |request, by, is_remainder, balances, timeout_ms| {
-            Leader(W::Write { write: EncodedWrite { request, by, is_remainder }, balances, timeout_ms })
+            Leader(W::Write { write: EncodedWrite { request, by, is_remainder, wants_all }, balances, timeout_ms })
         };
         let read = |read, local, timeout_ms| Leader(W::Read { read, local, timeout_ms });
         let dry_run = |request, by, is_remainder, is_explained| {
-            Local(L::DryRun { write: EncodedWrite { request, by, is_remainder }, is_explained })
+            Local(L::DryRun { write: EncodedWrite { request, by, is_remainder, wants_all }, is_explained })
         };
         let route = match request {
             N::Write { request, by, timeout_ms } => write(request, by, false, false, timeout_ms),
             N::WriteWithBalances { request, by, timeout_ms } => write(request, by, false, true, timeout_ms),
             N::WriteRemainder { request, by, timeout_ms } => write(request, by, true, true, timeout_ms),
-            N::WriteMany { requests, by, timeout_ms } => Leader(W::Batch { requests, by, timeout_ms }),
+            N::Execute { request, by, timeout_ms, is_remainder } => write(request, by, is_remainder, true, timeout_ms),
+            N::WriteMany { requests, by, timeout_ms } | N::ExecuteMany { requests, by, timeout_ms } => {
+                Leader(W::Batch { requests, by, timeout_ms })
+            }
             N::ChangeMembers { request, by, force, timeout_ms } => {
                 Leader(W::ChangeMembers { request, by, force, timeout_ms })
             }
@@ -167,7 +174,8 @@ impl From<NodeRequest> for Routed {
             N::Returned { ids } => Local(L::Refunded(ids)),
             N::RefundTotals { ids } => Local(L::RefundTotals(ids)),
             N::DryRun { request, by, height_min } => at_height(height_min, dry_run(request, by, false, false)),
-            N::ExplainedDryRun { request, by, height_min, is_remainder } => {
+            N::ExplainedDryRun { request, by, height_min, is_remainder }
+            | N::ExecuteDryRun { request, by, height_min, is_remainder } => {
                 at_height(height_min, dry_run(request, by, is_remainder, true))
             }
 
@@ -203,6 +211,7 @@ impl From<NodeRequest> for Routed {
             N::Invite { node } => Daemon(D::Invite(node)),
             N::Verify { against } => Daemon(D::Verify(against)),
             N::Explain { positions } => Daemon(D::Explain(positions)),
+            N::Facts { query, height_min } => at_height(height_min, Daemon(D::Facts(query))),
             N::Storage => Daemon(D::Storage(None)),
             N::RecordBackup { height } => Daemon(D::Storage(Some(height))),
             N::BackupVerification => Daemon(D::BackupVerification(None)),

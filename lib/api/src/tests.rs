@@ -789,3 +789,40 @@ fn report_replies() {
     let golden = rows(4).long(1).text("a").text("EUR").byte(2).huge(1).byte(1).short(2).byte(0);
     check(reply(ReportRows::Accounts(vec![account])), golden);
 }
+
+#[test]
+fn facts_and_complete_replies() {
+    use crate::{ExecutedReply, FactsQuery, FactsReply};
+    let (variant, request, by) = (Golden::variant, || b"ab".to_vec(), || "u".to_owned());
+    let (accounts, holds, entries) = (vec!["a".into()], vec!["h".into()], vec!["e".into()]);
+    let query = Box::new(FactsQuery { accounts, holds, payments: vec![("p".into(), None)], entries });
+    check(
+        NodeRequest::Facts { query, height_min: 7 },
+        variant(53).long(1).text("a").long(1).text("h").long(1).text("p").byte(0).long(1).text("e").long(7),
+    );
+    check(
+        NodeRequest::Execute { request: request(), by: by(), timeout_ms: 7, is_remainder: true },
+        variant(54).text("ab").text("u").short(7).byte(1),
+    );
+    check(
+        NodeRequest::ExecuteDryRun { request: request(), by: by(), height_min: 7, is_remainder: true },
+        variant(55).text("ab").text("u").long(7).byte(1),
+    );
+    check(
+        NodeRequest::ExecuteMany { requests: request(), by: by(), timeout_ms: 7 },
+        variant(56).text("ab").text("u").short(7),
+    );
+
+    let facts =
+        FactsReply { height: 1, level: 2, entries: vec![("e".into(), 3, request().into())], ..FactsReply::default() };
+    check(
+        NodeReply::Facts(Box::new(facts)),
+        variant(45).long(1).short(2).text("").long(0).long(0).long(1).text("e").long(3).text("ab").long(0),
+    );
+    let written = Written { outcome: WriteOutcome::Committed, height: 3, index: 4, duplicate: false };
+    let mut executed = ExecutedReply::partial(written, Vec::new());
+    (executed.entry, executed.detail, executed.warnings) = (request(), Some("d".into()), vec!["w".into()]);
+    let start = variant(46).short(0).long(3).short(4).byte(0).long(0).text("ab").long(0);
+    check(NodeReply::Executed(executed), start.short(0).byte(1).text("d").long(1).text("w").byte(1));
+    check(NodeReply::ExecutedMany { results: Vec::new(), causes: vec![None] }, variant(47).long(0).long(1).byte(0));
+}

@@ -20,9 +20,10 @@
 #![doc = include_str!("../examples/pay.rs")]
 //! ```
 //!
-//! [`NodeClient::execute`] adds the cause of a refusal, the effects and warnings, or makes it a dry run. Other methods
-//! return a statement ([`NodeClient::report`]), the details of a payment
-//! ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]). [`bodies`] defines their JSON representations.
+//! [`NodeClient::build`] makes an operation from steps. [`NodeClient::execute_with_effects`] also returns what moved,
+//! the cause of a refusal and warnings, or makes it a dry run. Other methods return a statement
+//! ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]).
+//! [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
 
 mod cluster;
@@ -50,8 +51,8 @@ pub use raftbank_api as api;
 pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
-    Around, Decimal, Matcher, Moved, Part, Payment, Posting, Report, Search, annotated, check_height, headline_amounts,
-    matches_search, mistaken_height, principal_lines,
+    Around, Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, Report, STALE_FACTS,
+    Search, annotated, check_height, headline_amounts, matches_search, mistaken_height, principal_lines,
 };
 pub use read::account_details::AccountDetails;
 pub use read::account_scan::{ScanAt, ScannedAccount};
@@ -70,7 +71,8 @@ pub use read::shown::{RefundablePart, Returned, Shown};
 pub use read::totals::{TotalsAt, attest, prefix};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
 pub use write::{
-    Culprit, Decided, DryRun, LaterCapture, Prepared, PreparedRefund, StepError, Warning, WriteOptions, WriteReport,
+    Built, Culprit, Decided, Draft, DryRun, Execution, Form, LaterCapture, Prepared, PreparedRefund, StepError,
+    Warning, WriteOptions, WriteReport,
 };
 
 /// A client for one or more nodes.

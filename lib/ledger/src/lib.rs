@@ -18,6 +18,7 @@ mod bytes;
 mod controls;
 pub mod counts;
 mod day;
+mod effects;
 mod genesis;
 mod hash;
 mod holds;

@@ -256,6 +256,10 @@ mutants! {
     LevelNotAnnounced "level-not-announced"
         "A member that was rolled back is sent blocks of a level that it does not support."
 
+    // Answers.
+    AnswerWithoutEffects "answer-without-effects"
+        "A sweep that moved money is answered like a sweep of nothing."
+
     // Blinding.
     SeedReused "seed-reused"
         "A leader gives all its blocks one seed, so a receipt's salt opens an entry of another block."

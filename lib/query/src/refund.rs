@@ -1,111 +1,106 @@
-//! Resolves a refund: from the id of a payment, a hold or a capture to the request that refunds what is left of it.
+//! Resolves a refund: from the id of a payment, a hold or a capture to what can be refunded of it.
 //!
 //! The single verb is used wherever it can do the job, because it works at feature level 1 and is what programs that
 //! follow the chain expect. Everything else is a transaction of one step.
 
-use std::collections::BTreeMap;
-
 use raftbank_api::{ApiError, FailKind, HeldRow, NodeReply, RefundQuery, RefundReply};
 use raftbank_ledger::{
-    Entry, Money, Operation, Original, Outcome, Pending, Refundable, RelatedHold, Remainder, Request, RequestId,
-    Returned, Step, Transaction,
+    Asset, Entry, Money, Operation, Original, Outcome, Refundable, Remainder, Request, RequestId, Step, Transaction,
 };
 
-use crate::{Error, Source, parse_id};
+use crate::{Error, Facts, Freshness, Gathering, Source, parse_id};
 
-/// The part of the ledger that a refund depends on, read at one height.
-#[derive(Clone, Debug)]
-pub struct RefundFacts {
-    /// The id that the caller named.
-    pub payment: RequestId,
-    /// The entry with that id.
-    pub entry: Entry,
-    /// If that is a single capture, the entry that placed its hold.
-    pub hold_entry: Option<Entry>,
-    /// The holds of [`RefundFacts::hold_ids`].
-    pub holds: BTreeMap<RequestId, Pending>,
-    /// The refunds of [`RefundFacts::single_verb_payment`] so far.
-    pub refunded: Option<Returned>,
-    /// The entry that is recorded under the refund's own id.
-    pub recorded: Option<Entry>,
-}
-
-impl RefundFacts {
-    /// Starts with the entry that has the id `payment`.
-    pub fn new(payment: RequestId, entry: Entry) -> Self {
-        Self { payment, entry, hold_entry: None, holds: BTreeMap::new(), refunded: None, recorded: None }
+impl Facts {
+    /// The payment as a refund step quotes it. A hold that a transaction placed needs no quote: the ledger knows it.
+    pub fn original(&self, payment: &RequestId) -> Option<&Original> {
+        self.entries.get(payment).map(|recorded| &recorded.original).filter(|original| original.id == *payment)
     }
 
-    /// The id of the hold, if the payment is a single capture.
-    pub fn captured_hold(&self) -> Option<&RequestId> {
-        if let Operation::Post { pending, .. } = &self.entry.request.operation { Some(pending) } else { None }
+    fn parts<'a>(&'a self, payment: &'a RequestId, step: Option<u8>) -> Vec<(u8, Refundable<'a>)> {
+        match self.original(payment) {
+            Some(original) => original.refundable(step),
+            None => Vec::from_iter((step.unwrap_or(0) == 0).then_some((0, Refundable::Hold(payment)))),
+        }
     }
 
-    /// The entry that the single verb quotes: for a capture, that of its hold.
-    pub fn single_verb_payment(&self) -> &Entry {
-        self.hold_entry.as_ref().unwrap_or(&self.entry)
+    /// The holds whose captures a refund of this payment, or of one step or leg, returns.
+    pub fn refunded_holds(&self, payment: &RequestId, step: Option<u8>) -> Vec<RequestId> {
+        self.parts(payment, step).iter().filter_map(|(_, part)| part.hold().cloned()).collect()
     }
 
-    /// The holds whose captures would be refunded.
-    pub fn hold_ids(&self, step: Option<u8>) -> Vec<RequestId> {
-        let transaction = self.transaction(step);
-        transaction.refunded(&self.payment, step).iter().filter_map(|(_, part)| part.hold().cloned()).collect()
-    }
-
-    /// Builds the refund.
+    /// The asset of each part that a refund step returns; `None` for a draw that took nothing.
     ///
     /// # Errors
-    /// `not_reversible`, or `id_reused` if the refund's id has refunded only a part of this payment.
-    pub fn resolve(&self, query: &RefundQuery) -> Result<RefundReply, ApiError> {
-        let is_step = query.as_step || query.step.is_some();
-        let single = if is_step { None } else { self.as_single_verb()? };
-        let operation = single.map_or_else(|| self.as_step(query.step), Ok)?;
-        let request = Request::new(self.payment.clone(), operation)
-            .map_err(|error| ApiError::new(FailKind::Usage, "bad_argument", error.to_string()))?;
-        let holds = self.holds.iter().map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() });
-        Ok(RefundReply { request: request.encode(), holds: holds.collect(), is_recorded: self.recorded.is_some() })
+    /// `unknown_request`, `not_reversible`, or [`STALE_FACTS`](crate::STALE_FACTS).
+    pub fn refundable_assets(&self, payment: &RequestId, step: Option<u8>) -> Result<Vec<Option<Asset>>, ApiError> {
+        let entry = &self.entry(payment)?.entry;
+        self.check_committed(payment, entry)?;
+        let assets = Vec::from_iter(self.parts(payment, step).into_iter().map(|(number, part)| match part {
+            Refundable::Moved { amount, .. } | Refundable::PartialCapture { amount, .. } => Some(amount.asset),
+            Refundable::Hold(id) => Some(self.holds.get(id)?.amount.asset),
+            Refundable::Drawn { .. } => {
+                Some(entry.request.transaction()?.effects_of(number.into()).first()?.amount.asset)
+            }
+        }));
+        let why = match step {
+            _ if assets.iter().any(Option::is_some) => return Ok(assets),
+            Some(step) => format!("it has no step or leg {step} that can be refunded; they count from 0"),
+            None => "it moved no money, or only refunded some, which cannot be refunded again".to_owned(),
+        };
+        Err(self.not_reversible(payment, &why))
     }
 
-    /// `None` if only a transaction can refund it.
-    fn as_single_verb(&self) -> Result<Option<Operation>, ApiError> {
-        let entry = self.single_verb_payment();
-        self.check_committed(entry)?;
-        let original = Original::of(&entry.request);
+    /// The single verb that refunds what is left of a payment; `None` if only a transaction can. With the `id` of a
+    /// refund of the remainder, a retry gets the form and the amount of its first attempt.
+    ///
+    /// # Errors
+    /// As [`Facts::refundable_assets`], or `id_reused` if `id` has refunded only a part of this payment.
+    pub fn single_refund(&self, payment: &RequestId, id: Option<&RequestId>) -> Result<Option<Operation>, ApiError> {
+        let mut quoted = self.entry(payment)?;
+        // For a capture, the single verb quotes its hold.
+        if let Operation::Post { pending, .. } = &quoted.entry.request.operation {
+            self.check_committed(payment, &quoted.entry)?;
+            quoted = self.entry(pending)?;
+        }
+        self.check_committed(payment, &quoted.entry)?;
+        let (original, first) = (&quoted.original, id.and_then(|id| self.entries.get(id)).map(|first| &first.entry));
         let hold = self.holds.get(&original.id);
-        // A retry takes the form of its first attempt, whatever has happened since.
-        let was_transaction = self.recorded.as_ref().map(|first| first.request.transaction().is_some());
+        let was_transaction = first.map(|first| first.request.transaction().is_some());
         // The single verb cannot tell captures apart, and an open hold may get more of them.
         if hold.is_some_and(|hold| hold.partial > 0) && was_transaction != Some(false) {
             return Ok(None);
         }
-        let remainder = original.remainder(hold, self.refunded.as_ref());
+        let remainder = original.remainder(hold, self.refunded.get(&original.id));
         let amount = match (&original.operation, original.paid(hold)) {
-            (_, Some(paid)) => Some(self.amount(&original.id, paid, remainder)?),
-            (Operation::Linked { .. }, _) => {
-                if was_transaction.unwrap_or(remainder == Some(Remainder::Legs)) {
-                    return Ok(None);
-                }
-                None
-            }
-            (Operation::Transaction(_), _) => return Ok(None),
+            (_, Some(paid)) => Some(self.amount(&original.id, paid, remainder, first)?),
+            (Operation::Linked { .. }, _) if !was_transaction.unwrap_or(remainder == Some(Remainder::Legs)) => None,
+            (Operation::Linked { .. } | Operation::Transaction(_), _) => return Ok(None),
             (Operation::Pending { .. }, _) => {
-                return Err(self.not_reversible("the hold was never posted, so there is nothing to refund"));
+                return Err(self.not_reversible(payment, "the hold was never posted, so there is nothing to refund"));
             }
-            (Operation::Reverse { .. }, _) => return Err(self.not_reversible("a refund cannot be refunded")),
-            _ => return Err(self.not_reversible("it moved no money")),
+            (Operation::Reverse { .. }, _) => return Err(self.not_reversible(payment, "a refund cannot be refunded")),
+            _ => return Err(self.not_reversible(payment, "it moved no money")),
         };
-        Ok(Some(Operation::Reverse { original: Box::new(original), amount, memo: String::new() }))
+        Ok(Some(Operation::Reverse { original: Box::new(original.clone()), amount, memo: String::new() }))
     }
 
-    /// The remainder of a single payment, or the amount that the first attempt was recorded with.
-    fn amount(&self, payment: &RequestId, paid: Money, remainder: Option<Remainder>) -> Result<Money, ApiError> {
+    /// The remainder of a single payment, or the amount that the `first` attempt was recorded with.
+    fn amount(
+        &self,
+        payment: &RequestId,
+        paid: Money,
+        remainder: Option<Remainder>,
+        first: Option<&Entry>,
+    ) -> Result<Money, ApiError> {
         let left = if let Some(Remainder::Amount(left)) = remainder { Some(left) } else { None };
-        if let Some(Entry { request, outcome }) = &self.recorded
+        if let Some(Entry { request, outcome }) = first
             && let Operation::Reverse { original, amount: Some(amount), .. } = &request.operation
             && original.id == *payment
         {
             let was_remainder = match outcome {
-                Outcome::Committed => left.is_none() && self.refunded.as_ref().is_some_and(|all| all.by == request.id),
+                Outcome::Committed => {
+                    left.is_none() && self.refunded.get(payment).is_some_and(|all| all.by == request.id)
+                }
                 // The remainder only shrinks.
                 Outcome::Refused(_) => left <= Some(amount.amount) && amount.amount <= paid.amount,
             };
@@ -115,78 +110,61 @@ impl RefundFacts {
             let (id, verb) = (&request.id, if *outcome == Outcome::Committed { "refunded" } else { "tried to refund" });
             let message =
                 format!("request id {id} already {verb} {amount} of {payment}; use a new id to refund the rest");
-            return Err(ApiError::new(FailKind::Refused, "id_reused", message));
+            return Err(self.refusal("id_reused", message));
         }
         // If nothing is left, the ledger refuses the whole amount.
         Ok(Money { amount: left.unwrap_or(paid.amount), ..paid })
     }
 
-    fn as_step(&self, step: Option<u8>) -> Result<Operation, ApiError> {
-        self.check_committed(&self.entry)?;
-        let transaction = self.transaction(step);
-        let is_empty_draw = |(number, part): &(u8, Refundable<'_>)| {
-            matches!(part, Refundable::Drawn { .. })
-                && self.entry.request.transaction().is_some_and(|paid| paid.effects_of((*number).into()).is_empty())
-        };
-        if transaction.refunded(&self.payment, step).iter().all(is_empty_draw) {
-            return Err(self.not_reversible(&match step {
-                Some(step) => format!("it has no step or leg {step} that can be refunded; they count from 0"),
-                None => "it moved no money, or only refunded some, which cannot be refunded again".to_owned(),
-            }));
-        }
-        Ok(Operation::Transaction(Box::new(transaction)))
-    }
-
-    fn transaction(&self, step: Option<u8>) -> Transaction {
-        // A hold that a transaction placed needs no original: the ledger knows it by its id.
-        let original = (self.entry.request.id == self.payment).then(|| Original::of(&self.entry.request));
-        let step =
-            Step::Refund { request: self.payment.clone(), step, amount: None, memo: String::new(), force: false };
-        Transaction::new(vec![step], Vec::from_iter(original))
-    }
-
-    fn check_committed(&self, entry: &Entry) -> Result<(), ApiError> {
+    fn check_committed(&self, payment: &RequestId, entry: &Entry) -> Result<(), ApiError> {
         match entry.outcome {
             Outcome::Committed => Ok(()),
-            Outcome::Refused(_) => Err(self.not_reversible("it was refused, so there is nothing to refund")),
+            Outcome::Refused(_) => Err(self.not_reversible(payment, "it was refused, so there is nothing to refund")),
         }
     }
 
-    fn not_reversible(&self, why: &str) -> ApiError {
-        ApiError::new(FailKind::Refused, "not_reversible", format!("{}: {why}", self.payment))
+    fn not_reversible(&self, payment: &RequestId, why: &str) -> ApiError {
+        self.refusal("not_reversible", format!("{payment}: {why}"))
+    }
+
+    fn resolve(
+        &self,
+        payment: RequestId,
+        id: Option<&RequestId>,
+        query: &RefundQuery,
+    ) -> Result<RefundReply, ApiError> {
+        let RefundQuery { step, as_step, .. } = *query;
+        let operation = match if as_step || step.is_some() { None } else { self.single_refund(&payment, id)? } {
+            Some(single) => single,
+            None => {
+                self.refundable_assets(&payment, step)?;
+                let step =
+                    Step::Refund { request: payment.clone(), step, amount: None, memo: String::new(), force: false };
+                let originals = Vec::from_iter(self.original(&payment).cloned());
+                Operation::Transaction(Box::new(Transaction::new(vec![step], originals)))
+            }
+        };
+        let refunded = self.refunded_holds(&payment, step);
+        let holds = self.holds.iter().filter(|(id, _)| refunded.contains(id));
+        let holds = holds.map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() }).collect();
+        let request = Request::new(payment, operation)
+            .map_err(|error| ApiError::new(FailKind::Usage, "bad_argument", error.to_string()))?;
+        Ok(RefundReply {
+            request: request.encode(),
+            holds,
+            is_recorded: id.is_some_and(|id| self.entries.contains_key(id)),
+        })
     }
 }
 
-/// Answers `NodeRequest::ResolveRefund`.
+/// Answers `NodeRequest::ResolveRefund`, which clients of 0.4.0 send.
 ///
 /// # Errors
-/// `unknown_request`, and those of [`RefundFacts::resolve`].
+/// Those of [`Facts::single_refund`].
 pub fn resolve_refund(source: &impl Source, query: &RefundQuery) -> Result<NodeReply, Error> {
-    let head = source.head();
-    let find = |id: &RequestId| {
-        source.find(id)?.ok_or_else(|| {
-            let message = format!("request id {id} was not found in the chain up to block {head}");
-            Error::failed(FailKind::Refused, "unknown_request", message)
-        })
-    };
-    let payment = parse_id(&query.payment)?;
-    let (.., entry) = find(&payment)?;
-    let mut facts = RefundFacts::new(payment, entry);
-    facts.hold_entry = facts.captured_hold().map(&find).transpose()?.map(|(.., entry)| entry);
-    if let Some(id) = &query.id {
-        facts.recorded = source.find(&parse_id(id)?)?.map(|(.., entry)| entry);
-    }
-    facts.refunded = source.refund_total(&facts.single_verb_payment().request.id, 0..=head)?;
-    for id in facts.hold_ids(query.step) {
-        // A hold without a row is still as it was placed.
-        let hold = match source.changed_hold(&id, 0..=head)? {
-            Some(changed) => Some(changed),
-            None => {
-                let (_, time_ms, placing) = find(&id)?;
-                RelatedHold::placed_by(&placing, &id, time_ms).map(|hold| hold.pending)
-            }
-        };
-        facts.holds.extend(hold.map(|hold| (id, hold)));
-    }
-    facts.resolve(query).map(NodeReply::Refund).map_err(Error::Rejected)
+    let (payment, id) = (parse_id(&query.payment)?, query.id.as_deref().map(parse_id).transpose()?);
+    let facts = Gathering::of_refund(payment.clone(), query.step, id.clone()).read(source)?;
+    // Such a client sees to that itself.
+    let facts = Facts { freshness: Freshness::Current, ..facts };
+    facts.resolve(payment, id.as_ref(), query).map(NodeReply::Refund).map_err(Error::Rejected)
 }

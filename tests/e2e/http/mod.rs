@@ -13,6 +13,7 @@ mod mistakes;
 mod refusals;
 mod reports;
 mod retries;
+mod round_trips;
 mod spend;
 mod streaming;
 mod tokens_file;

@@ -46,6 +46,7 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         | Mutant::OwnCopyIsDuplicate
         | Mutant::AccountsDropRow
         | Mutant::AnswerFromUncommitted
+        | Mutant::AnswerWithoutEffects
         | Mutant::LaterTimeNotChecked
         | Mutant::OrphanKept
         | Mutant::PipelinesTooEarly

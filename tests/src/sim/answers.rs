@@ -21,7 +21,9 @@ pub type Writes = Vec<(RequestId, Hash)>;
 /// Lists the writes of a request.
 pub fn writes(request: &NodeRequest) -> Writes {
     let encoded = match request {
-        NodeRequest::Write { request, .. } | NodeRequest::ChangeMembers { request, .. } => vec![&request[..]],
+        NodeRequest::Write { request, .. }
+        | NodeRequest::Execute { request, .. }
+        | NodeRequest::ChangeMembers { request, .. } => vec![&request[..]],
         NodeRequest::WriteMany { requests, .. } => unpack(requests).unwrap_or_default(),
         NodeRequest::Finalize { id, level, .. } => {
             let request = RequestId::parse(id).map(|id| Request::raise_level(id, *level));

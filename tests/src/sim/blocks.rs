@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use raftbank_consensus::{Index, Term};
 use raftbank_ledger::{Block, Hash, Operation, Outcome, RequestId};
 
+use super::effects::Effects;
+
 /// A block in a leader's log.
 #[derive(Debug)]
 pub struct Proposal {
@@ -56,6 +58,7 @@ pub struct Blocks {
     /// The timestamp of each block, by its hash.
     pub times: BTreeMap<Hash, u64>,
     pub recorded: BTreeMap<RequestId, Recorded>,
+    pub effects: Effects,
     /// By index. Index 0 stands for block 0.
     committed: Vec<Committed>,
 }
@@ -67,6 +70,7 @@ impl Blocks {
             proposed: BTreeMap::new(),
             times: BTreeMap::from([(genesis.hash(), genesis.header.time_ms)]),
             recorded: BTreeMap::new(),
+            effects: Effects::default(),
             committed: vec![Committed { term: 0, height: 0, hash: genesis.hash(), level }],
         }
     }
@@ -93,6 +97,7 @@ impl Blocks {
             (end.height, end.hash) = (block.header.height, *hash);
             for (entry, index) in block.entries.iter().zip(0..) {
                 end.level = entry.raised_level().unwrap_or(end.level);
+                self.effects.record((end.height, index), entry);
                 for id in entry.ids() {
                     let digest = (*id == entry.request.id).then(|| entry.request.digest());
                     let (height, outcome) = (end.height, entry.outcome);

@@ -22,6 +22,7 @@ crate::kernel::counts! {
     split_draws: "wallets: draws from several sources",
     sweeps: "wallets: sweeps",
     draws_refunded: "wallets: refunds to a source of a draw",
+    effects_told: "wallets: effects in answers",
     adjusted: "wallets: holds adjusted",
     partial_captures: "wallets: partial captures",
     captures_refunded: "wallets: refunds of a partial capture",

@@ -15,8 +15,8 @@
 //!
 //! Every third seed is directed at leaders with several blocks in flight (`pipeline`).
 //!
-//! `observe`, `answers`, `block_time` and `pipeline` have the invariants of every step, and [`crate::history`] those of
-//! the end. A seed replays a run exactly.
+//! `observe`, `answers`, `effects`, `block_time` and `pipeline` have the invariants of every step, and
+//! [`crate::history`] those of the end. A seed replays a run exactly.
 //! [`crate::consensus_sim`] simulates consensus alone, with finer faults.
 
 mod answers;
@@ -27,6 +27,7 @@ mod checkpoints;
 mod client;
 mod counts;
 mod dispatch;
+mod effects;
 mod event;
 mod faults;
 mod level2;

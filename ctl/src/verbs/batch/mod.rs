@@ -134,22 +134,19 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
             && let Some((sent, requests)) = pack(&mut rows)
         {
             let node = context.node.clone();
-            let task = tokio::spawn(async move { node.write_many(requests).await });
+            let task = tokio::spawn(async move { node.execute_many(requests).await });
             in_flight.push_back((sent, task));
         }
         let Some((sent, task)) = in_flight.pop_front() else { break };
         let response = task.await.map_err(|error| Failure::internal(error.to_string()))?;
         // An error for the frame applies to each of its rows.
-        let results = response.unwrap_or_else(|error| vec![Err(error); sent.len()]);
-        let count = sent.len();
-        // One query per frame, and none if all its rows committed.
-        let outcomes = Vec::from_iter(results.iter().flatten());
-        let mut culprits = context.node.culprits_of(&outcomes).await.into_iter();
+        let (results, culprits) = response.unwrap_or_else(|error| (vec![Err(error); sent.len()], Vec::new()));
+        let (count, mut culprits) = (sent.len(), culprits.into_iter());
         bar.suspend(|| {
             for ((number, id), result) in sent.iter().zip(results) {
                 let result = result.map_err(|error| submit::failed(id, error)).and_then(|written| {
-                    let culprit = culprits.next().unwrap_or_default();
-                    submit::written(id, written, &[]).map_err(|failure| Failure { culprit, ..failure })
+                    submit::written(id, written, &[])
+                        .map_err(|failure| Failure { culprit: culprits.next().unwrap_or_default(), ..failure })
                 });
                 tally.row(context, *number, id, result);
             }

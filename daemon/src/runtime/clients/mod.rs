@@ -4,15 +4,17 @@
 //!
 //! - No request is served before [`rights`] has allowed it.
 //! - Nothing here blocks the event loop. A request goes to the state machine as an event, or to the [`workers`].
-//! - A worker's answer includes every block that the node had applied when the request arrived.
+//! - A worker's answer includes every block that the node had applied when the request arrived. Only those of
+//!   [`writes`] wait for less.
 
 mod background;
 mod past_state;
 mod response;
 pub mod rights;
 pub mod workers;
+mod writes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::route::{DaemonRequest, LocalRequest, Route, Routed};
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, OldClient};
@@ -33,6 +35,8 @@ pub struct Clients {
     /// Those whose request is in the state machine, by token.
     waiting: BTreeMap<u64, Responder<NodeReply>>,
     next_token: u64,
+    /// The waiting batches whose response is `ExecutedMany`.
+    explained: BTreeSet<u64>,
     workers: Workers,
     join: JoinSettings,
     rights: Rights,
@@ -53,7 +57,7 @@ pub struct JoinSettings {
 impl Clients {
     /// `old` tracks the connected clients of a lower feature level.
     pub fn new(workers: Workers, join: JoinSettings, rights: Rights, old: watch::Receiver<OldProcesses>) -> Self {
-        Self { waiting: BTreeMap::new(), next_token: 1, workers, join, rights, old }
+        Self { waiting: BTreeMap::new(), next_token: 1, explained: BTreeSet::new(), workers, join, rights, old }
     }
 
     /// Dispatches a request. Returns an event if the state machine is to serve it.
@@ -62,6 +66,9 @@ impl Clients {
         if let Err(message) = self.rights.check(&mut request, user.as_deref(), by_owner) {
             responder.finish(&failed(FailKind::Refused, "not_permitted", message));
             return None;
+        }
+        if matches!(request, NodeRequest::ExecuteMany { .. }) {
+            self.explained.insert(self.next_token);
         }
         let (request, state, workers) = (Routed::from(request), node.state(), &self.workers);
         let head = state.tip().height;
@@ -84,6 +91,7 @@ impl Clients {
             Route::Daemon(DaemonRequest::Invite(name)) => _ = responder.finish(&self.join_file(&name, node)),
             Route::Daemon(DaemonRequest::Verify(against)) => workers.verify(against, responder, head),
             Route::Daemon(DaemonRequest::Explain(positions)) => workers.explain(&positions, responder, node),
+            Route::Daemon(DaemonRequest::Facts(query)) => workers.facts(*query, request.height_min, responder, state),
             Route::Daemon(DaemonRequest::Storage(backup_height)) => workers.storage(backup_height, responder),
             Route::Daemon(DaemonRequest::BackupVerification(passed)) => workers.backup_verification(passed, responder),
         }
@@ -91,7 +99,16 @@ impl Clients {
     }
 
     /// Sends a response of the state machine. Returns false if the client has left, or was dropped as too slow.
-    pub fn reply(&mut self, token: u64, reply: NodeReply, last: bool) -> bool {
+    pub fn reply(&mut self, token: u64, reply: NodeReply, last: bool, node: &Node) -> bool {
+        let reply = match reply {
+            NodeReply::Executed(reply) => {
+                return self.take(token).map(|responder| self.workers.complete_write(reply, responder, node)).is_some();
+            }
+            NodeReply::WrittenMany { results } if self.explained.contains(&token) => {
+                writes::explain_batch(results, node)
+            }
+            reply => reply,
+        };
         if let NodeReply::Account(account) = reply {
             return self.take(token).map(|responder| self.workers.complete_account(account, responder)).is_some();
         }
@@ -116,6 +133,7 @@ impl Clients {
 
     /// Removes a waiting client, for the caller to respond to.
     pub fn take(&mut self, token: u64) -> Option<Responder<NodeReply>> {
+        self.explained.remove(&token);
         self.waiting.remove(&token)
     }
 
@@ -124,7 +142,7 @@ impl Clients {
         let gone: Vec<u64> =
             self.waiting.iter().filter(|(_, responder)| responder.is_closed()).map(|(token, _)| *token).collect();
         for token in &gone {
-            self.waiting.remove(token);
+            self.take(*token);
         }
         gone.into_iter().map(|token| Event::ClientGone { token }).collect()
     }

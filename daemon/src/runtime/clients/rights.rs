@@ -58,6 +58,8 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         NodeRequest::Write { request, .. }
         | NodeRequest::WriteWithBalances { request, .. }
         | NodeRequest::WriteRemainder { request, .. }
+        | NodeRequest::Execute { request, .. }
+        | NodeRequest::ExecuteDryRun { request, .. }
         | NodeRequest::DryRun { request, .. }
         | NodeRequest::ExplainedDryRun { request, .. } => {
             let privilege = Request::privilege_of(request).filter(|privilege| *privilege != Privilege::User)?;
@@ -69,6 +71,8 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         }
         // The node refuses a batch with a privileged verb or a transaction, whoever sends it.
         NodeRequest::WriteMany { .. }
+        | NodeRequest::ExecuteMany { .. }
+        | NodeRequest::Facts { .. }
         | NodeRequest::Balance { .. }
         | NodeRequest::Account { .. }
         | NodeRequest::ResolveRefund { .. }
@@ -209,6 +213,8 @@ mod tests {
                 write,
                 with_balances,
                 NodeRequest::WriteRemainder { request: request.clone(), by: by(), timeout_ms: 0 },
+                NodeRequest::Execute { request: request.clone(), by: by(), timeout_ms: 0, is_remainder: false },
+                NodeRequest::ExecuteDryRun { request: request.clone(), by: by(), height_min: 0, is_remainder: false },
                 NodeRequest::DryRun { request: request.clone(), by: by(), height_min: 0 },
                 NodeRequest::ExplainedDryRun { request, by: by(), height_min: 0, is_remainder: false },
             ] {

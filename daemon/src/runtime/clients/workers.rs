@@ -142,6 +142,16 @@ impl Workers {
         self.spawn(pool, responder, move |reader, caller| raftbank_query::answer(&query, &view(reader, head)?, caller));
     }
 
+    /// Runs a short read for a write, once the index has reached block `height`.
+    pub(super) fn for_write(
+        &self,
+        height: u64,
+        responder: Responder<NodeReply>,
+        work: impl FnOnce(Result<View, Error>) -> Response + Send + 'static,
+    ) {
+        self.spawn(&self.point_reads, responder, move |reader, _| work(view(reader, height)));
+    }
+
     /// Proves a balance: at once if the state at that height is in memory, and otherwise after rebuilding it.
     fn prove(&self, account: String, height: u64, is_salted: bool, responder: Responder<NodeReply>, now: &State) {
         let (head, parsed) = (now.tip().height, Account::parse(&account));

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use raftbank_client::bodies::{Amount, NewStep};
-use raftbank_client::ledger::{Asset, Balance, Entry, Operation};
-use raftbank_client::request_id;
+use raftbank_client::ledger::{Asset, Balance, Entry};
+use raftbank_client::{Form, request_id};
 use serde::Deserialize;
 
 use super::remainder::{RefundableStep, Remainder};
 use crate::api::input::day;
-use crate::api::write::{Refund, Write};
+use crate::api::write::Write;
 use crate::problem::Problem;
 use crate::ui::amounts::{balance, check_typed, ungrouped};
 use crate::ui::layout::{hidden, page, request, text, url};
@@ -95,27 +95,32 @@ impl RefundForm {
         let (id, payment) = (request_id(&self.id)?, request_id(&self.payment)?);
         let (date, memo) = (day(Some(self.date.trim()).filter(|date| !date.is_empty()))?, self.memo.trim().to_owned());
         let mut amounts = self.amounts(remainder)?;
-        if amounts.len() <= 1 && self.scope != "steps" {
-            let (step, amount) = amounts.pop_first().unzip();
-            let refund = Refund { payment, step: step.flatten(), amount, asset: None, memo };
-            let write = Write::refund(&visitor.caller, id.clone(), date, refund).await?;
-            return match &write.request.operation {
-                _ if self.reviewed != ALL_LEGS => Ok(write),
-                // As a plain write, the leader does not reduce it to what another refund leaves.
-                whole @ Operation::Reverse { .. } => Write::new(&visitor.caller, id, date, whole.clone(), None),
-                _ => Err(Problem::new(StatusCode::CONFLICT, "changed", "a leg was just refunded; review this again")),
-            };
-        }
-        // The last one first: a seller gets the fee back before repaying the buyer.
-        let steps = amounts.into_iter().rev().map(|(step, amount)| NewStep::Reverse {
+        let refund = |step, amount| NewStep::Reverse {
             request: payment.to_string(),
             step,
-            amount: Some(amount),
+            amount,
             asset: None,
             memo: memo.clone(),
             force: false,
-        });
-        Write::transaction(&visitor.caller, id, date, &Vec::from_iter(steps)).await
+        };
+        if amounts.len() <= 1 && self.scope != "steps" {
+            let (step, amount) = amounts.pop_first().unzip();
+            let mut write =
+                Write::of(&visitor.caller, id, date, &[refund(step.flatten(), amount)], Form::Single).await?;
+            if self.reviewed == ALL_LEGS && write.request.transaction().is_some() {
+                return Err(Problem::new(
+                    StatusCode::CONFLICT,
+                    "changed",
+                    "a leg was just refunded; review this again",
+                ));
+            }
+            // What was reviewed must not be reduced to what another refund leaves.
+            write.is_remainder &= self.reviewed != ALL_LEGS;
+            return Ok(write);
+        }
+        // The last one first: a seller gets the fee back before repaying the buyer.
+        let steps = Vec::from_iter(amounts.into_iter().rev().map(|(step, amount)| refund(step, Some(amount))));
+        Write::of(&visitor.caller, id, date, &steps, Form::Transaction).await
     }
 
     /// The amount for each step. Empty for all that is left.

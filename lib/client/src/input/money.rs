@@ -1,10 +1,12 @@
 //! Parses decimal amounts. Their precision is that of an asset, which may have to be looked up.
 
-use raftbank_api::{ApiError, FailKind};
+use raftbank_api::ApiError;
 use raftbank_ledger::{Account, AmountError, Asset, Assets, Money, Operation, Pending, RequestId, movements};
 
-use crate::NodeClient;
+use crate::input::json::Amount;
 use crate::input::names::usage_error;
+use crate::input::steps::NewStep;
+use crate::{Draft, Form, NodeClient};
 
 /// Rejects text that is not an amount in any asset, without contacting a node.
 ///
@@ -119,40 +121,24 @@ impl NodeClient {
 
     /// The asset of the first of these accounts that exists.
     pub async fn asset_of(&self, account: &Account, other: Option<&Account>) -> Result<Asset, ApiError> {
-        let accounts: Vec<&Account> = [account].into_iter().chain(other).collect();
-        let (mut assets, mut found) = self.assets(&accounts).await?;
-        if assets != Assets::default() && found.iter().all(Option::is_none) {
-            // A node that is behind may lack the account and its asset, and the wrong asset would be refused for good.
-            self.catch_up().await?;
-            (assets, found) = self.assets(&accounts).await?;
-        }
-        match found.into_iter().flatten().next().or_else(|| only(&assets)) {
-            Some(asset) => Ok(asset),
-            // This yields the node's own error for an unknown account.
-            None => Ok(self.balance(account.as_str(), false).await?.state.asset),
-        }
+        self.asset_of_step(NewStep::transfer(
+            account.as_str(),
+            other.unwrap_or(account).as_str(),
+            one(),
+            None,
+            String::new(),
+        ))
+        .await
     }
 
     /// The asset to open an account with: the one with this code, else that of the closed account, else the only one.
     pub async fn asset_to_open(&self, account: &Account, code: Option<&str>) -> Result<Asset, ApiError> {
-        let (mut assets, mut found) = self.assets(&[account]).await?;
-        if assets != Assets::default() && code.is_some_and(|code| assets.get(code).is_none()) {
-            // Only a node that has caught up can say that there is no such asset.
-            self.catch_up().await?;
-            (assets, found) = self.assets(&[account]).await?;
-        }
-        let codes = || assets.iter().map(|asset| asset.to_string()).collect::<Vec<_>>().join(", ");
-        match code {
-            Some(code) => assets.get(code).ok_or_else(|| match codes() {
-                codes if codes.is_empty() => {
-                    usage_error("no_assets", "this ledger has no assets; amounts are whole units")
-                }
-                codes => usage_error("unknown_asset", format!("unknown asset {code:?}; the ledger has {codes}")),
-            }),
-            None => found.pop().flatten().or_else(|| only(&assets)).ok_or_else(|| {
-                usage_error("asset_missing", format!("the ledger has several assets; specify one of: {}", codes()))
-            }),
-        }
+        self.asset_of_step(NewStep::Open {
+            account: account.to_string(),
+            asset: code.map(str::to_owned),
+            overdraft: None,
+        })
+        .await
     }
 
     /// Reads an amount in the asset of a hold.
@@ -163,20 +149,20 @@ impl NodeClient {
 
     /// The asset of a hold.
     pub async fn asset_held(&self, pending: &RequestId) -> Result<Asset, ApiError> {
-        let (assets, _) = self.assets(&[]).await?;
-        if assets == Assets::default() {
-            return Ok(Asset::NONE);
-        }
-        let held = async || Ok::<_, ApiError>(self.held_by_id(vec![pending.to_string()]).await?.rows.pop());
-        let mut found = held().await?;
-        if found.is_none() {
-            // Only a node that has caught up can say that there is none.
-            self.catch_up().await?;
-            found = held().await?;
-        }
-        let unknown = || ApiError::new(FailKind::Refused, "unknown_pending", "no hold has this id");
-        found.map(|(_, hold)| hold.amount.asset).or_else(|| only(&assets)).ok_or_else(unknown)
+        let hold = pending.to_string();
+        self.asset_of_step(NewStep::Adjust { hold, amount: Some(one()), asset: None, expires_in_s: None }).await
     }
+
+    /// The asset in which a step's amount would be read.
+    async fn asset_of_step(&self, step: NewStep) -> Result<Asset, ApiError> {
+        let built = self.build(Draft { needs_holds: false, ..Draft::new(&[step], Form::Single) }).await;
+        Ok(built.map_err(|failed| failed.error)?.asset.expect("the step has an amount"))
+    }
+}
+
+/// An amount that is valid in every asset.
+fn one() -> Amount {
+    Amount("1".to_owned())
 }
 
 #[cfg(test)]

@@ -146,6 +146,19 @@ pub enum NewStep {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sources(pub Vec<String>);
 
+impl NewStep {
+    /// A transfer that is not forced.
+    pub fn transfer(
+        from: impl Into<String>,
+        to: impl Into<String>,
+        amount: Amount,
+        asset: Option<String>,
+        memo: String,
+    ) -> Self {
+        Self::Transfer { from: from.into(), to: to.into(), amount, asset, memo, force: false }
+    }
+}
+
 impl<'de> Deserialize<'de> for Sources {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Names;

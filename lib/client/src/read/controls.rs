@@ -17,7 +17,7 @@ impl NodeClient {
         Ok(closed_through(&self.value_or_empty(PERIOD_KEY, local).await?))
     }
 
-    async fn value_or_empty(&self, key: &[u8], local: bool) -> Result<Vec<u8>, ApiError> {
+    pub(crate) async fn value_or_empty(&self, key: &[u8], local: bool) -> Result<Vec<u8>, ApiError> {
         match self.get(key, local).await {
             Err(error) if error.code == "unknown_key" => Ok(Vec::new()),
             found => Ok(found?.value),

@@ -1,14 +1,10 @@
 //! Dry runs: the outcome that a write would have.
 
-use raftbank_api::{ApiError, NodeReply, NodeRequest, UNSUPPORTED, Written};
+use raftbank_api::{ApiError, NodeReply, Written};
 use raftbank_ledger::{Entry, Request};
 
-use super::refusal::{self, Culprit};
-use super::report::WriteReport;
-use crate::boxed;
-use crate::read::accounts::after;
-use crate::transport::{answer, damaged, unexpected};
-use crate::{AccountAfter, NodeClient};
+use crate::transport::unexpected;
+use crate::{AccountAfter, Culprit, NodeClient, WriteOptions, WriteReport};
 
 /// The outcome that a write would have now. Another write may commit before the real one.
 #[derive(Clone, Debug)]
@@ -28,39 +24,9 @@ impl NodeClient {
     /// Executes a write after everything that was acknowledged before this call, and records nothing: its id stays
     /// free.
     pub async fn dry_run(&self, request: &Request) -> Result<DryRun, ApiError> {
-        Ok(self.dry_run_with_funds(request, false).await?.0)
-    }
-
-    #[boxed(Sync)]
-    pub(super) async fn report_dry_run(&self, request: &Request, is_remainder: bool) -> Result<WriteReport, ApiError> {
-        let (DryRun { written, entry, balances, culprit }, funds) =
-            self.dry_run_with_funds(request, is_remainder).await?;
-        let report = WriteReport::new(request, written, balances);
-        Ok(WriteReport { is_dry_run: true, entry: Some(entry), culprit, funds, ..report })
-    }
-
-    async fn dry_run_with_funds(
-        &self,
-        request: &Request,
-        is_remainder: bool,
-    ) -> Result<(DryRun, Option<AccountAfter>), ApiError> {
-        let height_min = self.caught_up_height().await?;
-        let query =
-            NodeRequest::ExplainedDryRun { request: request.encode(), by: String::new(), height_min, is_remainder };
-        let reply = match self.ask(query).await {
-            Err(error) if error.code == UNSUPPORTED => self.legacy_dry_run(request, height_min).await?,
-            reply => reply?,
-        };
-        let (written, entry, balances, cause) = answer!(reply,
-            NodeReply::ExplainedDryRun { written, entry, balances, cause } => (written, entry, balances, cause))?;
-        let entry =
-            if written.duplicate { self.recorded(&written).await? } else { Entry::decode(&entry).map_err(damaged)? };
-        let (culprit, funds) = match entry.request.transaction() {
-            Some(_) => (Culprit::of_transaction(&entry), None),
-            None if written.duplicate => self.explain_one(&written).await,
-            None => refusal::decode(cause),
-        };
-        Ok((DryRun { written, entry, balances: after(balances)?, culprit }, funds))
+        let options = WriteOptions { is_dry_run: true, ..WriteOptions::default() };
+        let WriteReport { written, entry, balances, culprit, .. } = self.exchange(request, options).await?.report;
+        Ok(DryRun { written, entry: entry.expect("a dry run has one"), balances, culprit })
     }
 
     /// The entry that a write has left in the chain.

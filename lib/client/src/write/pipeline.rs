@@ -1,13 +1,11 @@
-//! The write pipeline that `bankctl` and the gateway share: send or dry-run a request, then explain its refusal, or
-//! collect its effects and warnings.
+//! Sends or dry-runs a request, for `bankctl` and the gateway alike. The node's one reply has all that is reported.
 
-use raftbank_api::ApiError;
-use raftbank_ledger::{LineKind, Operation, Request};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_ledger::{Operation, Request, Step};
 
-use super::report::WriteReport;
-use crate::boxed;
-use crate::input::names::usage_error;
-use crate::{NodeClient, legacy};
+use super::report::{Execution, WriteReport};
+use crate::transport::answer;
+use crate::{NodeClient, boxed, legacy};
 
 /// Options of [`NodeClient::execute`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,45 +24,81 @@ impl NodeClient {
     /// # Errors
     /// The write has no outcome; see the [crate documentation](crate).
     pub async fn execute(&self, request: &Request, options: WriteOptions) -> Result<WriteReport, ApiError> {
+        Ok(self.execute_with_effects(request, options).await?.report)
+    }
+
+    /// [`NodeClient::execute`], with what moved. A success is complete: if the amounts cannot be had, the error is
+    /// `outcome_unknown`, and a retry returns them.
+    ///
+    /// # Errors
+    /// As [`NodeClient::execute`].
+    pub async fn execute_with_effects(&self, request: &Request, options: WriteOptions) -> Result<Execution, ApiError> {
         if matches!(request.operation, Operation::Annotate { .. }) {
-            if request.metadata.is_empty() {
-                return Err(usage_error("bad_metadata", "an annotation needs at least one pair of metadata"));
+            // Boxed, so that the rare paths do not enlarge the future of every payment.
+            Box::pin(self.check_annotation(request)).await?;
+        }
+        match self.exchange(request, options).await {
+            Err(error) if options.is_remainder && error.code == "id_reused" => {
+                self.recall_remainder(request, options, error).await
             }
-            self.check_annotation(request).await?;
+            result => result.map_err(|error| legacy::explain_rejection(request, error)),
         }
-        let report = match options.is_dry_run {
-            true => self.report_dry_run(request, options.is_remainder).await,
-            false => self.report_write(request, options).await,
-        };
-        let mut report = report.map_err(|error| legacy::explain_rejection(request, error))?;
-        if report.is_committed() && !matches!(request.operation, Operation::Transfer { .. }) {
-            report.warnings = self.find_warnings(request).await;
-        }
-        Ok(report)
     }
 
     #[boxed(Sync)]
-    async fn report_write(&self, request: &Request, options: WriteOptions) -> Result<WriteReport, ApiError> {
-        let (mut written, balances) = match options.is_remainder {
-            true => self.submit_remainder(request).await?,
-            false => self.write_with_balances(request).await?,
+    pub(super) async fn exchange(&self, request: &Request, options: WriteOptions) -> Result<Execution, ApiError> {
+        let WriteOptions { is_dry_run, is_remainder, has_generated_id } = options;
+        let (bytes, by, mut retry) = (super::send::encode(request), String::new(), self.retry());
+        let height_min = if is_dry_run { Box::pin(self.caught_up_height()).await? } else { 0 };
+        let message = match is_dry_run {
+            true => NodeRequest::ExecuteDryRun { request: bytes, by, height_min, is_remainder },
+            false => NodeRequest::Execute { request: bytes, by, timeout_ms: 0, is_remainder },
         };
-        written.duplicate &= !options.has_generated_id;
-        let mut report = WriteReport::new(request, written, balances);
-        let has_effects = || {
-            request
-                .operation
-                .steps()
-                .any(|step| !matches!(step.kind, LineKind::Transfer | LineKind::Hold | LineKind::Open))
+        let mut reply = match self.ask_until_settled(message, &mut retry).await {
+            Err(error) if error.code == UNSUPPORTED => {
+                self.legacy_execute(request, options, height_min, &mut retry).await?
+            }
+            reply => answer!(reply?, NodeReply::Executed(reply) => reply)?,
         };
-        if !report.is_committed() {
-            (report.culprit, report.funds) = self.explain_one(&report.written).await;
-        } else if request.attestation().is_some() {
-            report.entry = Some(self.attested(&report.written).await?);
-        } else if request.transaction().is_some() && has_effects() {
-            // The write has committed, so a failure to read it back must not become an error.
-            report.entry = self.recorded(&report.written).await.ok();
-        }
-        Ok(report)
+        let completed = if reply.is_partial { self.complete_partial(request, &mut reply).await } else { Ok(()) };
+        reply.written.duplicate &= !has_generated_id;
+        let execution = completed.and_then(|()| Execution::decode(request, *reply, is_dry_run));
+        execution.map_err(|error| if is_dry_run { error } else { unreadable(request, &error) })
     }
+
+    /// Two attempts to refund the remainder differ if another refund commits between them. This repeats the recorded
+    /// amount and form. The ledger still compares payment, memo, date and metadata.
+    #[boxed(Sync)]
+    async fn recall_remainder(
+        &self,
+        request: &Request,
+        options: WriteOptions,
+        reused: ApiError,
+    ) -> Result<Execution, ApiError> {
+        let (payment, memo) = match (&request.operation, request.transaction().map(|all| &all.steps[..])) {
+            (Operation::Reverse { original, memo, .. }, _) => (&original.id, memo),
+            (_, Some([Step::Refund { request, step: None, amount: None, memo, force: false }])) => (request, memo),
+            _ => return Err(reused),
+        };
+        let recorded = async {
+            let operation = self.reversal(Some(&request.id), payment, None, memo.clone()).await?;
+            if operation == request.operation {
+                return Err(reused);
+            }
+            let first = Request { operation, limit: None, ..request.clone() };
+            self.exchange(&first, WriteOptions { is_remainder: false, ..options }).await
+        };
+        // The recorded request may be this call's own, as the leader has reduced it.
+        recorded.await.map_err(|error| match error.kind {
+            FailKind::NotExecuted if !options.is_dry_run => unreadable(request, &error),
+            _ => error,
+        })
+    }
+}
+
+/// Any other kind of error would say that the write had no effect.
+fn unreadable(request: &Request, error: &ApiError) -> ApiError {
+    let message =
+        format!("id {} is recorded, but its result could not be read ({error}); retry with the same id", request.id);
+    ApiError::new(FailKind::Unknown, "outcome_unknown", message)
 }

@@ -1,17 +1,16 @@
 //! The cause of a refusal, as the node names it.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raftbank_api::{ApiError, MANY_REQUESTS_MAX, NodeReply, NodeRequest, RefusalCause, WriteOutcome, Written};
-use raftbank_ledger::{Account, Entry, Operation, Pending, Step, accounts_named};
+use raftbank_ledger::{Account, Entry, Operation, Pending, Request};
 use raftbank_query::recorded_cause;
 use tokio::time::{Instant, timeout_at};
 
 use crate::boxed;
 use crate::read::accounts::after;
 use crate::transport::answer;
-use crate::{AccountAfter, NodeClient};
+use crate::{AccountAfter, NodeClient, request_id};
 
 /// The refusal is already known, so its caller waits no longer than this for the explanation.
 const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -63,7 +62,7 @@ pub(super) fn decode(RefusalCause { leg, step, account, funds }: RefusalCause) -
 impl NodeClient {
     /// The cause of a refusal. Empty for a write that committed, and if the node cannot name it in time.
     pub async fn culprit(&self, write: Decided<'_>) -> Culprit {
-        self.explain_one(write.written).await.0
+        self.culprits_of(&[write.written]).await.remove(0)
     }
 
     /// [`NodeClient::culprit`] for each write of a batch.
@@ -77,13 +76,9 @@ impl NodeClient {
         self.explain(outcomes).await.into_iter().map(|cause| decode(cause).0).collect()
     }
 
-    pub(super) async fn explain_one(&self, written: &Written) -> (Culprit, Option<AccountAfter>) {
-        decode(self.explain(&[written]).await.pop().unwrap_or_default())
-    }
-
     /// Returns one cause per outcome.
     #[boxed(Sync)]
-    async fn explain(&self, outcomes: &[&Written]) -> Vec<RefusalCause> {
+    pub(crate) async fn explain(&self, outcomes: &[&Written]) -> Vec<RefusalCause> {
         let deadline = Instant::now() + EXPLANATION_TIMEOUT;
         let mut causes = vec![RefusalCause::default(); outcomes.len()];
         let refused: Vec<usize> =
@@ -105,53 +100,12 @@ impl NodeClient {
     /// A remark for people on a refusal with this code, from the node's current state. `None` if there is nothing to
     /// add, or the node does not respond.
     pub async fn refusal_detail(&self, operation: &Operation, code: &str) -> Option<String> {
-        match code {
-            "unknown_account" => self.missing_accounts(operation).await,
-            "insufficient_funds" => self.available_now(operation).await,
-            "exceeds_original" => self.refunded_so_far(operation).await,
-            _ => None,
-        }
-    }
-
-    async fn missing_accounts(&self, operation: &Operation) -> Option<String> {
-        let mut named = BTreeSet::new();
-        accounts_named(operation, None, |account| _ = named.insert(account.clone()));
-        let named: Vec<&Account> = named.iter().collect();
-        let (_, found) = self.assets(&named).await.ok()?;
-        let missing = named.iter().zip(found).filter(|(_, asset)| asset.is_none());
-        let missing: Vec<String> = missing.map(|(name, _)| name.to_string()).collect();
-        (!missing.is_empty()).then(|| missing.join(", "))
-    }
-
-    async fn available_now(&self, operation: &Operation) -> Option<String> {
-        let payer = match operation {
-            Operation::Transfer { from, .. } | Operation::Pending { from, .. } => from.clone(),
-            Operation::Debit { account, .. } => account.clone(),
-            // After other steps, the current balances would not be those that the step found.
-            Operation::Transaction(transaction) => match &transaction.steps[..] {
-                [Step::Draw { from, .. }] => return self.drawable_now(from).await,
-                [Step::Adjust { hold, .. }] => self.held_by_id(vec![hold.to_string()]).await.ok()?.rows.pop()?.1.from,
-                _ => return None,
-            },
-            _ => return None,
-        };
-        let now = self.balance(payer.as_str(), true).await.ok()?;
-        Some(format!("{payer} has {} available", now.state.asset.tell(now.available())))
-    }
-
-    async fn drawable_now(&self, sources: &[Account]) -> Option<String> {
-        let mut parts = Vec::new();
-        for source in sources {
-            let now = self.balance(source.as_str(), true).await.ok()?;
-            let available = if Some(source) == sources.last() { now.available() } else { now.state.balance - now.held };
-            parts.push(format!("{source} has {}", now.state.asset.tell(available.max(0))));
-        }
-        Some(format!("{} available", parts.join(", ")))
-    }
-
-    async fn refunded_so_far(&self, operation: &Operation) -> Option<String> {
-        let Operation::Reverse { original, amount: Some(amount), .. } = operation else { return None };
-        let (refunded, _) = self.returned(std::slice::from_ref(&original.id)).await.ok()?.pop()??;
-        Some(format!("{} already refunded", amount.asset.tell(refunded.into())))
+        let unused = request_id(&format!("dry-run:{}", raftbank_os::time::now().as_nanos())).ok()?;
+        let request = Request::new(unused, operation.clone()).ok()?.encode();
+        let dry_run = NodeRequest::ExecuteDryRun { request, by: String::new(), height_min: 0, is_remainder: false };
+        let NodeReply::Executed(reply) = self.ask(dry_run).await.ok()? else { return None };
+        reply
+            .detail
+            .filter(|_| matches!(&reply.written.outcome, WriteOutcome::Refused { code: now, .. } if now == code))
     }
 }

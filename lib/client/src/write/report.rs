@@ -1,11 +1,26 @@
 //! The result of the write pipeline.
 
-use raftbank_api::{WriteOutcome, Written};
-use raftbank_ledger::{Entry, Request, RequestId};
+use raftbank_api::{ApiError, ExecutedReply, WriteOutcome, Written};
+use raftbank_ledger::{Effect, Entry, Request, RequestId};
 
-use super::refusal::Culprit;
-use super::warnings::Warning;
+use super::draft::decode_holds;
+use super::refusal::{self, Culprit};
+use super::warnings::{self, Warning};
 use crate::AccountAfter;
+use crate::read::accounts::after;
+use crate::transport::{damaged, unexpected};
+
+/// The result of [`NodeClient::execute_with_effects`](crate::NodeClient::execute_with_effects).
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Execution {
+    /// The outcome, with balances, culprit and warnings.
+    pub report: WriteReport,
+    /// What its draws, captures, adjustments, voids and refunds did. `None` if it has no such step, or was refused.
+    pub effects: Option<Vec<Effect>>,
+    /// A remark for people on a refusal. It can name the funds of any account that is involved.
+    pub detail: Option<String>,
+}
 
 /// Everything that a caller reports about a write that has an outcome.
 #[derive(Clone, Debug)]
@@ -16,7 +31,7 @@ pub struct WriteReport {
     pub written: Written,
     /// Whether this was a dry run.
     pub is_dry_run: bool,
-    /// The entry of a dry run, or of a committed request whose execution added results to it.
+    /// The entry of a dry run, or of a committed request that does not state all of its amounts and accounts.
     pub entry: Option<Entry>,
     /// The accounts involved, afterwards. Empty after a refusal.
     pub balances: Vec<AccountAfter>,
@@ -28,20 +43,25 @@ pub struct WriteReport {
     pub warnings: Vec<Warning>,
 }
 
-impl WriteReport {
-    pub(super) fn new(request: &Request, written: Written, balances: Vec<AccountAfter>) -> Self {
-        Self {
-            id: request.id.clone(),
-            written,
-            is_dry_run: false,
-            entry: None,
-            balances,
-            culprit: Culprit::default(),
-            funds: None,
-            warnings: Vec::new(),
-        }
+impl Execution {
+    pub(super) fn decode(request: &Request, reply: ExecutedReply, is_dry_run: bool) -> Result<Self, ApiError> {
+        let ExecutedReply { written, balances, entry, holds, cause, detail, warnings, .. } = reply;
+        let (is_committed, holds) = (written.outcome == WriteOutcome::Committed, decode_holds(&holds)?);
+        let entry = (is_dry_run || is_committed && !entry.is_empty())
+            .then(|| Entry::decode(&entry))
+            .transpose()
+            .map_err(damaged)?;
+        let effects =
+            || entry.as_ref().and_then(|entry| entry.effects(&holds)).ok_or_else(|| unexpected(&"no effects"));
+        let effects = (is_committed && request.operation.has_effects()).then(effects).transpose()?;
+        let warnings = if is_committed { warnings::collect(request, &holds, warnings) } else { Vec::new() };
+        let (id, balances, (culprit, funds)) = (request.id.clone(), after(balances)?, refusal::decode(cause));
+        let report = WriteReport { id, written, is_dry_run, entry, balances, culprit, funds, warnings };
+        Ok(Self { report, effects, detail })
     }
+}
 
+impl WriteReport {
     /// Whether the request committed, or would.
     pub fn is_committed(&self) -> bool {
         self.written.outcome == WriteOutcome::Committed

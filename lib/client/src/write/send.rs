@@ -1,11 +1,12 @@
 //! Sends writes, and returns their outcomes as the node reports them.
 
-use raftbank_api::{ApiError, Many, NodeReply, NodeRequest, WriteResult, Written};
+use raftbank_api::{ApiError, Many, NodeReply, NodeRequest, WriteOutcome, WriteResult, Written};
 use raftbank_ledger::Request;
 
+use super::refusal;
 use crate::read::accounts::after;
 use crate::transport::{answer, unexpected};
-use crate::{AccountAfter, NodeClient};
+use crate::{AccountAfter, Culprit, NodeClient};
 
 /// Errors are those of the [crate documentation](crate).
 #[allow(clippy::missing_errors_doc)]
@@ -25,7 +26,8 @@ impl NodeClient {
     /// request that the chain already had, their current state.
     pub async fn write_with_balances(&self, request: &Request) -> Result<(Written, Vec<AccountAfter>), ApiError> {
         let request = NodeRequest::WriteWithBalances { request: encode(request), by: String::new(), timeout_ms: 0 };
-        with_balances(self.ask(request).await?)
+        let (written, balances) = answer!(self.ask(request).await?, NodeReply::WrittenWithBalances { written, balances } => (written, balances))?;
+        Ok((written, after(balances)?))
     }
 
     /// Executes a batch in order. Each request runs at most once per id and has its own outcome. An error applies to
@@ -37,6 +39,26 @@ impl NodeClient {
             NodeReply::WrittenMany { results } if results.len() == count => Ok(results),
             other => Err(unexpected(&other)),
         }
+    }
+
+    /// Like [`NodeClient::write_many`], and also returns the culprit of each recorded refusal, in order.
+    pub async fn execute_many(&self, requests: Many) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
+        let (count, requests, mut retry) = (requests.len(), requests.into_bytes(), self.retry());
+        let request = NodeRequest::ExecuteMany { requests: requests.clone(), by: String::new(), timeout_ms: 0 };
+        let older = NodeRequest::WriteMany { requests, by: String::new(), timeout_ms: 0 };
+        let (results, causes) = match self.ask_first_supported(vec![request, older], &mut retry).await? {
+            NodeReply::ExecutedMany { results, causes } if results.len() == count => {
+                (results, causes.into_iter().collect())
+            }
+            NodeReply::WrittenMany { results } if results.len() == count => (results, None::<Vec<_>>),
+            other => return Err(unexpected(&other)),
+        };
+        let refused = results.iter().flatten().filter(|written| written.outcome != WriteOutcome::Committed);
+        let causes = match causes {
+            Some(causes) => causes,
+            None => self.explain(&Vec::from_iter(refused)).await,
+        };
+        Ok((results, causes.into_iter().map(|cause| refusal::decode(cause).0).collect()))
     }
 
     /// The same as [`NodeClient::write_with_balances`].
@@ -59,14 +81,8 @@ impl NodeClient {
 }
 
 /// Allocates once for a typical request.
-fn encode(request: &Request) -> Vec<u8> {
+pub(super) fn encode(request: &Request) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(256);
     request.encode_into(&mut bytes);
     bytes
-}
-
-pub(super) fn with_balances(reply: NodeReply) -> Result<(Written, Vec<AccountAfter>), ApiError> {
-    let (written, balances) =
-        answer!(reply, NodeReply::WrittenWithBalances { written, balances } => (written, balances))?;
-    Ok((written, after(balances)?))
 }

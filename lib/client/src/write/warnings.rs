@@ -1,16 +1,11 @@
 //! Warnings about writes that the ledger allows, but that are probably mistakes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
-use raftbank_api::HELD_ROWS_MAX;
-use raftbank_ledger::{Amount, Day, Money, Operation, Pending, Refundable, Request, RequestId, Step, Transaction};
+use raftbank_ledger::{Amount, Money, Operation, Pending, Refundable, Request, RequestId, Step, Transaction};
 
 use crate::NodeClient;
-use crate::boxed;
-
-/// Pages of open holds that are searched for a warning.
-const HOLD_PAGES_MAX: usize = 20;
 
 /// A probable mistake in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,66 +60,19 @@ impl fmt::Display for Warning {
 impl NodeClient {
     /// Returns the probable mistakes in a request. A check that the node does not answer is skipped.
     pub async fn warnings(&self, request: &Request) -> Vec<String> {
-        self.find_warnings(request).await.iter().map(Warning::to_string).collect()
+        let holds = self.holds_by_id(request.operation.holds_behind()).await.unwrap_or_default();
+        let others = self.read_warnings(request, &holds).await.unwrap_or_default();
+        collect(request, &holds, others).iter().map(Warning::to_string).collect()
     }
+}
 
-    #[boxed(Sync)]
-    pub(super) async fn find_warnings(&self, request: &Request) -> Vec<Warning> {
-        let refunded: Vec<&RequestId> = match &request.operation {
-            Operation::Close { account } => {
-                return Vec::from_iter(self.incoming_holds(account).await.map(Warning::Other));
-            }
-            Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. } => {
-                let closed = self.closed_through(false).await;
-                let unchanged = closed.ok().and_then(|closed| period_unchanged(&request.operation, closed));
-                return Vec::from_iter(unchanged.map(Warning::Other));
-            }
-            Operation::Reverse { original, .. } => vec![&original.id],
-            Operation::Transaction(transaction) => transaction.refunded_ids(),
-            _ => return Vec::new(),
-        };
-        let (date, mut warnings) = (request.date.unwrap_or_else(crate::when::today), Vec::new());
-        let (refunded, mut holds) = (BTreeSet::from_iter(refunded), BTreeMap::new());
-        for ids in Vec::from_iter(refunded.iter().map(ToString::to_string)).chunks(HELD_ROWS_MAX) {
-            holds.extend(self.held_by_id(ids.to_vec()).await.map(|held| held.rows).unwrap_or_default());
-        }
-        warnings.extend(request.transaction().into_iter().flat_map(|refund| later_captures(refund, &holds)));
-        for id in refunded {
-            // A hold's money moved when it was posted. Of several captures, the refunded one need not be the last.
-            let hold = holds.get(id).filter(|hold| hold.posted > 0 && hold.partial == 0);
-            let payment = hold.and_then(|hold| hold.ended_by.clone()).unwrap_or_else(|| id.clone());
-            let Some(paid) = self.look_up(&payment).await.ok().map(|found| found.date()).filter(|paid| date < *paid)
-            else {
-                continue;
-            };
-            let text = format!("the refund's value date {date} is before that of the payment {payment}, {paid}");
-            warnings.push(Warning::Other(text));
-        }
-        warnings.sort_by_cached_key(Warning::to_string);
-        warnings.dedup();
-        warnings
-    }
-
-    async fn incoming_holds(&self, account: &raftbank_ledger::Account) -> Option<String> {
-        let (mut after, mut ids) = (None, Vec::new());
-        for _ in 0..HOLD_PAGES_MAX {
-            let page = self.held(Some(account.to_string()), after).await.ok()?;
-            ids.extend(page.rows.into_iter().filter(|(_, hold)| hold.to == *account).map(|(id, _)| id.to_string()));
-            after = page.next;
-            if after.is_none() || !ids.is_empty() {
-                break;
-            }
-        }
-        let more = if ids.len() > 5 || after.is_some() { " and maybe more" } else { "" };
-        ids.truncate(5);
-        (!ids.is_empty()).then(|| {
-            format!(
-                "{account} has incoming holds ({}{more}): they cannot be posted while it is closed, and the payers' \
-                 money stays held until they are voided or expire",
-                ids.join(", ")
-            )
-        })
-    }
+/// The warnings that the holds of a reply show, and the `others` that it has.
+pub(super) fn collect(request: &Request, holds: &BTreeMap<RequestId, Pending>, others: Vec<String>) -> Vec<Warning> {
+    let mut warnings = Vec::from_iter(others.into_iter().map(Warning::Other));
+    warnings.extend(request.transaction().into_iter().flat_map(|refund| later_captures(refund, holds)));
+    warnings.sort_by_cached_key(Warning::to_string);
+    warnings.dedup();
+    warnings
 }
 
 /// A transaction's refund includes the holds that it placed, whichever request captures them. That surprises whoever
@@ -150,18 +98,4 @@ fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) ->
         }
     }
     warnings
-}
-
-/// Why closing or reopening has no effect. `closed` may be from before or after the request.
-fn period_unchanged(operation: &Operation, closed: Option<Day>) -> Option<String> {
-    match (operation, closed) {
-        (Operation::ClosePeriod { through }, Some(closed)) if closed > *through => {
-            Some(format!("the period stays closed through {closed}; to accept later dates again, reopen it"))
-        }
-        (Operation::ReopenPeriod { from }, closed) if closed < from.previous() => Some(match closed {
-            Some(closed) => format!("{from} was not closed; the period stays closed through {closed}"),
-            None => "no period was closed".to_owned(),
-        }),
-        _ => None,
-    }
 }

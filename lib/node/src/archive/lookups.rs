@@ -26,6 +26,8 @@ pub(crate) struct DryRun {
     pub is_remainder: bool,
     /// Whether the client knows the response that has the cause of a refusal.
     pub is_explained: bool,
+    /// Whether the response is `Executed`.
+    pub wants_all: bool,
 }
 
 #[derive(Debug)]

@@ -5,6 +5,7 @@ use raftbank_ledger::{Decision, Violation};
 
 use crate::blocks::pipeline::Waiters;
 use crate::node::Node;
+use crate::requests::details::AppliedBlock;
 use crate::requests::tracked::{Origin, Ticket};
 use crate::rules;
 
@@ -23,7 +24,8 @@ impl Node {
             if let Some(notice) = notice {
                 self.checkpoints.append_root(self.chain.state().log());
                 self.tracker.record_committed(record.index, record.term, self.chain.height());
-                self.tracker.capture_balances(self.chain.state(), None);
+                let block = record.entry.as_ref().map(|bytes| AppliedBlock::new(bytes, self.chain.refusals()));
+                self.tracker.capture_details(self.chain.state(), None, block.as_ref());
                 self.watchers.committed(&notice, &mut self.cx);
                 self.cx.notice(notice);
             } else if self.leadership.begin_serving(record.term) {

@@ -82,7 +82,7 @@ impl Node {
         }
         let mut executed = state.execute_after(&fetched, &parents, requests, self.peers.block_time_ms(&self.cx));
         if !fetched.found.is_empty() {
-            self.tracker.capture_balances(state, Some(&fetched));
+            self.tracker.capture_details(state, Some(&fetched), None);
         }
         let waiters = Waiters { tickets, decisions: std::mem::take(&mut executed.decisions) };
         if executed.requests() == 0 {

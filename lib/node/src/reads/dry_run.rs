@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::route::{EncodedWrite, LeaderRequest};
-use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED};
-use raftbank_ledger::{Account, Fetched, Outcome};
+use raftbank_api::{
+    ApiError, BalanceAfter, ExecutedReply, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED, WriteOutcome,
+};
+use raftbank_ledger::{Account, Fetched};
 
 use crate::archive::lookups::{DryRun, IdQuery};
 use crate::node::Node;
 use crate::reads::refusals::cause;
+use crate::requests::details::holds_behind;
 use crate::requests::kind::{RequestKind, level_too_low};
 use crate::requests::parse::ParsedRequest;
 use crate::requests::responses::{affected_accounts, balances, decided};
@@ -16,6 +19,7 @@ use crate::requests::responses::{affected_accounts, balances, decided};
 impl Node {
     /// Starts a dry run, after the same checks as for the `write` itself.
     pub(crate) fn begin_dry_run(&mut self, token: u64, write: EncodedWrite, is_explained: bool) {
+        let wants_all = write.wants_all;
         let write = LeaderRequest::Write { write, balances: false, timeout_ms: 0 };
         let checked = ParsedRequest::parse(write).and_then(|ParsedRequest { kind, is_remainder, .. }| {
             let (needed, level) = (kind.level(), self.chain.state().level());
@@ -27,7 +31,7 @@ impl Node {
                 let message = "this node has just summed all accounts for another dry run; retry shortly";
                 return Err(ApiError::new(FailKind::NotExecuted, "overloaded", message));
             }
-            Ok(DryRun { kind, is_remainder, is_explained })
+            Ok(DryRun { kind, is_remainder, is_explained, wants_all })
         });
         match checked {
             Ok(run) => self.dry_run(token, Box::new(run)),
@@ -42,7 +46,7 @@ impl Node {
 
     /// `fetched` must cover the request.
     pub(crate) fn answer_dry_run(&self, run: DryRun, fetched: &Fetched) -> NodeReply {
-        let (state, DryRun { mut kind, is_remainder, is_explained }) = (self.chain.state(), run);
+        let (state, DryRun { mut kind, is_remainder, is_explained, wants_all }) = (self.chain.state(), run);
         if let (true, RequestKind::Write { request, .. }) = (is_remainder, &mut kind)
             && let Some(reduced) = state.remainder(fetched, &[], request).and_then(|left| request.reduced_to(left))
         {
@@ -54,24 +58,26 @@ impl Node {
             NodeReply::Written(written) => written,
             refusal => return refusal,
         };
-        let reply = |entry, balances| match is_explained {
-            true => {
-                let cause = executed.blames.first().map_or_else(RefusalCause::default, |(_, blame)| cause(blame));
-                NodeReply::ExplainedDryRun { written, entry, balances, cause }
+        let (request, is_committed) = (&kind.requests()[0], written.outcome == WriteOutcome::Committed);
+        let accounts = if is_committed { affected_accounts(request, state, fetched) } else { Default::default() };
+        let cause = executed.blames.first().map_or_else(RefusalCause::default, |(_, blame)| cause(blame));
+        let reply = |entry: Vec<u8>, balances| match (wants_all, is_explained) {
+            (true, _) => {
+                let mut reply = ExecutedReply::partial(written, balances);
+                reply.is_partial = entry.is_empty();
+                (reply.entry, reply.holds, reply.cause) = (entry, holds_behind(request, state, fetched), cause);
+                NodeReply::Executed(reply)
             }
-            false => NodeReply::DryRun { written, entry, balances },
+            (false, true) => NodeReply::ExplainedDryRun { written, entry, balances, cause },
+            (false, false) => NodeReply::DryRun { written, entry, balances },
         };
-        let Some(entry) = executed.entries().pop() else {
-            return reply(Vec::new(), balances(kind, state, fetched).unwrap_or_default());
-        };
+        let Some(entry) = executed.entries().pop() else { return reply(Vec::new(), balances(accounts, state)) };
         let changed: BTreeMap<_, _> = executed.accounts_changed().map(|(account, _, after)| (account, after)).collect();
         let row = |account: Account| {
             let after = changed.get(&account).copied().or_else(|| state.account(&account))?;
             let held = executed.held(&account).unwrap_or_else(|| state.pendings().held(&account));
             Some(BalanceAfter { account: account.to_string(), state: after.encode(), held })
         };
-        let committed = kind.requests().iter().filter(|_| entry.outcome == Outcome::Committed);
-        let accounts = committed.flat_map(|request| affected_accounts(request, state, fetched));
-        reply(entry.encode(), accounts.filter_map(row).collect())
+        reply(entry.encode(), accounts.into_iter().filter_map(row).collect())
     }
 }

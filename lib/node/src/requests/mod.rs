@@ -12,6 +12,7 @@
 
 pub(crate) mod batch;
 mod decode;
+pub(crate) mod details;
 mod duplicates;
 mod forwarding;
 mod inclusions;

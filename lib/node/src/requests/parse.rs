@@ -9,6 +9,7 @@ use raftbank_proofs::is_key;
 
 use crate::requests::batch::ClientBatch;
 use crate::requests::decode::{decode_error, needs_dedicated_request};
+use crate::requests::details::Details;
 use crate::requests::kind::{Read, RequestKind};
 
 /// A well-formed request, with its options.
@@ -19,8 +20,8 @@ pub(crate) struct ParsedRequest {
     pub bytes: usize,
     /// Whether a read may be served from this node's possibly stale state.
     pub local: bool,
-    /// Whether to also return the resulting balances.
-    pub balances: bool,
+    /// Set if the client wants more than the outcome.
+    pub details: Option<Box<Details>>,
     /// Whether it is a refund that the leader may reduce to what is left of its payment.
     pub is_remainder: bool,
     pub timeout_ms: u32,
@@ -33,9 +34,11 @@ impl ParsedRequest {
     /// The request is malformed.
     pub fn parse(request: LeaderRequest) -> Result<Self, ApiError> {
         let usage = |code, error: &dyn Display| ApiError::new(FailKind::Usage, code, error.to_string());
-        let (is_remainder, balances) = match &request {
-            LeaderRequest::Write { write, balances, .. } => (write.is_remainder, *balances),
-            _ => (false, false),
+        let (is_remainder, details) = match &request {
+            LeaderRequest::Write { write, balances, .. } => {
+                (write.is_remainder, balances.then(|| Details::new(write.wants_all)))
+            }
+            _ => (false, None),
         };
         let (kind, bytes, local, timeout_ms) = match request {
             LeaderRequest::Write { write: EncodedWrite { request: bytes, by, .. }, timeout_ms, .. } => {
@@ -102,7 +105,7 @@ impl ParsedRequest {
                 (RequestKind::Read(Read::Leads(node)), 64, false, timeout_ms)
             }
         };
-        Ok(Self { kind, bytes, local, balances, is_remainder, timeout_ms })
+        Ok(Self { kind, bytes, local, details, is_remainder, timeout_ms })
     }
 }
 

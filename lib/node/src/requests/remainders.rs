@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use raftbank_ledger::{Executed, Fetched, Operation, Remainder, Request, RequestId, State};
 
 use crate::requests::kind::RequestKind;
-use crate::requests::responses::balances;
 use crate::requests::tracked::{Ticket, TrackedRequest};
 use crate::requests::tracker::RequestTracker;
 
@@ -58,8 +57,8 @@ impl RequestTracker {
     pub(super) fn adopt_reduction(&mut self, ticket: Ticket, remainder: Remainder, state: &State) {
         self.reduce(ticket, Some(remainder));
         // If its block is already applied, the unreduced request has matched nothing in it.
-        if let Some(tracked) = self.all.get_mut(&ticket).filter(|tracked| tracked.balances.is_some()) {
-            tracked.balances = Some(balances(&tracked.kind, state, tracked.fetched()).unwrap_or_default());
+        if let Some(tracked) = self.all.get_mut(&ticket) {
+            tracked.capture(state, None, None);
         }
     }
 

@@ -55,18 +55,13 @@ fn write_result(request: &Request, height: u64, decision: &Decision) -> WriteRes
     Ok(Written { outcome, height, index, duplicate })
 }
 
-/// Returns the balances of the accounts that a write affects, sorted by name. The list is empty if the write was
-/// refused, and `None` if `state` does not contain it.
-pub(crate) fn balances(kind: &RequestKind, state: &State, fetched: &Fetched) -> Option<Vec<BalanceAfter>> {
-    let [request] = kind.requests() else { return Some(Vec::new()) };
-    let Decision::Duplicate { outcome: Outcome::Committed, .. } = state.decide_with(fetched, request)? else {
-        return Some(Vec::new());
-    };
+/// Returns the balances of those of these accounts that exist.
+pub(crate) fn balances(accounts: BTreeSet<Account>, state: &State) -> Vec<BalanceAfter> {
     let row = |account: Account| {
         let (current, held) = (state.account(&account)?, state.pendings().held(&account));
         Some(BalanceAfter { account: account.as_str().to_owned(), state: current.encode(), held })
     };
-    Some(affected_accounts(request, state, fetched).into_iter().filter_map(row).collect())
+    accounts.into_iter().filter_map(row).collect()
 }
 
 /// Returns the accounts that a write may affect. Unlike its entry, a submitted transaction does not name those of the

@@ -143,6 +143,16 @@ impl Node {
                 }
                 _ => self.reads.add(ticket),
             },
+            Some(NextStep::LookUp) => {
+                self.look_up_request(ticket);
+                if !self.tracker.waits_for_lookup(ticket) {
+                    self.tracker.finish(
+                        ticket,
+                        failed(FailKind::Unknown, "outcome_unknown", IS_OVERLOADED),
+                        &mut self.cx,
+                    );
+                }
+            }
             Some(NextStep::Respond(reply)) => {
                 if let Some(Origin::Peer { peer, .. }) = self.tracker.finish(ticket, reply, &mut self.cx) {
                     self.announce_commit(peer);

@@ -1,12 +1,13 @@
 //! One request that awaits its response.
 
-use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Fetched, Remainder, Request};
+use raftbank_ledger::{Fetched, Remainder, Request, State};
 
 use crate::action::Notice;
 use crate::context::Context;
 use crate::message::{Body, CallId};
+use crate::requests::details::{AppliedBlock, Captured, Details};
 use crate::requests::kind::RequestKind;
 
 /// Numbers the requests that a node tracks, in order of arrival. Unrelated to the client's request id.
@@ -58,8 +59,8 @@ pub(crate) struct TrackedRequest {
     pub height: u64,
     /// Its share of the limit on tracked bytes.
     pub bytes: usize,
-    /// The resulting balances, captured when it is applied; `None` if the client did not ask for them.
-    pub balances: Option<Vec<BalanceAfter>>,
+    /// `None` if the client wants only the outcome.
+    pub(super) details: Option<Box<Details>>,
     pub(super) archive: LookupState,
     pub(super) remainder: Option<Box<RemainderRefund>>,
 }
@@ -83,6 +84,21 @@ pub(super) struct RemainderRefund {
 impl TrackedRequest {
     pub(super) fn fetched(&self) -> &Fetched {
         if let LookupState::Done(fetched) = &self.archive { fetched } else { Fetched::none() }
+    }
+
+    /// Captures the details of a write. `fetched` is a block's lookup, which replaces the request's own.
+    pub(super) fn capture(
+        &mut self,
+        state: &State,
+        fetched: Option<&Fetched>,
+        tip: Option<&AppliedBlock<'_>>,
+    ) -> Captured {
+        let (RequestKind::Write { request, .. }, Some(mut details)) = (&self.kind, self.details.take()) else {
+            return Captured::All;
+        };
+        let captured = details.capture(request, state, fetched.unwrap_or(self.fetched()), tip);
+        self.details = Some(details);
+        captured
     }
 
     /// Returns whether this request was forwarded or is in a block.
@@ -114,7 +130,7 @@ impl TrackedRequest {
         cx.transmit(to, Body::Forward { call, request }, is_retry);
     }
 
-    /// Sends the final response, completed with the balances or the reduction of a refund.
+    /// Sends the final response, completed with the details or the reduction of a refund.
     pub(super) fn finish(&mut self, reply: NodeReply, cx: &mut Context) -> Origin {
         let reduced_to = self.remainder.as_ref().and_then(|refund| refund.reduced_to);
         let reply = match reply {
@@ -126,8 +142,8 @@ impl TrackedRequest {
                     format!("{}. However, an earlier copy of this request may still be executed", error.message);
                 NodeReply::Failed(ApiError { kind: FailKind::Unknown, message, ..error })
             }
-            NodeReply::Written(written) if self.balances.is_some() => {
-                NodeReply::WrittenWithBalances { written, balances: self.balances.take().unwrap_or_default() }
+            NodeReply::Written(written) if self.details.is_some() => {
+                self.details.take().unwrap_or_default().reply(written)
             }
             NodeReply::Written(written) => match reduced_to {
                 Some(Remainder::Amount(amount)) => NodeReply::RemainderWritten { written, amount: Some(amount.get()) },

@@ -9,10 +9,11 @@ use crate::action::Notice;
 use crate::context::Context;
 use crate::leadership::state::Leadership;
 use crate::peers::table::Peers;
+use crate::requests::details::{AppliedBlock, Captured};
 use crate::requests::inclusions::Inclusions;
 use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
-use crate::requests::responses::{balances, decided, recorded};
+use crate::requests::responses::{decided, recorded};
 use crate::requests::tracked::{LookupState, Origin, RemainderRefund, Stage, TIMEOUT_MS_MAX, Ticket, TrackedRequest};
 
 /// The most requests that a node tracks.
@@ -34,6 +35,8 @@ pub(crate) enum NextStep {
     Read,
     /// The response is already known.
     Respond(NodeReply),
+    /// It is recorded, but its balances need a lookup.
+    LookUp,
 }
 
 #[derive(Debug, Default)]
@@ -52,8 +55,8 @@ pub(crate) struct RequestTracker {
     pub(super) inclusions: Inclusions,
     /// The number of tracked refunds of a remainder.
     pub(super) remainders: usize,
-    /// Unapplied writes whose clients want the resulting balances.
-    awaiting_balances: BTreeSet<Ticket>,
+    /// Unapplied writes whose clients want more than the outcome.
+    awaiting_details: BTreeSet<Ticket>,
     /// The net effect of the single writes up to `counted` on each balance, where it is not zero. Later ones are added
     /// when a balance is read, so writes cost nothing here while nobody reads.
     pending: BTreeMap<Account, Balance>,
@@ -86,9 +89,9 @@ impl RequestTracker {
 
     /// Starts tracking a request. `height` is the applied height.
     pub fn add(&mut self, parsed: ParsedRequest, origin: Origin, height: u64, cx: &Context) -> Ticket {
-        let ParsedRequest { kind, bytes, balances, is_remainder, timeout_ms, .. } = parsed;
-        // A follower reads the balances from its own state.
-        let balances = balances && origin.is_client();
+        let ParsedRequest { kind, bytes, details, is_remainder, timeout_ms, .. } = parsed;
+        // A follower takes them from its own state.
+        let details = details.filter(|_| origin.is_client());
         let remainder = is_remainder.then(|| kind.requests().first().cloned()).flatten();
         let remainder = remainder.map(|submitted| Box::new(RemainderRefund { submitted, reduced_to: None }));
         self.remainders += usize::from(remainder.is_some());
@@ -101,10 +104,9 @@ impl RequestTracker {
         self.bytes += bytes;
         self.by_origin.insert(origin, ticket);
         self.due_ms = self.due_ms.min(deadline_ms);
-        if balances {
-            self.awaiting_balances.insert(ticket);
+        if details.is_some() {
+            self.awaiting_details.insert(ticket);
         }
-        let balances = balances.then(Vec::new);
         let received_ms = cx.now_ms();
         let tracked = TrackedRequest {
             kind,
@@ -115,7 +117,7 @@ impl RequestTracker {
             attempts: 0,
             height,
             bytes,
-            balances,
+            details,
             archive: LookupState::NotStarted,
             remainder,
         };
@@ -162,8 +164,11 @@ impl RequestTracker {
             && !(leader.is_some() && self.clear_own_copies(ticket, &mut reply.clone(), cx))
         {
             let tracked = self.all.get_mut(&ticket)?;
-            if self.awaiting_balances.remove(&ticket) {
-                tracked.balances = balances(&tracked.kind, state, tracked.fetched());
+            if self.awaiting_details.contains(&ticket)
+                && tracked.capture(state, None, None) == Captured::Partly
+                && !state.is_covered(tracked.fetched(), tracked.kind.requests().iter())
+            {
+                return Some(NextStep::LookUp);
             }
             return Some(NextStep::Respond(reply));
         }
@@ -207,7 +212,7 @@ impl RequestTracker {
         let has_found = !fetched.found.is_empty();
         tracked.archive = LookupState::Done(Box::new(fetched));
         if has_found {
-            self.capture_balances(state, None);
+            self.capture_details(state, None, None);
             self.confirm_decided(state, cx);
         }
         self.get(ticket).is_some_and(|tracked| tracked.stage == Stage::Waiting)
@@ -223,16 +228,11 @@ impl RequestTracker {
         self.all.iter().filter(|(_, tracked)| predicate(tracked)).map(|(ticket, _)| *ticket).collect()
     }
 
-    /// Captures the balances of the writes that `state` now contains. Called after each block, so that a response shows
-    /// the balances as of its own block however late it is sent.
-    pub fn capture_balances(&mut self, state: &State, fetched: Option<&Fetched>) {
-        let Self { all, awaiting_balances, .. } = self;
-        awaiting_balances.retain(|ticket| {
-            let Some(tracked) = all.get_mut(ticket) else { return false };
-            let after = balances(&tracked.kind, state, fetched.unwrap_or(tracked.fetched()));
-            let is_known = after.is_some();
-            tracked.balances = after.or(tracked.balances.take());
-            !is_known
+    /// Captures the details of the writes that `state` now contains. Called after each block.
+    pub fn capture_details(&mut self, state: &State, fetched: Option<&Fetched>, tip: Option<&AppliedBlock<'_>>) {
+        let Self { all, awaiting_details, .. } = self;
+        awaiting_details.retain(|ticket| {
+            all.get_mut(ticket).is_some_and(|tracked| tracked.capture(state, fetched, tip) != Captured::All)
         });
     }
 
@@ -279,7 +279,7 @@ impl RequestTracker {
         self.decided_by_peer.remove(&ticket);
         self.awaiting_height.remove(&ticket);
         self.remainders -= usize::from(tracked.remainder.is_some());
-        self.awaiting_balances.remove(&ticket);
+        self.awaiting_details.remove(&ticket);
         self.by_origin.remove(&tracked.origin);
         self.bytes -= tracked.bytes;
         match &tracked.kind {

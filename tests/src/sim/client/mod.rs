@@ -181,7 +181,11 @@ impl World {
                 many::pack(request, old, timeout_ms)
             }
             Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request) => {
-                NodeRequest::Write { request: request.encode(), by: many::by(request), timeout_ms }
+                let (by, request) = (many::by(request), request.encode());
+                match self.machine(node).level_max == raftbank_ledger::LEVEL_MAX {
+                    true => NodeRequest::Execute { request, by, timeout_ms, is_remainder: false },
+                    false => NodeRequest::Write { request, by, timeout_ms },
+                }
             }
             Task::Read { request, .. } => request.clone(),
         };
@@ -235,6 +239,13 @@ impl World {
         if !last {
             violated!("{node:?} answers token {token} in part: {reply:?}");
         }
+        let reply = match reply {
+            NodeReply::Executed(reply) => {
+                self.counts.effects_told += self.blocks.effects.check(&reply)? as u64;
+                NodeReply::Written(reply.written)
+            }
+            reply => reply,
+        };
         self.blocks.check_answer(&asked, &reply).map_err(|Violation(text)| Violation(format!("{node:?}: {text}")))?;
         self.blocks.check_first(&asked, &reply)?;
         if client == CONTESTANT {

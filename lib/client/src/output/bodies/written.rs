@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::Written;
-use raftbank_ledger::{Entry, Step};
+use raftbank_ledger::{Effect, Entry, Step};
 
-use super::{EffectBody, EntryBody, OperationBody, TotalBody};
-use crate::{AccountAfter, DryRun};
+use super::{EffectBody, TotalBody};
+use crate::{AccountAfter, DryRun, Execution};
 
 bodies! {
     /// A committed write.
@@ -26,7 +26,7 @@ bodies! {
         balances: BTreeMap<String, String>,
         /// True if nothing was recorded: this is what the write would do. The position is then that of the next block.
         dry_run: bool,
-        /// What the draws, posts, adjustments, voids and refunds of a transaction did. Empty for a sweep of nothing.
+        /// What the draws, posts, adjustments, voids and refunds did. Empty for a sweep of nothing.
         effects: Vec<EffectBody>,
         /// Things that are allowed, but are probably mistakes.
         warnings: Vec<String>,
@@ -61,19 +61,20 @@ impl WrittenBody {
         }
     }
 
-    /// Adds what the steps of a transaction did, or the totals of an attestation, from its entry.
+    /// Adds the effects or the totals that an entry records. That of a single post or void lacks them.
     #[must_use]
     pub fn with_effects(self, entry: &Entry) -> Self {
-        let OperationBody { mut effects, prefix, as_of, totals, .. } = EntryBody::from(entry).operation;
-        let steps = entry.request.transaction().map_or(&[][..], |transaction| &transaction.steps);
-        for effect in effects.iter_mut().flatten() {
-            effect.forced = steps.get(usize::from(effect.step)).is_some_and(Step::is_forced).then_some(true);
+        if let Some(attestation) = entry.request.attestation() {
+            let totals = Some(attestation.totals.rows().iter().map(Into::into).collect());
+            return Self {
+                prefix: Some(attestation.prefix.to_string()),
+                as_of: Some(attestation.as_of),
+                totals,
+                ..self
+            };
         }
-        // A sweep of nothing must not look like a write whose effects could not be read back.
-        if steps.iter().any(|step| matches!(step, Step::Draw { .. })) {
-            effects.get_or_insert_default();
-        }
-        Self { effects, prefix, as_of, totals, ..self }
+        let effects = entry.effects(&BTreeMap::new()).filter(|_| entry.request.operation.has_effects());
+        Self { effects: effects.map(|effects| effect_bodies(entry, &effects)), ..self }
     }
 
     /// Adds warnings, if there are any.
@@ -97,4 +98,23 @@ impl From<&crate::WriteReport> for WrittenBody {
         let warnings = report.warnings.iter().map(ToString::to_string).collect();
         Self { dry_run: report.is_dry_run.then_some(true), ..body.with_warnings(warnings) }
     }
+}
+
+impl From<&Execution> for WrittenBody {
+    /// For a write that commits.
+    fn from(Execution { report, effects, .. }: &Execution) -> Self {
+        let body = Self::from(report);
+        let effects = body.effects.or_else(|| Some(effect_bodies(report.entry.as_ref()?, effects.as_ref()?)));
+        Self { effects, ..body }
+    }
+}
+
+fn effect_bodies(entry: &Entry, effects: &[Effect]) -> Vec<EffectBody> {
+    let steps = entry.request.transaction().map_or(&[][..], |transaction| &transaction.steps);
+    let body = |Effect { step, part, from, to, amount }: &Effect| {
+        let (from, to, asset) = (from.to_string(), to.to_string(), super::code(amount.asset));
+        let forced = steps.get(usize::from(*step)).is_some_and(Step::is_forced).then_some(true);
+        EffectBody { step: *step, part: *part, from, to, amount: amount.number(), asset, forced }
+    };
+    effects.iter().map(body).collect()
 }

@@ -1,0 +1,272 @@
+//! Builds the steps of a draft, without I/O: reads amounts in their assets, and quotes the refunded payments.
+
+use std::collections::BTreeMap;
+use std::slice;
+
+use raftbank_api::{ApiError, FailKind};
+use raftbank_ledger::{
+    Account, Asset, Assets, Leg, Money, Operation, Original, Pending, RequestId, SOURCES_MAX, STEPS_MAX, Step,
+    Transaction, WALLET_LEVEL,
+};
+use raftbank_query::{Facts, Freshness};
+
+use super::draft::{Built, Draft, Form, Prepared, StepError};
+use crate::input::json::Amount;
+use crate::input::names::usage_error;
+use crate::input::steps::{NewStep, Sources};
+use crate::{account, money, request_id};
+
+/// Only facts that never change go into the steps: the assets of accounts and holds, and recorded requests.
+struct Builder<'a> {
+    draft: &'a Draft<'a>,
+    facts: &'a Facts,
+    /// The accounts that earlier steps open.
+    opened: BTreeMap<Account, Asset>,
+    originals: BTreeMap<&'a RequestId, &'a Original>,
+    built: Built,
+}
+
+impl Draft<'_> {
+    /// Builds the steps from the result of [`Draft::query`].
+    ///
+    /// # Errors
+    /// A step is malformed, or refers to something that does not exist. [`STALE_FACTS`](crate::STALE_FACTS) if only
+    /// fresher facts can tell.
+    pub fn build(&self, facts: &Facts) -> Result<Built, StepError> {
+        let count = self.steps.len();
+        if !(1..=STEPS_MAX).contains(&count) {
+            let error = usage_error("bad_argument", format!("{count} steps; 1 to {STEPS_MAX} are allowed"));
+            return Err(StepError { step: None, error });
+        }
+        let prepared =
+            Prepared { transaction: Transaction::new(Vec::with_capacity(count), Vec::new()), holds: BTreeMap::new() };
+        let (form, is_remainder) = (self.form, self.is_remainder());
+        let built = Built { prepared, is_remainder, asset: None, form, refund: None, wrong_asset: None };
+        let mut builder = Builder { draft: self, facts, opened: BTreeMap::new(), originals: BTreeMap::new(), built };
+        for (number, step) in self.steps.iter().enumerate() {
+            match builder.step(step) {
+                Ok(step) => builder.built.prepared.transaction.steps.push(step),
+                Err(error) => {
+                    let earlier = builder.built.wrong_asset.filter(|_| form == Form::Transaction);
+                    return Err(earlier.unwrap_or(StepError { step: Some(number), error }));
+                }
+            }
+        }
+        builder.built.prepared.transaction.originals = builder.originals.into_values().cloned().collect();
+        Ok(builder.built)
+    }
+}
+
+impl Builder<'_> {
+    fn step(&mut self, step: &NewStep) -> Result<Step, ApiError> {
+        let step = match step {
+            NewStep::Transfer { from, to, amount, asset, memo, force } => {
+                let leg = self.leg(from, to, amount, asset.as_deref(), memo)?;
+                if *force { Step::ForcedTransfer(leg) } else { Step::Transfer(leg) }
+            }
+            NewStep::Hold { id, from, to, amount, asset, expires_in_s, memo, four_eyes } => {
+                let (id, leg) = (request_id(id)?, self.leg(from, to, amount, asset.as_deref(), memo)?);
+                let placed = Pending::new(leg.from.clone(), leg.to.clone(), leg.amount, 0);
+                self.built.prepared.holds.entry(id.clone()).or_insert(placed);
+                Step::Hold { id, leg, timeout_ms: expires_in_s.saturating_mul(1_000), four_eyes: *four_eyes }
+            }
+            NewStep::Post { amount: None, is_final: Some(false), .. } => {
+                return Err(usage_error("bad_amount", "a post that is not final needs an amount"));
+            }
+            NewStep::Post { hold, amount, asset, memo, is_final } => {
+                match self.hold(hold, amount.as_ref(), asset.as_deref())? {
+                    (hold, Some(amount)) if *is_final == Some(false) => {
+                        Step::PartialPost { hold, amount, memo: memo.clone() }
+                    }
+                    (hold, amount) => Step::Post { hold, amount, memo: memo.clone() },
+                }
+            }
+            NewStep::Void { hold } => Step::Void { hold: self.hold(hold, None, None)?.0 },
+            NewStep::Adjust { hold, amount, asset, expires_in_s } => {
+                let (hold, amount) = self.hold(hold, amount.as_ref(), asset.as_deref())?;
+                Step::Adjust { hold, amount, timeout_ms: expires_in_s.map(|seconds| seconds.saturating_mul(1_000)) }
+            }
+            NewStep::Reverse { request, step, amount, asset, memo, force } => {
+                let (request, is_plain) = (request_id(request)?, step.is_none() && !force);
+                amount.iter().try_for_each(|amount| money::check(&amount.0))?;
+                if is_plain && self.draft.form == Form::Single {
+                    self.built.refund = self.single_refund(&request)?;
+                }
+                let amount = self.refund(&request, *step, amount.as_ref(), asset.as_deref())?;
+                if let Some(Operation::Reverse { amount: left, memo: own, .. }) = &mut self.built.refund {
+                    (*left, *own) = (amount.or(*left), memo.clone());
+                }
+                Step::Refund { request, step: *step, amount, memo: memo.clone(), force: *force }
+            }
+            NewStep::Draw { from: Sources(from), to, amount, asset, memo } => {
+                if !(1..=SOURCES_MAX).contains(&from.len()) {
+                    let message = format!("a draw has {} sources; 1 to {SOURCES_MAX} are allowed", from.len());
+                    return Err(usage_error("bad_argument", message));
+                }
+                let (from, to) = (from.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?, account(to)?);
+                let amount = match (amount, asset) {
+                    (None, None) => None,
+                    _ => self.read(amount.as_ref(), asset.as_deref(), self.asset_of(&from, &to)?)?,
+                };
+                Step::Draw { from, to, amount, memo: memo.clone() }
+            }
+            NewStep::Open { account: name, asset, overdraft } => {
+                let account = account(name)?;
+                let asset = self.asset_to_open(&account, asset.as_deref())?;
+                let overdraft = overdraft.as_ref().map_or(Ok(0), |limit| money::overdraft(&limit.0, asset))?;
+                self.opened.insert(account.clone(), *self.built.asset.insert(asset));
+                Step::Open { account, asset, overdraft }
+            }
+        };
+        // The request is checked again as a whole, which suffices for a plain transfer.
+        if self.draft.form == Form::Transaction || !matches!(step, Step::Transfer(_)) {
+            step.check().map_err(|error| usage_error("bad_argument", error))?;
+        }
+        Ok(step)
+    }
+
+    fn leg(
+        &mut self,
+        from: &str,
+        to: &str,
+        amount: &Amount,
+        stated: Option<&str>,
+        memo: &str,
+    ) -> Result<Leg, ApiError> {
+        let (from, to) = (account(from)?, account(to)?);
+        let [first, other] = if self.draft.form == Form::Deposit { [&to, &from] } else { [&from, &to] };
+        let asset =
+            self.asset_of(slice::from_ref(first), other).or_else(|error| money::check(&amount.0).and(Err(error)))?;
+        let amount = money::read(&amount.0, asset)?;
+        self.read(None, stated, asset)?;
+        Ok(Leg { from, to, amount, memo: memo.to_owned() })
+    }
+
+    /// Reads an amount, and compares its asset with the `stated` one.
+    fn read(&mut self, amount: Option<&Amount>, stated: Option<&str>, asset: Asset) -> Result<Option<Money>, ApiError> {
+        if let Err(error) = money::check_asset(stated, asset) {
+            let step = Some(self.built.prepared.transaction.steps.len());
+            self.built.wrong_asset.get_or_insert(StepError { step, error });
+        }
+        self.built.asset = Some(asset);
+        amount.map(|amount| money::read(&amount.0, asset)).transpose()
+    }
+
+    fn known(&self, account: &Account) -> Option<Asset> {
+        self.opened.get(account).or_else(|| self.facts.accounts.get(account)).copied()
+    }
+
+    /// The asset of the first payer that exists, or else that of the payee. `from` is not empty.
+    fn asset_of(&self, from: &[Account], to: &Account) -> Result<Asset, ApiError> {
+        if let Some(asset) = self.whole_units().or_else(|| self.known(&from[0])) {
+            return Ok(asset);
+        }
+        // The payer decides, whatever else is cached: a retry must yield the same request.
+        self.facts.require(Freshness::Local)?;
+        let message = || format!("account {} does not exist; open it first", from[0]);
+        match from.iter().chain([to]).find_map(|account| self.known(account)) {
+            Some(asset) => Ok(asset),
+            None => self
+                .only_asset(self.draft.needs_accounts)
+                .ok_or_else(|| self.facts.refusal("unknown_account", message())),
+        }
+    }
+
+    /// A ledger without assets never gets any.
+    fn whole_units(&self) -> Option<Asset> {
+        (self.facts.assets == Some(Assets::default())).then_some(Asset::NONE)
+    }
+
+    /// The asset of an account or hold that does not exist. At a node that is behind it might, in a new asset.
+    fn only_asset(&self, must_exist: bool) -> Option<Asset> {
+        let only = money::only(self.facts.assets.as_ref()?).filter(|_| self.facts.freshness == Freshness::Current);
+        self.whole_units().or(only).filter(|_| !must_exist)
+    }
+
+    fn asset_to_open(&self, account: &Account, code: Option<&str>) -> Result<Asset, ApiError> {
+        self.facts.require(Freshness::Local)?;
+        let assets = self.facts.assets.clone().unwrap_or_default();
+        let codes = || Vec::from_iter(assets.iter().map(|asset| asset.to_string())).join(", ");
+        let Some(code) = code else {
+            return self.known(account).or_else(|| money::only(&assets)).ok_or_else(|| {
+                usage_error("asset_missing", format!("the ledger has several assets; specify one of: {}", codes()))
+            });
+        };
+        match (assets.get(code), self.whole_units()) {
+            (Some(asset), _) => Ok(asset),
+            (None, Some(_)) => Err(usage_error("no_assets", "this ledger has no assets; amounts are whole units")),
+            (None, None) => {
+                self.facts.require(Freshness::Current)?;
+                Err(usage_error("unknown_asset", format!("unknown asset {code:?}; the ledger has {}", codes())))
+            }
+        }
+    }
+
+    /// Reads the id of a hold in any status, and an amount in its asset.
+    fn hold(
+        &mut self,
+        id: &str,
+        amount: Option<&Amount>,
+        stated: Option<&str>,
+    ) -> Result<(RequestId, Option<Money>), ApiError> {
+        let (id, needs_holds) = (request_id(id)?, self.draft.needs_holds);
+        if !needs_holds {
+            amount.iter().try_for_each(|amount| money::check(&amount.0))?;
+            if amount.is_none() && stated.is_none() {
+                return Ok((id, None));
+            }
+        }
+        let asset = self.use_hold(&id).or_else(|| self.only_asset(needs_holds));
+        let asset = asset.ok_or_else(|| self.facts.refusal("unknown_pending", format!("hold {id} does not exist")))?;
+        Ok((id, self.read(amount, stated, asset)?))
+    }
+
+    fn use_hold(&mut self, id: &RequestId) -> Option<Asset> {
+        let holds = &mut self.built.prepared.holds;
+        if !holds.contains_key(id) {
+            holds.insert(id.clone(), self.facts.holds.get(id)?.clone());
+        }
+        Some(holds[id].amount.asset)
+    }
+
+    fn single_refund(&self, payment: &RequestId) -> Result<Option<Operation>, ApiError> {
+        let id = self.draft.id.filter(|_| self.built.is_remainder);
+        // The leader reduces a stale remainder, but at a lower level it may be too old for that.
+        if self.built.is_remainder
+            && self.facts.level < WALLET_LEVEL
+            && id.is_none_or(|id| !self.facts.entries.contains_key(id))
+        {
+            self.facts.require(Freshness::Current)?;
+        }
+        self.facts.single_refund(payment, id)
+    }
+
+    /// Quotes a payment, and reads an amount in its asset.
+    fn refund(
+        &mut self,
+        payment: &RequestId,
+        step: Option<u8>,
+        amount: Option<&Amount>,
+        stated: Option<&str>,
+    ) -> Result<Option<Money>, ApiError> {
+        // The node knows nothing of a hold that an earlier step places.
+        if let Some(hold) = self.built.prepared.holds.get(payment).filter(|hold| hold.expires_ms == 0) {
+            let Some(step @ 1..) = step else { return self.read(amount, stated, hold.amount.asset) };
+            let message = format!("{payment}: it has no step or leg {step} that can be refunded; they count from 0");
+            return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
+        }
+        let assets = self.facts.refundable_assets(payment, step)?;
+        self.originals.extend(self.facts.original(payment).map(|original| (&original.id, original)));
+        self.facts.refunded_holds(payment, step).iter().for_each(|id| _ = self.use_hold(id));
+        if let [Some(asset)] = assets[..] {
+            return self.read(amount, stated, asset);
+        }
+        assets.into_iter().flatten().try_for_each(|asset| self.read(None, stated, asset).map(drop))?;
+        let why = match (amount, &self.built.refund) {
+            (None, _) => return Ok(None),
+            (_, Some(_)) => "to refund part of a linked transfer, name the leg; otherwise omit the amount".to_owned(),
+            (_, None) => format!("{payment} moved money several times, so a partial refund must name its step or leg"),
+        };
+        Err(usage_error("bad_amount", why))
+    }
+}

@@ -1,0 +1,230 @@
+//! The one way from an application's steps to a request: read what they refer to, build them, and choose the verb.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftbank_api::{ASSETS_ASKED_MAX, ApiError, FactsQuery, FactsReply, HeldRow, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_ledger::{
+    Asset, Assets, Entry, Leg, Operation, Pending, RequestId, Returned, SOURCES_MAX, Step, Transaction,
+};
+use raftbank_query::{Facts, Freshness, STALE_FACTS};
+
+use crate::input::steps::NewStep;
+use crate::transport::{answer, damaged};
+use crate::{NodeClient, account, boxed, request_id};
+
+/// The request that steps become. Its bytes are bound to its id, so a retry must use the same form.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Form {
+    /// A transaction.
+    Transaction,
+    /// One step as its single verb, or as a transaction if it has none.
+    Single,
+    /// Transfers as the legs of a linked transfer.
+    Linked,
+    /// One transfer from `world` as the verb `credit`.
+    Deposit,
+    /// One transfer to `world` as the verb `debit`.
+    Withdrawal,
+}
+
+/// A write as its caller has put it.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Draft<'a> {
+    /// The steps.
+    pub steps: &'a [NewStep],
+    /// The request that they become.
+    pub form: Form,
+    /// The id that the request will have, so that a retried refund of the remainder repeats its first attempt.
+    pub id: Option<&'a RequestId>,
+    /// A payment between two unknown accounts is an error, even where its amount could be read and the ledger would
+    /// record a refusal.
+    pub needs_accounts: bool,
+    /// Likewise for an unknown hold. This is the default.
+    pub needs_holds: bool,
+}
+
+/// A transaction that is ready to be sent.
+#[derive(Clone, Debug)]
+pub struct Prepared {
+    /// For [`Operation::Transaction`].
+    pub transaction: Transaction,
+    /// Every hold that a step creates, adjusts, posts, voids or refunds.
+    pub holds: BTreeMap<RequestId, Pending>,
+}
+
+/// The result of [`Draft::build`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Built {
+    /// The steps, whatever the form. Rights and limits are checked on these.
+    pub prepared: Prepared,
+    /// For [`WriteOptions`](crate::WriteOptions).
+    pub is_remainder: bool,
+    /// The asset in which the last amount was read.
+    pub asset: Option<Asset>,
+    pub(super) form: Form,
+    /// The single verb of a refund, which its step alone does not determine.
+    pub(super) refund: Option<Operation>,
+    /// Reported last, so that a caller who may not make the write does not learn the asset.
+    pub(super) wrong_asset: Option<StepError>,
+}
+
+/// Why a write cannot be built. Nothing was sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StepError {
+    /// The step, from 0, unless the error is about the whole.
+    pub step: Option<usize>,
+    /// The error. Its message does not name the step.
+    pub error: ApiError,
+}
+
+impl From<StepError> for ApiError {
+    fn from(StepError { step, error }: StepError) -> Self {
+        let step = step.map(|step| format!("step {step}: ")).unwrap_or_default();
+        Self { message: format!("{step}{}", error.message), ..error }
+    }
+}
+
+impl Prepared {
+    /// Its operation.
+    pub fn operation(&self) -> Operation {
+        Operation::Transaction(Box::new(self.transaction.clone()))
+    }
+}
+
+impl<'a> Draft<'a> {
+    /// A draft without an id.
+    pub fn new(steps: &'a [NewStep], form: Form) -> Self {
+        Self { steps, form, id: None, needs_accounts: false, needs_holds: true }
+    }
+
+    pub(super) fn is_remainder(&self) -> bool {
+        self.form == Form::Single
+            && matches!(self.steps, [NewStep::Reverse { step: None, amount: None, force: false, .. }])
+    }
+
+    /// The read that [`Draft::build`] needs. What a step misspells is left to that step.
+    pub fn query(&self) -> FactsQuery {
+        let (mut query, mut placed) = (FactsQuery::default(), BTreeSet::new());
+        for step in self.steps {
+            match step {
+                NewStep::Transfer { from, to, .. } => query.accounts.extend([from.clone(), to.clone()]),
+                NewStep::Hold { id, from, to, .. } => {
+                    query.accounts.extend([from.clone(), to.clone()]);
+                    placed.insert(id);
+                }
+                NewStep::Draw { from, to, .. } => {
+                    query.accounts.extend(from.0.iter().take(SOURCES_MAX).chain([to]).cloned())
+                }
+                NewStep::Open { account, .. } => query.accounts.push(account.clone()),
+                NewStep::Post { hold, .. } | NewStep::Void { hold } | NewStep::Adjust { hold, .. } => {
+                    query.holds.extend((!placed.contains(hold)).then(|| hold.clone()));
+                }
+                NewStep::Reverse { request, step, .. } => query.payments.push((request.clone(), *step)),
+            }
+        }
+        query.accounts.retain(|name| account(name).is_ok());
+        query.holds.retain(|id| request_id(id).is_ok());
+        query.payments.retain(|(id, _)| request_id(id).is_ok());
+        query.entries.extend(self.id.filter(|_| self.is_remainder()).map(ToString::to_string));
+        query
+    }
+}
+
+impl Built {
+    /// The operation to send.
+    ///
+    /// # Errors
+    /// `wrong_asset`.
+    pub fn into_operation(self) -> Result<Operation, StepError> {
+        self.wrong_asset.map_or(Ok(()), Err)?;
+        let transaction = self.prepared.transaction;
+        let leg = |step: &Step| if let Step::Transfer(leg) = step { Some(leg.clone()) } else { None };
+        let verb = match (self.form, &transaction.steps[..]) {
+            (Form::Single, [step]) => self.refund.or_else(|| step.operation()),
+            (Form::Linked, steps) => {
+                steps.iter().map(leg).collect::<Option<_>>().map(|legs| Operation::Linked { legs })
+            }
+            (Form::Deposit, [step]) => {
+                leg(step).map(|Leg { to: account, amount, memo, .. }| Operation::Credit { account, amount, memo })
+            }
+            (Form::Withdrawal, [step]) => {
+                leg(step).map(|Leg { from: account, amount, memo, .. }| Operation::Debit { account, amount, memo })
+            }
+            _ => None,
+        };
+        Ok(verb.unwrap_or_else(|| Operation::Transaction(Box::new(transaction))))
+    }
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl NodeClient {
+    /// Builds a write with at most one read. Only if that finds something missing does the node catch up and read
+    /// again. The same steps give the same request whenever they are built, so a retry is a duplicate.
+    ///
+    /// # Errors
+    /// As [`Draft::build`] and [`Client::ask`](crate::Client::ask).
+    pub async fn build(&self, draft: Draft<'_>) -> Result<Built, StepError> {
+        Ok(self.build_with_facts(draft).await?.0)
+    }
+
+    /// [`NodeClient::build`] for a transaction.
+    pub async fn transaction(&self, steps: &[NewStep]) -> Result<Prepared, StepError> {
+        let Built { prepared, wrong_asset, .. } = self.build(Draft::new(steps, Form::Transaction)).await?;
+        wrong_asset.map_or(Ok(prepared), Err)
+    }
+
+    pub(super) async fn build_with_facts(&self, draft: Draft<'_>) -> Result<(Built, Facts), StepError> {
+        let mut facts = Facts::default();
+        for freshness in [Freshness::Local, Freshness::Current] {
+            match draft.build(&facts) {
+                Err(failed) if failed.error.code == STALE_FACTS => {}
+                built => return Ok((built?, facts)),
+            }
+            facts = self.facts(draft.query(), freshness).await.map_err(|error| StepError { step: None, error })?;
+        }
+        Ok((draft.build(&facts)?, facts))
+    }
+
+    /// Reads what the steps of a write refer to.
+    pub async fn facts(&self, query: FactsQuery, freshness: Freshness) -> Result<Facts, ApiError> {
+        self.read_facts(query, freshness).await
+    }
+
+    #[boxed(Sync)]
+    async fn read_facts(&self, query: FactsQuery, freshness: Freshness) -> Result<Facts, ApiError> {
+        let height_min = if freshness == Freshness::Current { self.caught_up_height().await? } else { 0 };
+        let mut facts = match query.accounts.len() > ASSETS_ASKED_MAX {
+            // The names of a large batch exceed one frame.
+            true => self.facts_in_parts(&query).await?,
+            false => match self.ask(NodeRequest::Facts { query: Box::new(query.clone()), height_min }).await {
+                Err(error) if error.code == UNSUPPORTED => self.facts_in_parts(&query).await?,
+                reply => decode_facts(*answer!(reply?, NodeReply::Facts(facts) => facts)?)?,
+            },
+        };
+        (facts.freshness, facts.height) = (freshness, facts.height.max(height_min));
+        Ok(facts)
+    }
+}
+
+fn decode_facts(reply: FactsReply) -> Result<Facts, ApiError> {
+    let (mut facts, assets) = (Facts::default(), Assets::decode(&reply.assets).map_err(damaged)?);
+    for (name, code) in reply.accounts {
+        facts.accounts.extend(Some(account(&name)?).zip(assets.get(&code)));
+    }
+    for (id, time_ms, entry) in reply.entries {
+        facts.add_entry(request_id(&id)?, time_ms, Entry::decode(&entry).map_err(damaged)?);
+    }
+    for (id, total) in reply.refunded {
+        facts.refunded.insert(request_id(&id)?, Returned::decode(&total).map_err(damaged)?);
+    }
+    (facts.height, facts.level, facts.assets, facts.holds) =
+        (reply.height, reply.level, Some(assets), decode_holds(&reply.holds)?);
+    Ok(facts)
+}
+
+pub(super) fn decode_holds(rows: &[HeldRow]) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
+    rows.iter().map(|row| Ok((request_id(&row.id)?, Pending::decode(&row.pending).map_err(damaged)?))).collect()
+}

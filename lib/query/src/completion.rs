@@ -1,0 +1,155 @@
+//! Completes the state machine's reply to a write with warnings and the details of a refusal, and a retry's reply with
+//! its recorded entry. Most replies need only the node's memory.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftbank_api::{ExecutedReply, HeldRow, NodeReply, RefusalCause};
+use raftbank_ledger::{
+    Account, Day, Entry, Money, Operation, Outcome, Pending, Refusal, RequestId, State, Step, accounts_named,
+};
+
+use crate::facts::Finder;
+use crate::warnings::{incoming_holds, period_unchanged, possibly_later_payments, refund_predates};
+use crate::{Error, Position, Sink, Source, explain, recorded_cause};
+
+/// The most holds that are searched for a warning on the node's thread.
+const HOLDS_SCANNED_MAX: usize = 10_000;
+
+/// Adds what `state` can tell. Returns whether the reply is complete without [`from_index`].
+pub fn from_memory(reply: &mut ExecutedReply, state: &State) -> bool {
+    if reply.entry.is_empty() {
+        return !reply.is_partial;
+    }
+    let (entry, holds) = (decode_entry(reply), decode_holds(reply));
+    let operation = &entry.request.operation;
+    if let Outcome::Refused(refusal) = entry.outcome {
+        if entry.request.transaction().is_some() {
+            reply.cause = recorded_cause(&entry);
+        }
+        reply.detail = match refusal {
+            Refusal::UnknownAccount => missing_accounts(operation, state),
+            Refusal::InsufficientFunds => available(operation, state),
+            _ => None,
+        };
+        return exceeded_payment(&entry).is_none();
+    }
+    reply.warnings.extend(period_unchanged(operation, state.closed_through()));
+    if let Operation::Close { account } = operation {
+        let rows = state.pendings().rows();
+        reply.is_partial = rows.len() > HOLDS_SCANNED_MAX;
+        if !reply.is_partial {
+            reply.warnings.extend(incoming_holds(account, rows.iter(), true));
+        }
+    }
+    holds.len() == operation.holds_behind().len() && possibly_later_payments(&entry.request, &holds).is_empty()
+}
+
+/// Adds the rest. `source` must have the write's block, and `today` is the value date of a dry run that states none.
+///
+/// # Errors
+/// See [`Error`].
+pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day) -> Result<(), Error> {
+    let (position, is_recalled) = ((reply.written.height, reply.written.index), reply.entry.is_empty());
+    if is_recalled {
+        reply.entry = source.entry(Position::new(position.0, position.1))?.1.encode();
+    }
+    let (entry, mut holds, mut finder) = (decode_entry(reply), decode_holds(reply), Finder::new(source));
+    let request = &entry.request;
+    reply.is_partial = false;
+    if entry.outcome != Outcome::Committed {
+        if request.transaction().is_some() {
+            reply.cause = recorded_cause(&entry);
+        } else if is_recalled && reply.cause == RefusalCause::default() {
+            let needs_replay = Cell::new(false);
+            let decline = || {
+                needs_replay.set(true);
+                None::<()>
+            };
+            reply.cause = explain(source, &[position], decline, &NoProgress)?.remove(0);
+            reply.is_partial = needs_replay.get();
+        }
+        if let Some((payment, Money { asset, .. })) = exceeded_payment(&entry) {
+            let total = source.refund_total(payment, 0..=source.head())?;
+            reply.detail = total.map(|total| format!("{} already refunded", asset.tell(total.amount.into())));
+        }
+        return Ok(());
+    }
+    for id in request.operation.holds_behind() {
+        // A dry run's own hold is nowhere.
+        if !holds.contains_key(id)
+            && let Some(hold) = finder.hold(id)?
+        {
+            reply.holds.push(HeldRow { id: id.to_string(), pending: hold.encode() });
+            holds.insert(id.clone(), hold);
+        }
+    }
+    let booked = if reply.written.duplicate { Day::of(source.header(position.0)?.time_ms) } else { today };
+    for payment in possibly_later_payments(request, &holds) {
+        let Some((_, time_ms, paying)) = finder.find(payment)? else { continue };
+        let paid = paying.request.date.unwrap_or(Day::of(*time_ms));
+        reply.warnings.extend(refund_predates(request.date.unwrap_or(booked), payment, paid));
+    }
+    Ok(())
+}
+
+fn decode_entry(reply: &ExecutedReply) -> Entry {
+    Entry::decode(&reply.entry).expect("this node has encoded it")
+}
+
+fn decode_holds(reply: &ExecutedReply) -> BTreeMap<RequestId, Pending> {
+    let decode = |row: &HeldRow| RequestId::parse(&row.id).ok().zip(Pending::decode(&row.pending).ok());
+    reply.holds.iter().map(|row| decode(row).expect("this node has encoded it")).collect()
+}
+
+/// The payment and the amount of a single refund that was refused as too large.
+fn exceeded_payment(entry: &Entry) -> Option<(&RequestId, Money)> {
+    let Operation::Reverse { original, amount: Some(amount), .. } = &entry.request.operation else { return None };
+    (entry.outcome == Outcome::Refused(Refusal::ExceedsOriginal)).then_some((&original.id, *amount))
+}
+
+fn missing_accounts(operation: &Operation, state: &State) -> Option<String> {
+    let mut missing = BTreeSet::new();
+    accounts_named(operation, None, |name| missing.extend(state.account(name).is_none().then(|| name.to_string())));
+    (!missing.is_empty()).then(|| Vec::from_iter(missing).join(", "))
+}
+
+fn available(operation: &Operation, state: &State) -> Option<String> {
+    let has = |name: &Account, may_overdraw: bool, least: i128| {
+        let account = state.account(name)?;
+        let overdraft = if may_overdraw { account.overdraft().into() } else { 0 };
+        let units = account.balance.saturating_add(overdraft).saturating_sub(state.pendings().held(name));
+        Some(format!("{name} has {}", account.asset.tell(units.max(least))))
+    };
+    let funds = match operation {
+        Operation::Transfer { from, .. } | Operation::Pending { from, .. } | Operation::Debit { account: from, .. } => {
+            has(from, true, i128::MIN)?
+        }
+        // After other steps, the current balances would not be those that the step found.
+        Operation::Transaction(transaction) => match &transaction.steps[..] {
+            [Step::Adjust { hold, .. }] => has(&state.pendings().get(hold)?.from, true, i128::MIN)?,
+            [Step::Draw { from, .. }] => {
+                let each = from.iter().map(|source| has(source, Some(source) == from.last(), 0));
+                each.collect::<Option<Vec<_>>>()?.join(", ")
+            }
+            _ => return None,
+        },
+        _ => return None,
+    };
+    Some(format!("{funds} available"))
+}
+
+/// A write has a single reply.
+struct NoProgress;
+
+impl Sink for NoProgress {
+    fn send(&self, _: &NodeReply) {}
+
+    fn send_blocking(&self, _: &NodeReply) -> bool {
+        true
+    }
+
+    fn is_closed(&self) -> bool {
+        false
+    }
+}

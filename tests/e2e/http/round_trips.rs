@@ -1,0 +1,119 @@
+//! A write takes at most one read before it and none after it, and a success always says what moved.
+
+use raftbank_api::{ApiError, FailKind};
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::ctl::Ctl;
+use raftbank_tests::gateway::Gateway;
+use raftbank_tests::tap::Tap;
+use serde_json::{Value, json};
+
+use super::{Api, hold, linked, op, steps, transfer, with};
+
+const STEPS: &str = "/v1/transactions";
+
+async fn tapped() -> (Api, Tap) {
+    let cluster = Cluster::start(Plan { assets: &["EUR"], ..Plan::new(1).aging() }).await.unwrap();
+    let tap = Tap::start(&cluster.socket(0)).unwrap();
+    let gateway = Gateway::start_at(&cluster, std::slice::from_ref(&tap.socket)).await.unwrap();
+    let token = gateway.token(&["add", "app", "--role", "pay,cash,operate"]).unwrap();
+    (Api { cluster, gateway, token }, tap)
+}
+
+fn act_as_0_4_0(tap: &Tap) {
+    tap.fail(
+        &["Facts", "Execute", "ExecuteDryRun", "ExecuteMany", "Entries", "EntryAt"],
+        &ApiError::unsupported("0.4.0"),
+    );
+}
+
+/// The effects of a success, or the code and account of a problem.
+fn summary(answer: &Value) -> String {
+    let effect = |effect: &Value| format!("{}>{} {}", effect["from"], effect["to"], effect["amount"]);
+    let text = match answer.get("code") {
+        Some(code) => format!("{code} {}", answer["account"]),
+        None => Vec::from_iter(answer["effects"].as_array().into_iter().flatten().map(effect)).join(", "),
+    };
+    text.replace('"', "")
+}
+
+/// The path, id, body and summary of each write.
+fn writes() -> Vec<(&'static str, &'static str, Value, &'static str)> {
+    let refund = |id: &str| json!({ "op": "reverse", "request": id, "amount": "1" });
+    let place = |id: &str| with(op("hold", hold("a0", "a1", "4")), "id", id);
+    let mixed = [refund("pay"), refund("part"), refund("draw"), json!({ "op": "post", "hold": "h2" })];
+    vec![
+        ("/v1/transfers", "pay", transfer("a0", "a1", "10"), ""),
+        ("/v1/transfers", "lost", transfer("a0", "nobody", "10"), "unknown_account nobody"),
+        ("/v1/transfers/linked", "legs", linked(&[("a0", "a1", "2"), ("a1", "a2", "1")]), ""),
+        ("/v1/holds", "h1", hold("a0", "a1", "50"), ""),
+        (STEPS, "holds", steps([place("h2"), place("h3")]), ""),
+        (STEPS, "draw", steps([op("draw", transfer("a2", "a1", "3"))]), "a2>a1 3.00"),
+        (STEPS, "stray", steps([op("draw", transfer("a2", "nobody", "3"))]), "unknown_account nobody"),
+        ("/v1/holds/h1/post", "part", json!({ "amount": "20", "final": false }), "a0>a1 20.00"),
+        ("/v1/holds/h1/adjust", "less", json!({ "amount": "7" }), "a0>a1 7.00"),
+        ("/v1/holds/h1/post", "rest", json!({}), "a0>a1 7.00"),
+        ("/v1/holds/h3/void", "void", json!({}), "a0>a1 4.00"),
+        (STEPS, "mixed", steps(mixed), "a1>a0 1.00, a1>a0 1.00, a1>a2 1.00, a0>a1 4.00"),
+        ("/v1/requests/pay/reverse", "some", json!({ "amount": "3" }), "a1>a0 3.00"),
+        ("/v1/requests/pay/reverse", "all", json!({}), "a1>a0 6.00"),
+        ("/v1/requests/rest/reverse", "rest-back", json!({}), "a1>a0 7.00"),
+        ("/v1/requests/legs/reverse", "legs-back", json!({}), "a2>a1 1.00, a1>a0 2.00"),
+    ]
+}
+
+#[tokio::test]
+async fn every_write_and_retry_has_its_effects_after_at_most_one_read() {
+    let (api, tap) = tapped().await;
+    let customer = api.add_token("customer --role spend --account a* --up-to 100");
+    let send = |path: &str, id: &str, body: &Value| api.gateway.write(&customer, path, id, body).unwrap().json;
+    for round in ["first", "retry", "evicted", "older node"] {
+        if round == "evicted" {
+            let mut rows = Vec::from_iter((0..200).map(|n| with(transfer("a3", "a0", "1"), "id", &format!("r{n}"))));
+            rows[9]["to"] = json!("nobody");
+            let results = api.post("/v1/transfers/batch", "batch", &json!({ "transfers": rows })).json;
+            assert_eq!(summary(&results["results"][9]), "unknown_account nobody");
+            assert_eq!(tap.take(), ["Facts", "ExecuteMany"]);
+        } else if round == "older node" {
+            act_as_0_4_0(&tap);
+        }
+        for (path, id, body, expected) in writes() {
+            assert_eq!(summary(&send(&format!("{path}?dry_run=true"), id, &body)), expected, "{round}: dry {id}");
+            tap.take();
+            let (answer, sent) = (send(path, id, &body), tap.take());
+            assert_eq!(summary(&answer), expected, "{round}: {answer}");
+            assert_eq!(answer["duplicate"], round != "first", "{round}: {answer}");
+            assert!(
+                round == "older node" || sent == ["Execute"] || sent == ["Facts", "Execute"],
+                "{round} {id}: {sent:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_write_whose_amounts_an_older_node_cannot_give_is_unknown() {
+    let (api, tap) = tapped().await;
+    let ctl = Ctl::new(&tap.socket, &api.cluster.relay_socket(), api.cluster.dir());
+    act_as_0_4_0(&tap);
+    for (path, id, body, expected) in writes() {
+        assert_eq!(summary(&api.post(path, id, &body).json), expected, "{id}");
+    }
+    api.commit(
+        STEPS,
+        "promo",
+        &steps([json!({ "op": "open", "account": "promo" }), op("transfer", transfer("a0", "promo", "50"))]),
+    );
+    tap.fail(&["Block"], &ApiError::new(FailKind::NotExecuted, "disk_slow", "the disk is slow"));
+    let sweep = ["sweep", "promo", "a1", "--id", "sweep"];
+    assert_eq!(ctl.fails(5, &sweep).unwrap(), "outcome_unknown");
+    let body = steps([json!({ "op": "draw", "from": "promo", "to": "a1" })]);
+    assert_eq!(api.outcome(&api.token, STEPS, "sweep", &body), "504 outcome_unknown");
+
+    tap.heal();
+    tap.take();
+    assert_eq!(summary(&ctl.json(&sweep).unwrap()), "promo>a1 50.00");
+    assert_eq!(tap.take(), ["Execute"]);
+    let early = ctl.json(&["refund", "sweep", "--date", "2020-01-01"]).unwrap();
+    assert!(early["warnings"][0].as_str().unwrap().contains("before that of the payment sweep"), "{early}");
+    assert_eq!(tap.take(), ["Facts", "Execute"]);
+}

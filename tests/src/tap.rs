@@ -1,0 +1,95 @@
+//! A proxy for a node's Unix socket, which records the requests and can fail some of them.
+
+use std::io::{self, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+
+use raftbank_api::{ApiError, NodeReply, NodeRequest};
+
+/// The id and the flag before the body of each request and reply.
+const ENVELOPE_BYTES: usize = 9;
+const LAST_REPLY: u8 = 1;
+
+/// The proxy. Its threads end with their connections, or with the process.
+#[derive(Clone, Debug)]
+pub struct Tap {
+    /// The socket for clients.
+    pub socket: PathBuf,
+    seen: Arc<Mutex<Vec<String>>>,
+    failing: Arc<Mutex<Vec<(&'static str, ApiError)>>>,
+}
+
+impl Tap {
+    /// Listens beside a node's socket.
+    pub fn start(node: &Path) -> io::Result<Self> {
+        let tap = Self { socket: node.with_extension("tap"), seen: Arc::default(), failing: Arc::default() };
+        let (listener, node, shared) = (UnixListener::bind(&tap.socket)?, node.to_owned(), tap.clone());
+        thread::spawn(move || {
+            for client in listener.incoming().map_while(Result::ok) {
+                let (tap, node) = (shared.clone(), node.clone());
+                thread::spawn(move || tap.serve(client, UnixStream::connect(node)?));
+            }
+        });
+        Ok(tap)
+    }
+
+    /// The variant names of the requests since the last call, apart from a gateway's monitoring.
+    pub fn take(&self) -> Vec<String> {
+        lock(&self.seen).drain(..).filter(|name| !["Watch", "Status", "Diagnose"].contains(&name.as_str())).collect()
+    }
+
+    /// From now on, answers the requests with these variant names itself.
+    pub fn fail(&self, names: &[&'static str], error: &ApiError) {
+        lock(&self.failing).extend(names.iter().map(|name| (*name, error.clone())));
+    }
+
+    /// Forwards all requests again.
+    pub fn heal(&self) {
+        lock(&self.failing).clear();
+    }
+
+    fn serve(&self, client: UnixStream, node: UnixStream) -> io::Result<()> {
+        let to_client = Arc::new(Mutex::new(client.try_clone()?));
+        let (from_node, replies) = (node.try_clone()?, Arc::clone(&to_client));
+        thread::spawn(move || {
+            while read_frame(&from_node).and_then(|frame| write_frame(&lock(&replies), &frame)).is_ok() {}
+            lock(&replies).shutdown(Shutdown::Both)
+        });
+        write_frame(&node, &read_frame(&client)?)?;
+        while let Ok(frame) = read_frame(&client) {
+            match self.inspect(&frame[ENVELOPE_BYTES..]) {
+                None => write_frame(&node, &frame)?,
+                Some(error) => {
+                    let body = raftbank_codec::encode(&NodeReply::from(error));
+                    write_frame(&lock(&to_client), &[&frame[..ENVELOPE_BYTES - 1], &[LAST_REPLY], &body].concat())?;
+                }
+            }
+        }
+        node.shutdown(Shutdown::Both)
+    }
+
+    fn inspect(&self, body: &[u8]) -> Option<ApiError> {
+        let request: NodeRequest = raftbank_codec::decode(body, body.len() as u64).ok()?;
+        let name: String = format!("{request:?}").chars().take_while(char::is_ascii_alphabetic).collect();
+        lock(&self.seen).push(name.clone());
+        lock(&self.failing).iter().find(|(failing, _)| *failing == name).map(|(_, error)| error.clone())
+    }
+}
+
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn read_frame(mut stream: &UnixStream) -> io::Result<Vec<u8>> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length)?;
+    let mut frame = vec![0; u32::from_be_bytes(length) as usize];
+    stream.read_exact(&mut frame).map(|()| frame)
+}
+
+fn write_frame(mut stream: &UnixStream, frame: &[u8]) -> io::Result<()> {
+    stream.write_all(&[&(frame.len() as u32).to_be_bytes(), frame].concat())
+}
