@@ -11,7 +11,10 @@ use crate::counts;
 pub(crate) const LANES: usize = 16;
 /// AVX-512 takes as long for one message as for [`LANES`], so smaller groups are faster without it.
 const AVX512_MIN: usize = 9;
-/// Without AVX-512, the blocks of this many messages alternate, which lets the CPU compute two at once.
+/// Likewise for AVX2, which pays only on a CPU without SHA instructions.
+#[cfg(target_arch = "x86_64")]
+const AVX2_MIN: usize = 4;
+/// Without vectors, the blocks of this many messages alternate, which lets the CPU compute two at once.
 const INTERLEAVED: usize = 4;
 
 impl Hash {
@@ -56,6 +59,13 @@ fn hash_group(start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
     #[cfg(target_arch = "x86_64")]
     if group.len() >= AVX512_MIN
         && let Some(simd) = fearless_simd::Level::new().as_avx512()
+    {
+        return super::vector::hash_group(simd, start, group, hashes);
+    }
+    #[cfg(target_arch = "x86_64")]
+    if group.len() >= AVX2_MIN
+        && !is_x86_feature_detected!("sha")
+        && let Some(simd) = fearless_simd::Level::new().as_avx2()
     {
         return super::vector::hash_group(simd, start, group, hashes);
     }

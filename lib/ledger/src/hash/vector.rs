@@ -1,8 +1,8 @@
 //! SHA-256 of sixteen messages at once, one in each lane of an AVX-512 register (FIPS 180-4 §6.2.2). Per message, this
 //! takes about half the time of the CPU's SHA instructions.
 //!
-//! The code is generic over the instruction set so that any CPU can test it. The programs instantiate it only for
-//! AVX-512. Everything is inlined into `vectorize`, because only code inside it is compiled for that instruction set.
+//! The code is generic over the instruction set so that any CPU can test it. The programs instantiate it for AVX-512
+//! and AVX2. Everything is inlined into `vectorize`, because only code inside it is compiled for that instruction set.
 //! Unit tests call the innermost functions instead: inlined for every level, they take half a minute to compile.
 
 use fearless_simd::prelude::*;
