@@ -3,17 +3,19 @@
 //! They take several reads. All refund totals come in one reply, and each list of refunds ends with the last one that
 //! its total counts. An open hold may change between the reads.
 
+mod refunds;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
 use raftbank_ledger::{
-    Account, Amount, Asset, Balance, EntryLine, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
+    Account, Amount, Asset, Balance, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
 };
 
 use crate::boxed;
 use crate::read::lookup::Found;
 use crate::transport::{answer, damaged};
-use crate::{Hold, Moved, NodeClient};
+use crate::{Hold, NodeClient};
 
 /// A request with its hold and its refunds.
 #[derive(Clone, Debug)]
@@ -83,7 +85,7 @@ impl NodeClient {
             } else {
                 sum.unwrap_or("part".to_owned())
             };
-            let parts = self.refunds(&refundable, (found.block.header.height, found.index), progress).await?;
+            let parts = self.refunds(request, &refundable, (found.block.header.height, found.index), progress).await?;
             returned = Some(Returned { amount, by: parts.last().map(|(id, _)| id.clone()).unwrap_or_default(), parts });
         }
         Ok(Shown { found, hold, returned, refundable })
@@ -131,39 +133,6 @@ impl NodeClient {
         let totals = BTreeMap::from_iter(totals.filter_map(|(id, total)| Some((id, total?))));
         Ok(refundable_parts(original, &parts, &holds, &totals))
     }
-
-    /// The ids and amounts of all requests that refunded one of these parts, of the request at `paid_at`.
-    async fn refunds(
-        &self,
-        parts: &[RefundablePart],
-        paid_at: (u64, u32),
-        mut progress: impl FnMut(u64, u64),
-    ) -> Result<Vec<(String, String)>, ApiError> {
-        let last_refunds = BTreeMap::from_iter(parts.iter().flat_map(|part| &part.counted).cloned());
-        // One of several captures is not concerned by the refunds of the others, nor by those that precede it.
-        let whole = parts.iter().filter(|part| !part.is_one_of_several);
-        let whole = BTreeSet::from_iter(whole.flat_map(|part| &part.counted).map(|(id, _)| id));
-        let mut refunds = BTreeMap::new();
-        for (id, last) in &last_refunds {
-            let mut rows = self.rows(NodeRequest::Refunds { payment: id.to_string() }, &mut progress).await?;
-            while let Ok(moved) = rows.next().await? {
-                let refund = &moved.entry.request.id;
-                let is_wanted = |line: &EntryLine<'_>| {
-                    let may_reduce = || (moved.height, moved.index) >= paid_at && !names_capture(&moved, line);
-                    let hold = line.hold.filter(|hold| whole.contains(hold) || may_reduce());
-                    let payment = line.refunds.filter(|payment| line.hold != Some(payment));
-                    payment.into_iter().chain(hold).any(|id| last_refunds.contains_key(id))
-                };
-                if let Some(amount) = refunded_by(&moved, is_wanted) {
-                    refunds.insert((moved.height, moved.index), (refund.to_string(), amount));
-                }
-                if refund == last {
-                    break;
-                }
-            }
-        }
-        Ok(refunds.into_values().collect())
-    }
 }
 
 /// The movements behind `parts`, which are in the order of a full refund. The result is in the order of payment.
@@ -200,24 +169,6 @@ fn refundable_parts(
     }
     movements.reverse();
     movements
-}
-
-/// Whether a line refunds one capture, rather than its hold.
-fn names_capture(moved: &Moved, line: &EntryLine<'_>) -> bool {
-    let original = moved.entry.request.transaction().zip(line.refunds).and_then(|(refund, id)| refund.original(id));
-    let step = original.and_then(|original| original.operation.steps().nth(line.refunded_step.unwrap_or(0)));
-    step.is_some_and(|step| step.kind.captures())
-}
-
-/// The amount that a request refunds in the lines that `is_wanted` accepts.
-fn refunded_by(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -> bool) -> Option<String> {
-    let counts = |line: &EntryLine<'_>| line.moved && line.refunds.is_some() && is_wanted(line);
-    let lines = Vec::from_iter(moved.lines().into_iter().filter(counts));
-    // A single verb refunds all legs of a linked transfer at once.
-    if lines.first()?.refunded_step.is_some() && !moved.entry.request.operation.has_steps() {
-        return Some("all".to_owned());
-    }
-    Some(sum(lines.iter().map(|line| (line.amount.asset, line.amount.amount.get()))).unwrap_or("part".to_owned()))
 }
 
 /// The sum of amounts, unless their assets differ.
