@@ -15,8 +15,8 @@ mod scope;
 mod tests;
 mod transaction;
 
-use raftbank_client::Found;
 use raftbank_client::ledger::{Account, EntryLine, Prefix, Request};
+use raftbank_client::{Found, Moved};
 
 pub use self::budget::Budget;
 pub use self::denied::Denied;
@@ -97,6 +97,12 @@ impl Rights {
         lines.iter().any(|line| self.sees_line(line))
             || request.operation.managed_accounts().any(|account| self.sees(account))
             || request.attestation().is_some_and(|attestation| self.sees_prefix(&attestation.prefix))
+    }
+
+    /// The same for a row that was [redacted](Rights::redact_control), which also covers declined refunds of draws.
+    pub fn sees_row(&self, row: &Moved) -> bool {
+        self.sees_request(&row.entry.request, &row.lines())
+            || row.entry.refused_refund_parties().any(|(_, account)| self.sees(account))
     }
 
     /// Whether it may read all accounts, and so the whole chain.

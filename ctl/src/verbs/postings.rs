@@ -84,6 +84,7 @@ fn row(posting: &Posting, asset: Asset) -> [String; 8] {
         (posting.outcome != Outcome::Committed).then(|| posting.outcome.code().to_owned()),
         posting.is_forced.then(|| "forced".to_owned()),
         step_note(posting),
+        posting.amount.filter(|_| posting.outcome != Outcome::Committed).map(|amount| format!("asked for {amount}")),
         posting.holds.map(|amount| format!("holds {amount}")),
         posting.reverses.as_ref().map(|id| format!("reverses {id}")),
         posting.returned.as_ref().map(|(amount, by)| format!("{amount} given back, last by {by}")),

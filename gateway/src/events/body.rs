@@ -105,6 +105,10 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Des
     let find = |id: &RequestId| holds.get(id).filter(|_| is_committed);
     let mut lines = Vec::new();
     entry.for_each_line(|id| find(id).map(HoldRef::from), |line| lines.push(line));
+    // The event of a refused transaction goes only to the accounts that its steps spell out.
+    if !is_committed && request.transaction().is_some() {
+        lines.retain(|line| line.refunds.is_none());
+    }
     // A single line is sent only to tokens that may read its hold.
     let mut without_memo = BTreeSet::new();
     if lines.len() > 1 {

@@ -35,7 +35,7 @@ impl Rights {
             return;
         }
         let Operation::Transaction(transaction) = &mut request.operation else { return };
-        let (mut steps, mut effects) = (Vec::new(), Vec::new());
+        let (mut steps, mut effects, is_refused) = (Vec::new(), Vec::new(), transaction.effects.is_empty());
         for (number, step) in transaction.steps.iter().enumerate() {
             let all = transaction.effects_of(number);
             let is_hidden = |effect: &Effect| {
@@ -44,13 +44,19 @@ impl Rights {
                     && !self.sees(&effect.to)
             };
             let mut shown = Vec::from_iter(all.iter().filter(|effect| !is_hidden(effect)).cloned());
-            let mut step = step.clone();
+            let (recorded, mut step) = (step, step.clone());
             if self.hides_sources(&step) {
                 self.reduce(&mut step, &mut shown, !all.is_empty());
             } else if let Step::Refund { amount: amount @ Some(_), .. } = &mut step
                 && shown.len() < all.len()
             {
                 *amount = sum(&shown);
+            } else if is_refused && let Step::Refund { request, step: part, amount, .. } = &mut step {
+                let is_secret = |(number, _): &(u8, _)| {
+                    let draw = draw_behind(transaction, recorded, (*number).into());
+                    matches!(draw, Some(draw @ Step::Draw { to, .. }) if self.hides_sources(draw) && !self.sees(to))
+                };
+                amount.take_if(|_| transaction.refunded(request, *part).iter().any(is_secret));
             }
             steps.push(step);
             effects.append(&mut shown);
@@ -66,10 +72,14 @@ impl Rights {
         for original in &mut transaction.originals {
             let Operation::Transaction(paid) = &mut original.operation else { continue };
             for step in paid.steps.iter_mut().filter(|step| self.hides_sources(step)) {
-                if let Step::Draw { from, amount, .. } = step {
-                    from.retain(|source| self.sees(source));
-                    *amount = None;
-                }
+                let Step::Draw { from, to, amount, .. } = step else { continue };
+                // A refused refund takes its line from here. The payee knows the amount and an only source. One of
+                // several sources may have given nothing, and then knows nothing of the payment.
+                let (is_payee, is_only) = (self.sees(to), from.len() == 1);
+                from.retain(
+                    |source| if is_refused { is_payee && (is_only || self.sees(source)) } else { self.sees(source) },
+                );
+                amount.take_if(|_| !(is_refused && is_payee));
             }
         }
     }

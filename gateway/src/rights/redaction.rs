@@ -2,7 +2,7 @@
 //! lose only what a line inherits from a hold that they may not read, and the other sources of a [draw](super::draws).
 
 use raftbank_client::bodies::{EntryBody, LegBody, OperationBody, PostingBody, RequestBody};
-use raftbank_client::ledger::{Entry, EntryLine, LineKind, Metadata, Operation, Request, Step};
+use raftbank_client::ledger::{Entry, EntryLine, LineKind, Metadata, Operation, Outcome, Request, Step};
 use raftbank_client::{Moved, Posting};
 
 use super::Rights;
@@ -37,6 +37,12 @@ impl Rights {
     /// line has the accounts of its hold. Their inherited metadata must not be shown either.
     pub fn redacted_lines<'a>(&self, row: &'a Moved) -> Vec<EntryLine<'a>> {
         let mut lines = row.lines();
+        if row.entry.outcome != Outcome::Committed && row.entry.request.transaction().is_some() {
+            // Here a line takes even its accounts from its hold.
+            let holds = row.entry.related_holds();
+            lines.retain(|line| self.sees_line(line) || line.hold.is_none_or(|hold| !holds.contains(hold)));
+            return lines;
+        }
         if !lines.iter().all(|line| self.sees_line(line)) {
             // Without its hold, a single post or void has no line.
             let single =
@@ -63,6 +69,12 @@ impl Rights {
 
     /// Redacts the lines of a history or statement.
     pub fn redact_postings(&self, postings: &mut [Posting]) {
+        // The refused refund of a draw is listed under every source, even one that had no part in the payment.
+        for posting in postings.iter_mut().filter(|_| !self.sees_all()) {
+            if posting.kind == Some(LineKind::Refund) && posting.amount.is_none() {
+                (posting.by, posting.metadata, posting.memo, posting.reverses) = Default::default();
+            }
+        }
         for posting in postings.iter_mut().filter(|_| self.is_confined()) {
             if is_control(posting.verb) || posting.kind == Some(LineKind::Open) {
                 (posting.by, posting.metadata) = Default::default();

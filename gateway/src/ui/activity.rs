@@ -94,8 +94,9 @@ pub fn subject(visitor: &Visitor, entry: &Entry) -> Markup {
 }
 
 /// Payer and payee.
+/// An account that stands in for a hidden payee is named once.
 pub fn parties(visitor: &Visitor, from: &Account, to: &Account) -> Markup {
-    html! { (account(visitor, from)) " → " (account(visitor, to)) }
+    html! { (account(visitor, from)) @if to != from { " → " (account(visitor, to)) } }
 }
 
 /// The first few lines of a request, or else its subject.

@@ -73,7 +73,7 @@ impl Movements<'_> {
                     }
                 } }
             }
-            // A declined transaction records no amounts for its captures, adjustments, voids and refunds.
+            // A declined step has no line if its hold does not exist, or if it refunds all of a sweep.
             _ if lines.peek().is_none() && self.sees_all_steps() => html! { @if let Some(id) = step.summary().related {
                 @let kind = html! { (kind) " of " (request(id.as_str())) @if step.is_forced() { " " (forced()) } };
                 (row(&kind, &html! {}, &html! { span.faint { "no recorded amount" } }))
@@ -122,7 +122,7 @@ impl Movements<'_> {
         let amount = html! {
             (money(line.amount))
             @if placed.is_some_and(|(_, hold)| hold.amount != line.amount) { span.faint { "held at first" } }
-            @if line.kind == LineKind::Adjust { span.faint { "held afterwards" } }
+            @if line.kind == LineKind::Adjust && self.moved.entry.outcome == Outcome::Committed { span.faint { "held afterwards" } }
             @if let Some(part) = refunded { span.faint { (balance(part.amount.asset, part.refunded.into())) " refunded" } }
         };
         row(&kind, &accounts, &amount)

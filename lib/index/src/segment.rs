@@ -22,7 +22,7 @@ use crate::seal::{self, Seal};
 use crate::{Error, keys, os_error};
 
 /// Raised when the rows change. Segments of another version are discarded and rebuilt.
-const VERSION: u64 = 3;
+const VERSION: u64 = 4;
 /// 2.5 bytes of memory for each id, and about one false positive in 2,500 probes.
 const FILTER_BITS_PER_KEY: usize = 20;
 const CACHE_LINE_BYTES: usize = 64;

@@ -4,6 +4,7 @@
 //! step is explained here alone. A single verb is a transaction of one step. No outcome depends on this module.
 
 mod kind;
+pub(crate) mod refused;
 mod related;
 #[cfg(test)]
 mod tests;
@@ -84,11 +85,11 @@ impl<'a> EntryLine<'a> {
 }
 
 impl Entry {
-    /// Calls `each` with every line, in execution order, without allocating.
+    /// Calls `each` with every line, in execution order. It allocates only for a refused transaction.
     ///
     /// `holds` looks up the holds of [`Entry::related_holds`]. Where it finds nothing, a line inherits nothing from that
-    /// hold, and a single post or void has no line, because it does not name its accounts. The ledger records no effects
-    /// for a refused transaction, so only its transfers, holds and draws of a stated amount have lines.
+    /// hold. A single post or void then has no line, because it does not name its accounts, and neither has a step of a
+    /// refused transaction that depends on the hold.
     #[inline]
     pub fn for_each_line<'a>(
         &'a self,
@@ -115,6 +116,9 @@ impl Entry {
     /// The holds that its lines depend on: those that it captures, adjusts or voids, and those whose capture it refunds.
     pub fn related_holds(&self) -> BTreeSet<&RequestId> {
         let mut ids = BTreeSet::from_iter(self.request.operation.ended_hold_of_single_verb());
+        if self.outcome != Outcome::Committed && self.request.transaction().is_some() {
+            return refused::holds(&self.request, self.outcome);
+        }
         self.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind != LineKind::Hold)));
         ids
     }
@@ -273,6 +277,9 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
                 && let Some(last) = from.last().filter(|_| !self.is_committed)
             {
                 each(self.line(number, kind, borrowed(last, to), *amount, memo));
+            }
+            if !self.is_committed {
+                self.refused_step(transaction, number, &mut each);
             }
             while let Some(Effect { part, from, to, amount, .. }) =
                 effects.next_if(|effect| usize::from(effect.step) == number)

@@ -27,7 +27,8 @@ pub struct Posting {
     /// The request's verb.
     pub verb: &'static str,
     /// The kind of step; `None` for a request that opens, closes, freezes or otherwise manages the account. A step that
-    /// opens the account, or a draw that moved nothing, has a kind but no amount.
+    /// opens the account, or a draw that moved nothing, has a kind but no amount. So has the refused refund of a draw,
+    /// for one of several sources.
     pub kind: Option<LineKind>,
     /// The request's outcome.
     pub outcome: Outcome,
@@ -148,8 +149,15 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
     if request.operation.managed_account() == Some(account) {
         each(blank(request.metadata.clone()));
     }
-    let mut lineless = lineless_steps(&request.operation).filter(|(.., named)| *named == account).peekable();
+    let steps = request.transaction().map_or(&[][..], |transaction| &transaction.steps);
+    let refunds = entry.refused_refund_parties().map(|(number, named)| (number, &steps[number], named));
+    let mut lineless =
+        Vec::from_iter(lineless_steps(&request.operation).chain(refunds).filter(|(.., named)| *named == account));
+    lineless.sort_by_key(|(number, ..)| *number);
+    let mut lineless = lineless.into_iter().peekable();
     let of_step = |(number, step, _): (usize, &Step, &Account)| Posting {
+        reverses: step.summary().related.cloned(),
+        is_forced: step.is_forced(),
         leg: Some(number),
         kind: Some(step.summary().kind),
         memo: step.memo().to_owned(),
@@ -162,6 +170,11 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         let (pays, receives) = (*line.from == *account, *line.to == *account);
         if !pays && !receives {
             return;
+        }
+        // Which source would have got how much is not recorded, and the whole would tell one what the others paid.
+        let is_undivided = entry.is_undivided_refund(&line);
+        if is_undivided && !pays {
+            return each(of_step((line.step, &steps[line.step], account)));
         }
         let direction = if line.moved { Balance::from(receives) - Balance::from(pays) } else { 0 };
         let is_reserved = line.kind == LineKind::Hold && entry.outcome == Outcome::Committed;
@@ -176,7 +189,7 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
             amount: Some(line.amount),
             holds: is_reserved.then_some(line.amount),
             reverses: line.refunds.cloned(),
-            counterpart: Some(if pays { Account::clone(&line.to) } else { Account::clone(&line.from) }),
+            counterpart: (!is_undivided).then(|| Account::clone(if pays { &line.to } else { &line.from })),
             memo: line.memo.to_owned(),
             change: direction * Balance::from(line.amount),
             is_forced: line.is_forced,

@@ -51,10 +51,11 @@ impl Row {
         let (request, summary) = (&moved.entry.request, PaymentSummary::new(&moved.entry, lines, progress, rights));
         let steps = request.transaction().map_or(&[][..], |all| &all.steps);
         let main = summary.main.map(|at| &lines[at]);
-        // A declined refund has no line, and neither has a sweep of nothing.
+        let lineless = Vec::from_iter(moved.entry.refused_refund_parties().filter(|(_, account)| rights.sees(account)));
+        // A sweep of nothing has no line, and neither has a declined step whose amount or hold is unknown.
         let is_visible = |(number, kind): &(usize, LineKind)| match steps.get(*number) {
             Some(Step::Draw { from, to, .. }) => from.iter().chain([to]).any(|account| rights.sees(account)),
-            _ => *kind != LineKind::Open && rights.sees_all(),
+            _ => *kind != LineKind::Open && (rights.sees_all() || lineless.iter().any(|(step, _)| step == number)),
         };
         let first = || request.operation.steps().map(|step| step.kind).enumerate().find(is_visible);
         let (number, kind) = main.map(|line| (line.step, line.kind)).or_else(first).unzip();
@@ -66,7 +67,16 @@ impl Row {
             (_, None) if !steps.is_empty() && !rights.sees_all() => "Transaction",
             (_, None) => activity::kind(&request.operation),
         };
-        let (payers, payees) = main.map(|main| parties(main, &principal_lines(lines))).unwrap_or_default();
+        let (payers, mut payees) = main.map(|main| parties(main, &principal_lines(lines))).unwrap_or_default();
+        if let Some(main) = main.filter(|main| main.kind == LineKind::Refund) {
+            // The payer of a declined refund stands in for the sources that the token may not see.
+            payees.retain(|payee| *payee != *main.from);
+            for (_, source) in lineless.iter().filter(|(step, _)| *step == main.step) {
+                if !payees.contains(source) && !payers.contains(source) {
+                    payees.push(Account::clone(source));
+                }
+            }
+        }
         // The memo of a fee that the payee pays says nothing about the sale.
         let of_payer = lines.iter().filter(|line| main.is_some_and(|main| main.from == line.from));
         let memos = main.into_iter().chain(of_payer).map(|line| line.memo).chain(step.map(Step::memo));

@@ -34,6 +34,11 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
             of_this_block.entry(id).or_default().extend(prefixes.iter().cloned());
         }
         entry.for_each_line(|_| None, |line| prefixes.extend(line.inherited().flat_map(prefixes_of)));
+        // Without its hold, the refused refund of a capture has no line.
+        let refused = request.transaction().filter(|_| entry.outcome != Outcome::Committed);
+        for original in refused.into_iter().flat_map(|transaction| &transaction.originals) {
+            prefixes.extend(original.metadata.iter().flat_map(prefixes_of));
+        }
         for id in entry.related_holds() {
             prefixes.extend(of_this_block.get(id).into_iter().flatten().cloned());
             let of_hold = prefix(HOLD_METADATA_KEY, id.as_str());

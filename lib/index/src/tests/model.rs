@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, SearchQuery, When};
 use raftbank_ledger::{
-    Account, Amount, Archived, Balance, Block, Day, Entry, Metadata, Operation, Outcome, Pending, RequestId, State,
-    Step, accounts_named, postings,
+    Account, Amount, Archived, Balance, Block, Day, Entry, Metadata, Operation, Outcome, Pending, RelatedHold,
+    RequestId, State, Step, accounts_named, postings,
 };
 use raftbank_query::{Moved, post};
 
@@ -119,7 +119,13 @@ impl<'a> Model<'a> {
                         *changes.entry(account.clone()).or_default() += change;
                     });
                 }
-                let moved = Moved { height, index, time_ms, entry: entry.clone(), hold, related: Vec::new() };
+                let mut moved = Moved { height, index, time_ms, entry: entry.clone(), hold, related: Vec::new() };
+                if !is_committed && request.transaction().is_some() {
+                    let placed = |id: &RequestId| Some(RelatedHold::new(id.clone(), holds.get(id)?.0.clone()));
+                    moved.related = entry.related_holds().into_iter().filter_map(placed).collect();
+                    named.extend(moved.lines().iter().flat_map(|line| line.accounts()).cloned());
+                    named.extend(entry.refused_refund_parties().map(|(_, account)| account.clone()));
+                }
                 requests.push(Booked { moved, day: request.date.unwrap_or(Day::of(time_ms)), named, changes });
             }
         }

@@ -1,7 +1,9 @@
 //! Records the lines of each entry while its accounts are at hand, so that the index need not resolve them again.
 
+use std::collections::BTreeMap;
+
 use super::{BookedLine, Overlay, Parties};
-use crate::lines::{self, EntryLine, HoldRef};
+use crate::lines::{self, EntryLine, HoldRef, refused};
 use crate::outcome::Outcome;
 use crate::request::Request;
 
@@ -17,16 +19,19 @@ impl Overlay<'_> {
     }
 
     fn book_by_name(&mut self, index: u32, request: &Request, outcome: Outcome) {
-        for account in request.operation.managed_accounts() {
+        let parties = refused::refund_parties(request, outcome).into_iter().map(|(_, account)| account);
+        for account in request.operation.managed_accounts().chain(parties) {
             let slot = self.slot(account) as u32;
             self.lines.push(BookedLine { entry: index, from: slot, to: slot, moved: 0 });
         }
         let hold = request.operation.ended_hold_of_single_verb().and_then(|id| self.holds.get(id)).cloned();
         let hold = hold.as_ref().map(HoldRef::from);
+        let named = refused::holds(request, outcome).into_iter();
+        let named = BTreeMap::from_iter(named.filter_map(|id| Some((id, self.holds.get(id)?.clone()))));
         lines::of_request(
             request,
             outcome,
-            |_| hold,
+            |id| hold.or_else(|| named.get(id).map(HoldRef::from)),
             |line| {
                 let (from, to) = (self.slot(&line.from) as u32, self.slot(&line.to) as u32);
                 self.lines.push(BookedLine { entry: index, from, to, moved: moved(&line) });
