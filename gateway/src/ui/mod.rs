@@ -42,6 +42,7 @@ mod receipts;
 mod refund;
 mod review;
 mod search;
+mod search_progress;
 mod session;
 mod statement;
 mod status_poller;

@@ -9,7 +9,9 @@ use raftbank_client::ledger::{
     Account, Amount, Entry, EntryLine, LineKind, Money, Original, Outcome, Pending, RefundBalance, Refundable,
     RequestId, Returned, SOURCES_MAX,
 };
-use raftbank_client::{ApiError, Culprit, Moved, NodeClient, headline_amounts, principal_lines, when};
+use raftbank_client::{
+    ApiError, Culprit, Moved, NodeClient, headline_amounts, is_refunded_in_full, main_line, principal_lines, when,
+};
 
 use super::amounts::money;
 use super::payment_state::{PaymentState, State};
@@ -149,9 +151,7 @@ impl PaymentSummary {
             line.amount = progress.placed(line).map_or(line.amount, hold_amount);
         }
         let amounts = headline_amounts(&principal);
-        let in_main_asset = principal.iter().filter(|line| line.amount.asset == amounts[0].asset);
-        // The first of equals.
-        let main = in_main_asset.rev().max_by_key(|line| line.amount.amount);
+        let main = main_line(&principal);
 
         let balances = progress.balances(entry, &principal);
         let mut refunds = Vec::new();
@@ -168,9 +168,12 @@ impl PaymentSummary {
             culprit.account.take_if(|account| !rights.sees(account));
             State::Declined.because(format!("{}. Nothing was changed.", culprit.describe(&why.to_string())))
         } else if !refunded.is_empty() {
-            let is_all = open.is_none() && balances.iter().all(|(_, left)| *left == 0);
+            let parts = principal.iter().zip(&balances).map(|(line, (paid, left))| (line.accounts(), *paid, *left));
+            let is_all = open.is_none() && is_refunded_in_full(&Vec::from_iter(parts));
             let state = if is_all { State::Refunded } else { State::PartlyRefunded };
-            state.because(format!("{} of {} was refunded.", listed(&refunded), listed(&amounts)))
+            // The amounts leave out money that was passed on, so they alone would suggest that nothing is left.
+            let rest = if is_all || refunded == amounts { not_refunded(&principal, &balances) } else { String::new() };
+            state.because(format!("{} of {} was refunded.{rest}", listed(&refunded), listed(&amounts)))
         } else if let Some(date) = entry.request.date.filter(|date| *date > when::today()) {
             State::FutureDated.because(format!("The money has moved. Statements show it on {date}."))
         } else {
@@ -202,6 +205,15 @@ impl PaymentSummary {
 /// Amounts in several currencies, in a sentence.
 pub fn listed(amounts: &[Money]) -> String {
     Vec::from_iter(amounts.iter().copied().map(money)).join(" and ")
+}
+
+/// A sentence on what is left to refund of these lines, after a space. Empty if nothing is.
+fn not_refunded(lines: &[EntryLine<'_>], balances: &[(u64, u64)]) -> String {
+    let mut rest = lines.iter().zip(balances).filter_map(|(line, (_, left))| Some((line, Amount::new(*left).ok()?)));
+    let Some((line, amount)) = rest.next() else { return String::new() };
+    let more = Some(rest.count()).filter(|count| *count > 0).map(|count| format!(", and {count} more"));
+    let amount = money(Money { amount, ..line.amount });
+    format!(" Not refunded: {amount} from {} to {}{}.", line.from, line.to, more.unwrap_or_default())
 }
 
 /// What a hold has captured and may still capture, or else what it released.

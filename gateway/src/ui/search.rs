@@ -15,8 +15,9 @@ use serde::Deserialize;
 use super::accounts;
 use super::amounts::grouped;
 use super::error_page::ErrorPage;
-use super::layout::{count, page_with_query, request, text, time, url};
+use super::layout::{page_with_query, request, text, time, url};
 use super::payments::{Row, table};
+use super::search_progress::stopped_early;
 use super::session::Visitor;
 use crate::api::lookup::found;
 use crate::api::search::find;
@@ -81,6 +82,10 @@ async fn search(
     let tagged = tagged.filter(|page| !is_first || !page.rows.is_empty() || page.end.next.is_some());
     let has_others = !is_first || exact.is_some() || named.is_some() || tagged.is_some();
 
+    // Rows that belong to another section do not fill this one.
+    let is_unfinished =
+        scanned.as_ref().is_some_and(|page| page.end.next.is_some() && page.rows.len() < ROWS_MAX as usize);
+    let head = if is_unfinished { Some(visitor.caller.client().caught_up_height().await?) } else { None };
     let exact_rows = rows(&visitor, exact.as_ref().map_or(&[], |(_, moved)| std::slice::from_ref(moved))).await?;
     let tagged_rows = rows(&visitor, tagged.as_ref().map_or(&[], |page| &page.rows)).await?;
     let scanned_rows = rows(&visitor, scanned.as_ref().map_or(&[], |page| &page.rows)).await?;
@@ -108,7 +113,7 @@ async fn search(
                 @else if rows.is_empty() { p { "No further matches." } }
             }
         }
-        @if let Some(scanned) = &scanned { (scan(&visitor, q, &scanned_rows, &scanned.end, has_others)) }
+        @if let Some(scanned) = &scanned { (scan(&visitor, q, &scanned_rows, &scanned.end, head, has_others)) }
         @if is_too_old { p.says { "Until the nodes are upgraded, only exact ids and account names can be found." } }
     }))
 }
@@ -117,20 +122,21 @@ async fn rows(visitor: &Visitor, requests: &[Moved]) -> Result<Vec<Row>, ApiErro
     Row::read(&visitor.caller.client(), &visitor.caller.token.rights, requests).await
 }
 
-fn scan(visitor: &Visitor, q: &str, rows: &[Row], end: &SearchEnd, has_others: bool) -> Markup {
-    html! { section.card {
+/// `head` is the height of the chain, if the scan stopped early.
+fn scan(visitor: &Visitor, q: &str, rows: &[Row], end: &SearchEnd, head: Option<u64>, has_others: bool) -> Markup {
+    html! { section.card data-page-rows=(ROWS_MAX) {
         h2 { @if has_others { "Other matches" } @else { "Matches" } }
         @if !rows.is_empty() { (table(visitor, rows)) } @else {
-            p {
+            p.nothing {
                 "No " @if has_others { "other " } "request matches “" (text(q)) "”"
-                @if end.next.is_some() { " so far" } "."
+                @if end.next.is_some() { span.so-far { " so far" } } "."
             }
         }
-        div.row role="status" {
-            span.faint.grow {
-                // A restricted token does not learn how busy the others are.
-                "Searched " @if visitor.caller.token.rights.sees_all() { (count(end.examined, "request")) ", " }
-                "back to " @if end.next.is_some() { (time(end.time_ms)) } @else { "the start of the ledger" } "."
+        div.row.pager {
+            span.faint.grow.extent role="status" {
+                @if let Some(head) = head { (stopped_early(end, head)) } @else {
+                    "Searched back to " @if end.next.is_some() { (time(end.time_ms)) } @else { "the start of the ledger" } "."
+                }
             }
             @if end.next.is_some() { a.button href=(further(q, "scanned", end)) { "Search further back" } }
         }

@@ -26,6 +26,7 @@ pub mod software;
 mod state;
 mod status;
 mod storage;
+mod tags;
 mod upgrade;
 mod watch;
 mod write;
@@ -65,6 +66,7 @@ pub use search::{
 pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{BackupVerification, LastBackup, Scrub, StorageReply};
+pub use tags::{TAG_CLAUSES_MAX, TagClause, TaggedSearch, Tags};
 pub use upgrade::{
     ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, OLD_CLIENTS, OLD_CLIENTS_MAX, OldClient, RelayVersion,
     UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,

@@ -407,6 +407,8 @@ pub enum NodeRequest {
         /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
+    /// As `SearchLines`, but the node skips requests by their tags and accounts.
+    SearchTagged(Box<crate::TaggedSearch>),
 }
 
 impl Question for NodeRequest {
@@ -484,6 +486,7 @@ impl Question for NodeRequest {
             | Self::Totals { .. }
             | Self::Report(_)
             | Self::SearchLines(_)
+            | Self::SearchTagged(_)
             | Self::HoldSteps { .. }
             | Self::Account { .. }
             | Self::WriteRemainder { .. }

@@ -96,7 +96,7 @@ pub enum IndexQuery {
     AccountAt { account: String, at: When },
     ResolveRefund(RefundQuery),
     Report(Box<ReportQuery>),
-    Search { search: Box<LineSearch>, with_holds: bool },
+    Search { search: Box<crate::TaggedSearch>, with_holds: bool },
     Refunds(String),
     HoldSteps { hold: String, before: Option<(u64, u32)>, limit: u32 },
     Movements { account: Option<String>, from: Option<When>, to: Option<When>, after: Option<(u64, u32)> },
@@ -191,8 +191,11 @@ impl From<NodeRequest> for Routed {
             N::AccountsAt { account: Some(account), at } => Index(I::AccountAt { account, at }),
             N::ResolveRefund { query, height_min } => at_height(height_min, Index(I::ResolveRefund(query))),
             N::Report(query) => Index(I::Report(query)),
-            N::Search(query) => Index(I::Search { search: Box::new((*query).into()), with_holds: false }),
-            N::SearchLines(search) => Index(I::Search { search, with_holds: true }),
+            N::Search(query) => {
+                Index(I::Search { search: Box::new(LineSearch::from(*query).into()), with_holds: false })
+            }
+            N::SearchLines(search) => Index(I::Search { search: Box::new((*search).into()), with_holds: true }),
+            N::SearchTagged(search) => Index(I::Search { search, with_holds: true }),
             N::Refunds { payment } => Index(I::Refunds(payment)),
             N::HoldSteps { hold, before, limit } => Index(I::HoldSteps { hold, before, limit }),
             N::Movements { account, from, to, after } => Index(I::Movements { account, from, to, after }),

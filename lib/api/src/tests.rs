@@ -598,6 +598,10 @@ fn dry_runs_searches_and_refund_totals() {
     let start = variant(51).text("t").byte(0).byte(1).text("1").byte(0).long(1).text("k").text("v");
     let filter = LineFilter { kinds: vec![3], amount_max: Some("2".into()), only_forced: true, ..Default::default() };
     let bytes = start.byte(0).byte(0).byte(0).short(9).long(1).byte(3).byte(0).byte(0).byte(1).text("2");
+    let clauses = vec![Tags::main(3).without(Tags::REFUSED)];
+    let tagged = TaggedSearch { search: LineSearch::default(), clauses, patterns: vec!["a*".into()] };
+    let blank = (0..39).fold(variant(57), |bytes, _| bytes.byte(0));
+    check(NodeRequest::SearchTagged(Box::new(tagged)), blank.long(1).long(1 << 19).long(1 << 32).long(1).text("a*"));
     check(NodeRequest::SearchLines(Box::new(LineSearch { query, filter })), bytes.byte(0).byte(1));
     let (id, memo, metadata) = ("h".to_owned(), "m".to_owned(), vec![("k".to_owned(), "v".to_owned())]);
     let hold = RelatedHoldRow {

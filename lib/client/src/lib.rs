@@ -52,7 +52,8 @@ pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
     Around, Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, Report, STALE_FACTS,
-    Search, annotated, check_height, headline_amounts, matches_search, mistaken_height, principal_lines,
+    Search, annotated, check_height, headline_amounts, is_refunded_in_full, main_line, matches_search, mistaken_height,
+    principal_lines,
 };
 pub use read::account_details::AccountDetails;
 pub use read::account_scan::{ScanAt, ScannedAccount};

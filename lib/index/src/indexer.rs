@@ -121,7 +121,7 @@ impl Indexer {
     /// Writes the rows of the block after `view`, and applies its changes.
     fn write(
         &mut self,
-        view: View,
+        mut view: View,
         block: &Outline<'_>,
         changes: Arc<Changes>,
         note: Option<Vec<u8>>,
@@ -147,6 +147,9 @@ impl Indexer {
             let note = note.map(|note| (keys::with(&[keys::NOTE], height), note));
             chunks.into_iter().chain(metadata).chain(note).for_each(|(key, value)| memtable.insert(key, value));
         }
+        // The block may end or refund what it has placed or paid itself.
+        view.blocks += 1;
+        self.rows.tags.write(&view, block, &changes, replay.state())?;
         self.requests += block.entries.len() as u64;
         self.work += work_of(&block.header);
         let mut current = self.index.lock();

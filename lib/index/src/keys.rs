@@ -7,6 +7,7 @@
 //! | `c` account, position | what value dates shift between days: (height, day, change) each |
 //! | `d` account, day, position | the requests with that value date that were booked on another day. No account: all that committed |
 //! | `e` expiry, id | nothing: the hold expired |
+//! | `g` tag, window, height | the requests of that window that got the tag from that height on; see [`crate::tags`] |
 //! | `h` id, height | the hold, which finished at that height |
 //! | `i` bucket, position | (hash of an id, its position) each |
 //! | `l` height | the last day of the closed period after that block, or 0 |
@@ -30,6 +31,7 @@ pub const BLOCK: u8 = b'b';
 pub const CORRECTIONS: u8 = b'c';
 pub const DATED: u8 = b'd';
 pub const EXPIRED: u8 = b'e';
+pub const TAG: u8 = b'g';
 pub const HOLD: u8 = b'h';
 pub const IDS: u8 = b'i';
 pub const CLOSED: u8 = b'l';
@@ -72,7 +74,17 @@ pub fn suffix(key: &[u8]) -> u64 {
 pub fn subject(key: &[u8]) -> Option<&[u8]> {
     let is_filtered = matches!(
         *key.first()?,
-        ACCOUNT_METADATA | CORRECTIONS | DATED | HOLD | HOLD_STEP | METADATA | POSTINGS | REFUNDED | REFUND | DRAWN
+        ACCOUNT_METADATA
+            | CORRECTIONS
+            | DATED
+            | HOLD
+            | HOLD_STEP
+            | METADATA
+            | POSTINGS
+            | REFUNDED
+            | REFUND
+            | DRAWN
+            | TAG
     );
     let end = key.iter().position(|byte| *byte == 0).filter(|_| is_filtered)?;
     Some(&key[..=end])

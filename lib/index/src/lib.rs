@@ -29,6 +29,7 @@ mod segment;
 mod shared;
 mod snapshot;
 mod source;
+mod tags;
 #[cfg(test)]
 mod tests;
 mod value_dates;

@@ -13,7 +13,7 @@ use raftbank_query::{Mention, Position, lineless_steps, opened_accounts};
 
 use self::writers::Writers;
 use crate::memtable::Memtable;
-use crate::{hold_steps, keys, mention, value_dates};
+use crate::{hold_steps, keys, mention, tags, value_dates};
 
 /// A row that is ready for the memtable.
 pub type KeyValue = (Vec<u8>, Vec<u8>);
@@ -23,11 +23,17 @@ pub struct OpenRows {
     ids: ids::Writer,
     accounts: Writers,
     dates: value_dates::Writer,
+    pub tags: tags::Writer,
 }
 
 impl OpenRows {
     pub fn new(salt: u64) -> Self {
-        Self { ids: ids::Writer::new(salt), accounts: Writers::default(), dates: value_dates::Writer::default() }
+        Self {
+            ids: ids::Writer::new(salt),
+            accounts: Writers::default(),
+            dates: value_dates::Writer::default(),
+            tags: tags::Writer::default(),
+        }
     }
 
     /// Finds the writers of the next block's accounts. `replay` has not adopted its changes yet.

@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use raftbank_ledger::{
     Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
-use raftbank_query::{Error as QueryError, Mentions, Position, Source};
+use raftbank_query::{Error as QueryError, Mentions, Position, Seek, Source, TagClause};
 
 use crate::postings::Reading;
 use crate::view::Scan;
-use crate::{Error, View, keys};
+use crate::{Error, View, keys, tags};
 
 impl From<Error> for QueryError {
     fn from(error: Error) -> Self {
@@ -169,6 +169,11 @@ impl Source for View {
         limit: usize,
     ) -> Result<Vec<Position>, QueryError> {
         Ok(self.metadata_positions((key, value), span, false).take(limit).collect::<Result<_, _>>()?)
+    }
+
+    fn tagged(&self, clauses: &[TagClause], span: RangeInclusive<Position>) -> Result<Seek<'_>, QueryError> {
+        let mut reader = tags::Reader::new(self, clauses, span)?;
+        Ok(Box::new(move |at, work| Ok(reader.seek(at, work)?)))
     }
 
     fn signed_blocks(&self) -> Result<Vec<u64>, QueryError> {

@@ -42,6 +42,29 @@ pub fn headline_amounts(lines: &[EntryLine<'_>]) -> Vec<Money> {
     amounts
 }
 
+/// The largest of these lines in the asset of the first, and the first of equals.
+pub fn main_line<'l, 'a>(lines: &'l [EntryLine<'a>]) -> Option<&'l EntryLine<'a>> {
+    let asset = lines.first()?.amount.asset;
+    lines.iter().filter(|line| line.amount.asset == asset).rev().max_by_key(|line| line.amount.amount)
+}
+
+/// Whether the payers of a payment got everything back. Each part has its payer and payee, what it moved, and what is
+/// left of that to refund. As in [`headline_amounts`], money that is only passed on, such as a seller's fee, does not count.
+pub fn is_refunded_in_full(parts: &[([&Account; 2], u64, u64)]) -> bool {
+    let mut paid = BTreeMap::<&Account, Balance>::new();
+    for ([from, to], units, _) in parts {
+        *paid.entry(from).or_default() += Balance::from(*units);
+        *paid.entry(to).or_default() -= Balance::from(*units);
+    }
+    let has_payer = paid.values().any(|units| *units > 0);
+    parts.iter().all(|([from, _], _, left)| *left == 0 || has_payer && paid[from] <= 0)
+}
+
+/// The lines of each draw, and of each refund of one, together: they share one amount. Other lines come alone.
+pub(crate) fn shares<'l, 'a>(lines: &'l [EntryLine<'a>]) -> impl Iterator<Item = &'l [EntryLine<'a>]> {
+    lines.chunk_by(|one, next| (one.step, one.refunded_step) == (next.step, next.refunded_step))
+}
+
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {

@@ -8,6 +8,7 @@
 mod account_metadata;
 mod balances;
 mod blocks;
+mod candidates;
 pub mod completion;
 mod dated;
 mod decimal;
@@ -39,6 +40,7 @@ mod words;
 
 use raftbank_api::route::IndexQuery;
 use raftbank_api::{FailKind, NodeReply};
+pub use raftbank_api::{TagClause, Tags};
 use raftbank_ledger::{Account, RequestId};
 
 pub use self::account_metadata::{ACCOUNT_PAIRS_MAX, annotated, opened_accounts};
@@ -46,7 +48,7 @@ pub use self::balances::{accounts_at, totals_at};
 pub use self::decimal::Decimal;
 pub use self::error::Error;
 pub use self::facts::{Facts, Freshness, Gathering, RecordedEntry, STALE_FACTS};
-pub use self::headline::{headline_amounts, principal_lines};
+pub use self::headline::{headline_amounts, is_refunded_in_full, main_line, principal_lines};
 pub use self::height_check::{check_height, mistaken_height};
 pub use self::holds::expired;
 pub use self::matching::{Matcher, indexed_pairs, line_has_metadata, matches_search};
@@ -59,7 +61,7 @@ pub use self::refusals::{explain, recorded_cause};
 pub use self::related::{HOLD_METADATA_KEY, related_holds};
 pub use self::row::{Around, Moved};
 pub use self::sink::Sink;
-pub use self::source::{Mention, Mentions, Source};
+pub use self::source::{Mention, Mentions, Seek, Source};
 
 use self::span::Span;
 

@@ -1,8 +1,9 @@
 //! Decides whether an entry meets the criteria of a search, apart from its period.
 
 use raftbank_api::{ACCOUNT_METADATA_KEY, SearchQuery};
-use raftbank_ledger::{Account, Entry, EntryLine, HoldRef, LineKind, Money, Operation, Outcome, RequestId};
+use raftbank_ledger::{Account, Entry, EntryLine, HoldRef, Money, Operation, Outcome, RequestId};
 
+use crate::headline::shares;
 use crate::words::{Hits, Words};
 use crate::{Moved, headline_amounts, principal_lines};
 
@@ -54,7 +55,7 @@ impl<'a> Matcher<'a> {
         };
         request.metadata.iter().for_each(|pair| look_in_pair(&mut hits, pair));
         request.attestation().into_iter().for_each(|attestation| hits.text(attestation.prefix.as_str()));
-        for account in operation.managed_accounts() {
+        for account in operation.managed_accounts().chain(entry.refused_refund_parties().map(|(_, account)| account)) {
             if self.reads_foreign_lines || (self.sees)(account) {
                 has_account = has_account || self.is_wanted(account);
                 hits.text(account.as_str());
@@ -89,9 +90,7 @@ impl<'a> Matcher<'a> {
         });
         if lines.len() > 1 {
             headline_amounts(&principal_lines(&lines)).into_iter().for_each(|amount| hits.money(amount));
-            // A draw's own amount is split among the lines of its sources.
-            let draws = lines.chunk_by(|one, next| one.step == next.step).filter(|step| step[0].kind == LineKind::Draw);
-            for drawn in draws.flat_map(headline_amounts) {
+            for drawn in shares(&lines).filter(|lines| lines.len() > 1).flat_map(headline_amounts) {
                 has_amount = has_amount || is_amount(drawn);
                 hits.money(drawn);
             }

@@ -122,18 +122,18 @@ pub struct Search {
 impl Search {
     /// Whether this part of a payment matches.
     pub fn matches(&self, payment: &Payment, part: &Part) -> bool {
-        self.matches_words(&Words::new(&self.text), payment, part)
+        self.matches_words(&Words::new(&self.text), payment, part, &[])
     }
 
-    /// [`Search::matches`] with the text parsed already.
-    pub(crate) fn matches_words(&self, words: &Words, payment: &Payment, part: &Part) -> bool {
+    /// [`Search::matches`] with the text parsed already. `sums` are the amounts that the part is a share of.
+    pub(crate) fn matches_words(&self, words: &Words, payment: &Payment, part: &Part, sums: &[Money]) -> bool {
         let mut hits = words.hits();
         [part.memo.as_str(), payment.id.as_str(), payment.holds()].into_iter().for_each(|text| hits.text(text));
         payment.metadata.iter().for_each(|(key, value)| hits.pair(key, value));
         // Scripts look up `invoice 100`, and must not get every invoice over 100.00.
         let is_asset = |word: &str| word.eq_ignore_ascii_case(part.amount.asset.code());
         if self.text.contains(['.', ',']) || self.text.split_whitespace().any(is_asset) {
-            hits.money(part.amount);
+            sums.iter().chain([&part.amount]).for_each(|amount| hits.money(*amount));
         }
         hits.is_complete()
             && self.account.as_ref().is_none_or(|account| [&part.from, &part.to].contains(&account))

@@ -1,18 +1,20 @@
-//! Searches, newest first. Candidates come from the index of metadata, the index of an account, or else a scan of the
-//! blocks. One call does a bounded amount of work and says where to go on.
+//! Searches, newest first. Candidates come from the index of metadata, or else from the intersection of tags and
+//! accounts. One call does a bounded amount of work and says where to go on.
 
 use std::ops::RangeInclusive;
 
-use raftbank_api::{FailKind, LineSearch, NodeReply, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
+use raftbank_api::{
+    FailKind, LineSearch, NodeReply, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TAG_CLAUSES_MAX,
+    TaggedSearch,
+};
 use raftbank_ledger::{Account, Day, Entry, METADATA_PAIRS_MAX, RelatedHold};
 
-use crate::blocks::decoded;
 use crate::line_filter::Sieve;
 use crate::movements::Rows;
 use crate::sink::deliver;
 use crate::span::{Bounds, Span};
 use crate::wire::pairs;
-use crate::{Error, Matcher, Position, Sink, Source, related_holds};
+use crate::{Error, Matcher, Position, Seek, Sink, Source, candidates, related_holds};
 
 /// The work of one call, in requests that are read in sequence: about a fifth of a second.
 const BUDGET: u64 = 200_000;
@@ -60,11 +62,15 @@ pub fn check_size(query: &SearchQuery) -> Result<(), Error> {
 /// line a match came from, and so whether its user may see that line.
 pub fn search(
     source: &impl Source,
-    LineSearch { query, filter }: &LineSearch,
+    TaggedSearch { search: LineSearch { query, filter }, clauses, patterns, .. }: &TaggedSearch,
     with_holds: bool,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     check_size(query)?;
+    if clauses.len() > TAG_CLAUSES_MAX {
+        let message = format!("a search takes at most {TAG_CLAUSES_MAX} clauses");
+        return Err(Error::failed(FailKind::Usage, "bad_argument", message));
+    }
     let account = query.account.as_deref().map(Account::parse).transpose()?;
     let bounds = Span { from: query.from, to: query.to }.bounds(source, source.head())?;
     let mut search = Searcher {
@@ -82,14 +88,18 @@ pub fn search(
         end: SearchEnd { next: None, time_ms: 0, examined: 0 },
     };
     if let Some(span) = search.positions()? {
-        match (rarest_pair(source, query, &span)?, &account) {
-            (Some((key, value)), _) => {
-                source.with_metadata(key, value, span, &mut |position| search.visit_at(position))?
+        if let Some((key, value)) = rarest_pair(source, query, &span)? {
+            source.with_metadata(key, value, span, &mut |position| search.visit_at(position))?;
+        } else {
+            let accounts = match &account {
+                Some(account) => Some([account.clone()].into()),
+                None => candidates::expand(source, patterns)?,
+            };
+            let mut sets = Vec::from_iter(accounts.map(|names| candidates::naming(source, names, *span.start())));
+            if sets.is_empty() || !clauses.contains(&Default::default()) {
+                sets.push(source.tagged(clauses, span.clone())?);
             }
-            (None, Some(account)) => crate::source::visit(source.mentions(account, span, true)?, |mention| {
-                search.visit_at(mention.position)
-            })?,
-            (None, None) => search.scan(span)?,
+            search.intersect(&mut sets, span)?;
         }
     }
     search.rows.flush()?;
@@ -133,22 +143,29 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
         Ok((first.0 < end).then(|| first..=Position(end - 1)))
     }
 
-    fn scan(&mut self, span: RangeInclusive<Position>) -> Result<(), Error> {
-        for height in (span.start().height()..=span.end().height()).rev() {
-            let block = decoded(self.source, height)?;
-            self.spent += READ_COST / 4;
-            for (index, entry) in block.entries.iter().enumerate().rev() {
-                let position = Position::new(height, u32::try_from(index).expect("blocks are bounded"));
-                if span.contains(&position) && !self.visit(position, block.header.time_ms, entry)? {
-                    return Ok(());
+    /// Visits the requests that are in all sets. Each set jumps over what another has ruled out.
+    fn intersect(&mut self, sets: &mut [Seek<'_>], span: RangeInclusive<Position>) -> Result<(), Error> {
+        let mut next = Some(*span.end());
+        while let Some(at) = next.filter(|at| span.contains(at)) {
+            if self.is_spent() {
+                let after = Position(at.0 + 1);
+                self.end.next = Some((after.height(), after.index()));
+                self.end.time_ms = self.source.header(at.height())?.time_ms;
+                return Ok(());
+            }
+            for set in &mut *sets {
+                if next == Some(at) {
+                    next = set(at, &mut self.spent)?;
                 }
             }
-            // Also after a block without requests.
-            (self.end.next, self.end.time_ms) = (Some((height, 0)), block.header.time_ms);
-            if self.is_spent() {
-                break;
+            if next == Some(at) {
+                if !self.visit_at(at)? {
+                    return Ok(());
+                }
+                next = at.0.checked_sub(1).map(Position);
             }
         }
+        (self.end.next, self.end.time_ms) = (None, 0);
         Ok(())
     }
 
@@ -157,7 +174,13 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
     }
 
     fn visit_at(&mut self, position: Position) -> Result<bool, Error> {
-        self.spent += READ_COST;
+        self.spent += match self.end.next {
+            Some((height, index)) if height == position.height() => {
+                READ_COST.min((index - position.index() - 1).into())
+            }
+            Some((height, _)) if height == position.height() + 1 => READ_COST / 4,
+            _ => READ_COST,
+        };
         let (time_ms, entry) = self.source.entry(position)?;
         self.visit(position, time_ms, &entry)
     }

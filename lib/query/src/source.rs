@@ -6,7 +6,7 @@ use raftbank_ledger::{
     Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
 
-use crate::{Error, Position};
+use crate::{Error, Position, TagClause};
 
 /// A request that names an account, as the index records it. Sums over a span need no more than these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +39,11 @@ impl Mention {
 /// A lazy sequence of mentions. Each call appends the next few, possibly none, or returns false at the end. Batches
 /// keep the cost of the indirect call out of loops over millions of mentions.
 pub type Mentions<'a> = Box<dyn FnMut(&mut Vec<Mention>) -> Result<bool, Error> + 'a>;
+
+/// A set of requests that is read newest first, with jumps. Given a position, it returns the same one if that is in the
+/// set. Otherwise it returns an earlier one to try next, or `None` at the end. Positions must not increase between calls.
+/// It adds its work to the counter, in units of one request that is read in sequence.
+pub type Seek<'a> = Box<dyn FnMut(Position, &mut u64) -> Result<Option<Position>, Error> + 'a>;
 
 /// A node's committed chain up to one block, with its indexes. Heights and positions must not exceed the head.
 #[allow(clippy::missing_errors_doc)]
@@ -148,6 +153,9 @@ pub trait Source {
         span: RangeInclusive<Position>,
         limit: usize,
     ) -> Result<Vec<Position>, Error>;
+
+    /// The requests in a span whose tags meet one of the clauses.
+    fn tagged(&self, clauses: &[TagClause], span: RangeInclusive<Position>) -> Result<Seek<'_>, Error>;
 
     /// The blocks that hold the signature of a voter change.
     fn signed_blocks(&self) -> Result<Vec<u64>, Error>;

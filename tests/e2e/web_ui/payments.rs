@@ -1,5 +1,8 @@
 //! The list of payments: its rows, filters and download, and what a restricted token learns from them.
 
+use std::collections::BTreeMap;
+
+use raftbank_client::ledger::Day;
 use serde_json::{Value, json};
 
 use super::{Market, Page, between};
@@ -14,6 +17,24 @@ impl Page {
 impl Market {
     fn transact(&self, id: &str, steps: Value) {
         self.write("transactions", id, json!({ "steps": steps }));
+    }
+
+    /// Each state and type that occurs lists exactly the rows that have it in the list of all requests.
+    fn check_filters(&self, token: &str) {
+        let file = self.get_as(token, "/payments.csv?type=all").html;
+        let mut expected = BTreeMap::<String, Vec<&str>>::new();
+        for row in file.lines().skip(1).map(|row| Vec::from_iter(row.split(','))) {
+            let kind = row[3].replace("partial_", "").replace("sweep", "draw").replace("hold_adjustment", "adjust");
+            expected.entry(format!("type=all&state={}", row[4])).or_default().push(row[2]);
+            if ["transfer", "deposit", "withdrawal", "draw", "hold", "capture", "adjust", "void", "refund"]
+                .contains(&&*kind)
+            {
+                expected.entry(format!("type={kind}&state={}", row[4])).or_default().push(row[2]);
+            }
+        }
+        for (query, ids) in expected {
+            assert_eq!(self.get_as(token, &format!("/payments?{query}")).ids(), ids, "{query}");
+        }
     }
 
     /// The ids that a filter lists, which must be those of its download too.
@@ -94,6 +115,7 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
     assert_eq!(market.get("/search?q=order:ORD-7").has(&["Metadata “ order:ORD-7 ”"]).ids(), ["tent-back", "tent"]);
     let find = |text| market.cluster.ctl(0).json(&["find", text]).unwrap()["payments"].as_array().unwrap().len();
     assert_eq!(["desk 1,200.00 eur", "order:SO-17", "desk 1200"].map(find), [1, 3, 0]);
+    assert_eq!(["--amount=15.07", "15.07 EUR", "--amount=10.07"].map(find), [2; 3], "a draw by its price, or a share");
 
     let file = market.get("/payments.csv?account=promo&from=2020-01-01");
     assert!(file.head.contains("payments-from-2020-01-01.csv") && file.html.starts_with("\u{feff}date,"), "{file:?}");
@@ -136,13 +158,10 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
         }
     }
 
-    // More than one page examines when only the gateway can test the filter.
+    // More than the gateway reads the states of for one page.
     let row = |at| json!({ "id": format!("t{at}"), "from": "buyer", "to": "fees", "amount": if at < 60 { "0.02" } else { "0.01" } });
     market.write("transfers/batch", "batch", json!({ "transfers": Vec::from_iter((0..5_700).map(row)) }));
-    let stopped = market.get("/payments?state=partly_refunded");
-    stopped.has(&["No payment matches so far", "The search stopped early"]);
-    let rest = market.get(&stopped.link("Search further back").unwrap());
-    assert_eq!(rest.lacks(&["stopped early"]).ids(), ["tent", "capture-17"]);
+    assert_eq!(market.get("/payments?state=partly_refunded").lacks(&["stopped early"]).ids(), ["tent", "capture-17"]);
     assert_eq!(market.get("/payments?type=forced").ids(), ["charge"], "the node skips the others");
     let first = market.get("/payments?min=0.02&max=0.02");
     let second = market.get(&first.link("Older").unwrap());
@@ -151,4 +170,75 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
     assert_eq!((ids.len(), second.link("Older")), (60, None));
     assert_eq!([first.ids(), second.ids()].concat(), ids);
     assert_eq!(market.get("/payments.csv?account=fees&max=1").html.lines().count(), 5_701);
+}
+
+#[tokio::test]
+async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
+    let market = wallets().await;
+    let refund = |id: &str, amount: &str| json!({ "op": "reverse", "request": id, "amount": amount });
+    let pay =
+        |from: &str, to: &str, amount: &str| json!({ "op": "transfer", "from": from, "to": to, "amount": amount });
+    let history = || market.cluster.ctl(0).text(&["history", "seller", "--limit", "1"]).unwrap();
+    let [buyer, seller, promo] =
+        ["buyer", "seller", "promo"].map(|name| market.token(name, &format!("--role read --account {name}")));
+    let declined = [
+        (refund("tent", "8.88"), "8.88", "Refund seller buyer +1"),
+        (
+            json!({ "op": "reverse", "request": "night", "amount": "61", "force": true }),
+            "61.00",
+            "Refund Forced seller buyer",
+        ),
+        (refund("stay", "62"), "62.00", "Refund seller buyer"),
+        (
+            json!({ "op": "post", "hold": "stay", "amount": "91", "final": false }),
+            "91.00",
+            "Partial capture buyer seller",
+        ),
+        (json!({ "op": "adjust", "hold": "gone", "amount": "92" }), "92.00", "Hold adjustment buyer seller"),
+        (json!({ "op": "post", "hold": "gone", "amount": "6" }), "6.00", "Capture buyer seller"),
+        (json!({ "op": "void", "hold": "gone" }), "7.00", "Void buyer seller"),
+    ];
+    for (number, (step, amount, row)) in declined.into_iter().enumerate() {
+        let id = format!("declined-{number}");
+        market.transact(&id, json!([step]));
+        market.get("/payments?account=buyer&state=declined").has(&[&format!("{amount} EUR Declined {row}")]);
+        assert_eq!(market.listed(&seller, &format!("state=declined&q={amount}")), id);
+        market.get_as(&seller, &format!("/request?id={id}")).has(&[amount]).lacks(&["promo"]);
+        assert!(history().contains(&format!("asked for {amount}")), "{}", history());
+    }
+    assert_eq!(market.listed(&market.admin, "account=promo&state=declined&q=order:ORD-7"), "declined-0");
+    // The amount would tell one source of the draw what the other has paid.
+    for (token, name, other) in [(&buyer, "buyer", "promo"), (&promo, "promo", "buyer")] {
+        for path in ["/payments?type=all", &format!("/account?name={name}"), "/search?q=declined-0"] {
+            market.get_as(token, path).lacks(&["8.88", "15.07", other]);
+        }
+        assert_eq!(market.listed(token, "q=8.88"), "");
+        assert_eq!(market.get_as(token, "/request?id=declined-0").status, 403);
+    }
+    // A step on a foreign hold names none of that hold's accounts.
+    market.transact("declined-both", json!([pay("promo", "fees", "1"), { "op": "void", "hold": "stay" }]));
+    market.get_as(&promo, "/request?id=declined-both").has(&["1.00"]).lacks(&["buyer", "Walnut", "100.00"]);
+
+    market.transact("sale", json!([pay("buyer", "seller", "20"), pay("seller", "fees", "1")]));
+    market.transact("sale-back", json!([{ "op": "reverse", "request": "sale", "step": 0 }]));
+    let sentence = "20.00 EUR of 20.00 EUR was refunded. Not refunded: 1.00 EUR from seller to fees.";
+    assert_eq!(market.get("/request?id=sale").has(&[sentence]).state(), "Refunded");
+    assert_eq!(market.get_as(&buyer, "/request?id=sale").lacks(&["fees"]).state(), "Refunded");
+    market.check_filters(&market.admin);
+
+    market.transact("bar", json!([{ "op": "post", "hold": "stay", "amount": "15", "final": false }]));
+    market.transact("spa", json!([{ "op": "post", "hold": "stay", "amount": "10" }]));
+    for (id, of, amount) in [("r1", "stay", "30"), ("r2", "stay", "32"), ("r3", "spa", "1"), ("r4", "stay", "20")] {
+        market.transact(id, json!([refund(of, amount)]));
+    }
+    for (id, shares) in [("night", "r1 30.00 r2 30.00"), ("bar", "r2 2.00 r4 13.00"), ("spa", "r3 1.00 r4 7.00")] {
+        let shown = market.gateway.ask(&market.admin, &format!("GET /v1/requests/{id}"), &[], None).unwrap().json;
+        let words = shown["reversals"].as_array().unwrap().iter().flat_map(|one| [&one["id"], &one["amount"]]);
+        assert_eq!(Vec::from_iter(words.map(|word| word.as_str().unwrap())).join(" "), shares);
+    }
+    market.hold("open", "3", false);
+    let tomorrow = Day::of(raftbank_os::time::now_ms() + 86_400_000).to_string();
+    market.write("debits", "rent", json!({ "account": "buyer", "amount": "1", "date": tomorrow }));
+    let several = market.token("several", "--role spend --account fe* --account promo");
+    [&market.admin, &buyer, &several].into_iter().for_each(|token| market.check_filters(token));
 }

@@ -107,6 +107,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::HoldSteps { .. }
         | NodeRequest::Search(_)
         | NodeRequest::SearchLines(_)
+        | NodeRequest::SearchTagged(_)
         | NodeRequest::RefundTotals { .. }
         | NodeRequest::Report(_)
         | NodeRequest::Storage

@@ -1,8 +1,9 @@
 //! The list of payments: one row for each, newest first, with filters and a download.
 //!
-//! `filter` reads the URL and draws the form, `scan` finds the matches, `row` says what a row consists of, and `table`
-//! and `csv` write rows out.
+//! `filter` reads the URL and draws the form, `clauses` and `scan` find the matches, `row` says what a row consists of,
+//! and `table` and `csv` write rows out.
 
+mod clauses;
 mod csv;
 mod filter;
 mod row;
@@ -17,14 +18,14 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::api::SearchEnd;
 
 use self::filter::{Filter, FilterParams};
 pub use self::row::Row;
 use self::scan::{PAGE_ROWS, Scan};
 pub use self::table::table;
 use super::error_page::{ErrorPage, alert};
-use super::layout::{count, page, time, url};
+use super::layout::{count, page, url};
+use super::search_progress::stopped_early;
 use super::session::Visitor;
 use crate::app::App;
 use crate::position::Position;
@@ -39,7 +40,11 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
     let head = client.caught_up_height().await?;
     let assets = client.assets(&[]).await?.0;
     let respond = |status: StatusCode, body: Markup| {
-        (status, page(&visitor, "/payments", "Payments", &html! { section.card.list { (body) } })).into_response()
+        (
+            status,
+            page(&visitor, "/payments", "Payments", &html! { section.card.list data-page-rows=(PAGE_ROWS) { (body) } }),
+        )
+            .into_response()
     };
     let filter = match Filter::new(&params, &assets, &caller.token.rights, head) {
         Ok(filter) => filter,
@@ -48,7 +53,7 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
             return Ok(respond(wrong.problem.code(), body));
         }
     };
-    let (rows, end) = Scan::new(caller, filter.clone()).page().await?;
+    let (rows, end) = Scan::new(caller, filter.clone()).page(head).await?;
     let is_first = params.before.is_empty();
     let older = end.next.map(|(height, index)| params.url("/payments", &Position { height, index }.to_string()));
     // A declined payment can name an account that does not exist, so that is no error.
@@ -59,13 +64,13 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
     let body = html! {
         (params.form(&assets, None))
         @if !rows.is_empty() { (table(&visitor, &rows)) } @else {
-            p.empty {
+            p.empty.nothing {
                 @if let Some(account) = unknown {
                     "There is no account " span.name { (account) } ". For part of a name, use Words."
                 } @else if params.count() == 0 && older.is_none() {
                     @if is_first { "No payments yet." } @else { "No older payments." }
                 } @else {
-                    "No " @if !is_first { "older " } "payment matches" @if older.is_some() { " so far" } "."
+                    "No " @if !is_first { "older " } "payment matches" @if older.is_some() { span.so-far { " so far" } } "."
                 }
                 @if !filter.text.is_empty() {
                     " " a href=(url("/search", &[("q", &filter.text)])) { "Search all requests" }
@@ -73,7 +78,10 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
             }
         }
         div.row.pager {
-            span.faint.grow role="status" { (extent(rows.len(), &end)) }
+            span.faint.grow role="status" {
+                span.found { @if !rows.is_empty() { (count(rows.len() as u64, "payment")) ". " } }
+                span.extent { @if rows.len() < PAGE_ROWS { (stopped_early(&end, head)) } }
+            }
             @if !is_first { a href=(params.url("/payments", "")) { "Newest" } }
             @if let Some(older) = &older {
                 a.button href=(older) { @if rows.len() < PAGE_ROWS { "Search further back" } @else { "Older" } }
@@ -81,14 +89,4 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
         }
     };
     Ok(respond(StatusCode::OK, body))
-}
-
-/// How many rows the page has, and whether the search stopped before it was full.
-fn extent(rows: usize, end: &SearchEnd) -> Markup {
-    html! {
-        @if rows > 0 { (count(rows as u64, "payment")) ". " }
-        @if end.next.is_some() && rows < PAGE_ROWS {
-            strong { "The search stopped early" } ", at " (time(end.time_ms)) ". Older payments may match too."
-        }
-    }
 }

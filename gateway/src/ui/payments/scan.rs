@@ -3,11 +3,13 @@
 //! The node supplies candidates. States, and the amounts of holds, are read for a whole step at once and tested here.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use raftbank_client::api::{LineFilter, LineSearch, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
-use raftbank_client::ledger::{Account, LineKind};
+use raftbank_client::api::{LineFilter, LineSearch, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TaggedSearch, When};
+use raftbank_client::ledger::{Account, Day, LineKind};
 use raftbank_client::{ApiError, Matcher, NodeClient, SearchPage};
 
+use super::clauses::clauses;
 use super::filter::{Filter, Type};
 use super::row::Row;
 use crate::caller::Caller;
@@ -18,8 +20,11 @@ use crate::ui::payment_state::State;
 pub const PAGE_ROWS: usize = 50;
 /// The candidates of each step of one page. Most pages are full after the first.
 const CANDIDATES: [u32; 7] = [128, 512, 1_000, 1_000, 1_000, 1_000, 1_000];
-/// A page ends once the node has examined this many requests for it.
-const EXAMINED_MAX: u64 = 200_000;
+/// A page ends after the step with which the node has examined this many requests for it.
+const EXAMINED_MAX: u64 = 20_000;
+/// A restricted token's page ends after this time instead.
+const RESTRICTED_TIME: Duration = Duration::from_millis(400);
+const DAY_MS: u64 = 86_400_000;
 
 /// A search in progress.
 pub struct Scan {
@@ -27,13 +32,19 @@ pub struct Scan {
     token: Arc<Token>,
     filter: Filter,
     /// What the node is asked next.
-    search: LineSearch,
+    tagged: TaggedSearch,
 }
 
 impl Scan {
     /// The caller has made sure that the node is up to date.
     pub fn new(caller: &Caller, filter: Filter) -> Self {
-        let (rights, [from, to]) = (&caller.token.rights, filter.span());
+        let (rights, [mut from, to]) = (&caller.token.rights, filter.span());
+        if filter.state == Some(State::FutureDated) {
+            // The tag stays when the date has come.
+            let tomorrow = Day::of(raftbank_os::time::now_ms() + DAY_MS);
+            let first = filter.from.unwrap_or(tomorrow).max(tomorrow);
+            from = Some(When::Day(filter.to.unwrap_or(first).min(first).number()));
+        }
         let account = filter.account.as_ref().map(Account::as_str).or(rights.only_account()).map(str::to_owned);
         let query = SearchQuery { account, from, to, before: filter.before, ..SearchQuery::default() };
         let search = if rights.sees_all() {
@@ -44,20 +55,40 @@ impl Scan {
             let text = if query.account.is_some() { "" } else { rights.common_prefix() }.to_owned();
             SearchQuery { text, ..query }.into()
         };
-        Self { client: caller.client(), token: Arc::clone(&caller.token), filter, search }
+        let mut tagged = TaggedSearch::from(search);
+        tagged.clauses = clauses(&filter, !rights.sees_all());
+        // An attestation names no account. It is in the list of all requests alone, as completed or declined.
+        let has_attestations =
+            filter.kind == Type::All && matches!(filter.state, None | Some(State::Completed | State::Declined));
+        if !rights.sees_all() && !has_attestations {
+            tagged.patterns = rights.accounts.iter().cloned().map(String::from).collect();
+        }
+        Self { client: caller.client(), token: Arc::clone(&caller.token), filter, tagged }
     }
 
-    /// One page, and where to go on. If it is not full and has a cursor, its work has run out.
+    /// One page, and where to go on. If it is not full and has a cursor, its work has run out. `head` is the
+    /// height of the chain.
     ///
     /// # Errors
     /// No node responds.
-    pub async fn page(mut self) -> Result<(Vec<Row>, SearchEnd), ApiError> {
+    pub async fn page(mut self, head: u64) -> Result<(Vec<Row>, SearchEnd), ApiError> {
         let (mut rows, mut end) = (Vec::new(), SearchEnd { next: None, time_ms: 0, examined: 0 });
-        for limit in CANDIDATES {
-            let (more, reached) = self.step(limit).await?;
+        let (began, is_restricted) = (Instant::now(), !self.token.rights.sees_all());
+        for step in 0.. {
+            // Tags also cover the steps that a restricted token may not see. So its cursor must neither count the
+            // candidates nor point at one.
+            let jitter = if is_restricted && step > 0 { began.elapsed().subsec_micros() % 500 } else { 0 };
+            let (more, reached) = self.step(CANDIDATES.get(step).unwrap_or(&SEARCH_ROWS_MAX) - jitter).await?;
             rows.extend(more);
             end = SearchEnd { examined: end.examined + reached.examined, ..reached };
-            if end.next.is_none() || rows.len() > PAGE_ROWS || end.examined >= EXAMINED_MAX {
+            let Some(next) = end.next.filter(|_| rows.len() <= PAGE_ROWS) else { break };
+            if is_restricted && step > 0 && began.elapsed() >= RESTRICTED_TIME {
+                let next = rounded(next, self.filter.before.unwrap_or((u64::MAX, 0)).min((head + 1, 0)));
+                rows.retain(|row: &Row| (row.moved.height, row.moved.index) >= next);
+                (end.next, end.time_ms) = (Some(next), 0);
+                break;
+            }
+            if !is_restricted && (step + 1 == CANDIDATES.len() || end.examined >= EXAMINED_MAX) {
                 break;
             }
         }
@@ -75,16 +106,16 @@ impl Scan {
     /// No node responds.
     pub async fn step(&mut self, limit: u32) -> Result<(Vec<Row>, SearchEnd), ApiError> {
         let rights = &self.token.rights;
-        self.search.query.limit = limit.min(SEARCH_ROWS_MAX);
-        let SearchPage { mut rows, end } = self.client.search_lines(self.search.clone()).await?;
-        self.search.query.before = end.next;
+        self.tagged.search.query.limit = limit.min(SEARCH_ROWS_MAX);
+        let SearchPage { mut rows, end } = self.client.search_tagged(self.tagged.clone()).await?;
+        self.tagged.search.query.before = end.next;
         if !rights.sees_all() {
-            let query = SearchQuery { text: self.filter.text.clone(), ..self.search.query.clone() };
+            let query = SearchQuery { text: self.filter.text.clone(), ..self.tagged.search.query.clone() };
             let sees = |account: &Account| rights.sees(account);
             let matcher = Matcher::new(&query).restricted(&sees, false);
             rows.retain_mut(|row| {
                 rights.redact_control(&mut row.entry.request);
-                rights.sees_request(&row.entry.request, &row.lines()) && matcher.matches_row(row)
+                rights.sees_row(row) && matcher.matches_row(row)
             });
         }
         let mut rows = Row::read(&self.client, rights, &rows).await?;
@@ -93,7 +124,14 @@ impl Scan {
     }
 }
 
-/// Criteria that every match meets, and that a node can test without knowing its state.
+/// Moves a cursor back towards `start` by up to an eighth of the way, to a round position.
+fn rounded(cursor: (u64, u32), start: (u64, u32)) -> (u64, u32) {
+    let [cursor, start] = [cursor, start].map(|(height, index)| height << 16 | u64::from(index.min(0xffff)));
+    let round = cursor.next_multiple_of(1 << (start.saturating_sub(cursor) / 8).max(1).ilog2());
+    (round >> 16, u32::from(round as u16))
+}
+
+/// Criteria that every match meets, and that a node can test without tags.
 fn candidates(filter: &Filter) -> LineFilter {
     let money = Vec::from_iter(LineKind::ALL.into_iter().filter(|kind| *kind != LineKind::Open));
     let kinds = match (filter.state, filter.kind) {
@@ -114,4 +152,10 @@ fn candidates(filter: &Filter) -> LineFilter {
         is_refused: filter.state.map(|state| state == State::Declined),
         only_forced: filter.kind == Type::Forced,
     }
+}
+
+#[test]
+fn rounded_cursor_advances_but_hides_its_request() {
+    assert_eq!([(130, 7), (131, 0), (190, 99)].map(|cursor| rounded(cursor, (1_000, 0))), [(192, 0); 3]);
+    assert_eq!([rounded((5, 1_001), (5, 8_000)), rounded((5, 1), (5, 2))], [(5, 1_024), (5, 1)]);
 }

@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use raftbank_api::{ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery};
+use raftbank_api::{
+    ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery, TaggedSearch, UNSUPPORTED,
+};
 use raftbank_ledger::{Metadata, Pending, RelatedHold};
 
 use crate::boxed;
@@ -33,6 +35,17 @@ impl NodeClient {
     pub async fn search_lines(&self, search: LineSearch) -> Result<SearchPage, ApiError> {
         search.query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
         Self::search_page(self.start_at_upgraded(NodeRequest::SearchLines(Box::new(search)), None).await?).await
+    }
+
+    /// [`NodeClient::search_lines`], with requests that the node may skip. An older node skips none, so the caller
+    /// must still test each row.
+    #[boxed(Sync)]
+    pub async fn search_tagged(&self, tagged: TaggedSearch) -> Result<SearchPage, ApiError> {
+        tagged.search.query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
+        match self.start(NodeRequest::SearchTagged(Box::new(tagged.clone()))).await {
+            Err(error) if error.code == UNSUPPORTED => self.search_lines(tagged.search).await,
+            responses => Self::search_page(responses?).await,
+        }
     }
 
     #[boxed(Sync)]

@@ -8,7 +8,7 @@ use raftbank_api::{HistoryWindow, NodeReply};
 use raftbank_ledger::{
     Account, AccountState, Balance, Day, Entry, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
-use raftbank_query::{Error, Mentions, Position, Source};
+use raftbank_query::{Error, Mentions, Position, Seek, Source, TagClause};
 
 use super::chain::{IndexedChain, OWNER, TestSink, directory, files, genesis};
 use super::{credit, request};
@@ -162,6 +162,10 @@ impl Source for Counting {
         limit: usize,
     ) -> Result<Vec<Position>, Error> {
         self.count().first_with_metadata(key, value, span, limit)
+    }
+
+    fn tagged(&self, clauses: &[TagClause], span: RangeInclusive<Position>) -> Result<Seek<'_>, Error> {
+        self.count().tagged(clauses, span)
     }
 
     fn signed_blocks(&self) -> Result<Vec<u64>, Error> {

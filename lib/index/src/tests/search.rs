@@ -1,6 +1,7 @@
 //! Searches: what matches, paging, and the bound on their work. `replayed` compares random ones with a replay.
 
 mod inherited;
+mod tags;
 
 use raftbank_api::{ACCOUNT_METADATA_KEY, NodeReply, NodeRequest, SearchEnd, SearchQuery};
 use raftbank_ledger::{Entry, Genesis, Metadata, Operation, Request};

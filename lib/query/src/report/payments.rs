@@ -1,16 +1,17 @@
 //! A page of the payments that match a search, for `find` and the journals.
 
 use raftbank_api::{MovementRow, PaymentRow, PaymentsPage, ReportPart, ReportRows, SearchQuery};
-use raftbank_ledger::Account;
+use raftbank_ledger::{Account, EntryLine, Money};
 
 use super::Page;
 use super::budget::{Budget, metadata_bytes};
 use super::walk::{Candidates, SortKey, Walk};
+use crate::headline::{headline_amounts, shares};
 use crate::payment::payments_where;
 use crate::search::check_size;
 use crate::span::Bounds;
 use crate::words::Words;
-use crate::{Error, Moved, Part, Payment, Position, Search, Sink, Source, line_has_metadata, matches_search};
+use crate::{Error, Moved, Payment, Position, Search, Sink, Source, line_has_metadata, matches_search};
 
 /// A metadata pair with more requests than this counts as common.
 const RARE_PAIR_MAX: usize = 10_000;
@@ -66,18 +67,43 @@ impl<'a> Plan<'a> {
         self.rare.as_ref().is_none_or(|positions| positions.binary_search(&position).is_ok())
     }
 
-    /// Reduces a payment to the legs that match.
-    fn select(&self, mut payment: Payment) -> Option<Payment> {
-        if self.page.with_metadata && payment.metadata.is_empty() {
-            return None;
-        }
-        let has_amount = |Part { amount, .. }: &Part| {
-            self.page.amount.as_ref().is_none_or(|text| amount.asset.amount(text).is_ok_and(|own| own == amount.amount))
-        };
-        let mut parts = std::mem::take(&mut payment.parts);
-        parts.retain(|part| self.search.matches_words(&self.words, &payment, part) && has_amount(part));
-        (!parts.is_empty()).then_some(Payment { parts, ..payment })
+    /// The payments of a request, reduced to the legs that match.
+    fn select(&self, moved: &Moved) -> Vec<Payment> {
+        let is_wanted = |line: &EntryLine<'_>| line_has_metadata(&moved.entry, line, &self.page.metadata);
+        let needs_sums = self.page.amount.is_some() || self.words.has_amount();
+        let mut sums = if needs_sums { sums(moved, is_wanted) } else { Vec::new() }.into_iter();
+        let is_amount =
+            |money: &Money| self.page.amount.as_ref().is_none_or(|text| money.asset.amount(text) == Ok(money.amount));
+        let mut payments = payments_where(moved, is_wanted);
+        payments.retain_mut(|payment| {
+            let mut parts = std::mem::take(&mut payment.parts);
+            parts.retain(|part| {
+                let sums = sums.next().unwrap_or([part.amount; 2]);
+                (is_amount(&part.amount) || is_amount(&sums[0]))
+                    && self.search.matches_words(&self.words, payment, part, &sums)
+            });
+            payment.parts = parts;
+            !(payment.parts.is_empty() || self.page.with_metadata && payment.metadata.is_empty())
+        });
+        payments
     }
+}
+
+/// For each leg of [`payments_where`], the amounts that it is a share of: that of its step, and that of the request
+/// unless one step has that. Empty if there is only one leg.
+fn sums(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -> bool) -> Vec<[Money; 2]> {
+    let (mut lines, mut sums) = (moved.lines(), Vec::new());
+    lines.retain(|line| line.moved);
+    if lines.len() > 1 {
+        let of_steps = Vec::from_iter(shares(&lines).map(|step| headline_amounts(step)[0]));
+        let mut wholes = headline_amounts(&lines);
+        wholes.retain(|whole| !of_steps.contains(whole));
+        for (step, own) in shares(&lines).zip(of_steps) {
+            let whole = *wholes.iter().find(|whole| whole.asset == own.asset).unwrap_or(&own);
+            sums.extend(step.iter().filter(|line| is_wanted(line)).map(|_| [own, whole]));
+        }
+    }
+    sums
 }
 
 pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &impl Sink) -> Result<Page, Error> {
@@ -103,8 +129,7 @@ pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &im
             return Ok(true);
         }
         blocks_done = moved.height.saturating_sub(bounds.start).min(blocks);
-        let payments = payments_where(&moved, |line| line_has_metadata(&moved.entry, line, &page.metadata));
-        for payment in payments.into_iter().filter_map(|payment| plan.select(payment)) {
+        for payment in plan.select(&moved) {
             // Each leg counts as a row, and the metadata once.
             let mut shared_bytes = metadata_bytes(&payment.metadata);
             payment.parts.iter().for_each(|part| budget.add_row(part.memo.len() + std::mem::take(&mut shared_bytes)));

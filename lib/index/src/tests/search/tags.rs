@@ -1,0 +1,131 @@
+//! Searches by tags find what a walk over all blocks finds, and read nothing else.
+
+use std::collections::BTreeSet;
+
+use raftbank_api::{LineSearch, NodeReply, NodeRequest, SearchQuery, TagClause, TaggedSearch, Tags};
+use raftbank_ledger::{Entry, LineKind, Operation, Original, Outcome, PendingStatus, RefundBalance, State};
+
+use crate::keys;
+use crate::tests::chain::{IndexedChain, SMALL};
+use crate::tests::random::Random;
+use crate::tests::{account, cases, credit, id, money, open, request};
+
+/// The ids of all pages. Only they may have been read.
+fn found(chain: &IndexedChain, clause: TagClause, patterns: &[&str]) -> Vec<String> {
+    let mut tagged = TaggedSearch::from(LineSearch::from(SearchQuery { limit: 37, ..SearchQuery::default() }));
+    (tagged.clauses, tagged.patterns) = (vec![clause], patterns.iter().map(ToString::to_string).collect());
+    let (mut ids, mut examined) = (Vec::new(), 0);
+    loop {
+        let (replies, NodeReply::Searched(end)) = chain.ask(&NodeRequest::SearchTagged(Box::new(tagged.clone())))
+        else {
+            panic!()
+        };
+        for reply in replies {
+            let NodeReply::Movements { rows } = reply else { continue };
+            ids.extend(rows.iter().map(|row| Entry::decode(&row.entry).unwrap().request.id.to_string()));
+        }
+        (tagged.search.query.before, examined) = (end.next, examined + end.examined);
+        if end.next.is_none() {
+            assert_eq!(examined, ids.len() as u64);
+            return ids;
+        }
+    }
+}
+
+#[test]
+fn old_requests_are_found_across_windows_and_plain_transfers_have_no_rows() {
+    let (mut chain, memo) = (super::chain(1_024), String::new);
+    let (from, to) = (|| account("alice"), || account("shop:1"));
+    let pay = |name: &str, units| {
+        request(name, Operation::Transfer { from: from(), to: to(), amount: money(units), memo: memo() })
+    };
+    let hold = |name: &str| {
+        request(
+            name,
+            Operation::Pending {
+                from: from(),
+                to: to(),
+                amount: money(1),
+                timeout_ms: 9_000,
+                memo: memo(),
+                four_eyes: false,
+            },
+        )
+    };
+    let tag_bytes = |chain: &IndexedChain| {
+        let mut bytes = 0;
+        let count = |(_, row): crate::segment::Row| {
+            bytes += row.len();
+            Ok(())
+        };
+        chain.view().scan_prefix(&[keys::TAG], chain.head(), count).unwrap();
+        bytes
+    };
+    chain.push(2, vec![request("o", open("shop:1")), request("in", credit("alice", 1_000)), pay("declined", 5_000)]);
+    chain.push(2, (0..130).map(|at| hold(&format!("h{at}"))).collect());
+    let before = tag_bytes(&chain);
+    chain.push(2, (0..130).map(|at| pay(&format!("p{at}"), 2)).collect());
+    (0..520).for_each(|at| chain.push(2, Vec::from_iter((at % 100 == 0).then(|| pay(&format!("q{at}"), 1)))));
+    assert_eq!(tag_bytes(&chain), before);
+
+    let void = |at| request(&format!("v{at}"), Operation::Void { pending: id(&format!("h{at}")) });
+    chain.push(2, (0..130).filter(|at| *at != 64).map(void).collect());
+    let original = Box::new(Original::of(&pay("p63", 2)));
+    chain.push(2, vec![request("r", Operation::Reverse { original, amount: Some(money(1)), memo: memo() })]);
+    for patterns in [&[][..], &["shop:*"], &["nobody", "alice", "shop:1"]] {
+        let found = |required: Tags, forbidden| found(&chain, required.without(forbidden), patterns);
+        assert_eq!(found(Tags::REFUSED, Tags::NONE), ["declined"]);
+        assert_eq!(found(Tags::main(LineKind::Hold as u8), Tags::HOLDS_ENDED), ["h64"]);
+        assert_eq!(found(Tags::REFUNDED, Tags::REFUNDED_IN_FULL), ["p63"]);
+        assert_eq!(found(Tags::main(LineKind::Transfer as u8), Tags::REFUNDED | Tags::REFUSED).len(), 135);
+    }
+    assert!(found(&chain, Tags::REFUSED.without(Tags::NONE), &["shoe*"]).is_empty());
+}
+
+fn expected(entry: &Entry, state: &State) -> Tags {
+    if entry.outcome != Outcome::Committed {
+        return Tags::REFUSED;
+    }
+    let holds = Vec::from_iter(entry.ids().filter_map(|id| state.pendings().get(id)));
+    let released = |status| holds.iter().any(|hold| hold.status == status && hold.posted == 0);
+    let original = Original::of(&entry.request);
+    let is_refunded = original.refundable(None).iter().any(|part| {
+        let balance = RefundBalance::of(Some(&original), part, |id| state.pendings().get(id), |id| state.returned(id));
+        balance.is_some_and(|balance| balance.left < balance.whole())
+    });
+    Tags::REFUNDED.when(is_refunded)
+        | Tags::HOLDS_ENDED.when(!holds.is_empty() && holds.iter().all(|hold| !hold.is_open()))
+        | Tags::HOLD_CAPTURED.when(holds.iter().any(|hold| hold.posted > 0))
+        | Tags::HOLD_VOIDED.when(released(PendingStatus::Voided))
+        | Tags::HOLD_EXPIRED.when(released(PendingStatus::Expired))
+}
+
+#[test]
+fn tags_follow_the_ledger_in_random_histories() {
+    for seed in 3..3 + cases(3, 60) {
+        let (chain, _) = Random::chain(seed, 30, SMALL);
+        let entries = chain.blocks.iter().flat_map(|block| &block.entries);
+        let all = Vec::from_iter(entries.map(|entry| (entry.request.id.to_string(), expected(entry, chain.state()))));
+        let unsure = BTreeSet::from_iter(found(&chain, (Tags::AMBIGUOUS | Tags::REFUNDED).without(Tags::NONE), &[]));
+        for tag in [
+            Tags::REFUSED,
+            Tags::REFUNDED,
+            Tags::HOLDS_ENDED,
+            Tags::HOLD_CAPTURED,
+            Tags::HOLD_VOIDED,
+            Tags::HOLD_EXPIRED,
+        ] {
+            for clause in [tag.without(Tags::NONE), Tags::NONE.without(tag)] {
+                let wanted = all
+                    .iter()
+                    .rev()
+                    .filter(|(id, tags)| clause.admits(*tags | Tags::REFUNDED.when(unsure.contains(id))));
+                assert_eq!(
+                    found(&chain, clause, &[]),
+                    Vec::from_iter(wanted.map(|(id, _)| id.clone())),
+                    "seed {seed}: {clause:?}"
+                );
+            }
+        }
+    }
+}
