@@ -17,7 +17,7 @@ from typing import Callable
 
 from bank import figure, say, spread
 
-from . import backup, queries, reports
+from . import backup, lists, queries, reports
 from .cluster import Cluster
 from .load import Loader
 from .results import Json, Results
@@ -147,6 +147,24 @@ def long_reports(bench: Bench) -> None:
         for name, measure in reports.long_reports(cluster, loader.transfers).items():
             bench.save("whole", {name: attempt(name, measure)})
         bench.save("concurrent", attempt("concurrent", partial(reports.concurrent, cluster, options.accounts)))
+
+
+def payment_lists(bench: Bench) -> None:
+    bench.begin()
+    options, finished = bench.options, bench.options.listed // 5
+    with bench.cluster(fresh=True) as cluster:
+        open_accounts(cluster, options.accounts)
+        lists.seed(cluster)
+        views = lists.first_pages(cluster, options.runs)
+        bench.tool("holds", cluster.dir / "n1.sock", "--count", finished, "--accounts", options.accounts)
+        loader = Loader(cluster, options, "hot")
+        loader.grow(options.listed)
+        # Waits for the index.
+        cluster.ctl("history", queries.SUBJECT, "--limit", 1, timeout_s=BACKFILL_TIMEOUT_S)
+        bench.note("ledger", {"transfers": loader.transfers, "holds": finished})
+        for view, filters in views.items():
+            times = {query: bench.results.attempt(f"{view}, {query}", measure) for query, measure in filters.items()}
+            bench.save("pages", {view: times})
 
 
 def singles(bench: Bench) -> None:
@@ -373,6 +391,7 @@ ALL: dict[str, Callable[[Bench], None]] = {
     "join": join,
     "backup": backup_and_restore,
     "reports": long_reports,
+    "lists": payment_lists,
     "singles": singles,
     "holds": holds,
     "metadata": metadata,

@@ -205,9 +205,17 @@ def reports(part: Json) -> Iterator[tuple[str, str]]:
     yield f"{stage['reports']} statements at once over HTTP, half of them read slowly", cost
 
 
+def lists(part: Json) -> Iterator[tuple[str, str]]:
+    ledger = part["ledger"]
+    yield "Ledger of the Payments list", f"{amount(ledger['transfers'])} transfers, {amount(ledger['holds'])} holds"
+    for view, filters in part["pages"].items():
+        _, query = max((times["median"], query) for query, times in filters.items())
+        yield f"Slowest of {len(filters)} filters, {view}", f"{with_worst(filters[query])}: `{query}`"
+
+
 OTHERS = {
     part.__name__: part
-    for part in (small, rate, blinding, holds, metadata, accounts, attest, join, backup, reports, convert)
+    for part in (small, rate, blinding, holds, metadata, accounts, attest, join, backup, reports, lists, convert)
 }
 
 
