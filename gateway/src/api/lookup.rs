@@ -42,6 +42,12 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
     if rights.sees_all() || caller.wrote(found) {
         return Ok(true);
     }
+    // The steps of a refused transaction take their accounts from holds, and from draws that it may not see.
+    if request.transaction().is_some() && matches!(found.entry.outcome, raftbank_client::ledger::Outcome::Refused(_)) {
+        let mut row = caller.client().resolved(found).await?;
+        rights.redact_control(&mut row.entry.request);
+        return Ok(rights.sees_row(&row));
+    }
     let hold = match request.operation.ended_hold_of_single_verb() {
         Some(hold) => any_hold(caller, hold).await?,
         None => None,
