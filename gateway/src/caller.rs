@@ -13,7 +13,7 @@ use raftbank_client::ledger::{Account, Author, Block, Pending, RequestId};
 use raftbank_client::{ApiError, Found, NodeClient};
 
 use crate::app::App;
-use crate::limits::Permit;
+use crate::limits::{Permit, Turn};
 use crate::problem::Problem;
 use crate::rights::{Denied, Role};
 use crate::tokens::Token;
@@ -86,13 +86,22 @@ impl Caller {
         self.app.client.on_behalf_of(self.token.name.as_str())
     }
 
-    /// Acquires one of the token's permits for reports. Keep it until the report is complete.
+    /// Waits for the token's turn to run a short read. Keep it until the read is complete, and take no second one.
     ///
     /// # Errors
-    /// The token has too many reports in flight.
-    pub fn report(&self) -> Result<Permit<Author>, Problem> {
-        let permit = self.app.limits.report(&self.token.name);
-        permit.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
+    /// The wait is too long.
+    pub async fn short_read(&self) -> Result<Turn, Problem> {
+        let turn = self.app.limits.reads.wait(&self.token.name).await;
+        turn.ok_or_else(|| too_many("this read waited too long behind others; send fewer at a time"))
+    }
+
+    /// As [`Caller::short_read`], for a report.
+    ///
+    /// # Errors
+    /// The wait is too long.
+    pub async fn long_read(&self) -> Result<Turn, Problem> {
+        let turn = self.app.limits.reports.wait(&self.token.name).await;
+        turn.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
     }
 
     /// Acquires one of the token's permits for whole statements and exports.
@@ -193,15 +202,7 @@ impl Caller {
     /// # Errors
     /// The request does not exist, or no node responds.
     pub async fn look_up(&self, id: &RequestId) -> Result<Found, ApiError> {
-        let client = self.client();
-        match client.look_up(id).await {
-            Err(error) if error.code == "unknown_request" => {
-                // The node may be behind.
-                client.catch_up().await?;
-                client.look_up(id).await
-            }
-            found => found,
-        }
+        self.app.client.current(|| self.app.client.look_up_entry(id)).await
     }
 
     /// Whether it wrote this request.

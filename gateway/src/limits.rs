@@ -1,5 +1,7 @@
 //! Concurrency and rate limits per token and per address, so that no client starves the others.
 
+mod queue;
+
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::net::IpAddr;
@@ -9,12 +11,19 @@ use std::time::{Duration, Instant};
 use axum::body::Bytes;
 use raftbank_client::ledger::Author;
 
+use self::queue::Queue;
+pub use self::queue::Turn;
+
 /// The most connections in total, and from one address.
 pub const CONNECTIONS_MAX: usize = 16_384;
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 2_048;
 /// The most requests in flight per token, streams included. A node accepts twice as many from one gateway.
 const IN_FLIGHT_PER_TOKEN_MAX: usize = 512;
-/// Bounded queries in flight per token. They share a node's few query threads.
+/// Lookups, pages of history and past balances that run per token, and in total. The total leaves most of the
+/// connection to a node to writes.
+const READS_PER_TOKEN_MAX: usize = 64;
+const READS_MAX: usize = 256;
+/// Longer queries that run per token. They share a node's few query threads.
 const REPORTS_PER_TOKEN_MAX: usize = 8;
 /// Whole statements and exports in flight per token. They last as long as their client reads.
 const DOWNLOADS_PER_TOKEN_MAX: usize = 10;
@@ -31,7 +40,10 @@ const SECOND: Duration = Duration::from_secs(1);
 pub struct Limits {
     connections: Arc<Permits<IpAddr>>,
     in_flight: Arc<Permits<Author>>,
-    reports: Arc<Permits<Author>>,
+    /// The queue of short reads.
+    pub reads: Queue,
+    /// The queue of longer queries.
+    pub reports: Queue,
     downloads: Arc<Permits<Author>>,
     long_downloads: Arc<Permits<()>>,
     large: Arc<Permits<Author>>,
@@ -46,7 +58,9 @@ impl Limits {
         Self {
             connections: Permits::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
             in_flight: Permits::new(IN_FLIGHT_PER_TOKEN_MAX, usize::MAX),
-            reports: Permits::new(REPORTS_PER_TOKEN_MAX, usize::MAX),
+            reads: Queue::new(READS_PER_TOKEN_MAX, READS_MAX),
+            // No lower total: a client that does not read its response keeps its turn.
+            reports: Queue::new(REPORTS_PER_TOKEN_MAX, CONNECTIONS_MAX),
             downloads: Permits::new(DOWNLOADS_PER_TOKEN_MAX, usize::MAX),
             long_downloads: Permits::new(LONG_DOWNLOADS_MAX, LONG_DOWNLOADS_MAX),
             large: Permits::new(LARGE_PER_TOKEN_MAX, usize::MAX),
@@ -73,11 +87,6 @@ impl Limits {
     /// Counts the payments of a batch as requests of this token. Returns false if that exceeds its rate limit.
     pub fn count(&self, token: &Author, more: u32) -> bool {
         self.requests.max == u32::MAX || self.requests.count(token, more)
-    }
-
-    /// Acquires a permit for a report of this token.
-    pub fn report(&self, token: &Author) -> Option<Permit<Author>> {
-        self.reports.take(token.clone())
     }
 
     /// Acquires a permit for a download of this token.
@@ -134,21 +143,18 @@ impl<K: Eq + Hash + Clone> Permits<K> {
     }
 }
 
-impl Permit<Author> {
-    /// Wraps a response so that it holds this permit until its last byte is sent: an unread response still takes
-    /// memory.
-    pub fn until_sent(self, response: Vec<u8>) -> Bytes {
-        struct Unsent {
-            response: Vec<u8>,
-            _permit: Permit<Author>,
-        }
-        impl AsRef<[u8]> for Unsent {
-            fn as_ref(&self) -> &[u8] {
-                &self.response
-            }
-        }
-        Bytes::from_owner(Unsent { response, _permit: self })
+/// Wraps a response so that it holds a permit or turn until its last byte is sent: an unread response takes memory.
+pub fn until_sent(permit: impl Send + 'static, response: Vec<u8>) -> Bytes {
+    struct Unsent<P> {
+        response: Vec<u8>,
+        _permit: P,
     }
+    impl<P> AsRef<[u8]> for Unsent<P> {
+        fn as_ref(&self) -> &[u8] {
+            &self.response
+        }
+    }
+    Bytes::from_owner(Unsent { response, _permit: permit })
 }
 
 impl<K: Eq + Hash> Drop for Permit<K> {
@@ -210,7 +216,7 @@ mod tests {
     #[test]
     fn response_holds_its_permit_until_fully_sent() {
         let (permits, token) = (Permits::new(1, 1), Author::parse("a").unwrap());
-        let rest = permits.take(token.clone()).unwrap().until_sent(vec![1, 2]).split_off(1);
+        let rest = until_sent(permits.take(token.clone()).unwrap(), vec![1, 2]).split_off(1);
         assert!(permits.take(token.clone()).is_none());
         drop(rest);
         assert!(permits.take(token).is_some());

@@ -122,18 +122,18 @@ impl Rights {
     }
 
     /// Checks that it may get the receipt of a request that it can read. `is_own`: the token wrote the request.
+    /// `found` must not be redacted yet.
     ///
     /// # Errors
     /// The receipt would show what is redacted elsewhere, or let a confined token guess the block's other requests.
     pub fn check_receipt(&self, found: &Found, is_own: bool) -> Result<(), Denied> {
-        // `found.entry` may be redacted already; a receipt has the entry as it is in the block.
-        let entry = &found.block.entries[found.index as usize];
+        let entry = &found.entry;
         let mut shown = entry.request.clone();
         self.redact_draws(&mut shown);
         if shown != entry.request {
             return Err(Denied::HiddenSources);
         }
-        if self.is_confined() && (found.block.blinding.is_none() || self.redacts(entry, is_own)) {
+        if self.is_confined() && (found.block.header.blinding_hash.is_none() || self.redacts(entry, is_own)) {
             return Err(Denied::Spend(
                 "gets no receipt of a request that has hidden parts, or whose block is not blinded",
             ));

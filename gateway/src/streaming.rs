@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 pub use self::spool::Spool;
 use crate::caller::Caller;
-use crate::limits::Permit;
+use crate::limits::{Permit, until_sent};
 use crate::problem::Problem;
 use crate::proxy;
 
@@ -61,7 +61,7 @@ impl Download {
         {
             match piece? {
                 Some(piece) => start.extend(piece),
-                None => return Ok(Response::new(self.permit.until_sent(start).into())),
+                None => return Ok(Response::new(until_sent(self.permit, start).into())),
             }
         }
         // Only long downloads share this limit, so that slow readers cannot lock out short ones.

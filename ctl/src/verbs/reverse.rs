@@ -52,7 +52,7 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
     let reversal = submit::build_step(context, &args.write, step, Form::Single).await;
     if let Err(error) = &reversal
         && error.code == "not_reversible"
-        && let Ok(found) = context.node.look_up(&payment).await
+        && let Ok(found) = context.node.look_up_entry(&payment).await
         && let Operation::Reverse { original, .. } = found.entry.request.operation
     {
         let hint =

@@ -23,7 +23,8 @@ pub struct ShowArgs {
 }
 
 pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
-    let shown = context.node.show(&request_id(&args.id)?, progress("blocks")).await?;
+    let details = context.node.details(&request_id(&args.id)?).await?;
+    let shown = context.node.show_details(details, progress("blocks")).await?;
     let is_text = context.out.format == Format::Table;
     let inherited = if is_text { describe::inherited(&context.node.resolved(&shown.found).await?) } else { Vec::new() };
     context.out.result(RequestBody::from(&shown), || text_of(&shown, &inherited));

@@ -11,9 +11,7 @@ use raftbank_client::bodies::{
     AccountBody, AccountsBody, Amount, BalanceBody, BalanceThenBody, NewMetadata, NewStep, PostingBody,
 };
 use raftbank_client::ledger::Account;
-use raftbank_client::{
-    AccountPage, ApiError, Form, NodeClient, Posting, Report, ScanAt, Span, TrialBalance, account, when,
-};
+use raftbank_client::{AccountPage, Form, ScanAt, TrialBalance, account, when};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -160,7 +158,7 @@ async fn list(
 
 /// One page of the trial balance at a point in the past.
 async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: When) -> Result<AccountPage, Problem> {
-    let (client, _permit) = (caller.client(), caller.report()?);
+    let (client, _permit) = (caller.client(), caller.long_read().await?);
     client.catch_up().await?;
     let (mut rows, mut more) = (Vec::new(), 0);
     let scan = client.scan_accounts(
@@ -200,7 +198,7 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
         body.metadata.take_if(|_| caller.token.rights.is_confined());
         return Ok(json(&body, None));
     };
-    let _permit = caller.report()?;
+    let _turn = caller.short_read().await?;
     client.catch_up().await?;
     let (state, height) = client.balance_then(&account, at, |_, _| {}).await.map_err(lookup)?;
     Ok(json(&BalanceThenBody { account: AccountBody::new(&account, &state), height }, None))
@@ -214,51 +212,17 @@ async fn history(
     caller: Caller,
     Segment(name): Segment,
     Checked(Query(query)): Checked<Query<Postings>>,
-) -> Result<Json<HistoryPage>, Problem> {
+) -> Result<Response, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
-    let _permit = caller.report()?;
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
-    let after = query.after.as_deref().map(str::parse::<Position>).transpose()?;
-    let lookup = |error| Problem::from(error).of_lookup();
-    let client = caller.client();
-    client.catch_up().await?;
-    let asset = client.balance(account.as_str(), true).await.map_err(lookup)?.state.asset;
-    let after = after.map(|permit| (permit.height, permit.index));
-    let page = match query.order {
-        Some(Order::Desc) => newest_first(&client, &account, after, limit).await,
-        _ => client.history(&account, asset, after, limit).await,
-    };
-    let (mut postings, next) = page.map_err(lookup)?;
-    caller.token.rights.redact_postings(&mut postings);
-    let mut postings = Vec::from_iter(postings.iter().map(|posting| PostingBody::new(posting, asset)));
+    let after = query.after.as_deref().map(str::parse::<Position>).transpose()?.map(|at| (at.height, at.index));
+    let _turn = caller.short_read().await?;
+    let page = caller.client().history_page(&account, query.order == Some(Order::Desc), after, limit).await;
+    let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
+    caller.token.rights.redact_postings(&mut page.postings);
+    let mut postings = Vec::from_iter(page.postings.iter().map(|posting| PostingBody::new(posting, page.asset)));
     Rights::tidy_postings(&mut postings);
-    let next = next.map(|(height, index)| Position { height, index }.to_string());
-    Ok(Json(HistoryPage { account: name, postings, next }))
-}
-
-/// At least `rows` postings before a position, newest first and in whole requests; and the next cursor.
-async fn newest_first(
-    client: &NodeClient,
-    account: &Account,
-    before: Option<(u64, u32)>,
-    rows: usize,
-) -> Result<(Vec<Posting>, Option<(u64, u32)>), ApiError> {
-    let permit = |posting: &Posting| (posting.height, posting.index);
-    let span = Span { from: None, to: before.map(|(height, _)| When::Height(height)) };
-    // A window ends with a whole block, whose newer postings are on earlier pages. The size of a block bounds this loop.
-    let mut window = 2 * rows + 16;
-    loop {
-        let Report { mut postings, left_out, .. } =
-            client.newest_postings(account.clone(), span, window, |_, _| {}).await?;
-        postings.retain(|posting| before.is_none_or(|before| permit(posting) < before));
-        postings.reverse();
-        let last = postings.get(rows - 1).map(permit);
-        let end = last.and_then(|last| postings.iter().position(|posting| permit(posting) < last));
-        if end.is_some() || left_out == 0 {
-            postings.truncate(end.unwrap_or(postings.len()));
-            return Ok((postings, end.and(last)));
-        }
-        window *= 4;
-    }
+    let next = page.next.map(|(height, index)| Position { height, index }.to_string());
+    Ok(json(&HistoryPage { account: name, postings, next }, None))
 }

@@ -119,11 +119,11 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 /// steps and legs, and neither author nor metadata of a control request.
 #[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The request and its outcome.", body = RequestBody), Lookups))]
-async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<RequestBody>, Problem> {
+async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Response, Problem> {
     let shown = shown(&caller, &id).await?;
     let mut body = RequestBody::from(&shown);
     caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found));
-    Ok(Json(body))
+    Ok(json(&body, None))
 }
 
 /// List assets.

@@ -3,7 +3,7 @@
 //! Anyone can guess an id, so nothing is said about a request until the caller is known to have access to it.
 
 use raftbank_client::ledger::{Pending, RequestId};
-use raftbank_client::{Found, Shown, request_id};
+use raftbank_client::{ApiError, Found, Shown, request_id};
 
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -14,10 +14,29 @@ use crate::rights::Denied;
 /// # Errors
 /// It does not exist, or the caller has no access to it.
 pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
-    let denied = || Denied::Id(format!("request {id} involves only accounts that your token has no access to"));
-    let mut found = visible(caller, id).await?.ok_or_else(denied)?;
+    let mut found = visible(caller, id).await?.ok_or_else(|| foreign(id))?;
     caller.token.rights.redact_control(&mut found.entry.request);
     Ok(found)
+}
+
+/// A request whose receipt the caller may get, so no part of it is hidden.
+///
+/// # Errors
+/// As [`found`], or the caller may not get the receipt.
+pub async fn for_receipt(caller: &Caller, id: &str) -> Result<Found, Problem> {
+    let id = request_id(id)?;
+    let found = visible(caller, &id).await?.ok_or_else(|| foreign(&id))?;
+    caller.see_receipt(&found)?;
+    Ok(found)
+}
+
+/// Whether the caller may get the receipt of a request that it may see.
+///
+/// # Errors
+/// No node responds.
+pub async fn has_receipt(caller: &Caller, id: &RequestId) -> Result<bool, ApiError> {
+    let found = caller.look_up(id).await?;
+    Ok(caller.token.rights.check_receipt(&found, caller.wrote(&found)).is_ok())
 }
 
 /// As [`found`], with its hold and refunds.
@@ -25,10 +44,14 @@ pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
 /// # Errors
 /// As [`found`].
 pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
-    let id = request_id(id)?;
-    let found = found(caller, &id).await?;
-    let _permit = caller.report()?;
-    let mut shown = Shown { found, ..caller.client().show(&id, |_, _| {}).await? };
+    let (id, client) = (request_id(id)?, caller.client());
+    let _turn = caller.short_read().await?;
+    let details = match unless_hidden(caller, &id, client.current(|| client.details(&id)).await)? {
+        Some(details) if has_access(caller, &id, &details.found).await? => details,
+        _ => return Err(foreign(&id).into()),
+    };
+    let mut shown = client.show_details(details, |_, _| {}).await?;
+    caller.token.rights.redact_control(&mut shown.found.entry.request);
     caller.token.rights.redact_refundable(&mut shown);
     Ok(shown)
 }
@@ -57,11 +80,20 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
 
 /// `None` if the caller has no access to it. It is not redacted.
 async fn visible(caller: &Caller, id: &RequestId) -> Result<Option<Found>, Problem> {
-    let found = match caller.look_up(id).await {
-        Err(error) if error.code == "unknown_request" && !caller.may_learn_is_unused(id) => return Ok(None),
-        found => found.map_err(|error| Problem::from(error).of_lookup())?,
-    };
+    let Some(found) = unless_hidden(caller, id, caller.look_up(id).await)? else { return Ok(None) };
     Ok(has_access(caller, id, &found).await?.then_some(found))
+}
+
+/// The result of a lookup; `None` if the id is unused and the caller may not learn that.
+fn unless_hidden<T>(caller: &Caller, id: &RequestId, found: Result<T, ApiError>) -> Result<Option<T>, Problem> {
+    match found {
+        Err(error) if error.code == "unknown_request" && !caller.may_learn_is_unused(id) => Ok(None),
+        found => found.map(Some).map_err(|error| Problem::from(error).of_lookup()),
+    }
+}
+
+fn foreign(id: &RequestId) -> Denied {
+    Denied::Id(format!("request {id} involves only accounts that your token has no access to"))
 }
 
 async fn any_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, Problem> {

@@ -7,7 +7,7 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use raftbank_client::bodies::{BalanceProofBody, CheckpointBody, KeysBody, ReceiptBody};
-use raftbank_client::{account, keys_of, request_id};
+use raftbank_client::{account, keys_of};
 use raftbank_proofs::{Checkpoint, ConsistencyProof};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -16,7 +16,7 @@ use utoipa_axum::routes;
 
 use super::chain::reach;
 use super::input::{Checked, Segment};
-use super::lookup::found;
+use super::lookup::for_receipt;
 use super::query::{NoQuery, flag, only};
 use super::responses::{Lookups, Problems};
 use crate::app::App;
@@ -90,7 +90,7 @@ async fn proof(
     let ProofAt { at, witnessed } = query;
     let (account, client, rights) = (account(&name)?, caller.client(), &caller.token.rights);
     caller.see(&account)?;
-    let _permit = caller.report()?;
+    let _permit = caller.long_read().await?;
     if let Some(height) = at {
         reach(&client, height).await?;
         let block = client.block(height).await.map_err(|error| Problem::from(error).of_lookup())?;
@@ -123,8 +123,7 @@ async fn receipt(
     anchor: Anchor,
     Segment(id): Segment,
 ) -> Result<Json<ReceiptBody>, Problem> {
-    let (found, client) = (found(&caller, &request_id(&id)?).await?, caller.client());
-    caller.see_receipt(&found)?;
+    let (found, client) = (for_receipt(&caller, &id).await?, caller.client());
     let receipt = if anchor.witnessed {
         let witnessed = app.witnesses.covering(found.block.header.height).await?;
         reach(&client, witnessed.checkpoint.head.size - 1).await?;

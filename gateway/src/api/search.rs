@@ -121,7 +121,7 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     if let Some(name) = &query.account {
         caller.see(&account(name)?)?;
     }
-    let _permit = caller.report()?;
+    let _permit = caller.long_read().await?;
     client.catch_up().await?;
     query.account = query.account.or_else(|| rights.only_account().map(str::to_owned));
     if rights.sees_all() {

@@ -20,7 +20,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{Checked, Segment, span};
-use super::json::json;
+use super::json;
 use super::paging::limit;
 use super::responses::Lookups;
 use crate::app::App;
@@ -72,13 +72,13 @@ async fn statement(
     }
     caller.see(&account)?;
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
-    let (client, permit) = (caller.client(), caller.report()?);
+    let (client, permit) = (caller.client(), caller.long_read().await?);
     client.catch_up().await?;
     let page = client.statement_page(account, span, query.after.as_deref(), limit).await;
     let StatementPage { header, mut postings, next } = page.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut postings);
     let postings = Vec::from_iter(postings.iter().map(|posting| body(posting, header.asset)));
-    Ok(json(&StatementBody { postings, next: Some(next), ..StatementBody::from(&header) }, Some(permit)))
+    Ok(json::report(&StatementBody { postings, next: Some(next), ..StatementBody::from(&header) }, permit))
 }
 
 async fn whole(caller: Caller, account: Account, span: Span) -> Result<Response, Problem> {

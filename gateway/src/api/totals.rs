@@ -58,7 +58,7 @@ pub async fn read(caller: &Caller, prefix: &Prefix, at: Option<When>) -> Result<
     if !caller.token.rights.sees_prefix(prefix) {
         return Err(caller.deny(Denied::Prefix(prefix.clone())));
     }
-    let _permit = caller.report()?;
+    let _permit = caller.long_read().await?;
     Ok(caller.client().totals(prefix, at.map(when::until_now), |_, _| {}).await?)
 }
 

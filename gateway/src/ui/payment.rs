@@ -22,7 +22,7 @@ use super::payment_summary::PaymentSummary;
 use super::session::Visitor;
 use super::timeline::timeline;
 use super::{hold_actions, refund, totals};
-use crate::api::lookup::shown;
+use crate::api::lookup::{has_receipt, shown};
 use crate::app::App;
 use crate::rights::{Denied, Hold};
 
@@ -72,6 +72,7 @@ async fn payment(
     parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
     let PaymentSummary { amounts, state, is_forced, .. } = PaymentSummary::read(&visitor, &moved, &lines).await?;
     let timeline = timeline(&visitor, &shown, &moved, &holds, &histories).await?;
+    let has_receipt = has_receipt(&visitor.caller, &own.id).await?;
     let is_committed = entry.outcome == Outcome::Committed;
     let mut actions = html! {};
     if is_committed && let [(id, hold)] = &holds[..] {
@@ -128,7 +129,7 @@ async fn payment(
                 (inherited_metadata(&visitor, &lines))
             }
         }
-        @if rights.check_receipt(&shown.found, visitor.caller.wrote(&shown.found)).is_ok() { section.card {
+        @if has_receipt { section.card {
             h2 { "Receipt" }
             p { "The receipt proves that this request is in the ledger. Anyone can verify it offline." }
             div.row {

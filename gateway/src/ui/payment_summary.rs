@@ -66,7 +66,7 @@ impl Progress {
         progress.totals.extend(payments.into_iter().zip(totals).filter_map(|(id, total)| Some((id, total?))));
         for (Entry { request, .. }, lines) in requests {
             if progress.totals.get(&request.id).is_some_and(|total| is_ambiguous(total, lines)) {
-                let recorded = client.look_up(&request.id).await?.entry.request;
+                let recorded = client.look_up_entry(&request.id).await?.entry.request;
                 progress.recorded.insert(request.id.clone(), Original::of(&recorded));
             }
         }

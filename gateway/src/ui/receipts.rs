@@ -14,7 +14,7 @@ use serde::Deserialize;
 use super::document::download;
 use super::error_page::ErrorPage;
 use super::session::Visitor;
-use crate::api::lookup::shown;
+use crate::api::lookup::for_receipt;
 use crate::app::App;
 
 /// The maximum size of a request that a link carries beside its receipt.
@@ -39,8 +39,7 @@ async fn receipt(
     visitor: Visitor,
     Query(ReceiptParams { id, file }): Query<ReceiptParams>,
 ) -> Result<Response, ErrorPage> {
-    let found = shown(&visitor.caller, &id).await?.found;
-    visitor.caller.see_receipt(&found)?;
+    let found = for_receipt(&visitor.caller, &id).await?;
     let named = |kind: &str, text: String| download(&format!("{id}.{kind}"), text);
     // Keys in the order in which they are hashed.
     let request =

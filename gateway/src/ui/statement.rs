@@ -97,7 +97,7 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
     let range = Range::of(params)?;
     let (caller, account) = (&visitor.caller, name(&params.name)?);
     caller.see(&account)?;
-    let (client, _place) = (caller.client(), caller.report()?);
+    let (client, _place) = (caller.client(), caller.long_read().await?);
     client.catch_up().await?;
     let summary =
         client.account_summary(account, range.span(), params.until.map(|until| until.max(1)), ROWS_MAX as usize);

@@ -47,7 +47,7 @@ pub async fn timeline(
     };
     changes().for_each(&mut add);
     for id in ids.iter().take(RELATED_MAX).filter_map(|id| RequestId::parse(id).ok()) {
-        let mut found = match client.look_up(&id).await {
+        let mut found = match client.look_up_entry(&id).await {
             // A declined request may name anything.
             Err(error) if error.code == "unknown_request" => continue,
             found => found?,

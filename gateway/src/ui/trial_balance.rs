@@ -141,7 +141,7 @@ async fn scan(caller: &Caller, at: &str, each: impl FnMut(ScannedAccount)) -> Re
     if when::until_now(When::Day(day.number())) != When::Day(day.number()) {
         return Err(Problem::usage("bad_range", format!("{day} is in the future; choose today or an earlier day")));
     }
-    let (client, _place) = (caller.client(), caller.report()?);
+    let (client, _place) = (caller.client(), caller.long_read().await?);
     client.catch_up().await?;
     client.scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, each).await?;
     Ok(day)

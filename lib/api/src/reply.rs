@@ -214,6 +214,14 @@ pub enum NodeReply {
         /// One for each recorded refusal, in order. `None` for a retry whose cause only `Explain` can still find.
         causes: Vec<Option<crate::RefusalCause>>,
     },
+    /// One entry.
+    Entry(crate::EntryRow),
+    /// The entries with some ids.
+    Entries(crate::EntriesReply),
+    /// A request with its holds and refund totals.
+    Details(Box<crate::DetailsReply>),
+    /// A page of an account's history.
+    HistoryPage(crate::HistoryPageReply),
 }
 
 impl NodeReply {

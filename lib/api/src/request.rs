@@ -409,6 +409,30 @@ pub enum NodeRequest {
     },
     /// As `SearchLines`, but the node skips requests by their tags and accounts.
     SearchTagged(Box<crate::TaggedSearch>),
+    /// The entry at a position. Response: `Entry`.
+    EntryAt {
+        /// Its block's height.
+        height: u64,
+        /// Zero-based index in the block.
+        index: u32,
+    },
+    /// The entries with these request ids or hold ids, from this node. Response: `Entries`.
+    Entries {
+        /// At most [`crate::HELD_ROWS_MAX`] of them are looked up.
+        ids: Vec<String>,
+    },
+    /// A request with its holds and refund totals, from this node. Response: `Details`.
+    Details {
+        /// The id of the request, or of a hold that it placed.
+        id: String,
+    },
+    /// A page of an account's history that includes every acknowledged write. Response: `HistoryPage`.
+    HistoryPage {
+        /// Which page.
+        query: crate::HistoryQuery,
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+    },
 }
 
 impl Question for NodeRequest {
@@ -488,6 +512,10 @@ impl Question for NodeRequest {
             | Self::SearchLines(_)
             | Self::SearchTagged(_)
             | Self::HoldSteps { .. }
+            | Self::EntryAt { .. }
+            | Self::Entries { .. }
+            | Self::Details { .. }
+            | Self::HistoryPage { .. }
             | Self::Account { .. }
             | Self::WriteRemainder { .. }
             | Self::Facts { .. }
@@ -518,6 +546,7 @@ impl Question for NodeRequest {
         | Self::Balance { timeout_ms, .. }
         | Self::Accounts { timeout_ms, .. }
         | Self::Get { timeout_ms, .. }
+        | Self::HistoryPage { timeout_ms, .. }
         | Self::Keys { timeout_ms, .. }
         | Self::Lead { timeout_ms, .. }
         | Self::Finalize { timeout_ms, .. }

@@ -87,6 +87,9 @@ pub enum LocalRequest {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum IndexQuery {
+    EntryAt { height: u64, index: u32 },
+    Entries(Vec<String>),
+    Details(String),
     Block(u64),
     Blocks { from: When, to: Option<When> },
     Inclusion { height: u64, size: u64 },
@@ -113,6 +116,11 @@ pub enum Listing {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum DaemonRequest {
+    /// A linearizable read of the account, and then a query of the index.
+    HistoryPage {
+        query: crate::HistoryQuery,
+        timeout_ms: u32,
+    },
     Invite(String),
     Verify(Option<(u64, [u8; 32])>),
     Explain(Vec<(u64, u32)>),
@@ -179,6 +187,9 @@ impl From<NodeRequest> for Routed {
                 at_height(height_min, dry_run(request, by, is_remainder, true))
             }
 
+            N::EntryAt { height, index } => Index(I::EntryAt { height, index }),
+            N::Entries { ids } => Index(I::Entries(ids)),
+            N::Details { id } => Index(I::Details(id)),
             N::Block { height } => Index(I::Block(height)),
             N::Blocks { from, to } => Index(I::Blocks { from, to }),
             N::Inclusion { height, size } => Index(I::Inclusion { height, size }),
@@ -211,6 +222,7 @@ impl From<NodeRequest> for Routed {
                 at_height(height_min, Route::Listing(Listing::Totals { prefix, at }))
             }
 
+            N::HistoryPage { query, timeout_ms } => Daemon(D::HistoryPage { query, timeout_ms }),
             N::Invite { node } => Daemon(D::Invite(node)),
             N::Verify { against } => Daemon(D::Verify(against)),
             N::Explain { positions } => Daemon(D::Explain(positions)),

@@ -733,6 +733,29 @@ fn report_requests() {
 }
 
 #[test]
+fn short_reads() {
+    let variant = Golden::variant;
+    check(NodeRequest::EntryAt { height: 1, index: 2 }, variant(58).long(1).short(2));
+    check(NodeRequest::Entries { ids: vec!["a".into()] }, variant(59).long(1).text("a"));
+    check(NodeRequest::Details { id: "a".into() }, variant(60).text("a"));
+    let query = HistoryQuery { account: "a".into(), is_reverse: true, after: Some((2, 3)), limit: 4 };
+    let golden = variant(61).text("a").byte(1).byte(1).long(2).short(3).short(4).short(5);
+    check(NodeRequest::HistoryPage { query, timeout_ms: 5 }, golden);
+
+    let entry = EntryRow { header: b"h".to_vec(), index: 2, entry: b"e".to_vec() };
+    let row = |golden: Golden| golden.text("h").short(2).text("e");
+    check(NodeReply::Entry(entry.clone()), row(variant(48)));
+    let entries = EntriesReply { height: 7, done: 3, rows: vec![entry.clone()] };
+    check(NodeReply::Entries(entries), row(variant(49).long(7).short(3).long(1)));
+    let hold = Some(HoldDetails { memo: "m".into(), ended: Some((4, 5)), has_steps: true });
+    let details = DetailsReply { height: 7, entry, holds: Vec::new(), totals: vec![("p".into(), b"t".to_vec())], hold };
+    let golden = row(variant(50).long(7)).long(0).long(1).text("p").text("t");
+    check(NodeReply::Details(Box::new(details)), golden.byte(1).text("m").byte(1).long(4).long(5).byte(1));
+    let page = HistoryPageReply { asset: ("EUR".into(), 2), rows: Vec::new(), next: Some((3, 4)) };
+    check(NodeReply::HistoryPage(page), variant(51).text("EUR").byte(2).long(0).byte(1).long(3).short(4));
+}
+
+#[test]
 fn report_replies() {
     let reply = |rows| NodeReply::Report(Box::new(ReportReply { height: 7, rows, next: None }));
     let rows = |number| Golden::variant(43).long(7).short(number);

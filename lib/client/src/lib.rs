@@ -59,6 +59,7 @@ pub use read::account_details::AccountDetails;
 pub use read::account_scan::{ScanAt, ScannedAccount};
 pub use read::accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Movements, account_state};
 pub use read::balances::TrialBalance;
+pub use read::history::HistoryPage;
 pub use read::hold::{Hold, HoldChange};
 pub use read::listing::AccountPage;
 pub use read::lookup::Found;
@@ -68,7 +69,7 @@ pub use read::reports::{
     StatementHeader, StatementPage, payments_of,
 };
 pub use read::search::SearchPage;
-pub use read::shown::{RefundablePart, Returned, Shown};
+pub use read::shown::{RefundablePart, RequestDetails, Returned, Shown};
 pub use read::totals::{TotalsAt, attest, prefix};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
 pub use write::{

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raftbank_ledger::{Block, Entry, Hash, Header, LogNode, Outline, merkle};
 use raftbank_query::Position;
 
-use crate::chunk::{CHUNK_ENTRIES, Chunk};
+use crate::chunk::{self, CHUNK_ENTRIES, Chunk};
 use crate::memtable::Memtable;
 use crate::{Error, View, keys};
 
@@ -14,18 +14,8 @@ const STORED_LEVEL_MIN: u8 = 4;
 
 /// The rows that hold a block.
 pub fn compress(block: &Outline<'_>) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let ends = block.entries.chunks(CHUNK_ENTRIES as usize).map(|chunk| chunk[chunk.len() - 1].end as usize);
-    let (mut raw, mut packed, mut start) = (block.prefix.to_vec(), Vec::new(), 0);
-    // An empty block has a chunk too, for its header.
-    let chunks = (0..).zip(ends.chain(block.entries.is_empty().then_some(0))).map(|(number, end)| {
-        raw.truncate(block.prefix.len());
-        raw.extend_from_slice(&block.body[std::mem::replace(&mut start, end)..end]);
-        packed.resize(packed.len().max(lz4_flex::block::get_maximum_output_size(raw.len())), 0);
-        let length = lz4_flex::compress_into(&raw, &mut packed).expect("the buffer has the maximum size");
-        let row = [&(raw.len() as u32).to_le_bytes(), &packed[..length]].concat();
-        (chunk_key(Position::new(block.header.height, number * CHUNK_ENTRIES)), row)
-    });
-    chunks.collect()
+    let key = |number: u32| chunk_key(Position::new(block.header.height, number * CHUNK_ENTRIES));
+    chunk::encode(block).zip(0..).map(|(row, number)| (key(number), row)).collect()
 }
 
 /// Writes the nodes of the log tree that a block completes.
@@ -40,16 +30,14 @@ fn chunk_key(first: Position) -> Vec<u8> {
 }
 
 impl View {
-    fn chunk_bytes(&self, first: Position) -> Result<Vec<u8>, Error> {
+    fn read_chunk(&self, first: Position) -> Result<Chunk, Error> {
         let row = self.get(first.height(), &chunk_key(first))?;
-        lz4_flex::decompress_size_prepended(&row).map_err(|_| self.corrupt(first.height(), "does not decompress"))
+        Chunk::parse(first, row).ok_or_else(|| self.corrupt(first.height(), "is malformed"))
     }
 
     fn chunk(&self, position: Position) -> Result<Arc<Chunk>, Error> {
         let first = Chunk::start_of(position);
-        self.chunks.get(first, || {
-            Chunk::parse(first, self.chunk_bytes(first)?).ok_or_else(|| self.corrupt(first.height(), "is malformed"))
-        })
+        self.chunks.get(first, || self.read_chunk(first))
     }
 
     /// The header of an indexed block.
@@ -57,19 +45,16 @@ impl View {
     /// # Errors
     /// `Io`, `Corrupt`.
     pub fn header(&self, height: u64) -> Result<Header, Error> {
-        Ok(self.chunk(Position::new(height, 0))?.header.clone())
+        self.chunks.header(height).map_or_else(|| Ok(self.chunk(Position::new(height, 0))?.header.clone()), Ok)
     }
 
     /// A block's bytes, guarded only by the table's checksums.
     pub(crate) fn unchecked_block(&self, height: u64) -> Result<Vec<u8>, Error> {
-        let malformed = |_| self.corrupt(height, "is malformed");
-        let mut bytes = self.chunk_bytes(Position::new(height, 0))?;
-        let count = Header::of_block(&bytes).map_err(malformed)?.request_count;
-        let header_bytes = Block::split(&bytes).map_err(malformed)?.0.len();
-        for index in (CHUNK_ENTRIES..count).step_by(CHUNK_ENTRIES as usize) {
-            bytes.extend_from_slice(
-                self.chunk_bytes(Position::new(height, index))?.get(header_bytes..).unwrap_or_default(),
-            );
+        let (mut bytes, mut index, mut count) = (Vec::new(), 0, 1);
+        while index < count {
+            let chunk = self.read_chunk(Position::new(height, index))?;
+            chunk.append_to(&mut bytes).ok_or_else(|| self.corrupt(height, "does not decompress"))?;
+            (index, count) = (index + CHUNK_ENTRIES, chunk.header.request_count);
         }
         Ok(bytes)
     }

@@ -3,7 +3,7 @@
 //! | key | value |
 //! | --- | --- |
 //! | `a` account, position | the account's metadata from that request on; see [`crate::account_metadata`] |
-//! | `b` position | LZ4 of a block's header and the 64 entries from that position on |
+//! | `b` position | a block's header and the 64 entries from that position on; see [`crate::chunk`] |
 //! | `c` account, position | what value dates shift between days: (height, day, change) each |
 //! | `d` account, day, position | the requests with that value date that were booked on another day. No account: all that committed |
 //! | `e` expiry, id | nothing: the hold expired |

@@ -19,6 +19,7 @@ mod height_check;
 mod holds;
 mod line_filter;
 pub mod listing;
+mod lookup;
 mod matching;
 mod movements;
 mod payment;
@@ -51,6 +52,7 @@ pub use self::facts::{Facts, Freshness, Gathering, RecordedEntry, STALE_FACTS};
 pub use self::headline::{headline_amounts, is_refunded_in_full, main_line, principal_lines};
 pub use self::height_check::{check_height, mistaken_height};
 pub use self::holds::expired;
+pub use self::lookup::{DetailIds, unknown_request};
 pub use self::matching::{Matcher, indexed_pairs, line_has_metadata, matches_search};
 pub use self::payment::{Part, Payment, Search, payments_of};
 pub use self::position::Position;
@@ -59,6 +61,7 @@ pub use self::proofs::{balance_proof, state_at};
 pub use self::refund::resolve_refund;
 pub use self::refusals::{explain, recorded_cause};
 pub use self::related::{HOLD_METADATA_KEY, related_holds};
+pub use self::report::history_page;
 pub use self::row::{Around, Moved};
 pub use self::sink::Sink;
 pub use self::source::{Mention, Mentions, Seek, Source};
@@ -72,6 +75,9 @@ use self::span::Span;
 pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error> {
     let head = source.head();
     match query {
+        IndexQuery::EntryAt { height, index } => lookup::entry_at(source, *height, *index),
+        IndexQuery::Entries(ids) => lookup::entries(source, ids),
+        IndexQuery::Details(id) => lookup::details(source, &parse_id(id)?),
         IndexQuery::Block(height) => blocks::block(source, *height, head),
         IndexQuery::Blocks { from, to } => blocks::stream(source, *from, *to, head, sink),
         IndexQuery::Inclusion { height, size } => proofs::inclusion(source, *height, *size, head),

@@ -2,6 +2,8 @@
 
 mod lines;
 
+use std::io::{Read, Write};
+
 use raftbank_client::Span;
 use raftbank_client::api::When;
 use raftbank_client::journal::JournalFormat;
@@ -133,4 +135,24 @@ async fn newest_first_history_is_the_reverse_of_oldest_first_across_full_blocks(
     for limit in [7, 1_000] {
         assert_eq!(balances(&format!("order=desc&limit={limit}")), expected);
     }
+
+    // Far more reads than run at a time. All are sent before any response is read.
+    let paths = ["requests/row-99", "accounts/a0/history?order=desc&limit=2", "accounts/a0/statement?limit=1"];
+    let send = |path| {
+        let mut stream = api.gateway.connect().unwrap();
+        let request = format!("GET /v1/{path} HTTP/1.1\r\nhost: ledger\r\nauthorization: Bearer {}\r\n\r\n", api.token);
+        stream.write_all(request.as_bytes()).map(|()| stream).unwrap()
+    };
+    for mut stream in Vec::from_iter(paths.iter().cycle().take(105).map(send)) {
+        let mut status = [0; 12];
+        stream.read_exact(&mut status).unwrap();
+        assert_eq!(String::from_utf8_lossy(&status), "HTTP/1.1 200");
+    }
+
+    // The released lookups still return the whole block.
+    let (node, id) = (api.cluster.node(0), raftbank_client::request_id("row-99").unwrap());
+    let (alone, shown) = (node.look_up_entry(&id).await.unwrap(), node.show(&id, |_, _| {}).await.unwrap());
+    assert!(alone.block.entries.is_empty());
+    assert_eq!(shown.found.block.entries[alone.index as usize], alone.entry);
+    node.receipt(&alone, None).await.unwrap();
 }

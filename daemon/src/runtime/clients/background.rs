@@ -1,4 +1,4 @@
-//! Runs a slow read on a blocking thread, and keeps its client from timing out while it waits or works.
+//! Runs a read off the event loop, and keeps the client of a slow one from timing out while it waits or works.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -46,53 +46,69 @@ impl Sink for ClientSink {
 }
 
 impl ClientSink {
+    fn new(responder: Responder<NodeReply>) -> Self {
+        Self { responder, progress: Mutex::new((0, 1, Instant::now())) }
+    }
+
     /// Repeats the last progress. Returns only when the client disconnects.
-    async fn keep_alive(&self, sends_progress: bool) {
+    async fn keep_alive(&self) {
         while !self.is_closed() {
             sleep(KEEPALIVE_EVERY).await;
             let (done, total, at) = *self.progress.lock().unwrap_or_else(PoisonError::into_inner);
-            if sends_progress && at.elapsed() < KEEPALIVE_MAX {
+            if at.elapsed() < KEEPALIVE_MAX {
                 let _ = self.responder.send(&NodeReply::Progress { done, total });
             }
         }
     }
 }
 
-/// Waits for a permit, runs `work`, and sends its response. `sends_progress`: the protocol allows `Progress`
-/// replies to this request.
-pub async fn run(
+/// Runs `work` on the calling thread, which may block, and sends its response.
+pub fn run_quick(
+    responder: Responder<NodeReply>,
+    to_loop: &mpsc::Sender<WorkerEvent>,
+    work: impl FnOnce(&ClientSink) -> Response,
+) {
+    if responder.is_closed() {
+        return;
+    }
+    let caller = ClientSink::new(responder);
+    let Response { last, failure } = work(&caller);
+    if let Some(last) = last {
+        caller.responder.finish(&last);
+    }
+    if let Some(failure) = failure {
+        // The receiver is gone once the node has stopped.
+        let _ = to_loop.blocking_send(failure);
+    }
+}
+
+/// Waits for a permit, runs `work` at a low priority, and sends its response. The protocol must allow `Progress`
+/// replies to the request.
+pub async fn run_slow(
     permits: Arc<Semaphore>,
     responder: Responder<NodeReply>,
-    sends_progress: bool,
     to_loop: mpsc::Sender<WorkerEvent>,
     work: impl FnOnce(&ClientSink) -> Response + Send + 'static,
 ) {
-    let caller = Arc::new(ClientSink { responder, progress: Mutex::new((0, 1, Instant::now())) });
+    let caller = Arc::new(ClientSink::new(responder));
     let _permit = tokio::select! {
         permit = permits.acquire_owned() => permit,
-        () = caller.keep_alive(sends_progress) => return,
+        () = caller.keep_alive() => return,
     };
     let shared = Arc::clone(&caller);
     let (done, mut task) = oneshot::channel();
-    let run = move || {
+    // A thread of its own, because a lowered priority cannot be raised again. If it cannot start, `done` is dropped.
+    let _ = std::thread::Builder::new().name("report".to_owned()).spawn(move || {
+        // On Linux this affects only the calling thread.
+        let _ = rustix::process::nice(REPORT_NICENESS);
         let response = work(&shared);
         drop(shared);
         let _ = done.send(response);
-    };
-    if sends_progress {
-        // A thread of its own, because a lowered priority cannot be raised again. If it cannot start, `done` is dropped.
-        let _ = std::thread::Builder::new().name("report".to_owned()).spawn(|| {
-            // On Linux this affects only the calling thread.
-            let _ = rustix::process::nice(REPORT_NICENESS);
-            run();
-        });
-    } else {
-        tokio::task::spawn_blocking(run);
-    }
+    });
     let response = tokio::select! {
         response = &mut task => response,
         // The permit is held until the thread has noticed, too.
-        () = caller.keep_alive(sends_progress) => task.await,
+        () = caller.keep_alive() => task.await,
     };
     // After a panic, dropping the responder tells the client.
     let Ok(Response { last, failure }) = response else { return };

@@ -8,6 +8,7 @@
 //!   [`writes`] wait for less.
 
 mod background;
+mod fair_queue;
 mod past_state;
 mod response;
 pub mod rights;
@@ -17,7 +18,7 @@ mod writes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::route::{DaemonRequest, LocalRequest, Route, Routed};
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, OldClient};
+use raftbank_api::{ApiError, FailKind, HistoryQuery, NodeReply, NodeRequest, OldClient};
 use raftbank_ledger::{Block, NodeName};
 use raftbank_node::{Event, Node};
 use raftbank_proofs::Join;
@@ -34,6 +35,8 @@ use self::workers::Workers;
 pub struct Clients {
     /// Those whose request is in the state machine, by token.
     waiting: BTreeMap<u64, Responder<NodeReply>>,
+    /// The pages that some of them get once the state machine has read their account.
+    histories: BTreeMap<u64, HistoryQuery>,
     next_token: u64,
     /// The waiting batches whose response is `ExecutedMany`.
     explained: BTreeSet<u64>,
@@ -57,7 +60,8 @@ pub struct JoinSettings {
 impl Clients {
     /// `old` tracks the connected clients of a lower feature level.
     pub fn new(workers: Workers, join: JoinSettings, rights: Rights, old: watch::Receiver<OldProcesses>) -> Self {
-        Self { waiting: BTreeMap::new(), next_token: 1, explained: BTreeSet::new(), workers, join, rights, old }
+        let (histories, explained) = Default::default();
+        Self { waiting: BTreeMap::new(), histories, next_token: 1, explained, workers, join, rights, old }
     }
 
     /// Dispatches a request. Returns an event if the state machine is to serve it.
@@ -80,11 +84,12 @@ impl Clients {
             Route::Local(LocalRequest::ExpiredHolds { after, until_ms }) if state.archived().is_some() => {
                 workers.expired_holds(node.expired_holds(after.clone(), until_ms), after, until_ms, responder);
             }
-            Route::Leader(_) | Route::Local(_) => {
-                let token = self.next_token;
-                self.next_token += 1;
-                self.waiting.insert(token, responder);
-                return Some(Event::Request { token, request });
+            Route::Leader(_) | Route::Local(_) => return Some(Event::Request { token: self.wait(responder), request }),
+            Route::Daemon(DaemonRequest::HistoryPage { query, timeout_ms }) => {
+                let read = NodeRequest::Account { account: query.account.clone(), local: false, timeout_ms };
+                let token = self.wait(responder);
+                self.histories.insert(token, query);
+                return Some(Event::Request { token, request: read.into() });
             }
             Route::Index(query) => workers.query(query, responder, state),
             Route::Listing(listing) => workers.list(listing, responder, state),
@@ -110,7 +115,12 @@ impl Clients {
             reply => reply,
         };
         if let NodeReply::Account(account) = reply {
-            return self.take(token).map(|responder| self.workers.complete_account(account, responder)).is_some();
+            match (self.histories.remove(&token), self.take(token)) {
+                (Some(query), Some(responder)) => self.workers.history(query, account, responder),
+                (None, Some(responder)) => self.workers.complete_account(account, responder),
+                (_, None) => return false,
+            }
+            return true;
         }
         if last {
             return self.take(token).is_some_and(|responder| responder.finish(&reply));
@@ -126,14 +136,15 @@ impl Clients {
         false
     }
 
-    /// Returns whether a worker has started since the last call. It may wait for the index to reach the last block.
+    /// Starts the queued reads, and returns whether there were any. They may wait for the last block's rows.
     pub fn take_awaits_index(&self) -> bool {
-        self.workers.take_started()
+        self.workers.start_queued()
     }
 
     /// Removes a waiting client, for the caller to respond to.
     pub fn take(&mut self, token: u64) -> Option<Responder<NodeReply>> {
         self.explained.remove(&token);
+        self.histories.remove(&token);
         self.waiting.remove(&token)
     }
 
@@ -157,6 +168,14 @@ impl Clients {
             OldClient { level: *level, name: format!("{program} ({pid}user {user})") }
         };
         Some(Event::OldClients(self.old.borrow_and_update().values().map(client).collect()))
+    }
+
+    /// Registers a client of the state machine, and returns its token.
+    fn wait(&mut self, responder: Responder<NodeReply>) -> u64 {
+        let token = self.next_token;
+        self.next_token += 1;
+        self.waiting.insert(token, responder);
+        token
     }
 
     fn join_file(&self, name: &str, node: &Node) -> NodeReply {

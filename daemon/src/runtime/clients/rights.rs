@@ -88,6 +88,10 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::Diagnose
         | NodeRequest::Watch(_)
         | NodeRequest::Find { .. }
+        | NodeRequest::EntryAt { .. }
+        | NodeRequest::Entries { .. }
+        | NodeRequest::Details { .. }
+        | NodeRequest::HistoryPage { .. }
         | NodeRequest::Block { .. }
         | NodeRequest::Blocks { .. }
         | NodeRequest::Verify { .. }

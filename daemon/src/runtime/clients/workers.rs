@@ -1,14 +1,14 @@
 //! Serves the requests that bypass the state machine, on worker threads.
 //!
-//! Each class of work has its own permits, so that a slow class cannot starve a quick one.
+//! Each class of work has its own threads, so that a slow class cannot starve a quick one.
 
 use std::cell::Cell;
 use std::sync::Arc;
 
 use raftbank_api::route::{IndexQuery, Listing};
-use raftbank_api::{AccountReply, FailKind, MANY_REQUESTS_MAX, NodeReply, VerifiedReply};
+use raftbank_api::{AccountReply, FailKind, HistoryQuery, MANY_REQUESTS_MAX, NodeReply, VerifiedReply};
 use raftbank_index::View;
-use raftbank_ledger::{Account, Hash, Prefix, State};
+use raftbank_ledger::{Account, AccountState, Hash, Prefix, State};
 use raftbank_node::Node;
 use raftbank_query::listing::{self, NameOrder};
 use raftbank_query::{Error, Sink, Source};
@@ -17,6 +17,7 @@ use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::background::{self, ClientSink};
+use super::fair_queue::FairQueue;
 use super::past_state::PastState;
 use super::response::{Response, failed};
 use crate::runtime::scrub::Scrubber;
@@ -25,9 +26,15 @@ use crate::verify::{self, ExpectedCheckpoint};
 
 /// Concurrent reads of blocks and of proofs in the log tree.
 const BLOCK_READS_MAX: usize = 3;
-/// Concurrent reads of a few index rows, which complete a balance or resolve a refund.
+/// Concurrent reads of a few index rows, which look up a request, complete a balance or resolve a refund.
 const POINT_READS_MAX: usize = 8;
-/// Concurrent report pages, searches and past balances.
+/// Concurrent pages of history, lists of entries and past balances.
+const SHORT_LISTS_MAX: usize = 4;
+/// Concurrent streams of a payment's refunds or a hold's steps.
+const SHORT_STREAMS_MAX: usize = 8;
+/// The short reads that share a thread if they arrive together.
+const READS_PER_WAKEUP: usize = 16;
+/// Concurrent report pages and searches.
 const QUERIES_MAX: usize = 16;
 /// Concurrent explanations of old refusals.
 const EXPLANATIONS_MAX: usize = 4;
@@ -39,22 +46,28 @@ const LISTINGS_MAX: usize = 2;
 const SNAPSHOT_ROWS_MAX: u32 = 16 << 20;
 
 /// The threads that quick work takes from tokio's blocking pool. Slow work has threads of its own.
-pub const BLOCKING_THREADS_MAX: usize = BLOCK_READS_MAX + POINT_READS_MAX + LISTINGS_MAX;
+pub const BLOCKING_THREADS_MAX: usize =
+    BLOCK_READS_MAX + POINT_READS_MAX + SHORT_LISTS_MAX + SHORT_STREAMS_MAX + LISTINGS_MAX;
 
 /// A class of work.
-struct Pool {
-    permits: Arc<Semaphore>,
+enum Pool {
+    Quick(FairQueue),
     /// Slow work runs at a low priority and sends `Progress`, which the protocol allows only for those requests.
-    is_slow: bool,
+    Slow(Arc<Semaphore>),
 }
 
 impl Pool {
-    fn quick(permits: usize) -> Self {
-        Self { permits: Arc::new(Semaphore::new(permits)), is_slow: false }
+    /// For work that never waits for its client.
+    fn batched(threads: usize) -> Self {
+        Self::Quick(FairQueue::new(threads, READS_PER_WAKEUP))
+    }
+
+    fn quick(threads: usize) -> Self {
+        Self::Quick(FairQueue::new(threads, 1))
     }
 
     fn slow(permits: usize) -> Self {
-        Self { is_slow: true, ..Self::quick(permits) }
+        Self::Slow(Arc::new(Semaphore::new(permits)))
     }
 }
 
@@ -67,6 +80,8 @@ pub struct Workers {
     to_loop: mpsc::Sender<WorkerEvent>,
     block_reads: Pool,
     point_reads: Pool,
+    short_lists: Pool,
+    short_streams: Pool,
     pages: Pool,
     queries: Pool,
     explanations: Pool,
@@ -74,8 +89,8 @@ pub struct Workers {
     replays: Pool,
     streams: Pool,
     snapshot_rows: Arc<Semaphore>,
-    /// Work has started since the last [`Workers::take_started`].
-    started: Cell<bool>,
+    /// Work was queued since the last [`Workers::start_queued`].
+    has_queued: Cell<bool>,
 }
 
 /// The index, once it has reached block `height`.
@@ -96,7 +111,9 @@ impl Workers {
             past_state: PastState::start(),
             to_loop,
             block_reads: Pool::quick(BLOCK_READS_MAX),
-            point_reads: Pool::quick(POINT_READS_MAX),
+            point_reads: Pool::batched(POINT_READS_MAX),
+            short_lists: Pool::batched(SHORT_LISTS_MAX),
+            short_streams: Pool::quick(SHORT_STREAMS_MAX),
             pages: Pool::quick(LISTINGS_MAX),
             queries: Pool::slow(QUERIES_MAX),
             explanations: Pool::slow(EXPLANATIONS_MAX),
@@ -104,13 +121,21 @@ impl Workers {
             replays: Pool::slow(REPLAYS_MAX),
             streams: Pool::slow(LISTINGS_MAX),
             snapshot_rows: Arc::new(Semaphore::new(SNAPSHOT_ROWS_MAX as usize)),
-            started: Cell::new(false),
+            has_queued: Cell::new(false),
         }
     }
 
-    /// Returns whether any work has started since the last call.
-    pub(super) fn take_started(&self) -> bool {
-        self.started.take()
+    /// Starts the work that was queued since the last call, and returns whether there was any.
+    pub(super) fn start_queued(&self) -> bool {
+        if !self.has_queued.take() {
+            return false;
+        }
+        for pool in [&self.point_reads, &self.short_lists, &self.short_streams, &self.block_reads, &self.pages] {
+            if let Pool::Quick(queue) = pool {
+                queue.start();
+            }
+        }
+        true
     }
 
     fn spawn<R: Into<Response>>(
@@ -119,10 +144,18 @@ impl Workers {
         responder: Responder<NodeReply>,
         work: impl FnOnce(&SledReader, &ClientSink) -> R + Send + 'static,
     ) {
-        self.started.set(true);
-        let reader = self.reader.clone();
+        self.has_queued.set(true);
+        let (reader, to_loop) = (self.reader.clone(), self.to_loop.clone());
         let work = move |caller: &ClientSink| work(&reader, caller).into();
-        tokio::spawn(background::run(Arc::clone(&pool.permits), responder, pool.is_slow, self.to_loop.clone(), work));
+        match pool {
+            Pool::Quick(queue) => {
+                let connection = responder.connection_id();
+                queue.push(connection, Box::new(move || background::run_quick(responder, &to_loop, work)));
+            }
+            Pool::Slow(permits) => {
+                drop(tokio::spawn(background::run_slow(Arc::clone(permits), responder, to_loop, work)))
+            }
+        }
     }
 
     /// Serves a query from the index. The answer includes every block of `state`.
@@ -135,9 +168,12 @@ impl Workers {
             }
             Q::Block(_) | Q::Blocks { .. } | Q::Inclusion { .. } | Q::Consistency { .. } => &self.block_reads,
             Q::ResolveRefund(_) => &self.point_reads,
+            Q::EntryAt { .. } | Q::Details(_) => &self.point_reads,
+            Q::Entries(ref ids) if ids.len() == 1 => &self.point_reads,
+            Q::Entries(_) | Q::AccountAt { .. } => &self.short_lists,
+            Q::Refunds(_) | Q::HoldSteps { .. } => &self.short_streams,
             Q::Voters => &self.replays,
-            Q::Report(_) | Q::Search { .. } | Q::AccountAt { .. } => &self.queries,
-            Q::Movements { .. } | Q::History { .. } | Q::Refunds(_) | Q::HoldSteps { .. } => &self.queries,
+            Q::Report(_) | Q::Search { .. } | Q::Movements { .. } | Q::History { .. } => &self.queries,
         };
         self.spawn(pool, responder, move |reader, caller| raftbank_query::answer(&query, &view(reader, head)?, caller));
     }
@@ -227,6 +263,15 @@ impl Workers {
         });
     }
 
+    /// Serves a page of an account's history that is at least as recent as a read of the account.
+    pub(super) fn history(&self, query: HistoryQuery, account: AccountReply, responder: Responder<NodeReply>) {
+        self.spawn(&self.short_lists, responder, move |reader, caller| -> Result<_, Error> {
+            let state = AccountState::decode(&account.balance.state).expect("this node has encoded it");
+            let view = view(reader, account.balance.height)?;
+            raftbank_query::history_page(&view, &query, state.asset, caller).map(NodeReply::HistoryPage)
+        });
+    }
+
     /// Names the causes of refusals: at once if the node remembers all of them, and otherwise from the index.
     pub(super) fn explain(&self, positions: &[(u64, u32)], responder: Responder<NodeReply>, node: &Node) {
         if positions.len() > MANY_REQUESTS_MAX {
@@ -241,7 +286,8 @@ impl Workers {
             responder.finish(&NodeReply::Explained { causes: known.into_iter().flatten().collect() });
             return;
         }
-        let (replays, head) = (Arc::clone(&self.replays.permits), node.state().tip().height);
+        let Pool::Slow(replays) = &self.replays else { unreachable!("replays are slow") };
+        let (replays, head) = (Arc::clone(replays), node.state().tip().height);
         self.spawn(&self.explanations, responder, move |reader, caller| -> Result<_, Error> {
             let view = view(reader, head)?;
             let mut derived =

@@ -36,7 +36,7 @@ pub fn router() -> Router<Arc<App>> {
 
 async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Response, ErrorPage> {
     let (caller, client) = (&visitor.caller, visitor.caller.client());
-    let _permit = caller.report()?;
+    let _permit = caller.long_read().await?;
     let head = client.caught_up_height().await?;
     let assets = client.assets(&[]).await?.0;
     let respond = |status: StatusCode, body: Markup| {

@@ -1,10 +1,11 @@
 //! The details of one hold: its state, and the requests that captured or adjusted it.
 
-use raftbank_api::ApiError;
-use raftbank_ledger::{Amount, EntryLine, LineKind, Money, Pending, PendingStatus, RelatedHold, RequestId, Step};
+use raftbank_api::{ApiError, HoldDetails};
+use raftbank_ledger::{Amount, EntryLine, LineKind, Money, Pending, PendingStatus, RequestId, Step};
 
 use crate::boxed;
-use crate::{Found, Moved, NodeClient};
+use crate::transport::unexpected;
+use crate::{Moved, NodeClient, RequestDetails};
 
 /// The most captures and adjustments that are listed. A metered hold can have millions.
 const CHANGES_MAX: usize = 200;
@@ -46,25 +47,12 @@ pub struct HoldChange {
 impl NodeClient {
     /// The hold that a request placed, captured or voided. A refused request may name one that does not exist.
     #[boxed(Sync)]
-    pub(super) async fn hold(&self, found: &Found, wanted: &RequestId) -> Result<Option<Hold>, ApiError> {
-        let request = &found.entry.request;
-        let places_it =
-            *wanted != request.id || request.operation.single_step().is_some_and(|step| step.kind == LineKind::Hold);
-        let Some(id) = request.operation.ended_hold_of_single_verb().or(places_it.then_some(wanted)) else {
-            return Ok(None);
-        };
-        let Some((id, pending)) = self.held_by_id(vec![id.to_string()]).await?.rows.pop() else { return Ok(None) };
-        let placing = if places_it { None } else { Some(self.look_up(&id).await?) };
-        let Found { entry, block, .. } = placing.as_ref().unwrap_or(found);
-        let memo = RelatedHold::placed_by(entry, &id, block.header.time_ms).map(|hold| hold.memo).unwrap_or_default();
-        let ended = match &pending.ended_by {
-            Some(by) => {
-                let header = self.look_up(by).await?.block.header;
-                Some((header.height, header.time_ms))
-            }
-            None => None,
-        };
-        let rows = self.hold_steps(&id, None, CHANGES_MAX + 1).await?;
+    pub(super) async fn hold(&self, details: &RequestDetails) -> Result<Option<Hold>, ApiError> {
+        let Some(HoldDetails { memo, ended, has_steps }) = details.hold.clone() else { return Ok(None) };
+        let id = details.found.entry.request.operation.ended_hold_of_single_verb().unwrap_or(&details.id).clone();
+        let pending = details.holds.get(&id).ok_or_else(|| unexpected(&details.hold))?.clone();
+        let before = details.height.map(|height| (height.saturating_add(1), 0));
+        let rows = if has_steps { self.unresolved_hold_steps(&id, before, CHANGES_MAX + 1).await? } else { Vec::new() };
         let mut changes = Vec::from_iter(rows.iter().rev().flat_map(|row| changes_in(row, &id)));
         if changes.iter().all(|change| change.kind != LineKind::Capture) {
             changes.extend(ended.and_then(|ended| final_capture(&pending, ended)));

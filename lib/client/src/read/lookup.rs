@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use raftbank_api::{ApiError, FailKind};
-use raftbank_ledger::{Account, Asset, Block, Day, Entry, RequestId};
+use raftbank_api::{ApiError, EntryRow, FailKind, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_ledger::{Account, Asset, Block, Day, Entry, Header, RequestId};
+use raftbank_query::unknown_request;
 use tokio::time::{Instant, sleep};
 
 use crate::NodeClient;
 use crate::boxed;
+use crate::transport::{answer, damaged};
 
 /// The pause between polls of a node that is behind.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -15,7 +17,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A request with its position in the chain.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// Its block.
+    /// Its block. [`NodeClient::look_up_entry`] and [`NodeClient::details`] may fill in only the header.
     pub block: Block,
     /// Its zero-based index in the block.
     pub index: u32,
@@ -28,27 +30,74 @@ impl Found {
     pub fn date(&self) -> Day {
         self.entry.request.date.unwrap_or_else(|| Day::of(self.block.header.time_ms))
     }
+
+    /// A request without the rest of its block.
+    pub(super) fn alone(header: Header, index: u32, entry: Entry) -> Self {
+        Self { block: Block { header, blinding: None, entries: Vec::new() }, index, entry }
+    }
+
+    pub(super) fn decode(EntryRow { header, index, entry }: &EntryRow) -> Result<Self, ApiError> {
+        Ok(Self::alone(Header::decode(header).map_err(damaged)?, *index, Entry::decode(entry).map_err(damaged)?))
+    }
+
+    /// Checks that it is the request that was asked for.
+    pub(super) fn having(self, id: &RequestId) -> Result<Self, ApiError> {
+        if self.entry.ids().any(|own| own == id) {
+            return Ok(self);
+        }
+        let (height, index) = (self.block.header.height, self.index);
+        let message =
+            format!("the node reports {id} as request {index} of block {height}, but the block does not match");
+        Err(ApiError::new(FailKind::Corruption, "bad_block", message))
+    }
 }
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Looks a request up at this node, which may be behind. The id of a transaction's hold leads to the transaction.
+    /// Looks a request up at this node, which may be behind, and does not read the rest of its block. The id of a
+    /// transaction's hold leads to the transaction.
+    pub async fn look_up_entry(&self, id: &RequestId) -> Result<Found, ApiError> {
+        let mut reply = match self.ask(NodeRequest::Entries { ids: vec![id.to_string()] }).await {
+            Err(error) if error.code == UNSUPPORTED => return self.look_up(id).await,
+            reply => answer!(reply?, NodeReply::Entries(reply) => reply)?,
+        };
+        Found::decode(&reply.rows.pop().ok_or_else(|| unknown_request(id, reply.height))?)?.having(id)
+    }
+
+    /// Like [`NodeClient::look_up_entry`], but it downloads the whole block.
     pub async fn look_up(&self, id: &RequestId) -> Result<Found, ApiError> {
         let (height, index) = self.find(id.as_str()).await?;
-        let block = self.block(height).await?;
-        let entry = usize::try_from(index).ok().and_then(|index| block.entries.get(index));
-        match entry.filter(|entry| entry.ids().any(|own| own == id)).cloned() {
-            Some(entry) => Ok(Found { block, index, entry }),
-            None => {
-                let message =
-                    format!("the node reports {id} as request {index} of block {height}, but the block does not match");
-                Err(ApiError::new(FailKind::Corruption, "bad_block", message))
+        self.found_in_block(height, index).await?.having(id)
+    }
+
+    /// Adds the rest of its block to a request, unless it has that already.
+    pub(super) async fn with_block(&self, mut found: Found) -> Result<Found, ApiError> {
+        if found.block.entries.is_empty() {
+            found.block = self.found_in_block(found.block.header.height, found.index).await?.block;
+        }
+        Ok(found)
+    }
+
+    /// The entry at a position. A node that is behind catches up first.
+    pub(crate) async fn entry_at(&self, height: u64, index: u32) -> Result<Entry, ApiError> {
+        match self.current(|| self.ask(NodeRequest::EntryAt { height, index })).await {
+            Err(error) if error.code == UNSUPPORTED => {
+                Ok(self.current(|| self.found_in_block(height, index)).await?.entry)
             }
+            reply => Entry::decode(&answer!(reply?, NodeReply::Entry(row) => row.entry)?).map_err(damaged),
         }
     }
 
+    #[boxed(Sync)]
+    async fn found_in_block(&self, height: u64, index: u32) -> Result<Found, ApiError> {
+        let block = self.block(height).await?;
+        let missing =
+            || ApiError::new(FailKind::Corruption, "bad_block", format!("block {height} has no request {index}"));
+        Ok(Found { entry: block.entries.get(index as usize).cloned().ok_or_else(missing)?, block, index })
+    }
+
     /// Reads something that may be recent. A node that is behind catches up before it reports that there is none.
-    pub(crate) async fn current<T, F: Future<Output = Result<T, ApiError>>>(
+    pub async fn current<T, F: Future<Output = Result<T, ApiError>>>(
         &self,
         read: impl Fn() -> F,
     ) -> Result<T, ApiError> {

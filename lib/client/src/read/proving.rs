@@ -63,7 +63,8 @@ impl NodeClient {
     /// Proves that a request is in the chain, and its outcome. The receipt is anchored to this checkpoint, which must
     /// cover the request's block, or else to the node's latest.
     pub async fn receipt(&self, found: &Found, checkpoint: Option<Checkpoint>) -> Result<Receipt, ApiError> {
-        let Found { block, index, entry } = found;
+        let whole = if found.block.entries.is_empty() { Some(self.with_block(found.clone()).await?) } else { None };
+        let Found { block, index, entry } = whole.as_ref().unwrap_or(found);
         let height = block.header.height;
         let checkpoint = match checkpoint {
             Some(checkpoint) => checkpoint,

@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeRequest, UNSUPPORTED};
+use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest, UNSUPPORTED};
 use raftbank_ledger::{Entry, Header, Outcome, Pending, RelatedHold, RequestId};
 
 use crate::boxed;
+use crate::transport::answer;
 use crate::{Found, Moved, NodeClient};
 
 /// A block's height and an index in it.
@@ -68,6 +69,18 @@ impl NodeClient {
         before: Option<(u64, u32)>,
         limit: usize,
     ) -> Result<Vec<Moved>, ApiError> {
+        let mut rows = self.unresolved_hold_steps(hold, before, limit).await?;
+        self.resolve_holds(&mut rows).await?;
+        Ok(rows)
+    }
+
+    /// [`NodeClient::hold_steps`] without [`Moved::related`].
+    pub(super) async fn unresolved_hold_steps(
+        &self,
+        hold: &RequestId,
+        before: Option<(u64, u32)>,
+        limit: usize,
+    ) -> Result<Vec<Moved>, ApiError> {
         let limit = u32::try_from(limit).unwrap_or(u32::MAX);
         let read = async {
             let request = NodeRequest::HoldSteps { hold: hold.to_string(), before, limit };
@@ -77,13 +90,11 @@ impl NodeClient {
             }
             Ok::<_, ApiError>(rows)
         };
-        let mut rows = match read.await {
+        match read.await {
             // The chain of an older node has no such steps.
-            Err(error) if error.code == UNSUPPORTED => Vec::new(),
-            rows => rows?,
-        };
-        self.resolve_holds(&mut rows).await?;
-        Ok(rows)
+            Err(error) if error.code == UNSUPPORTED => Ok(Vec::new()),
+            rows => rows,
+        }
     }
 
     /// The holds with these ids as they were placed, with their memos and metadata. Other ids are left out.
@@ -108,27 +119,30 @@ impl NodeClient {
         Ok(holds)
     }
 
-    /// Calls `read` with each known id, its entry and its block's time. Each block is fetched once.
+    /// Calls `read` with each known id, its entry and its block's time.
     async fn read_entries<T>(
         &self,
         mut ids: BTreeSet<RequestId>,
         read: impl Fn(&RequestId, &Entry, u64) -> Option<T>,
     ) -> Result<BTreeMap<RequestId, (Position, T)>, ApiError> {
         let mut values = BTreeMap::new();
-        while let Some(next) = ids.first().cloned() {
-            match self.look_up(&next).await {
-                Ok(Found { block, .. }) => {
-                    let Header { height, time_ms, .. } = block.header;
-                    for (index, entry) in (0..).zip(&block.entries) {
-                        for id in entry.ids().filter_map(|id| ids.take(id)) {
-                            values.extend(read(&id, entry, time_ms).map(|value| (id, ((height, index), value))));
-                        }
-                    }
+        while let Some(first) = ids.first() {
+            let request =
+                NodeRequest::Entries { ids: ids.iter().take(HELD_ROWS_MAX).map(ToString::to_string).collect() };
+            let (found, done) = match self.ask(request).await {
+                Err(error) if error.code == UNSUPPORTED => (self.legacy_entries(first, &ids).await?, 1),
+                reply => {
+                    let reply = answer!(reply?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
+                    (reply.rows.iter().map(Found::decode).collect::<Result<_, _>>()?, reply.done)
                 }
-                Err(error) if error.code == "unknown_request" => {}
-                Err(error) => return Err(error),
+            };
+            let mut asked = BTreeSet::from_iter((0..done).map_while(|_| ids.pop_first()));
+            for Found { block, index, entry } in found {
+                let Header { height, time_ms, .. } = block.header;
+                for id in entry.ids().filter_map(|id| asked.take(id).or_else(|| ids.take(id))) {
+                    values.extend(read(&id, &entry, time_ms).map(|value| (id, ((height, index), value))));
+                }
             }
-            ids.remove(&next);
         }
         Ok(values)
     }

@@ -1,21 +1,20 @@
 //! The details of one request: the state of its hold, and its refunds.
 //!
-//! They take several reads. All refund totals come in one reply, and each list of refunds ends with the last one that
-//! its total counts. An open hold may change between the reads.
+//! One reply has the entry, its holds and all refund totals. The lists of refunds and of a hold's steps are read only
+//! if there are any, and end at the state of that reply.
 
 mod refunds;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, HELD_ROWS_MAX, HoldDetails, NodeReply, NodeRequest, UNSUPPORTED};
 use raftbank_ledger::{
     Account, Amount, Asset, Balance, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
 };
 
-use crate::boxed;
 use crate::read::lookup::Found;
 use crate::transport::{answer, damaged};
-use crate::{Hold, NodeClient};
+use crate::{Hold, NodeClient, request_id};
 
 /// A request with its hold and its refunds.
 #[derive(Clone, Debug)]
@@ -28,6 +27,35 @@ pub struct Shown {
     pub returned: Option<Returned>,
     /// Each movement that can be refunded, in order.
     pub refundable: Vec<RefundablePart>,
+}
+
+/// A request with the state of its holds and refunds, for [`NodeClient::show_details`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RequestDetails {
+    /// The request.
+    pub found: Found,
+    /// The id under which it was found.
+    pub(super) id: RequestId,
+    /// The height of that state, unless it comes from several reads.
+    pub(super) height: Option<u64>,
+    pub(super) holds: BTreeMap<RequestId, Pending>,
+    pub(super) totals: BTreeMap<RequestId, raftbank_ledger::Returned>,
+    pub(super) hold: Option<HoldDetails>,
+}
+
+impl RequestDetails {
+    fn refundable(&self, hold: Option<&Hold>) -> Vec<RefundablePart> {
+        let original = Original::of(&self.found.entry.request);
+        let is_payment = self.found.entry.outcome == Outcome::Committed && self.id == original.id;
+        let own = if is_payment { original.refundable(None) } else { Vec::new() };
+        let (original, parts) = match hold {
+            // Any other request that names a hold shows the hold's refunds.
+            Some(hold) if own.is_empty() => (None, vec![(0, Refundable::Hold(&hold.id))]),
+            _ => (Some(&original), own),
+        };
+        refundable_parts(original, &parts, &self.holds, &self.totals)
+    }
 }
 
 /// The refunds of a payment.
@@ -69,11 +97,38 @@ impl RefundablePart {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// A request with its hold and its refunds. `progress` receives the node's progress reports.
+    /// A request with its whole block, its hold and its refunds. `progress` receives the node's progress reports.
+    /// [`NodeClient::details`] and [`NodeClient::show_details`] do without the block.
     pub async fn show(&self, id: &RequestId, progress: impl FnMut(u64, u64)) -> Result<Shown, ApiError> {
-        let found = self.look_up(id).await?;
-        let hold = self.hold(&found, id).await?;
-        let refundable = self.refundable_parts(&found, id, hold.as_ref()).await?;
+        let shown = self.show_details(self.details(id).await?, progress).await?;
+        Ok(Shown { found: self.with_block(shown.found).await?, ..shown })
+    }
+
+    /// Like [`NodeClient::look_up_entry`], with the request's holds and refund totals in the same round trip.
+    pub async fn details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
+        let reply = match self.ask(NodeRequest::Details { id: id.to_string() }).await {
+            Err(error) if error.code == UNSUPPORTED => return self.legacy_details(id).await,
+            reply => answer!(reply?, NodeReply::Details(reply) => *reply)?,
+        };
+        let (found, mut holds, mut totals) =
+            (Found::decode(&reply.entry)?.having(id)?, BTreeMap::new(), BTreeMap::new());
+        for row in &reply.holds {
+            holds.insert(request_id(&row.id)?, Pending::decode(&row.pending).map_err(damaged)?);
+        }
+        for (id, total) in &reply.totals {
+            totals.insert(request_id(id)?, raftbank_ledger::Returned::decode(total).map_err(damaged)?);
+        }
+        Ok(RequestDetails { found, id: id.clone(), height: Some(reply.height), holds, totals, hold: reply.hold })
+    }
+
+    /// Adds the lists of a request's refunds and of its hold's steps. It reads nothing if there are none.
+    pub async fn show_details(
+        &self,
+        details: RequestDetails,
+        progress: impl FnMut(u64, u64),
+    ) -> Result<Shown, ApiError> {
+        let hold = self.hold(&details).await?;
+        let (refundable, found) = (details.refundable(hold.as_ref()), details.found);
         let mut returned = None;
         if refundable.iter().any(|part| part.refunded > 0) {
             let is_all = refundable.iter().all(|part| part.refunded == part.amount.amount.get());
@@ -102,36 +157,6 @@ impl NodeClient {
             }
         }
         Ok(found)
-    }
-
-    #[boxed(Sync)]
-    async fn refundable_parts(
-        &self,
-        found: &Found,
-        wanted: &RequestId,
-        hold: Option<&Hold>,
-    ) -> Result<Vec<RefundablePart>, ApiError> {
-        let original = Original::of(&found.entry.request);
-        let is_payment = found.entry.outcome == Outcome::Committed && *wanted == original.id;
-        let own = if is_payment { original.refundable(None) } else { Vec::new() };
-        let (original, parts) = match hold {
-            // Any other request that names a hold shows the hold's refunds.
-            Some(hold) if own.is_empty() => (None, vec![(0, Refundable::Hold(&hold.id))]),
-            _ => (Some(&original), own),
-        };
-        let hold_ids = BTreeSet::from_iter(parts.iter().filter_map(|(_, part)| part.hold()));
-        let holds: BTreeMap<RequestId, Pending> = match hold {
-            Some(hold) => [(hold.id.clone(), hold.pending.clone())].into(),
-            None if hold_ids.is_empty() => BTreeMap::new(),
-            None => {
-                BTreeMap::from_iter(self.held_by_id(hold_ids.iter().map(ToString::to_string).collect()).await?.rows)
-            }
-        };
-        let own_id = original.map(|original| &original.id).filter(|_| !parts.is_empty());
-        let ids = Vec::from_iter(BTreeSet::from_iter(hold_ids.into_iter().chain(own_id).cloned()));
-        let totals = ids.iter().cloned().zip(self.refund_totals(&ids).await?);
-        let totals = BTreeMap::from_iter(totals.filter_map(|(id, total)| Some((id, total?))));
-        Ok(refundable_parts(original, &parts, &holds, &totals))
     }
 }
 

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use raftbank_api::route::IndexQuery;
 use raftbank_api::{
-    FailKind, NodeReply, NodeRequest, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow, ReportPart,
-    ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, When,
+    FailKind, HistoryQuery, NodeReply, NodeRequest, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow,
+    ReportPart, ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, When,
 };
 use raftbank_ledger::{
-    Account, Balance, Day, EntryLine, Genesis, Metadata, Operation, Original, Outcome, Refusal, Request,
+    Account, Asset, Balance, Day, EntryLine, Genesis, Metadata, Operation, Original, Outcome, Refusal, Request,
 };
 use raftbank_query::{
     Error, Mentions, Moved, Payment, Position, Posting, Source, add_up, line_has_metadata, payments_of, post,
@@ -315,9 +315,64 @@ fn busy_chain() -> IndexedChain {
     chain
 }
 
+fn history(
+    source: &impl Source,
+    name: &str,
+    is_reverse: bool,
+    after: Option<(u64, u32)>,
+    limit: u32,
+) -> (Vec<PostingRow>, Option<(u64, u32)>) {
+    let query = HistoryQuery { account: name.to_owned(), is_reverse, after, limit };
+    let page = raftbank_query::history_page(source, &query, Asset::NONE, &TestSink::new(usize::MAX)).unwrap();
+    (page.rows, page.next)
+}
+
+#[test]
+fn history_pages_in_both_directions_equal_the_statement() {
+    let (chain, random) = Random::chain(3, 16, Limits { flush_requests: 48, merge_segments: 2 });
+    let view = chain.view();
+    for name in random.accounts().iter().map(Account::as_str) {
+        let mut expected = reader(&view, (None, None)).statement(name, PostingFilter::All, FIRST, PAGE_ROWS_MAX).1;
+        for is_reverse in [false, true] {
+            let page = |after| history(&view, name, is_reverse, after, 3);
+            let pages = std::iter::successors(Some(page(None)), |(_, next)| next.map(|next| page(Some(next))));
+            assert_eq!(Vec::from_iter(pages.flat_map(|(rows, _)| rows)), expected, "{name}");
+            let end = if is_reverse { (0, 0) } else { (u64::MAX, u32::MAX) };
+            assert_eq!(page(Some(end)), (Vec::new(), None));
+            expected.reverse();
+        }
+    }
+}
+
+/// `chain` is a [`busy_chain`].
+fn check_cost_of_short_reads(chain: &IndexedChain) {
+    let (id, sink) = (|| "1-2000".to_owned(), TestSink::new(usize::MAX));
+    let at = IndexQuery::EntryAt { height: 2, index: 2_000 };
+    for query in [at, IndexQuery::Entries(vec![id(), "none".to_owned(), id()]), IndexQuery::Details(id())] {
+        let source = Counting(chain.view(), Cell::new(0));
+        let row = match raftbank_query::answer(&query, &source, &sink).unwrap() {
+            NodeReply::Entry(row) => row,
+            NodeReply::Entries(mut all) if (all.done, all.rows.len()) == (3, 1) => all.rows.remove(0),
+            NodeReply::Details(details) => details.entry,
+            other => panic!("{other:?}"),
+        };
+        assert_eq!((row.header, row.entry), (chain.blocks[2].header.encode(), chain.blocks[2].entries[2_000].encode()));
+        assert!(source.0.chunks.loads() <= 2 && source.0.chunks.unpacked_bytes() < 2_200, "{query:?}");
+    }
+    for (height, index, expected) in [(2, 3_000, "unknown_request"), (u64::MAX, 0, "unknown_block")] {
+        assert_eq!(code(&chain.last(&NodeRequest::EntryAt { height, index })).1, expected);
+    }
+
+    let source = Counting(chain.view(), Cell::new(0));
+    let (rows, next) = history(&source, "alice", true, Some((2, 100)), 20);
+    assert!(rows.iter().map(|row| row.balance).eq((3_081..=3_100).rev()) && next == Some((2, 80)));
+    assert!(source.1.get() < 70, "{} reads for 20 rows from the middle of a block", source.1.get());
+}
+
 #[test]
 fn page_of_a_busy_account_reads_only_its_own_chunks() {
     let chain = busy_chain();
+    check_cost_of_short_reads(&chain);
     for span in [(Some(When::Height(1)), None), days(NOON - DAY, NOON)] {
         for until in [50, 1_520, 9_000, 17_000, 18_000] {
             let view = chain.view();

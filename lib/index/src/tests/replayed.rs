@@ -146,12 +146,26 @@ impl<'a> Comparison<'a> {
         Ok(())
     }
 
+    /// The holds and refund totals from the index must be those of the state.
+    fn details(&self, id: &RequestId, entry: &raftbank_ledger::Entry) -> Result<(), QueryError> {
+        let NodeReply::Details(details) = self.ask(&NodeRequest::Details { id: id.to_string() })?.1 else { panic!() };
+        let (state, ids) = (&self.model.states[self.model.head() as usize], raftbank_query::DetailIds::of(entry, id));
+        let holds = Vec::from_iter(ids.holds.iter().filter_map(|id| Some((id, state.pendings().get(id)?))));
+        let rows = holds.iter().map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() });
+        let counted = BTreeSet::from_iter(holds.iter().map(|(id, _)| *id).chain(ids.payment));
+        let totals = counted.into_iter().filter_map(|id| Some((id.to_string(), state.returned(id)?.encode())));
+        assert_eq!(details.entry.entry, entry.encode());
+        assert_eq!((details.holds, details.totals), (rows.collect(), totals.collect()), "{entry:?}");
+        Ok(())
+    }
+
     fn requests(&self) -> Result<(), QueryError> {
         for moved in self.model.requests.iter().map(|booked| &booked.moved) {
             let id = &moved.entry.request.id;
             let expected = (Position::new(moved.height, moved.index), moved.time_ms, moved.entry.clone());
             assert_eq!(self.view.find(id)?, Some(expected));
             assert_eq!(self.ask(&NodeRequest::Refunds { payment: id.to_string() })?.0, self.model.refunds(id));
+            moved.entry.ids().try_for_each(|id| self.details(id, &moved.entry))?;
         }
         for (id, hold) in self.model.states[self.model.head() as usize].pendings().rows() {
             let steps = self.model.hold_steps(id);

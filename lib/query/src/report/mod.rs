@@ -6,6 +6,7 @@
 mod accounts;
 mod budget;
 mod chart;
+mod history;
 mod payments;
 mod postings;
 mod refunded;
@@ -15,6 +16,7 @@ mod walk;
 use raftbank_api::{ApiError, NodeReply, ReportPart, ReportQuery, ReportReply, ReportRows};
 use raftbank_ledger::Account;
 
+pub use self::history::history_page;
 use crate::span::Span;
 use crate::{Error, Sink, Source};
 

@@ -90,7 +90,7 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
 }
 
 /// The statement's figures come from the index and its rows from the entries, so the two must agree.
-fn check_change(account: &Account, mention: &Mention, change: Balance) -> Result<(), Error> {
+pub fn check_change(account: &Account, mention: &Mention, change: Balance) -> Result<(), Error> {
     if change == mention.change {
         return Ok(());
     }

@@ -92,6 +92,11 @@ impl<R: Reply> Responder<R> {
         is_cancelled || self.connection.queue.is_closed()
     }
 
+    /// Tells its connection from that of any other responder that exists at the same time.
+    pub fn connection_id(&self) -> usize {
+        Arc::as_ptr(&self.connection).addr()
+    }
+
     fn last(&self, reply: &R) -> bool {
         let frame = self.frame(reply, LAST).or_else(|| {
             let message = format!("the response exceeds the limit of {REPLY_BYTES_MAX} bytes");

@@ -208,9 +208,12 @@ fn refunded_chain() -> Vec<Block> {
 }
 
 #[tokio::test]
-async fn show_lists_every_refund() {
+async fn show_lists_every_refund_at_an_older_node() {
     let chain = refunded_chain();
     let node = Mock::start(move |request| match request {
+        NodeRequest::Details { .. } | NodeRequest::Entries { .. } | NodeRequest::EntryAt { .. } => {
+            vec![ApiError::unsupported("node/1").into()]
+        }
         NodeRequest::Find { .. } => vec![NodeReply::Found { height: 1, index: 0 }],
         NodeRequest::Block { height: 1 } => vec![NodeReply::Block { bytes: chain[1].encode() }],
         NodeRequest::RefundTotals { .. } => {
@@ -234,4 +237,8 @@ async fn show_lists_every_refund() {
     let shown = node.client.show(&RequestId::parse("p").unwrap(), |_, _| {}).await.unwrap();
     let parts = [("r1", "4"), ("r2", "2")].map(|(id, amount)| (id.to_owned(), amount.to_owned()));
     assert_eq!(shown.returned.unwrap().parts, parts);
+    let entry = shown.found.entry;
+    assert_eq!(node.client.look_up_entry(&entry.request.id).await.unwrap().entry, entry);
+    assert_eq!(node.client.entry_at(1, 0).await.unwrap(), entry);
+    assert!(node.client.placed_holds([entry.request.id].into()).await.unwrap().is_empty());
 }
