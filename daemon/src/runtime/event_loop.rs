@@ -8,7 +8,7 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use raftbank_api::NodeRequest;
-use raftbank_node::driver::{Driver, NodeExit};
+use raftbank_node::driver::{CLIENT_SLICE_MS, Driver, NodeExit};
 use raftbank_node::ticker::Ticker;
 use raftbank_node::{Event, LinkChange};
 use raftbank_service::Failure;
@@ -106,6 +106,10 @@ impl EventLoop {
             self.submit_for_queries();
             self.log_notices().await;
             self.runtime.supervisor.update(&self.runtime.node);
+            if self.driver.has_backlog() {
+                // The loop will not wait, so nothing else lets the socket tasks see what peers have sent.
+                tokio::task::yield_now().await;
+            }
             let open = self.runtime.node.open_window();
             self.runtime.window_deadline.take_if(|(window, _)| Some(*window) != open);
             // The timer would round even an empty window up to a millisecond.
@@ -205,9 +209,17 @@ impl EventLoop {
             let Ok(event) = self.runtime.link_events.try_recv() else { break };
             self.on_link_event(event);
         }
+        if self.driver.has_backlog() {
+            return Ok(());
+        }
+        // Authorizing a transaction decodes it.
+        let slice_end = Instant::now() + Duration::from_millis(CLIENT_SLICE_MS);
         for _ in 0..EVENTS_MAX {
             let Ok(request) = self.runtime.incoming.try_recv() else { break };
             self.on_request(request);
+            if Instant::now() >= slice_end {
+                break;
+            }
         }
         Ok(())
     }

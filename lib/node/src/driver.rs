@@ -1,7 +1,9 @@
 //! The order in which a [`Node`]'s events are handled and its actions performed, without any I/O.
 //!
 //! The daemon and the simulator share this code and differ only in their [`Ports`]. All ready events are handled before
-//! any action is performed, so requests that arrive together share a block and an fsync.
+//! any action is performed, so requests that arrive together share a block and an fsync. The exception is a
+//! burst of costly requests: clients get a time slice in each step, and the rest of their events form a backlog, which
+//! ticks and peers' messages overtake. Otherwise the burst would hold up heartbeats, and cause an election.
 //!
 //! The driver also encrypts and decrypts peer messages ([`raftbank_channel`]). Small messages to the same peer share a
 //! frame, whose overhead would otherwise exceed their size.
@@ -21,6 +23,10 @@ use crate::event::{Event, LinkChange, Now};
 use crate::node::Node;
 
 pub use raftbank_consensus::Load;
+
+/// The time after which a step leaves clients' events to the next. It is half of the default tick, because missed ticks
+/// are skipped and heartbeats count ticks.
+pub const CLIENT_SLICE_MS: u64 = 5;
 
 /// The initial delay between handshake attempts.
 const HANDSHAKE_RETRY_HEARTBEATS: u64 = 5;
@@ -75,6 +81,10 @@ pub struct Driver {
     /// Outgoing handshake frames.
     handshakes: Vec<(NodeId, Vec<u8>)>,
     events: VecDeque<Event>,
+    /// Clients' events that the last step had no time for, oldest first.
+    backlog: VecDeque<Event>,
+    /// Whether the last step left the node paused, so that the backlog must wait.
+    is_paused: bool,
     /// Events to handle at the next tick.
     after_tick: Vec<Event>,
     actions: Vec<Action>,
@@ -91,6 +101,8 @@ impl Driver {
             others_version: 0,
             handshakes: Vec::new(),
             events: VecDeque::new(),
+            backlog: VecDeque::new(),
+            is_paused: false,
             after_tick: Vec::new(),
             actions: opening,
             synced: 0,
@@ -167,24 +179,51 @@ impl Driver {
         }
     }
 
-    /// Returns whether no event is queued.
+    /// Returns whether no event is ready.
     pub fn is_idle(&self) -> bool {
-        self.events.is_empty()
+        self.events.is_empty() && (self.backlog.is_empty() || self.is_paused)
+    }
+
+    /// Returns whether clients' events are left from the last step. The caller bounds them by adding no requests.
+    pub fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty()
     }
 
     /// Returns how many of the next ticks may be delayed: see [`Node::quiet_ticks`].
     pub fn quiet_ticks(&self, node: &Node) -> u32 {
-        let is_idle = self.events.is_empty() && self.after_tick.is_empty();
+        let is_idle = self.events.is_empty() && self.backlog.is_empty() && self.after_tick.is_empty();
         if is_idle && self.actions.is_empty() && self.handshakes.is_empty() { node.quiet_ticks() } else { 0 }
     }
 
-    /// Handles all queued events, reading the clocks with `now` for each.
+    /// Handles the queued events, those of clients for [`CLIENT_SLICE_MS`]. Reads the clocks with `now` for each.
     pub fn step(&mut self, node: &mut Node, mut now: impl FnMut() -> Now) {
-        while let Some(event) = self.events.pop_front() {
-            let more = !self.events.is_empty();
-            node.step(now(), event, more, &mut self.actions);
+        let (had_backlog, mut slice_end_ms) = (self.has_backlog(), None);
+        if had_backlog {
+            self.postpone_clients(node);
+            self.events.append(&mut self.backlog);
         }
+        while let Some(event) = self.events.pop_front() {
+            let now = now();
+            if is_for_client(&event, node) {
+                let is_over = now.mono_ms >= *slice_end_ms.get_or_insert(now.mono_ms + CLIENT_SLICE_MS);
+                // A paused node would collect the whole backlog, and then handle it in one go.
+                if is_over || had_backlog && node.is_paused() {
+                    self.postpone_clients(node);
+                }
+            }
+            let more = !self.events.is_empty();
+            node.step(now, event, more, &mut self.actions);
+        }
+        self.is_paused = node.is_paused();
         self.update_peers(node, now());
+    }
+
+    /// Moves the clients' events to the end of the backlog.
+    fn postpone_clients(&mut self, node: &Node) {
+        for event in std::mem::take(&mut self.events) {
+            let queue = if is_for_client(&event, node) { &mut self.backlog } else { &mut self.events };
+            queue.push_back(event);
+        }
     }
 
     /// Performs all actions in order. Returns `Some` if the node has stopped, in which case later actions are dropped.
@@ -255,6 +294,15 @@ impl Driver {
             Some(sealed) => ports.send(to, sealed),
             None => {}
         }
+    }
+}
+
+/// Returns whether only a client of this node waits for an event.
+fn is_for_client(event: &Event, node: &Node) -> bool {
+    match event {
+        Event::Request { .. } | Event::ClientGone { .. } => true,
+        Event::Fetched { job, .. } => node.lookups.is_query(*job),
+        _ => false,
     }
 }
 

@@ -58,6 +58,11 @@ impl Lookups {
         self.paused_for.is_some()
     }
 
+    /// Returns whether a lookup serves a client's query.
+    pub fn is_query(&self, job: u64) -> bool {
+        matches!(self.in_flight.get(&job), Some(LookupPurpose::IdQuery { .. }))
+    }
+
     /// Returns the event if it can be handled now, and defers it otherwise.
     pub fn admit(&mut self, event: Event) -> Option<Event> {
         match (self.paused_for, &event) {
