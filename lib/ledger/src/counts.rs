@@ -1,5 +1,5 @@
-//! Hashing counters for `tests/src/counts`. Without the feature `counts`, which no release build has, the calls compile
-//! to nothing.
+//! Counters of work, for tests of cost. Without the features `counts` and `testing`, which no release build has, the
+//! calls compile to nothing.
 
 /// The SHA-256 work on this thread so far; zero without the feature `counts`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,4 +51,24 @@ pub fn now() -> Hashed {
     return HASHED.get();
     #[cfg(not(feature = "counts"))]
     Hashed::default()
+}
+
+#[cfg(feature = "testing")]
+thread_local! {
+    static VISITED: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+/// Counts steps that are inspected or encoded, and parts of refund totals that are copied.
+#[inline]
+pub(crate) fn visit(steps: usize) {
+    #[cfg(feature = "testing")]
+    VISITED.set(VISITED.get() + steps);
+    #[cfg(not(feature = "testing"))]
+    let _ = steps;
+}
+
+/// The steps that this thread has visited since the last call.
+#[cfg(feature = "testing")]
+pub fn take_visited() -> usize {
+    VISITED.take()
 }

@@ -326,6 +326,7 @@ impl Genesis {
             crate::Fetched::none(),
             &[],
             batch,
+            &[],
             None,
         );
         let entries = executed.entries();

@@ -66,9 +66,15 @@ impl Returned {
         }
     }
 
+    /// The entries of [`Returned::drawn`] for one step.
+    pub(crate) fn drawn_by(&self, step: u8) -> &[Drawn] {
+        let rest = &self.drawn[self.drawn.partition_point(|drawn| drawn.step < step)..];
+        &rest[..rest.partition_point(|drawn| drawn.step == step)]
+    }
+
     /// The sum of the captures that preceded the partial post at this step.
     pub(crate) fn offset(&self, step: u8) -> u64 {
-        self.drawn.iter().find(|drawn| drawn.step == step).map_or(0, |drawn| drawn.amount.amount.get())
+        self.drawn_by(step).first().map_or(0, |drawn| drawn.amount.amount.get())
     }
 
     /// The total of `cap` after one more refund, of at least 1 and at most what the cap leaves.

@@ -5,13 +5,10 @@
 //! request, and the rules do not change.
 
 use crate::amount::Amount;
-use crate::archive::Fetched;
 use crate::asset::Money;
 use crate::holds::Pending;
-use crate::ledger::Executed;
 use crate::refunds::Returned;
 use crate::request::{Operation, Original, Request, Step, Transaction};
-use crate::state::State;
 
 /// The form that a refund of the remainder takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,24 +54,5 @@ impl Request {
             _ => return None,
         };
         Some(Self { operation, ..self.clone() })
-    }
-}
-
-impl State {
-    /// What is left of the payment that a single-verb refund names, after the uncommitted `parents` (oldest first).
-    /// `None` also if the refund's id is taken: it will not execute. `fetched` must cover the request.
-    pub fn remainder(&self, fetched: &Fetched, parents: &[&Executed], refund: &Request) -> Option<Remainder> {
-        let Operation::Reverse { original, .. } = &refund.operation else { return None };
-        if self.request_with(fetched, &refund.id).is_some() || parents.iter().any(|parent| parent.includes(&refund.id))
-        {
-            return None;
-        }
-        let newest_first = || parents.iter().rev().map(|parent| &parent.effects);
-        let refunded = newest_first().find_map(|effects| effects.refunds.get(&original.id));
-        let hold = newest_first().find_map(|effects| effects.holds.rows.get(&original.id));
-        original.remainder(
-            hold.or_else(|| self.hold_with(fetched, &original.id)),
-            refunded.or_else(|| self.returned_with(fetched, &original.id)),
-        )
     }
 }

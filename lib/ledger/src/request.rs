@@ -1,11 +1,13 @@
 //! A request: an operation with its idempotency key, author and value date.
 
 mod amount_limit;
+mod cost;
 mod encoding;
 mod limits;
 mod metadata;
 mod operation;
 mod refundable;
+mod refunded_parts;
 mod step;
 mod transaction;
 mod transaction_encoding;
@@ -16,6 +18,7 @@ pub use self::limits::{KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, MEMO_BYTES_MAX, TIMEOU
 pub use self::metadata::{METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata};
 pub use self::operation::{Leg, Operation, Original};
 pub use self::refundable::{HoldShare, RefundBalance, RefundCap, Refundable};
+pub use self::refunded_parts::RefundedParts;
 pub use self::step::{SOURCES_MAX, Step};
 pub use self::transaction::{Effect, Failure, Line, STEPS_MAX, TRANSACTION_BYTES_MAX, Transaction};
 

@@ -92,7 +92,8 @@ impl State {
         let mut ledger = Ledger::default();
         let context = BlockContext { height: 0, time_ms: info.time_ms, blinding_seed: None };
         let requests = genesis.entries.iter().map(|entry| &entry.request);
-        let executed = ledger.execute(context, Fetched::none(), &[], requests, Some(genesis.header.transaction_root));
+        let executed =
+            ledger.execute(context, Fetched::none(), &[], requests, &[], Some(genesis.header.transaction_root));
         validate::compare(genesis, &executed)?;
         let hash = genesis.hash();
         let tip = Tip { height: 0, hash, time_ms: info.time_ms, term: 0, state_root: executed.state_root };

@@ -9,6 +9,7 @@ mod blame;
 mod blinding;
 mod chain;
 mod controls;
+mod costs;
 mod draws;
 mod force;
 mod format;

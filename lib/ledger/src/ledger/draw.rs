@@ -42,7 +42,7 @@ impl Overlay<'_> {
             progress.drawn.push(Drawn { step: progress.step, source: position, amount });
         }
         // The sum is refunded as one amount. Only a payee deep in debt can receive more.
-        let taken = progress.drawn.iter().filter(|drawn| drawn.step == progress.step);
+        let taken = progress.drawn.iter().rev().take_while(|drawn| drawn.step == progress.step);
         match taken.fold(0, |sum: u64, drawn| sum.saturating_add(drawn.amount.amount.get())) {
             0..=Amount::MAX => Ok(()),
             _ => Err(Refusal::BalanceOverflow),

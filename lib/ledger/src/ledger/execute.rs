@@ -12,6 +12,7 @@ use crate::hash::Hash;
 use crate::ids::IdRecord;
 use crate::index::ShortHash;
 use crate::outcome::Outcome;
+use crate::remainder::Remainder;
 use crate::request::{Operation, Request, Transaction};
 use crate::totals::{Attestation, Prefix};
 
@@ -24,6 +25,7 @@ struct Execution<'a> {
     /// `None` if another node proposed the block.
     body: Option<Vec<u8>>,
     blames: Vec<(u32, Blame)>,
+    reductions: Vec<(usize, Remainder)>,
     results: Vec<(u32, TransactionResult)>,
     attestation: Option<(u32, Box<Attestation>)>,
 }
@@ -31,17 +33,19 @@ struct Execution<'a> {
 impl Ledger {
     /// Executes a batch as the next block, on top of the uncommitted `parents` (oldest first). `root` is the
     /// transaction root of a block that another node proposed; without it, the entries are encoded and hashed here.
+    /// `remainders` are the ascending positions of the refunds to reduce to what is left of their payments.
     pub fn execute<R: Borrow<Request>>(
         &self,
         context: BlockContext,
         fetched: &Fetched,
         parents: &[&Executed],
         batch: impl IntoIterator<Item = R>,
+        remainders: &[usize],
         root: Option<Hash>,
     ) -> Executed {
         let batch: Vec<R> = batch.into_iter().collect();
         // The rest is not generic, so that it is compiled once, and in this crate.
-        self.execute_all(context, fetched, parents, &Vec::from_iter(batch.iter().map(Borrow::borrow)), root)
+        self.execute_all(context, fetched, parents, &Vec::from_iter(batch.iter().map(Borrow::borrow)), remainders, root)
     }
 
     fn execute_all(
@@ -50,6 +54,7 @@ impl Ledger {
         fetched: &Fetched,
         parents: &[&Executed],
         batch: &[&Request],
+        mut remainders: &[usize],
         root: Option<Hash>,
     ) -> Executed {
         let BlockContext { height, time_ms, blinding_seed, .. } = context;
@@ -58,6 +63,7 @@ impl Ledger {
             overlay: Overlay::new(self, fetched, parents, context, capacity, Mode::Execute),
             body: root.is_none().then(|| Vec::with_capacity(capacity.min(REQUESTS_PER_PASS) * ENTRY_BYTES_USUAL)),
             blames: Vec::new(),
+            reductions: Vec::new(),
             results: Vec::new(),
             attestation: None,
         };
@@ -72,14 +78,20 @@ impl Ledger {
             let digests = Request::digests(requests());
             execution.overlay.resolve(requests(), &mut resolved);
             for (at, request) in requests().enumerate() {
-                decisions.push(execution.decide(request, hashes[at], &digests[at], resolved[at]));
+                let mut reduced = None;
+                if remainders.first() == Some(&decisions.len()) {
+                    (reduced, remainders) = (execution.reduce(decisions.len(), request), &remainders[1..]);
+                }
+                let (request, digest) =
+                    reduced.as_deref().map_or((request, &digests[at]), |(own, digest)| (own, digest));
+                decisions.push(execution.decide(request, hashes[at], digest, resolved[at]));
             }
             if let Some(body) = execution.body.as_mut().filter(|_| decisions.len() == REQUESTS_PER_PASS) {
                 // The requests of a batch tend to be alike.
                 body.reserve_exact((body.len() * (batch.len() / REQUESTS_PER_PASS) * 9 / 8).min(BLOCK_BYTES_MAX));
             }
         }
-        let Execution { overlay, body, blames, results, attestation } = execution;
+        let Execution { overlay, body, blames, reductions, results, attestation } = execution;
         let (body, (mut effects, ids)) = (body.unwrap_or_default(), overlay.finish());
         let own_root = || root_of_body(blinding_seed, &body).expect("execution encoded these entries");
         let backfills = blinding_seed.is_some() && self.backfill(parents).is_none_or(|before| before.cursor.is_some());
@@ -90,6 +102,7 @@ impl Ledger {
             body,
             decisions,
             blames,
+            reductions,
             height,
             time_ms,
             effects,
@@ -131,6 +144,16 @@ impl Execution<'_> {
         let record = IdRecord { height: self.overlay.height, index, digest: *digest, outcome };
         self.overlay.ids.push(hash, request.id.clone(), record);
         Decision::Included { index, outcome }
+    }
+
+    /// Returns a refund reduced to what is left of its payment now, with its digest, unless it stays as it is.
+    #[cold]
+    fn reduce(&mut self, position: usize, refund: &Request) -> Option<Box<(Request, Hash)>> {
+        let remainder = self.overlay.remainder(refund)?;
+        let reduced = refund.reduced_to(remainder)?;
+        let digest = reduced.digest();
+        self.reductions.push((position, remainder));
+        Some(Box::new((reduced, digest)))
     }
 
     /// Keeps the result of the transaction that was just executed, and returns the request with it, as the block

@@ -17,6 +17,7 @@ use crate::members::Members;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
 use crate::refunds::Returned;
+use crate::remainder::Remainder;
 use crate::request::{Effect, Failure};
 use crate::smt::TreeUpdate;
 use crate::table::Table;
@@ -52,6 +53,8 @@ pub struct Executed {
     pub decisions: Vec<Decision>,
     /// The causes of refusals, each with its entry's index in the block.
     pub blames: Vec<(u32, Blame)>,
+    /// The refunds of a remainder that were reduced, each with its position in the batch.
+    pub reductions: Vec<(usize, Remainder)>,
     /// RFC 6962 root of the entries.
     pub transaction_root: Hash,
     /// State root after the block.

@@ -3,10 +3,12 @@
 use super::transaction::{RunningTransaction, Undo};
 use super::{Mode, Overlay, rules};
 use crate::asset::Money;
+use crate::counts;
 use crate::names::RequestId;
 use crate::outcome::{Outcome, Refusal};
 use crate::refunds::Returned;
-use crate::request::{Operation, Original, RefundBalance, RefundCap, Refundable, Transaction};
+use crate::remainder::Remainder;
+use crate::request::{Operation, Original, RefundBalance, RefundCap, Refundable, Request};
 
 impl Overlay<'_> {
     /// Whether the payment was committed exactly as the refund quotes it.
@@ -58,17 +60,18 @@ impl Overlay<'_> {
     pub(super) fn refund_step(
         &mut self,
         by: &RequestId,
-        transaction: &Transaction,
-        (payment, step): (&RequestId, Option<u8>),
+        original: Option<&Original>,
+        parts: &[(u8, Refundable<'_>)],
         (amount, force): (Option<Money>, bool),
         progress: &mut RunningTransaction,
     ) -> Result<(), Refusal> {
-        let (original, parts) = (transaction.original(payment), transaction.refunded(payment, step));
-        if parts.is_empty() || original.is_some_and(|original| !self.is_genuine(original)) {
+        // A mismatch ends the transaction, so each original is hashed once.
+        let unchecked = original.filter(|original| progress.genuine.insert(original.id.clone()));
+        if parts.is_empty() || unchecked.is_some_and(|original| !self.is_genuine(original)) {
             return Err(Refusal::UnknownRequest);
         }
         let effects = progress.effects.len();
-        for part in &parts {
+        for part in parts {
             let balance =
                 match RefundBalance::of(original, part, |id| self.holds.get(id), |id| rules::refunded(self, id)) {
                     Some(balance) => balance,
@@ -91,11 +94,33 @@ impl Overlay<'_> {
             }
             // A refund of a payment's step, leg or capture counts towards all of its caps.
             for cap @ RefundCap { id, .. } in balance.caps.iter().filter(|_| units > 0) {
-                let after = Returned::after(rules::refunded(self, id).cloned(), cap, units, by);
-                progress.undo.push(Undo::Refund((*id).clone(), self.refunds.insert((*id).clone(), after)));
+                let after = Returned::after(self.take_total(id, progress), cap, units, by);
+                self.refunds.insert((*id).clone(), after);
             }
         }
         // Already refunded in full.
         if progress.effects.len() == effects { Err(Refusal::ExceedsOriginal) } else { Ok(()) }
+    }
+
+    /// Takes a refund total for the caller to replace. It is as large as its payment, so a transaction copies it once.
+    fn take_total(&mut self, id: &RequestId, progress: &mut RunningTransaction) -> Option<Returned> {
+        if !progress.saved_totals.insert(id.clone()) {
+            return self.refunds.remove(id);
+        }
+        let total = rules::refunded(self, id).cloned();
+        counts::visit(total.as_ref().map_or(0, |total| total.parts.len() + total.drawn.len()));
+        progress.undo.push(Undo::Refund(id.clone(), self.refunds.remove(id)));
+        total
+    }
+
+    /// What is left of the payment that a single-verb refund names. `None` also if the refund's id is taken: it will not
+    /// execute.
+    pub(super) fn remainder(&self, refund: &Request) -> Option<Remainder> {
+        match &refund.operation {
+            Operation::Reverse { original, .. } if self.record(&refund.id).is_none() => {
+                original.remainder(self.holds.get(&original.id), rules::refunded(self, &original.id))
+            }
+            _ => None,
+        }
     }
 }

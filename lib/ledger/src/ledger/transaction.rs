@@ -1,6 +1,6 @@
 //! Executes a transaction: each step by the rule of its single verb, and all of them undone if one is refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::blame::at_fault;
 use super::hold_overlay::HoldUndo;
@@ -12,7 +12,7 @@ use crate::ids::IdRecord;
 use crate::names::{Account, RequestId};
 use crate::outcome::Refusal;
 use crate::refunds::{Drawn, Returned};
-use crate::request::{Effect, Failure, Leg, Request, Step, Transaction};
+use crate::request::{Effect, Failure, Leg, RefundedParts, Request, Step, Transaction};
 
 /// A transaction in progress.
 #[derive(Default)]
@@ -23,6 +23,10 @@ pub(super) struct RunningTransaction {
     pub drawn: Vec<Drawn>,
     /// What the steps without a stated amount have moved, if the request has a limit.
     open_ended: BTreeMap<Asset, Balance>,
+    /// The originals that have matched their digests.
+    pub genuine: BTreeSet<RequestId>,
+    /// The refund totals that the undo log restores.
+    pub saved_totals: BTreeSet<RequestId>,
     /// The undo log, oldest change first.
     pub undo: Vec<Undo>,
 }
@@ -66,11 +70,11 @@ impl RunningTransaction {
 impl Overlay<'_> {
     /// Leaves the result in [`Overlay::result`].
     pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
-        let mut progress = RunningTransaction::default();
+        let (mut progress, parts) = (RunningTransaction::default(), transaction.refunded_parts());
         for (number, step) in (0..).zip(&transaction.steps) {
             (progress.step, progress.attempt) = (number, Attempt::Nothing);
             let effects = progress.effects.len();
-            let result = self.step(request, transaction, step, &mut progress);
+            let result = self.step(request, transaction, step, &parts, &mut progress);
             let Err(refusal) = result.and_then(|()| progress.check_limit(request, step, effects)) else { continue };
             let account = match progress.attempt {
                 Attempt::Payment(from, to, asset) => at_fault(refusal, self.account(&from), &from, &to, asset).cloned(),
@@ -89,11 +93,12 @@ impl Overlay<'_> {
         Ok(())
     }
 
-    fn step(
+    fn step<'t>(
         &mut self,
         request: &Request,
         transaction: &Transaction,
-        step: &Step,
+        step: &'t Step,
+        parts: &RefundedParts<'t>,
         progress: &mut RunningTransaction,
     ) -> Result<(), Refusal> {
         match step {
@@ -139,7 +144,8 @@ impl Overlay<'_> {
             }
             Step::Draw { from, to, amount, .. } => self.draw(transaction, (from, to), *amount, progress),
             Step::Refund { request: payment, step, amount, force, .. } => {
-                self.refund_step(&request.id, transaction, (payment, *step), (*amount, *force), progress)
+                let (original, parts) = (transaction.original(payment), parts.of(payment, *step));
+                self.refund_step(&request.id, original, parts, (*amount, *force), progress)
             }
         }
     }

@@ -1,10 +1,11 @@
 //! The parts of a payment that can be refunded, and what is left of each.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Leg, Operation, Original, Step, Transaction};
 use crate::amount::Amount;
 use crate::asset::{Asset, Money};
+use crate::counts;
 use crate::holds::Pending;
 use crate::lines::LineKind;
 use crate::names::{Account, RequestId};
@@ -89,6 +90,11 @@ impl<'a> Refundable<'a> {
     pub fn hold(&self) -> Option<&'a RequestId> {
         if let Self::Hold(hold) | Self::PartialCapture { hold, .. } = self { Some(hold) } else { None }
     }
+
+    /// The most accounts that its refund repays.
+    pub(super) fn payers(&self) -> usize {
+        if let Self::Drawn { from, .. } = self { from.len() } else { 1 }
+    }
 }
 
 impl<'a> RefundBalance<'a> {
@@ -112,12 +118,13 @@ impl<'a> RefundBalance<'a> {
                 (vec![(from.clone(), whole)], to, amount.asset, vec![own(whole)?])
             }
             Refundable::Drawn { from, to, .. } => {
-                let drawn = || Some(totals(&original?.id)?.drawn.iter().filter(|drawn| drawn.step == *number));
-                let paid = drawn()?
+                let drawn = totals(&original?.id)?.drawn_by(*number);
+                let paid = drawn
+                    .iter()
                     .map(|drawn| Some((from.get(usize::from(drawn.source))?.clone(), drawn.amount.amount.get())));
                 let paid: Vec<_> = paid.collect::<Option<_>>()?;
                 let cap = own(paid.iter().map(|(_, units)| units).sum())?;
-                (paid, *to, drawn()?.next()?.amount.asset, vec![cap])
+                (paid, *to, drawn.first()?.amount.asset, vec![cap])
             }
             Refundable::Hold(id) | Refundable::PartialCapture { hold: id, .. } => {
                 let hold = holds(id)?;
@@ -208,40 +215,58 @@ impl Original {
 
     /// One step or leg of it, or all that can have moved money, the last one first; each with its number.
     pub fn refundable(&self, only: Option<u8>) -> Vec<(u8, Refundable<'_>)> {
-        let parts: Vec<Option<Refundable<'_>>> = match &self.operation {
-            Operation::Pending { .. } => vec![Some(Refundable::Hold(&self.id))],
-            Operation::Post { pending, .. } => vec![Some(Refundable::Hold(pending))],
-            Operation::Linked { legs } => legs.iter().map(|leg| Some(moved(leg))).collect(),
-            Operation::Transaction(transaction) => {
-                transaction.steps.iter().map(|step| refundable_step(transaction, step, only.is_none())).collect()
+        let numbered = |number| Some((number, self.part(number)?));
+        let numbers = (0..=u8::MAX).take(self.operation.step_count());
+        match (only, &self.operation) {
+            (Some(only), _) => Vec::from_iter(numbered(only)),
+            (None, Operation::Transaction(transaction)) => {
+                // The steps that capture a hold represent it, and a voided hold moved nothing.
+                let settled = settled_holds(transaction);
+                let is_settled = |number: u8| matches!(&transaction.steps[usize::from(number)], Step::Hold { id, .. } if settled.contains(id));
+                numbers.rev().filter(|number| !is_settled(*number)).filter_map(numbered).collect()
             }
+            (None, _) => numbers.rev().filter_map(numbered).collect(),
+        }
+    }
+
+    fn part(&self, number: u8) -> Option<Refundable<'_>> {
+        counts::visit(1);
+        match &self.operation {
+            Operation::Linked { legs } => legs.get(usize::from(number)).map(moved),
+            Operation::Transaction(transaction) => refundable_step(transaction.steps.get(usize::from(number))?),
+            _ if number > 0 => None,
+            Operation::Pending { .. } => Some(Refundable::Hold(&self.id)),
+            Operation::Post { pending, .. } => Some(Refundable::Hold(pending)),
             single => {
-                let memo = single.memo();
-                vec![single.payment().map(|(from, to, amount)| Refundable::Moved { from, to, amount, memo })]
+                single.payment().map(|(from, to, amount)| Refundable::Moved { from, to, amount, memo: single.memo() })
             }
-        };
-        let numbered = (0..=u8::MAX).zip(parts).filter(|(number, _)| only.is_none_or(|only| only == *number));
-        numbered.filter_map(|(number, part)| Some((number, part?))).rev().collect()
+        }
     }
 
     /// Whether this step of it is a capture, rather than the hold itself.
     fn captures(&self, number: u8) -> bool {
-        self.operation.steps().nth(number.into()).is_some_and(|step| step.kind.captures())
+        let step = match &self.operation {
+            Operation::Transaction(transaction) => transaction.steps.get(usize::from(number)).map(Step::summary),
+            single => single.single_step().filter(|_| number == 0),
+        };
+        step.is_some_and(|step| step.kind.captures())
     }
 }
 
-fn refundable_step<'a>(transaction: &Transaction, step: &'a Step, is_full_refund: bool) -> Option<Refundable<'a>> {
-    let is_settled = |id| {
-        let mut steps = transaction.steps.iter().map(Step::summary);
-        steps.any(|step| step.related == Some(id) && (step.kind.captures() || step.kind == LineKind::Void))
-    };
+/// The holds that a transaction captures or voids.
+fn settled_holds(transaction: &Transaction) -> BTreeSet<&RequestId> {
+    counts::visit(transaction.steps.len());
+    let steps = transaction.steps.iter().map(Step::summary);
+    steps.filter(|step| step.kind.captures() || step.kind == LineKind::Void).filter_map(|step| step.related).collect()
+}
+
+fn refundable_step(step: &Step) -> Option<Refundable<'_>> {
     match step {
         Step::Transfer(leg) | Step::ForcedTransfer(leg) => Some(moved(leg)),
         Step::Draw { from, to, memo, .. } => Some(Refundable::Drawn { from, to, memo }),
         Step::Post { hold, .. } => Some(Refundable::Hold(hold)),
         Step::PartialPost { hold, amount, .. } => Some(Refundable::PartialCapture { hold, amount: *amount }),
-        // In a full refund the steps that capture it represent it, and a voided hold moved nothing.
-        Step::Hold { id, .. } => (!(is_full_refund && is_settled(id))).then_some(Refundable::Hold(id)),
+        Step::Hold { id, .. } => Some(Refundable::Hold(id)),
         Step::Void { .. } | Step::Refund { .. } | Step::Adjust { .. } | Step::Open { .. } => None,
     }
 }

@@ -7,6 +7,8 @@
 //! - The **result** is filled in by execution. It records the amounts and accounts that depend on the state, so that a
 //!   block or a receipt can be read on its own.
 
+use std::collections::BTreeSet;
+
 use super::{Original, Refundable, Step};
 use crate::asset::Money;
 use crate::lines::LineKind;
@@ -17,7 +19,7 @@ pub const STEPS_MAX: usize = 128;
 /// Maximum size of an encoded transaction, with the originals and the room that its result may take.
 pub const TRANSACTION_BYTES_MAX: usize = 192 << 10;
 /// An upper bound on an encoded [`Effect`], and on an encoded [`Failure`].
-pub(super) const EFFECT_BYTES_MAX: usize = 2 + 2 * 65 + 32;
+const EFFECT_BYTES_MAX: usize = 2 + 2 * 65 + 32;
 
 /// Steps under one id, executed in order, all or none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,7 +92,7 @@ impl Transaction {
     }
 
     /// The parts that a refund step refunds, in order, each with its number in the original. Without an original,
-    /// `request` is taken for a hold.
+    /// `request` is taken for a hold. For all steps, use [`Transaction::refunded_parts`].
     pub fn refunded<'a>(&'a self, request: &'a RequestId, step: Option<u8>) -> Vec<(u8, Refundable<'a>)> {
         match self.original(request) {
             Some(original) => original.refundable(step),
@@ -125,29 +127,20 @@ impl Transaction {
         &self.effects[from(step)..from(step + 1)]
     }
 
-    /// The payments that its steps refund, and the holds behind the posts among them. Ids may repeat.
+    /// The payments that its steps refund, and the holds behind the posts among them, each once.
     pub fn refunded_ids(&self) -> Vec<&RequestId> {
-        let mut ids = Vec::new();
+        let (parts, mut ids, mut seen) = (self.refunded_parts(), Vec::new(), BTreeSet::new());
         for step in &self.steps {
             let Step::Refund { request, step, .. } = step else { continue };
-            ids.push(request);
-            let holds = self.refunded(request, *step).into_iter().filter_map(|(_, part)| part.hold());
-            ids.extend(holds.filter(|hold| *hold != request));
+            let holds = parts.of(request, *step).iter().filter_map(|(_, part)| part.hold());
+            ids.extend([request].into_iter().chain(holds).filter(|id| seen.insert(*id)));
         }
         ids
     }
 
     /// The most bytes that execution adds to its encoding.
     pub fn result_bytes_max(&self) -> usize {
-        let effects = self.steps.iter().map(|step| match step {
-            Step::Transfer(_) | Step::ForcedTransfer(_) | Step::Hold { .. } | Step::Open { .. } => 0,
-            Step::Post { .. } | Step::PartialPost { .. } | Step::Void { .. } | Step::Adjust { .. } => 1,
-            Step::Draw { from, .. } => from.len(),
-            Step::Refund { request, step, .. } => {
-                let payers = |(_, part)| if let Refundable::Drawn { from, .. } = part { from.len() } else { 1 };
-                self.refunded(request, *step).into_iter().map(payers).sum()
-            }
-        });
-        effects.sum::<usize>().max(1) * EFFECT_BYTES_MAX
+        let parts = self.refunded_parts();
+        self.steps.iter().map(|step| parts.effects_max(step)).sum::<usize>().max(1) * EFFECT_BYTES_MAX
     }
 }

@@ -6,6 +6,7 @@ use super::encoding::{
 use super::{Effect, Failure, Leg, Original, STEPS_MAX, Step, Transaction};
 use crate::asset::Money;
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8};
+use crate::counts;
 use crate::names::Account;
 use crate::verb::Verb;
 
@@ -131,6 +132,7 @@ impl Step {
 impl Transaction {
     /// The part that the id is bound to.
     pub(super) fn put_steps(&self, out: &mut Vec<u8>) {
+        counts::visit(self.steps.len());
         out.push(u8::try_from(self.steps.len()).expect("the length was checked on construction"));
         self.steps.iter().for_each(|step| step.encode_into(out));
     }

@@ -1,10 +1,11 @@
 //! The limits on a transaction that its types do not enforce.
 
 use super::limits::{bounded, check_timeout};
-use super::transaction::EFFECT_BYTES_MAX;
-use super::{MEMO_BYTES_MAX, Operation, Request, SOURCES_MAX, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction};
+use super::{
+    MEMO_BYTES_MAX, Operation, RefundedParts, Request, SOURCES_MAX, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction,
+};
 use crate::bytes::DecodeError;
-use crate::names::{Account, RequestId};
+use crate::names::Account;
 
 /// Room for the longest author, whom the node fills in, and for a value date.
 const ENVELOPE_BYTES_MAX: usize = 256;
@@ -48,11 +49,9 @@ fn check_sources(from: &[Account], to: &Account, is_sweep: bool) -> Result<(), D
 impl Transaction {
     pub(super) fn check(&self) -> Result<(), DecodeError> {
         bounded("steps", self.steps.len(), 1, STEPS_MAX, "steps")?;
-        let is_refunded = |id: &RequestId| {
-            self.steps.iter().any(|step| matches!(step, Step::Refund { request, .. } if request == id))
-        };
+        let parts = self.refunded_parts();
         let is_sorted = self.originals.is_sorted_by(|one, other| one.id < other.id);
-        if !is_sorted || !self.originals.iter().all(|original| is_refunded(&original.id)) {
+        if !is_sorted || !self.originals.iter().all(|original| parts.names(&original.id)) {
             return Err(DecodeError::field("originals", "they must be sorted by id, and each be refunded by a step"));
         }
         for original in &self.originals {
@@ -64,20 +63,22 @@ impl Transaction {
             }
         }
         for (number, step) in self.steps.iter().enumerate() {
-            self.check_step(step).map_err(|error| DecodeError::field("steps", format!("step {number}: {error}")))?;
+            self.check_step(step, &parts)
+                .map_err(|error| DecodeError::field("steps", format!("step {number}: {error}")))?;
         }
         let is_step = |step: u8| usize::from(step) < self.steps.len();
-        let is_plausible = self.effects.len() * EFFECT_BYTES_MAX <= self.result_bytes_max()
+        let effects_max: usize = self.steps.iter().map(|step| parts.effects_max(step)).sum();
+        let is_plausible = self.effects.len() <= effects_max.max(1)
             && self.effects.is_sorted_by_key(|effect| effect.step)
             && self.effects.iter().all(|effect| is_step(effect.step))
             && self.failure.as_ref().is_none_or(|failure| is_step(failure.step) && self.effects.is_empty());
         if is_plausible { Ok(()) } else { Err(DecodeError::field("effects", "they do not fit the steps")) }
     }
 
-    fn check_step(&self, step: &Step) -> Result<(), DecodeError> {
+    fn check_step<'a>(&self, step: &'a Step, parts: &RefundedParts<'a>) -> Result<(), DecodeError> {
         step.check()?;
         let Step::Refund { request, step: only, amount, .. } = step else { return Ok(()) };
-        let why = match (only, self.original(request).map(|original| original.refundable(*only).len())) {
+        let why = match (only, self.original(request).map(|_| parts.of(request, *only).len())) {
             (Some(only), _) if usize::from(*only) >= STEPS_MAX => format!("no payment has a step {only}"),
             (Some(only), Some(0)) => format!("{request} has no step or leg {only} that can be refunded"),
             (None, Some(0)) => format!("{request} moved no money that can be refunded"),

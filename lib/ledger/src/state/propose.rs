@@ -51,6 +51,22 @@ impl State {
         batch: impl IntoIterator<Item = R>,
         time_ms: u64,
     ) -> Executed {
+        self.execute_reducing(fetched, parents, batch, &[], time_ms)
+    }
+
+    /// [`State::execute_after`] for a batch with refunds of a [`Remainder`](crate::Remainder) at these ascending
+    /// positions. Each is reduced to what the requests before it have left: see [`Executed::reductions`].
+    ///
+    /// # Panics
+    /// Unless [`State::is_covered`].
+    pub fn execute_reducing<R: Borrow<Request>>(
+        &self,
+        fetched: &Fetched,
+        parents: &[(&Header, &Executed)],
+        batch: impl IntoIterator<Item = R>,
+        remainders: &[usize],
+        time_ms: u64,
+    ) -> Executed {
         let (previous, height, earliest_ms) = match parents.last() {
             Some((header, _)) => (header.hash(), header.height, header.time_ms),
             None => (self.tip.hash, self.tip.height, self.tip.time_ms),
@@ -59,7 +75,7 @@ impl State {
         let blinding_seed = self.next_seed(&parents, &previous);
         // Block times never decrease, even if the leader's clock is set back.
         let context = BlockContext { height: height + 1, time_ms: time_ms.max(earliest_ms), blinding_seed };
-        self.ledger.execute(context, fetched, &parents, batch, None)
+        self.ledger.execute(context, fetched, &parents, batch, remainders, None)
     }
 }
 

@@ -69,7 +69,7 @@ impl State {
         }
         let context = BlockContext::of(block);
         let requests = block.entries.iter().map(|entry| &entry.request);
-        let executed = self.ledger.execute(context, fetched, &parents, requests, Some(header.transaction_root));
+        let executed = self.ledger.execute(context, fetched, &parents, requests, &[], Some(header.transaction_root));
         compare(block, &executed)?;
         Ok(executed)
     }

@@ -1,5 +1,7 @@
 //! The leader's side: executes the queued requests, finds a nonce and proposes the block.
 
+use std::collections::BTreeMap;
+
 use raftbank_consensus::{Entry, Input};
 use raftbank_ledger::{Executed, Fetched, Request, RequestId, pow};
 
@@ -64,7 +66,7 @@ impl Node {
     /// Executes the front of the queue on top of the blocks in flight. Returns `None` if the ids must be looked up
     /// first, or if the requests need no block.
     fn execute_next(&mut self) -> Option<BuiltBlock> {
-        let Draft { tickets, mut requests, is_exclusive, places } = self.batcher.draft(&self.tracker, &self.cx);
+        let Draft { tickets, requests, remainders, is_exclusive, places } = self.batcher.draft(&self.tracker, &self.cx);
         let (state, fetched) = (self.chain.state(), self.batcher.take_fetched());
         if !state.is_covered(&fetched, requests.iter().copied()) {
             let ids = state.lookup(requests.into_iter());
@@ -73,14 +75,12 @@ impl Node {
         }
         self.batcher.dequeue(places);
         let parents = self.chain.parents();
-        if self.tracker.has_remainders() {
-            let selected = || tickets.iter().map(|(ticket, _)| *ticket);
-            let parents = Vec::from_iter(parents.iter().map(|(_, executed)| *executed));
-            self.tracker.reduce_remainders(selected(), state, &fetched, &parents);
-            let reduced = selected().filter_map(|ticket| self.tracker.get(ticket));
-            requests = reduced.flat_map(|tracked| tracked.kind.requests()).collect();
+        let (positions, time_ms) = (Vec::from_iter(remainders.keys().copied()), self.peers.block_time_ms(&self.cx));
+        let mut executed = state.execute_reducing(&fetched, &parents, requests, &positions, time_ms);
+        let reductions = BTreeMap::from_iter(std::mem::take(&mut executed.reductions));
+        for (position, ticket) in remainders {
+            self.tracker.reduce(ticket, reductions.get(&position).copied());
         }
-        let mut executed = state.execute_after(&fetched, &parents, requests, self.peers.block_time_ms(&self.cx));
         if !fetched.found.is_empty() {
             self.tracker.capture_details(state, Some(&fetched), None);
         }

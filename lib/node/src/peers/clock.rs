@@ -40,6 +40,17 @@ impl Peers {
         rules::block_time_ms(cx.wall_ms(), self.quorum_clock_ms(cx), SKEW_MS_MAX)
     }
 
+    /// Estimates [`Peers::block_time_ms`] at the leader. Without a leader, it is the time that a quorum has reached.
+    pub fn expected_block_time_ms(&self, leader: Option<NodeId>, cx: &Context) -> u64 {
+        let others = self.reachable(cx).filter_map(|(id, peer)| Some((id, peer.clock_ms(cx)?)));
+        // This node may be a learner, whose clock has no say.
+        let mut clocks = Vec::from_iter(others.chain([(cx.id(), cx.wall_ms())]).filter(|(id, _)| cx.is_voter(*id)));
+        clocks.sort_unstable_by_key(|(_, clock_ms)| *clock_ms);
+        let quorum_ms = clocks.iter().rev().nth(cx.voters() / 2).map(|(_, clock_ms)| *clock_ms);
+        let leader_ms = clocks.iter().find(|(id, _)| Some(*id) == leader).map(|(_, clock_ms)| *clock_ms);
+        rules::block_time_ms(leader_ms.or(quorum_ms).unwrap_or(0), quorum_ms.or(leader_ms), SKEW_MS_MAX)
+    }
+
     /// Returns the time that a quorum's clocks have reached, or `None` without a reachable quorum.
     pub fn quorum_clock_ms(&self, cx: &Context) -> Option<u64> {
         self.clocks_ms(cx).into_iter().rev().nth(cx.voters() / 2)

@@ -12,7 +12,7 @@ use crate::archive::lookups::{DryRun, IdQuery};
 use crate::node::Node;
 use crate::reads::refusals::cause;
 use crate::requests::details::holds_behind;
-use crate::requests::kind::{RequestKind, level_too_low};
+use crate::requests::kind::level_too_low;
 use crate::requests::parse::ParsedRequest;
 use crate::requests::responses::{affected_accounts, balances, decided};
 
@@ -46,14 +46,10 @@ impl Node {
 
     /// `fetched` must cover the request.
     pub(crate) fn answer_dry_run(&self, run: DryRun, fetched: &Fetched) -> NodeReply {
-        let (state, DryRun { mut kind, is_remainder, is_explained, wants_all }) = (self.chain.state(), run);
-        if let (true, RequestKind::Write { request, .. }) = (is_remainder, &mut kind)
-            && let Some(reduced) = state.remainder(fetched, &[], request).and_then(|left| request.reduced_to(left))
-        {
-            *request = reduced;
-        }
-        let kind = &kind;
-        let executed = state.execute_with(fetched, kind.requests(), self.cx.wall_ms());
+        let (state, DryRun { kind, is_remainder, is_explained, wants_all }) = (self.chain.state(), run);
+        let (kind, remainders) = (&kind, is_remainder.then_some(0));
+        let time_ms = self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx);
+        let executed = state.execute_reducing(fetched, &[], kind.requests(), remainders.as_slice(), time_ms);
         let written = match decided(kind, state.tip().height + 1, &executed.decisions) {
             NodeReply::Written(written) => written,
             refusal => return refusal,

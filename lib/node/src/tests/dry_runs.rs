@@ -108,3 +108,25 @@ fn level_1_refuses_metadata_on_every_path() {
     }
     assert_eq!(cluster.node(leader).state().tip().height, height);
 }
+
+#[test]
+fn dry_run_uses_block_time_whatever_the_clock_of_its_node() {
+    let (mut cluster, follower) = at_level_2();
+    let leader = cluster.leader();
+    let commits = |cluster: &mut Cluster, at| {
+        let capture =
+            Operation::Post { pending: RequestId::parse("order").unwrap(), amount: None, memo: String::new() };
+        [capture, transfer("alice", "bob", 100)].map(|operation| {
+            match response(cluster, at, dry_run(&request("try", operation))) {
+                NodeReply::DryRun { written, .. } => is_committed(&NodeReply::Written(written)),
+                other => panic!("{other:?}"),
+            }
+        })
+    };
+    for at in [follower, leader] {
+        cluster.skew_ms[at] = 7_200_000;
+        assert_eq!(commits(&mut cluster, at), [true, false], "the hold is still open");
+        cluster.skew_ms[at] = 0;
+        cluster.run_ms(1_500);
+    }
+}

@@ -10,6 +10,7 @@ mod byzantine;
 mod checkpoints;
 mod clocks;
 mod cluster;
+mod costs;
 mod diagnosis;
 mod dry_runs;
 mod duplicates;

@@ -107,3 +107,18 @@ fn older_leader_executes_the_remainder_as_it_was_resolved() {
     let rest = cluster.send(follower, remainder("rest", refund(&payment, Some(100))));
     assert_eq!(outcome(&cluster, follower, rest), ("committed", vec![100, 0]));
 }
+
+#[test]
+fn remainders_of_one_payment_share_a_block() {
+    let payment = transfer("alice", "bob", 100);
+    let (mut cluster, leader) = paid(&payment, 1);
+    let height = cluster.node(leader).state().tip().height;
+    cluster.stall_syncs(0..3);
+    cluster.write(leader, "in-flight", refund(&payment, Some(10)));
+    let tokens = ["a", "b", "c", "d", "e"].map(|id| cluster.send(leader, remainder(id, refund(&payment, Some(40)))));
+    cluster.resume_syncs(0..3);
+    cluster.run_ms(100);
+    assert_eq!(tokens.map(|token| outcome(&cluster, leader, token).0 == "committed"), [true, true, true, false, false]);
+    assert_eq!((cluster.node(leader).state().tip().height, cluster.balance_at(leader, "bob")), (height + 2, Some(0)));
+    cluster.assert_same_tips();
+}
