@@ -1,6 +1,7 @@
 //! Lookups by request id: the request itself, its hold and its refunds.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -39,20 +40,26 @@ impl View {
             return Err(Error::Behind(as_of));
         }
         let hashes: Vec<u64> = ids.iter().map(|id| self.hash(id)).collect();
-        let mut found = BTreeMap::new();
+        let (mut found, asked) = (BTreeMap::new(), LazyCell::new(|| BTreeSet::from_iter(&ids)));
         for (group, members) in self.groups() {
             let passed = group.map_or_else(|| vec![true; ids.len()], |group| group.contains_each(&hashes));
             let passed = Vec::from_iter((0..ids.len()).filter(|at| passed[*at]));
             for segment in members.iter().take_while(|segment| segment.span.first <= as_of) {
                 let hits = segment.filter_each(passed.iter().map(|at| hashes[*at]));
                 for id in passed.iter().zip(hits).filter(|(_, is_hit)| *is_hit).map(|(at, _)| &ids[*at]) {
+                    if found.contains_key(id) {
+                        continue;
+                    }
                     let request = self.find_between(id, segment.span.first, segment.span.last.min(as_of))?;
-                    if let Some((position, _, entry)) = request {
+                    let Some((position, _, entry)) = request else { continue };
+                    // A transaction is decoded once for all its holds.
+                    for id in entry.ids().filter(|own| *own == id || asked.contains(own)) {
                         found.insert(id.clone(), self.archived_row(id, position, &entry, as_of)?);
                     }
                 }
             }
         }
+        drop(asked);
         Ok(Fetched { as_of, asked: ids, found })
     }
 
@@ -168,12 +175,21 @@ impl View {
                 Ok(())
             })?;
         }
-        self.each_version(keys::REFUNDED, as_of, |id, _, row| {
+        // Each block that refunds a payment writes its total. Within a segment those rows are adjacent, the newest last.
+        let leaf = |id: &RequestId, row: &[u8]| {
             let (total, seed) = keys::refund_in(row).ok_or_else(|| Error::malformed("refund"))?;
-            leaves.push(replay.refund_leaf(&id, &total, seed));
+            Ok::<_, Error>(replay.refund_leaf(id, &total, seed))
+        };
+        let (mut payment, mut newest) = (None, Vec::new());
+        self.each_version(keys::REFUNDED, as_of, |id, _, row| {
+            if let Some(previous) = payment.replace(id.clone()).filter(|previous| *previous != id) {
+                leaves.push(leaf(&previous, &newest)?);
+            }
+            row.clone_into(&mut newest);
             count();
             Ok(())
         })?;
+        leaves.extend(payment.map(|id| leaf(&id, &newest)).transpose()?);
         Ok(leaves)
     }
 

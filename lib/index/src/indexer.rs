@@ -151,7 +151,7 @@ impl Indexer {
         view.blocks += 1;
         self.rows.tags.write(&view, block, &changes, replay.state())?;
         self.requests += block.entries.len() as u64;
-        self.work += work_of(&block.header);
+        self.work += work_of(&block.header, &changes);
         let mut current = self.index.lock();
         current.view.blocks += 1;
         if current.waiting > 0 {

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use raftbank_ledger::{Block, Fetched, Header, Replay, State, Violation};
+use raftbank_ledger::{Block, Changes, Fetched, Header, Replay, State, Violation};
 use raftbank_os::file::sync_dir;
 
 use crate::progress::{OnProgress, Progress};
@@ -15,6 +15,9 @@ use crate::{Error, View, seal};
 const PREFIX: &str = "snapshot-";
 /// The newest ones are always kept, so that losing one costs little.
 const NEWEST_KEPT: usize = 2;
+/// A replay evicts after this much work, which bounds the finished holds and refund totals in memory. In tests it is
+/// small, so that short chains evict too.
+const WORK_PER_EVICTION: u64 = if cfg!(test) { 16 } else { 65_536 };
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Snapshot {
@@ -23,9 +26,9 @@ pub struct Snapshot {
     pub path: PathBuf,
 }
 
-/// The cost of replaying a block, in requests.
-pub fn work_of(header: &Header) -> u64 {
-    4 + u64::from(header.request_count)
+/// The cost of replaying a block, in steps: its lines, or its requests if those are more.
+pub fn work_of(header: &Header, changes: &Changes) -> u64 {
+    4 + u64::from(header.request_count).max(changes.lines().len() as u64)
 }
 
 impl Snapshot {
@@ -140,14 +143,23 @@ impl View {
         }
         let (mut replay, snapshot_work) = match found {
             Some(found) => found,
-            None => (Replay::new(&genesis, self.salt).map_err(broken(0))?.0, work_of(&genesis.header)),
+            None => {
+                let (replay, delta) = Replay::new(&genesis, self.salt).map_err(broken(0))?;
+                (replay, work_of(&genesis.header, &delta.changes))
+            }
         };
         let (first, mut work) = (replay.state().tip().height + 1, snapshot_work);
+        let mut evicted_work = work;
         for next in first..=height {
             progress(next - first, height + 1 - first)?;
             let block = self.decoded_block(next)?;
-            replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(next))?;
-            work += work_of(&block.header);
+            let delta = replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(next))?;
+            work += work_of(&block.header, &delta.changes);
+            // Only what a segment holds can be fetched again.
+            if work - evicted_work >= WORK_PER_EVICTION && Some(next) <= self.archived() {
+                replay.evict();
+                evicted_work = work;
+            }
         }
         Ok(Restored { replay, work, snapshot_work })
     }

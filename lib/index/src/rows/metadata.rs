@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use raftbank_ledger::{Entry, LineKind, Outcome, Outline, RequestId};
+use raftbank_ledger::{Entry, LineKind, Operation, Outcome, Outline, RequestId};
 use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
 
 use super::KeyValue;
@@ -33,10 +33,13 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
             rows.push((keys::with(&prefix(HOLD_METADATA_KEY, id.as_str()), position.0), row));
             of_this_block.entry(id).or_default().extend(prefixes.iter().cloned());
         }
-        entry.for_each_line(|_| None, |line| prefixes.extend(line.inherited().flat_map(prefixes_of)));
-        // Without its hold, the refused refund of a capture has no line.
-        let refused = request.transaction().filter(|_| entry.outcome != Outcome::Committed);
-        for original in refused.into_iter().flat_map(|transaction| &transaction.originals) {
+        // Once for each refunded payment, however many lines inherit from it.
+        let originals = match &request.operation {
+            Operation::Reverse { original, .. } => std::slice::from_ref(&**original),
+            Operation::Transaction(transaction) => &transaction.originals[..],
+            _ => &[],
+        };
+        for original in originals {
             prefixes.extend(original.metadata.iter().flat_map(prefixes_of));
         }
         for id in entry.related_holds() {

@@ -19,6 +19,7 @@ mod replayed;
 mod reports;
 mod search;
 mod segments;
+mod start;
 mod wallet;
 mod worker;
 
