@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::Prepared;
 use raftbank_client::ledger::{
-    Amount, AmountLimit, Asset, Leg, Money, Pending, PendingStatus, RefundBalance, Refundable, RequestId, Returned,
-    Step, Transaction,
+    Amount, AmountLimit, Asset, Leg, Money, Pending, PendingStatus, RefundBalance, Refundable, RefundedParts,
+    RequestId, Returned, Step, Transaction,
 };
 
 use super::{Denied, Rights, limit};
@@ -63,9 +63,9 @@ impl Rights {
         let (transaction, holds) = (&prepared.transaction, prepared.holds.clone());
         let ((counted, sums), refunded) = (Default::default(), refunded.clone());
         let mut tally = Tally { rights: self, transaction, refunded, holds, counted, sums, excess: None };
-        let mut excess = None;
+        let (mut excess, parts) = (None, transaction.refunded_parts());
         for (number, step) in transaction.steps.iter().enumerate() {
-            tally.step(step);
+            tally.step(step, &parts);
             excess = excess.or(tally.excess.take().map(|denied| (number, denied)));
         }
         let most = |asset: Asset| limit::most(&self.up_to, asset);
@@ -93,7 +93,7 @@ fn money(asset: Asset, units: u64) -> Option<Money> {
 }
 
 impl<'a> Tally<'a> {
-    fn step(&mut self, step: &'a Step) {
+    fn step(&mut self, step: &'a Step, parts: &RefundedParts<'a>) {
         match step {
             Step::Transfer(Leg { amount, .. })
             | Step::ForcedTransfer(Leg { amount, .. })
@@ -117,7 +117,7 @@ impl<'a> Tally<'a> {
             Step::Post { hold, amount, .. } => self.post(hold, *amount, true),
             Step::PartialPost { hold, amount, .. } => self.post(hold, Some(*amount), false),
             Step::Refund { request, step, amount, .. } => {
-                self.transaction.refunded(request, *step).iter().for_each(|part| self.refund(request, part, *amount));
+                parts.of(request, *step).iter().for_each(|part| self.refund(request, part, *amount));
             }
             // A token with a limit may not sweep.
             Step::Draw { amount: None, .. } | Step::Adjust { amount: None, .. } => {}

@@ -35,6 +35,7 @@ impl Rights {
             return;
         }
         let Operation::Transaction(transaction) = &mut request.operation else { return };
+        let refunded = transaction.refunded_parts();
         let (mut steps, mut effects, is_refused) = (Vec::new(), Vec::new(), transaction.effects.is_empty());
         for (number, step) in transaction.steps.iter().enumerate() {
             let all = transaction.effects_of(number);
@@ -51,16 +52,19 @@ impl Rights {
                 && shown.len() < all.len()
             {
                 *amount = sum(&shown);
-            } else if is_refused && let Step::Refund { request, step: part, amount, .. } = &mut step {
+            } else if is_refused
+                && let (Step::Refund { request, step: part, .. }, Step::Refund { amount, .. }) = (recorded, &mut step)
+            {
                 let is_secret = |(number, _): &(u8, _)| {
                     let draw = draw_behind(transaction, recorded, (*number).into());
                     matches!(draw, Some(draw @ Step::Draw { to, .. }) if self.hides_sources(draw) && !self.sees(to))
                 };
-                amount.take_if(|_| transaction.refunded(request, *part).iter().any(is_secret));
+                amount.take_if(|_| refunded.of(request, *part).iter().any(is_secret));
             }
             steps.push(step);
             effects.append(&mut shown);
         }
+        drop(refunded);
         if let Some(failure) = &mut transaction.failure {
             let step = transaction.steps.get(usize::from(failure.step));
             let may_blame_source = matches!(step, Some(Step::Draw { .. } | Step::Refund { .. }));

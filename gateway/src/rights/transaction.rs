@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::Prepared;
-use raftbank_client::ledger::{Account, Amount, Author, Leg, Money, Pending, Refundable, RequestId, Step};
+use raftbank_client::ledger::{
+    Account, Amount, Author, Leg, Money, Pending, Refundable, RefundedParts, RequestId, Step,
+};
 
 use super::{Denied, Hold, Rights, Role};
 
@@ -12,6 +14,7 @@ struct Check<'a> {
     name: &'a Author,
     own_holds: &'a BTreeSet<RequestId>,
     prepared: &'a Prepared,
+    refunded: RefundedParts<'a>,
     /// The holds that earlier steps create.
     placed: BTreeMap<&'a RequestId, Pending>,
 }
@@ -28,7 +31,8 @@ impl Rights {
         own_holds: &BTreeSet<RequestId>,
         prepared: &Prepared,
     ) -> Result<(), (usize, Denied)> {
-        let mut check = Check { rights: self, name, own_holds, prepared, placed: BTreeMap::new() };
+        let refunded = prepared.transaction.refunded_parts();
+        let mut check = Check { rights: self, name, own_holds, prepared, refunded, placed: BTreeMap::new() };
         prepared.transaction.steps.iter().enumerate().try_for_each(|(number, step)| {
             check.step(step).map_err(|denied| match denied {
                 // Guessing an id does not reveal whose payment it is.
@@ -67,7 +71,7 @@ impl<'a> Check<'a> {
             Step::Void { hold } => rights.check_void(&self.hold(hold)?),
             Step::Open { account, overdraft, .. } => rights.check_open(account, *overdraft),
             Step::Refund { request, step, .. } => {
-                self.prepared.transaction.refunded(request, *step).iter().try_for_each(|(_, part)| self.refund(part))
+                self.refunded.of(request, *step).iter().try_for_each(|(_, part)| self.refund(part))
             }
         }
     }

@@ -7,7 +7,7 @@ use crate::holds::Pending;
 use crate::lines::{HoldRef, LineKind};
 use crate::names::RequestId;
 use crate::outcome::Outcome;
-use crate::request::{Effect, Operation, Step};
+use crate::request::{Effect, Operation, Refundable};
 
 impl Operation {
     /// Whether it draws, captures, adjusts, voids or refunds.
@@ -22,13 +22,7 @@ impl Operation {
             Self::Reverse { original, .. } if matches!(original.operation, Self::Pending { .. }) => {
                 [&original.id].into()
             }
-            Self::Transaction(transaction) => {
-                let parts = transaction.steps.iter().flat_map(|step| match step {
-                    Step::Refund { request, step, .. } => transaction.refunded(request, *step),
-                    _ => Vec::new(),
-                });
-                parts.filter_map(|(_, part)| part.hold()).collect()
-            }
+            Self::Transaction(transaction) => transaction.refunded_parts().all().filter_map(Refundable::hold).collect(),
             single => single.ended_hold_of_single_verb().into_iter().collect(),
         }
     }

@@ -10,6 +10,7 @@ mod related;
 mod tests;
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::kind::{LineKind, StepSummary};
@@ -85,7 +86,7 @@ impl<'a> EntryLine<'a> {
 }
 
 impl Entry {
-    /// Calls `each` with every line, in execution order. It allocates only for a refused transaction.
+    /// Calls `each` with every line, in execution order. It allocates only for a transaction.
     ///
     /// `holds` looks up the holds of [`Entry::related_holds`]. Where it finds nothing, a line inherits nothing from that
     /// hold. A single post or void then has no line, because it does not name its accounts, and neither has a step of a
@@ -101,8 +102,8 @@ impl Entry {
 
     /// Collects the lines of [`Entry::for_each_line`].
     pub fn lines<'a>(&'a self, holds: &'a [RelatedHold]) -> Vec<EntryLine<'a>> {
-        let mut lines = Vec::new();
-        self.for_each_line(|id| RelatedHold::find(holds, id), |line| lines.push(line));
+        let (mut lines, holds) = (Vec::new(), BTreeMap::from_iter(holds.iter().rev().map(|hold| (&hold.id, hold))));
+        self.for_each_line(|id| holds.get(id).copied().map(HoldRef::from), |line| lines.push(line));
         lines
     }
 
@@ -266,6 +267,8 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
 
     fn transaction(&self, transaction: &'a Transaction, mut each: impl FnMut(EntryLine<'a>)) {
         let mut effects = transaction.effects.iter().peekable();
+        let placed = LazyCell::new(|| transaction.placed_holds());
+        let refused_parts = (!self.is_committed).then(|| transaction.refunded_parts());
         for (number, step) in transaction.steps.iter().enumerate() {
             let StepSummary { kind, related } = step.summary();
             let is_forced = step.is_forced();
@@ -278,8 +281,8 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
             {
                 each(self.line(number, kind, borrowed(last, to), *amount, memo));
             }
-            if !self.is_committed {
-                self.refused_step(transaction, number, &mut each);
+            if let Some(parts) = &refused_parts {
+                self.refused_step(transaction, parts, &placed, number, &mut each);
             }
             while let Some(Effect { part, from, to, amount, .. }) =
                 effects.next_if(|effect| usize::from(effect.step) == number)
@@ -294,8 +297,8 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
                     None => line,
                 };
                 // A hold that the transaction itself places needs no lookup.
-                let own_hold = line.hold.filter(|_| line.memo.is_empty()).and_then(|id| transaction.hold_step(id));
-                each(line.or_memo(own_hold.map_or("", Step::memo)));
+                let own_hold = line.hold.filter(|_| line.memo.is_empty()).and_then(|id| placed.get(id).copied());
+                each(line.or_memo(own_hold.map_or("", |leg| &leg.memo)));
             }
         }
     }

@@ -21,11 +21,16 @@ fn assert_linear(steps: impl Fn(u8) -> (Vec<Step>, Vec<Step>)) {
         let (mut chain, (payment, refunds)) = (Chain::new(), steps(size));
         chain.verbs([credit("alice", 1_000)]);
         counts::take_visited();
-        for (name, steps) in [("order", payment), ("back", refunds)] {
+        for (name, steps) in [
+            ("order", payment),
+            ("back", refunds.clone()),
+            ("refused", [&[pay("shop", "nobody", 1)], &refunds[..refunds.len().min(127)]].concat()),
+        ] {
             let request = Request::decode(&chain.transaction(name, steps).encode()).unwrap();
             assert!(chain.state.lookup([&request].into_iter()).len() <= 1 + request.cost());
             chain.send(request);
-            assert_eq!(chain.last().outcome, Outcome::Committed);
+            assert_eq!(chain.last().outcome == Outcome::Committed, name != "refused");
+            assert!(chain.last().request.operation.holds_behind().len() <= size.into());
             assert!(chain.last().lines(&[]).len() <= chain.last().request.cost());
         }
         counts::take_visited()

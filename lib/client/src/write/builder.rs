@@ -23,6 +23,8 @@ struct Builder<'a> {
     /// The accounts that earlier steps open.
     opened: BTreeMap<Account, Asset>,
     originals: BTreeMap<&'a RequestId, &'a Original>,
+    /// The assets of the parts that earlier steps refund, by payment and step.
+    refunded: BTreeMap<(RequestId, Option<u8>), Vec<Option<Asset>>>,
     built: Built,
 }
 
@@ -42,7 +44,8 @@ impl Draft<'_> {
             Prepared { transaction: Transaction::new(Vec::with_capacity(count), Vec::new()), holds: BTreeMap::new() };
         let (form, is_remainder) = (self.form, self.is_remainder());
         let built = Built { prepared, is_remainder, asset: None, form, refund: None, wrong_asset: None };
-        let mut builder = Builder { draft: self, facts, opened: BTreeMap::new(), originals: BTreeMap::new(), built };
+        let (opened, originals, refunded) = Default::default();
+        let mut builder = Builder { draft: self, facts, opened, originals, refunded, built };
         for (number, step) in self.steps.iter().enumerate() {
             match builder.step(step) {
                 Ok(step) => builder.built.prepared.transaction.steps.push(step),
@@ -255,9 +258,13 @@ impl Builder<'_> {
             let message = format!("{payment}: it has no step or leg {step} that can be refunded; they count from 0");
             return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
         }
-        let assets = self.facts.refundable_assets(payment, step)?;
-        self.originals.extend(self.facts.original(payment).map(|original| (&original.id, original)));
-        self.facts.refunded_holds(payment, step).iter().for_each(|id| _ = self.use_hold(id));
+        let target = (payment.clone(), step);
+        if !self.refunded.contains_key(&target) {
+            self.refunded.insert(target.clone(), self.facts.refundable_assets(payment, step)?);
+            self.originals.extend(self.facts.original(payment).map(|original| (&original.id, original)));
+            self.facts.refunded_holds(payment, step).iter().for_each(|id| _ = self.use_hold(id));
+        }
+        let assets = self.refunded[&target].clone();
         if let [Some(asset)] = assets[..] {
             return self.read(amount, stated, asset);
         }

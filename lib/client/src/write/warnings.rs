@@ -78,11 +78,11 @@ pub(super) fn collect(request: &Request, holds: &BTreeMap<RequestId, Pending>, o
 /// A transaction's refund includes the holds that it placed, whichever request captures them. That surprises whoever
 /// means only the money that it moved itself, as in `[post 60, hold 40]`.
 fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) -> Vec<Warning> {
-    let mut warnings = Vec::new();
+    let (mut warnings, refunded) = (Vec::new(), refund.refunded_parts());
     for step in &refund.steps {
         let Step::Refund { request, step: None, .. } = step else { continue };
         let Some(Operation::Transaction(paid)) = refund.original(request).map(|paid| &paid.operation) else { continue };
-        let parts = refund.refunded(request, None);
+        let parts = refunded.of(request, None);
         let is_placed = |number: u8| matches!(paid.steps.get(usize::from(number)), Some(Step::Hold { .. }));
         let Some((own, _)) = parts.iter().rev().find(|(number, _)| !is_placed(*number)) else { continue };
         for (number, part) in parts.iter().filter(|(number, _)| is_placed(*number)) {

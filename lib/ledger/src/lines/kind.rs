@@ -1,5 +1,6 @@
 //! The kinds of step, and what a request says about its steps before it is executed.
 
+use crate::counts;
 use crate::holds::PendingStatus;
 use crate::names::{Account, RequestId};
 use crate::request::{Operation, Step};
@@ -116,6 +117,7 @@ pub struct StepSummary<'a> {
 impl Step {
     /// Its kind and the id that it names.
     pub fn summary(&self) -> StepSummary<'_> {
+        counts::visit(1);
         let (kind, related) = match self {
             Self::Transfer(_) | Self::ForcedTransfer(_) => (LineKind::Transfer, None),
             Self::Draw { .. } => (LineKind::Draw, None),

@@ -4,14 +4,14 @@
 //! or payment stated.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{EntryLine, HoldRef, Interpreter, LineKind, borrowed, with_hold};
 use crate::asset::Money;
 use crate::block::Entry;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
-use crate::request::{Operation, Refundable, Request, Step, Transaction};
+use crate::request::{Leg, Operation, Refundable, RefundedParts, Request, Step, Transaction};
 
 impl Entry {
     /// The accounts that its refused refunds of draws concern in no line, each with the number of the step. Such a
@@ -31,8 +31,9 @@ impl Entry {
 pub(crate) fn refund_parties(request: &Request, outcome: Outcome) -> Vec<(usize, &Account)> {
     let mut parties = Vec::new();
     let Some(transaction) = refused(request, outcome) else { return parties };
+    let refunded = transaction.refunded_parts();
     for (number, step) in transaction.steps.iter().enumerate() {
-        for (_, part, amount) in requested(transaction, step) {
+        for (_, part, amount) in requested(transaction, &refunded, step) {
             let Refundable::Drawn { from, to, .. } = part else { continue };
             let in_line = if amount.is_some() { 2 } else { 0 };
             parties.extend(from.iter().chain([to]).rev().skip(in_line).map(|account| (number, account)));
@@ -44,8 +45,8 @@ pub(crate) fn refund_parties(request: &Request, outcome: Outcome) -> Vec<(usize,
 /// The earlier holds without which steps of a refused transaction have no line.
 pub(crate) fn holds(request: &Request, outcome: Outcome) -> BTreeSet<&RequestId> {
     let Some(transaction) = refused(request, outcome) else { return BTreeSet::new() };
-    let parts = transaction.steps.iter().flat_map(|step| requested(transaction, step));
-    let mut ids = BTreeSet::from_iter(parts.filter_map(|(_, part, _)| part.hold()));
+    let mut ids = BTreeSet::from_iter(transaction.used_holds());
+    ids.extend(transaction.refunded_parts().all().filter_map(Refundable::hold));
     // Its own holds were never placed, and their ids may be somebody else's.
     transaction.hold_ids().for_each(|id| _ = ids.remove(id));
     ids
@@ -55,13 +56,15 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
     pub(super) fn refused_step(
         &self,
         transaction: &'a Transaction,
+        refunded: &RefundedParts<'a>,
+        placed: &BTreeMap<&'a RequestId, &'a Leg>,
         number: usize,
         each: &mut dyn FnMut(EntryLine<'a>),
     ) {
         let step = &transaction.steps[number];
         let (kind, Some(id)) = (step.summary().kind, step.summary().related) else { return };
-        for (position, part, amount) in requested(transaction, step) {
-            let own = part.hold().and_then(|hold| transaction.hold_step(hold)?.leg());
+        for (position, part, amount) in requested(transaction, refunded, step) {
+            let own = part.hold().and_then(|hold| placed.get(hold).copied());
             let hold = part.hold().filter(|_| own.is_none()).and_then(&self.holds);
             let ((payer, payee), whole) = match (part, own, hold) {
                 (Refundable::Moved { from, to, amount, .. }, ..) => ((Cow::Owned(from), Cow::Owned(to)), Some(amount)),
@@ -92,19 +95,23 @@ fn refused(request: &Request, outcome: Outcome) -> Option<&Transaction> {
 }
 
 /// The hold or the parts of a payment that a step acts on, each with its number and the amount, if the entry has one.
-fn requested<'a>(transaction: &'a Transaction, step: &'a Step) -> Vec<(u8, Refundable<'a>, Option<Money>)> {
+fn requested<'a>(
+    transaction: &'a Transaction,
+    refunded: &RefundedParts<'a>,
+    step: &'a Step,
+) -> Vec<(u8, Refundable<'a>, Option<Money>)> {
     match step {
         Step::Post { hold, .. } | Step::PartialPost { hold, .. } | Step::Adjust { hold, .. } | Step::Void { hold } => {
             vec![(0, Refundable::Hold(hold), stated(step))]
         }
         Step::Refund { request, step: only, amount, .. } => {
-            let parts = transaction.refunded(request, *only);
+            let parts = refunded.of(request, *only);
             let amount = amount.filter(|_| parts.len() == 1);
             let paid = |number: u8| match &transaction.original(request)?.operation {
                 Operation::Post { amount, .. } => *amount,
                 _ => stated(paid_step(transaction, request, number.into())?),
             };
-            parts.into_iter().map(|(number, part)| (number, part, amount.or_else(|| paid(number)))).collect()
+            parts.iter().map(|(number, part)| (*number, part.clone(), amount.or_else(|| paid(*number)))).collect()
         }
         Step::Transfer(_) | Step::ForcedTransfer(_) | Step::Hold { .. } | Step::Draw { .. } | Step::Open { .. } => {
             Vec::new()

@@ -255,7 +255,6 @@ impl Original {
 
 /// The holds that a transaction captures or voids.
 fn settled_holds(transaction: &Transaction) -> BTreeSet<&RequestId> {
-    counts::visit(transaction.steps.len());
     let steps = transaction.steps.iter().map(Step::summary);
     steps.filter(|step| step.kind.captures() || step.kind == LineKind::Void).filter_map(|step| step.related).collect()
 }

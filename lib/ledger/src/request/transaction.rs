@@ -7,9 +7,9 @@
 //! - The **result** is filled in by execution. It records the amounts and accounts that depend on the state, so that a
 //!   block or a receipt can be read on its own.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Original, Refundable, Step};
+use super::{Leg, Original, Refundable, Step};
 use crate::asset::Money;
 use crate::lines::LineKind;
 use crate::names::{Account, RequestId};
@@ -105,9 +105,14 @@ impl Transaction {
         self.steps.iter().filter_map(|step| if let Step::Hold { id, .. } = step { Some(id) } else { None })
     }
 
-    /// The step that creates this hold.
-    pub(crate) fn hold_step(&self, hold: &RequestId) -> Option<&Step> {
-        self.steps.iter().find(|step| matches!(step, Step::Hold { id, .. } if id == hold))
+    /// The terms of the holds that it creates. A refused transaction may repeat an id; the first counts.
+    pub(crate) fn placed_holds(&self) -> BTreeMap<&RequestId, &Leg> {
+        let mut placed = BTreeMap::new();
+        for step in &self.steps {
+            let Step::Hold { id, leg, .. } = step else { continue };
+            placed.entry(id).or_insert(leg);
+        }
+        placed
     }
 
     /// The holds that its steps void or post for the last time.

@@ -7,7 +7,7 @@ use raftbank_api::{
     WriteResult, Written,
 };
 use raftbank_ledger::{
-    Account, AccountState, Balance, Decision, Fetched, Outcome, Refundable, Request, State, Step, accounts_named,
+    Account, AccountState, Balance, Decision, Fetched, Outcome, Refundable, Request, State, accounts_named,
 };
 
 use crate::context::failed;
@@ -74,14 +74,11 @@ pub(crate) fn affected_accounts(request: &Request, state: &State, fetched: &Fetc
     let holds =
         transaction.used_holds().chain(transaction.refunded_ids()).filter_map(|id| state.hold_with(fetched, id));
     accounts.extend(holds.flat_map(|hold| [hold.from.clone(), hold.to.clone()]));
-    for step in &transaction.steps {
-        let Step::Refund { request, step, .. } = step else { continue };
-        for (_, part) in transaction.refunded(request, *step) {
-            match part {
-                Refundable::Moved { from, to, .. } => accounts.extend([from, to]),
-                Refundable::Drawn { from, to, .. } => accounts.extend(from.iter().chain([to]).cloned()),
-                Refundable::Hold(_) | Refundable::PartialCapture { .. } => {}
-            }
+    for part in transaction.refunded_parts().all().cloned() {
+        match part {
+            Refundable::Moved { from, to, .. } => accounts.extend([from, to]),
+            Refundable::Drawn { from, to, .. } => accounts.extend(from.iter().chain([to]).cloned()),
+            Refundable::Hold(_) | Refundable::PartialCapture { .. } => {}
         }
     }
     accounts

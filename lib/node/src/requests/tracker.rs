@@ -53,8 +53,6 @@ pub(crate) struct RequestTracker {
     /// Account reads that wait until this node has applied the height of the leader's response.
     pub(super) awaiting_height: BTreeMap<Ticket, BalanceReply>,
     pub(super) inclusions: Inclusions,
-    /// The number of tracked refunds of a remainder.
-    pub(super) remainders: usize,
     /// Unapplied writes whose clients want more than the outcome.
     awaiting_details: BTreeSet<Ticket>,
     /// The net effect of the single writes up to `counted` on each balance, where it is not zero. Later ones are added
@@ -94,7 +92,6 @@ impl RequestTracker {
         let details = details.filter(|_| origin.is_client());
         let remainder = is_remainder.then(|| kind.requests().first().cloned()).flatten();
         let remainder = remainder.map(|submitted| Box::new(RemainderRefund { submitted, reduced_to: None }));
-        self.remainders += usize::from(remainder.is_some());
         self.last += 1;
         let ticket = self.last;
         if let RequestKind::Batch(_) = kind {
@@ -278,7 +275,6 @@ impl RequestTracker {
         let tracked = self.all.remove(&ticket)?;
         self.decided_by_peer.remove(&ticket);
         self.awaiting_height.remove(&ticket);
-        self.remainders -= usize::from(tracked.remainder.is_some());
         self.awaiting_details.remove(&ticket);
         self.by_origin.remove(&tracked.origin);
         self.bytes -= tracked.bytes;
