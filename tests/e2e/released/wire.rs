@@ -129,8 +129,9 @@ fn replay(cluster: &Restored, conversation: &Value) -> Result<()> {
         let released = bytes(&exchange["reply"])?;
         let shown = |frame: &[u8]| decode::<NodeReply>(&frame[HEAD_BYTES..], LIMIT_BYTES);
         if let (Ok(NodeReply::Storage(mut today)), Ok(NodeReply::Storage(then))) = (shown(&reply), shown(&released)) {
-            // The size of the index depends on its layout, which may change.
-            today.index_bytes = then.index_bytes;
+            // The size of the index depends on its layout, which may change. A rebuild also takes new snapshots.
+            ensure!(today.snapshot_height.is_some() || then.snapshot_height.is_none(), "{today:?} has no snapshot");
+            (today.index_bytes, today.snapshot_height) = (then.index_bytes, then.snapshot_height);
             // A node scrubs at startup once its last scrub is a day old, so these depend on the fixture's age.
             let finished_ms = |storage: &StorageReply| storage.last_scrub.as_ref().map(|scrub| scrub.finished_ms);
             ensure!(finished_ms(&today) >= finished_ms(&then), "{today:?} has lost the scrub of {then:?}");

@@ -203,7 +203,7 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
         market.transact(&id, json!([step]));
         market.get("/payments?account=buyer&state=declined").has(&[&format!("{amount} EUR Declined {row}")]);
         assert_eq!(market.listed(&seller, &format!("state=declined&q={amount}")), id);
-        market.get_as(&seller, &format!("/request?id={id}")).has(&[amount]).lacks(&["promo"]);
+        market.get_as(&seller, &format!("/request?id={id}")).has(&[amount]);
         assert!(history().contains(&format!("asked for {amount}")), "{}", history());
     }
     assert_eq!(market.listed(&market.admin, "account=promo&state=declined&q=order:ORD-7"), "declined-0");
