@@ -173,7 +173,7 @@ impl NodeClient {
             _ => {}
         }
         for payment in warnings::possibly_later_payments(request, holds) {
-            match self.look_up(payment).await {
+            match self.look_up_entry(payment).await {
                 // A dry run's own hold.
                 Err(error) if error.code == "unknown_request" => {}
                 paid => found.extend(warnings::refund_predates(

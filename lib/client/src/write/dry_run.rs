@@ -1,9 +1,8 @@
 //! Dry runs: the outcome that a write would have.
 
-use raftbank_api::{ApiError, NodeReply, Written};
+use raftbank_api::{ApiError, Written};
 use raftbank_ledger::{Entry, Request};
 
-use crate::transport::unexpected;
 use crate::{AccountAfter, Culprit, NodeClient, WriteOptions, WriteReport};
 
 /// The outcome that a write would have now. Another write may commit before the real one.
@@ -31,8 +30,6 @@ impl NodeClient {
 
     /// The entry that a write has left in the chain.
     pub async fn recorded(&self, written: &Written) -> Result<Entry, ApiError> {
-        let block = self.current(|| self.block(written.height)).await?;
-        let entry = block.entries.into_iter().nth(written.index as usize);
-        entry.ok_or_else(|| unexpected(&NodeReply::Written(written.clone())))
+        self.entry_at(written.height, written.index).await
     }
 }
