@@ -601,7 +601,10 @@ fn dry_runs_searches_and_refund_totals() {
     let clauses = vec![Tags::main(3).without(Tags::REFUSED)];
     let tagged = TaggedSearch { search: LineSearch::default(), clauses, patterns: vec!["a*".into()] };
     let blank = (0..39).fold(variant(57), |bytes, _| bytes.byte(0));
-    check(NodeRequest::SearchTagged(Box::new(tagged)), blank.long(1).byte(0).byte(0).byte(8).byte(0).short(0).short(0).short(1).long(1).text("a*"));
+    check(
+        NodeRequest::SearchTagged(Box::new(tagged)),
+        blank.long(1).byte(0).byte(0).byte(8).byte(0).short(0).short(0).short(1).long(1).text("a*"),
+    );
     check(NodeRequest::SearchLines(Box::new(LineSearch { query, filter })), bytes.byte(0).byte(1));
     let (id, memo, metadata) = ("h".to_owned(), "m".to_owned(), vec![("k".to_owned(), "v".to_owned())]);
     let hold = RelatedHoldRow {

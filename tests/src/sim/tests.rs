@@ -84,8 +84,9 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
             Err(error) => raftbank_os::skipped(format!("python3 ({error})")),
         }
     }
-    // This chain is never finalized.
-    let is_required = |event: &&str| event.starts_with("wallets: ") && !event.ends_with("finalize");
+    // This chain is never finalized, and has no clients.
+    let is_required =
+        |event: &&str| event.starts_with("wallets: ") && !event.ends_with("finalize") && !event.ends_with("answers");
     assert_eq!(Vec::from_iter(counts.missing().into_iter().filter(is_required)), [""; 0]);
     Ok(())
 }

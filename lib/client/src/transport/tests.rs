@@ -168,7 +168,7 @@ async fn a_duplicate_stays_one_when_the_connection_breaks() {
 async fn a_generated_id_is_never_a_duplicate() {
     let written = Written { outcome: WriteOutcome::Committed, height: 7, index: 0, duplicate: true };
     let (_dir, _server, node) =
-        node(move |_, _| NodeReply::WrittenWithBalances { written: written.clone(), balances: Vec::new() }).await;
+        node(move |_, _| NodeReply::Executed(raftbank_api::ExecutedReply::partial(written.clone(), Vec::new()))).await;
     let put = Operation::Put { key: b"k".to_vec(), value: Vec::new() };
     let request = Request::new(RequestId::parse("r").unwrap(), put).unwrap();
     for has_generated_id in [false, true] {

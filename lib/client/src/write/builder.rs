@@ -166,7 +166,8 @@ impl Builder<'_> {
         }
         // The payer decides, whatever else is cached: a retry must yield the same request.
         self.facts.require(Freshness::Local)?;
-        let message = || format!("account {} does not exist; open it first", from[0]);
+        let advice = if self.draft.needs_accounts { "" } else { "; open it first" };
+        let message = || format!("account {} does not exist{advice}", from[0]);
         match from.iter().chain([to]).find_map(|account| self.known(account)) {
             Some(asset) => Ok(asset),
             None => self
