@@ -7,6 +7,7 @@ from urllib.parse import quote, urlencode
 
 from .answers import Committed, read
 from .asking import ask
+from .errors import Unknown
 from .gateways import Gateways
 from .inputs import Day, Metadata, checked_id, metadata_json, present, when_text
 
@@ -40,6 +41,9 @@ class Client:
         body = present({**body, "date": when_text(date), "metadata": metadata_json(metadata)})
         answer = ask(self._gateways, self._timeout, "POST", write_target(path, dry_run), guarded(body, dry_run), id,
                      dry_run=dry_run)
+        # A 0.4.0 gateway omits the amounts that it fails to read, which would pass for a sweep of nothing.
+        if "effects" not in answer and any(step["op"] == "draw" for step in body.get("steps", ())):
+            raise Unknown("the response lacks the amounts that moved; retry with the same id", "outcome_unknown", id)
         return read(Committed, answer)
 
 

@@ -33,6 +33,10 @@ class Asking(unittest.TestCase):
         self.assertEqual((paid.id, paid.height), ("order-1", 7))
         self.assertFalse(paid.duplicate, "an earlier attempt of this call may have done it")
 
+    def test_a_sweep_without_its_effects_is_unknown(self):
+        with Server(done("sweep")) as server, Bank(server.url, "secret") as bank:
+            self.assertRaises(Unknown, bank.sweep, "promo", "shop", id="sweep")
+
     def test_a_repeat_of_the_caller_is_told(self):
         with Server(problem(503, "no_leader"), done("order-1", duplicate=True)) as server:
             self.assertTrue(pay(server).duplicate)

@@ -117,3 +117,13 @@ async fn a_write_whose_amounts_an_older_node_cannot_give_is_unknown() {
     assert!(early["warnings"][0].as_str().unwrap().contains("before that of the payment sweep"), "{early}");
     assert_eq!(tap.take(), ["Facts", "Execute"]);
 }
+
+#[tokio::test]
+async fn a_node_that_is_behind_pays_no_file_whose_ids_it_cannot_check() {
+    let (api, tap) = tapped().await;
+    let ctl = Ctl::new(&tap.socket, &api.cluster.relay_socket(), api.cluster.dir());
+    tap.fail(&["Status"], &ApiError::unless_reached(0, 1).unwrap_err());
+    let output = ctl.run_with(&["transfer", "--batch", "-"], b"from,to,amount,id\na0,a1,5.00,1017\n").unwrap();
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    assert!(!tap.take().contains(&"ExecuteMany".to_owned()));
+}

@@ -25,8 +25,12 @@ pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure
     if count == 0 {
         return Ok(());
     }
-    // Without a quorum, each row reports that it was not executed.
-    let _ = node.catch_up().await;
+    // Without a quorum, each row reports that it was not executed. A node that is only behind would pay them unchecked.
+    if let Err(error) = node.catch_up().await
+        && error.code == "lagging"
+    {
+        return Err(error.into());
+    }
     let sample: Vec<_> = numbered(priced)?.step_by(count.div_ceil(SAMPLE_MAX)).collect::<Result<_, _>>()?;
     let found = twins(node, &sample, &(0..=DIGITS_MAX).collect()).await?;
     let widths: BTreeSet<usize> = found.iter().map(|located| located.key.1).collect();
