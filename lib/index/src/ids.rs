@@ -136,6 +136,9 @@ impl View {
     /// The blocks must be those of one segment, or of the memtable.
     fn find_between(&self, id: &RequestId, first: u64, last: u64) -> Result<Option<(Position, u64, Entry)>, Error> {
         let hash = self.hash(id);
+        if let Some(found) = self.tables.recent_finds.get(hash, id) {
+            return Ok((first..=last).contains(&found.0.height()).then_some(found));
+        }
         let bucket = if Some(first) > self.archived() { keys::stripe_of(hash) } else { keys::bucket_of(hash) };
         let (bucket, mut found) = (keys::bucket(bucket), None);
         let end = keys::with(&bucket, u64::MAX);
@@ -153,6 +156,7 @@ impl View {
             }
             Ok::<_, Error>(found.is_none())
         })?;
+        found.iter().for_each(|found| self.tables.recent_finds.insert(hash, found));
         Ok(found)
     }
 

@@ -23,6 +23,7 @@ mod mention;
 mod merge;
 mod postings;
 pub mod progress;
+mod recent_finds;
 mod rows;
 pub mod seal;
 mod segment;

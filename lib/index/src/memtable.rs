@@ -16,8 +16,24 @@ pub struct Handle(u32);
 
 #[derive(Debug, Default)]
 pub struct Memtable {
-    rows: BTreeMap<Vec<u8>, Value>,
+    rows: BTreeMap<Key, Value>,
     open: Vec<OpenRow>,
+}
+
+/// Ordered as its bytes. Most comparisons end at `head`, without a cache miss for the rest.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    /// The first bytes, big-endian and padded with zeros.
+    head: u128,
+    bytes: Box<[u8]>,
+}
+
+impl Key {
+    fn new(bytes: impl Into<Box<[u8]>>) -> Self {
+        let (bytes, mut head) = (bytes.into(), [0; 16]);
+        head.iter_mut().zip(&bytes).for_each(|(slot, byte)| *slot = *byte);
+        Self { head: u128::from_be_bytes(head), bytes }
+    }
 }
 
 #[derive(Debug)]
@@ -44,14 +60,14 @@ impl OpenRow {
 
 impl Memtable {
     pub fn insert(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.rows.insert(key, Value::Complete(value));
+        self.rows.insert(Key::new(key), Value::Complete(value));
     }
 
     /// Inserts a row that can be appended to.
     pub fn open(&mut self, key: Vec<u8>, start: Vec<u8>) -> Handle {
         let handle = Handle(u32::try_from(self.open.len()).expect("fewer than 2^32 rows fit in memory"));
         self.open.push(OpenRow { start, tail: [0; TAIL_BYTES], tail_length: 0 });
-        self.rows.insert(key, Value::Open(handle));
+        self.rows.insert(Key::new(key), Value::Open(handle));
         handle
     }
 
@@ -86,11 +102,13 @@ impl Memtable {
     }
 
     pub fn get(&self, key: &[u8]) -> Option<Slice> {
-        self.rows.get(key).map(|value| self.copy(value))
+        self.rows.get(&Key::new(key)).map(|value| self.copy(value))
     }
 
     /// Copies of the rows between two keys.
     pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = Row> {
-        self.rows.range::<[u8], _>((from, to)).map(|(key, value)| (Slice::new(key), self.copy(value)))
+        self.rows
+            .range((from.map(Key::new), to.map(Key::new)))
+            .map(|(key, value)| (Slice::new(&key.bytes), self.copy(value)))
     }
 }

@@ -18,6 +18,7 @@ use raftbank_os::file::sync_dir;
 use sbbf_rs_safe::Filter;
 
 use crate::group_filter::{self, GroupFilter};
+use crate::recent_finds::RecentFinds;
 use crate::seal::{self, Seal};
 use crate::{Error, keys, os_error};
 
@@ -51,6 +52,7 @@ pub struct Tables {
     pub dir: PathBuf,
     /// Distinguishes this index from that of another data directory.
     pub owner: u64,
+    pub recent_finds: RecentFinds,
     cache: Arc<Cache>,
     files: Arc<DescriptorTable>,
 }
@@ -71,6 +73,7 @@ impl Tables {
         Self {
             dir,
             owner,
+            recent_finds: RecentFinds::new(),
             cache: Arc::new(Cache::with_capacity_bytes(CACHE_BYTES)),
             files: Arc::new(DescriptorTable::new(OPEN_FILES_MAX)),
         }
