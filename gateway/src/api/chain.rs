@@ -122,7 +122,10 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Response, Problem> {
     let shown = shown(&caller, &id).await?;
     let mut body = RequestBody::from(&shown);
-    caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found));
+    let needs_lines = caller.token.rights.is_confined() && body.entry.operation.failure.is_some();
+    let row = if needs_lines { Some(Box::pin(caller.client().resolved(&shown.found)).await?) } else { None };
+    let lines = row.as_ref().map(|row| row.lines()).unwrap_or_default();
+    caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found), &lines);
     Ok(json(&body, None))
 }
 

@@ -196,7 +196,7 @@ impl SearchHit {
         body.operation.date = Some(request.date.unwrap_or_else(|| Day::of(*time_ms)).to_string());
         let (visible, hidden): (Vec<_>, Vec<_>) = moved.lines().into_iter().partition(|line| rights.sees_line(line));
         let movements = visible.iter().filter(|line| line.moved).map(LegBody::from).collect();
-        rights.redact_entry(&mut body, token.is_author(request.by.as_ref(), *time_ms));
+        rights.redact_entry(&mut body, token.is_author(request.by.as_ref(), *time_ms), &visible);
         if !hidden.is_empty() && !rights.is_confined() {
             let parts = &mut body.operation;
             (parts.steps, parts.transfers, parts.effects, parts.failure) = (None, None, None, None);

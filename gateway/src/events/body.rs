@@ -87,7 +87,7 @@ impl EventBody {
             let shown = movements.filter(|(index, movement)| !drawn.contains(index) || rights.sees_movement(movement));
             self.movements = shown.map(|(_, movement)| movement).collect();
         }
-        rights.redact_entry(&mut self.entry, false);
+        rights.redact_entry(&mut self.entry, false, &[]);
         rights.redact_legs(&mut self.movements);
         self.step_count.take_if(|_| rights.is_confined());
     }

@@ -98,8 +98,9 @@ impl Rights {
         legs.retain(|leg| !self.is_confined() || self.sees_either(&leg.from, &leg.to));
     }
 
-    /// Redacts a request. `is_own`: the token wrote it, and so knows all of its steps.
-    pub fn redact_entry(&self, entry: &mut EntryBody, is_own: bool) {
+    /// Redacts a request. `is_own`: the token wrote it, and so knows all of its steps. A refused transaction has no
+    /// effects, so only its `lines` tell whose holds and payments its steps name.
+    pub fn redact_entry(&self, entry: &mut EntryBody, is_own: bool, lines: &[EntryLine<'_>]) {
         if !self.is_confined() {
             return;
         }
@@ -116,7 +117,7 @@ impl Rights {
             .flat_map(|original| &mut original.transfers)
             .for_each(|legs| self.redact_legs(legs));
         if !is_own {
-            self.redact_steps(operation);
+            self.redact_steps(operation, lines);
         }
     }
 
@@ -124,17 +125,17 @@ impl Rights {
     pub(super) fn redacts(&self, entry: &Entry, is_own: bool) -> bool {
         let whole = EntryBody::from(entry);
         let mut shown = whole.clone();
-        self.redact_entry(&mut shown, is_own);
+        self.redact_entry(&mut shown, is_own, &[]);
         shown.operation.steps.iter_mut().flatten().for_each(|step| step.index = None);
         serde_json::to_vec(&shown).ok() != serde_json::to_vec(&whole).ok()
     }
 
     /// Redacts a request with its hold and refunds.
-    pub fn redact_request(&self, request: &mut RequestBody, is_own: bool) {
+    pub fn redact_request(&self, request: &mut RequestBody, is_own: bool, lines: &[EntryLine<'_>]) {
         if !self.is_confined() {
             return;
         }
-        self.redact_entry(&mut request.entry, is_own);
+        self.redact_entry(&mut request.entry, is_own, lines);
         request.hold.take_if(|hold| !self.sees_either(&hold.from, &hold.to));
         let Some(parts) = &mut request.refundable else { return };
         let count = parts.len();
@@ -145,7 +146,7 @@ impl Rights {
         }
     }
 
-    fn redact_steps(&self, operation: &mut OperationBody) {
+    fn redact_steps(&self, operation: &mut OperationBody, lines: &[EntryLine<'_>]) {
         let OperationBody { steps: Some(steps), effects, failure, limit, .. } = operation else { return };
         effects.iter_mut().for_each(|effects| effects.retain(|effect| self.sees_either(&effect.from, &effect.to)));
         (0..=u8::MAX).zip(steps.iter_mut()).for_each(|(index, step)| step.index = Some(index));
@@ -154,6 +155,7 @@ impl Rights {
             let named = [&step.from, &step.to, &step.account].into_iter().flatten();
             named.chain(step.sources.iter().flatten()).any(|account| self.sees_name(account))
                 || effects.iter().flatten().any(|effect| Some(effect.step) == step.index)
+                || lines.iter().any(|line| Some(line.step) == step.index.map(usize::from) && self.sees_line(line))
         });
         // It is what the stated amounts of all steps have left of a token's limit.
         limit.take_if(|_| steps.len() < count);

@@ -165,8 +165,13 @@ impl PaymentSummary {
         let open = principal.iter().filter_map(|line| progress.placed(line)).find(|hold| hold.is_open());
         let state = if let Outcome::Refused(why) = entry.outcome {
             let mut culprit = Culprit::of_transaction(entry);
-            culprit.account.take_if(|account| !rights.sees(account));
-            State::Declined.because(format!("{}. Nothing was changed.", culprit.describe(&why.to_string())))
+            let is_foreign_account = culprit.account.take_if(|account| !rights.sees(account)).is_some();
+            let is_hidden = |step: &mut usize| !lines.iter().any(|line| line.step == *step && rights.sees_line(line));
+            let is_foreign_step =
+                rights.is_confined() && !lines.is_empty() && culprit.step.take_if(is_hidden).is_some();
+            // Otherwise the cause would seem to be about the movements that are shown.
+            let whose = if is_foreign_account || is_foreign_step { " (not about your accounts)" } else { "" };
+            State::Declined.because(format!("{}{whose}. Nothing was changed.", culprit.describe(&why.to_string())))
         } else if !refunded.is_empty() {
             let parts = principal.iter().zip(&balances).map(|(line, (paid, left))| (line.accounts(), *paid, *left));
             let is_all = open.is_none() && is_refunded_in_full(&Vec::from_iter(parts));

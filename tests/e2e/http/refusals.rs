@@ -41,6 +41,8 @@ async fn refusal_names_its_leg_and_account_over_http_and_in_bankctl() {
         let names_account = detail.trim_end_matches(" does not exist").ends_with(name.unwrap_or(""));
         assert!(detail.starts_with(&format!("leg {leg}: ")) && names_account, "{detail}");
     }
+    let (_, unnamed) = api.cluster.ctl(0).object(&["credit", "world", "1"]).unwrap();
+    assert!(unnamed.to_string().contains("such as world:EUR"), "{unnamed}");
 
     let singles = [
         (transfer("b", "a0", "1"), ("insufficient_funds", None, Some("b"))),

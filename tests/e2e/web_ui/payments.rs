@@ -218,6 +218,17 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
     // A step on a foreign hold names none of that hold's accounts.
     market.transact("declined-both", json!([pay("promo", "fees", "1"), { "op": "void", "hold": "stay" }]));
     market.get_as(&promo, "/request?id=declined-both").has(&["1.00"]).lacks(&["buyer", "Walnut", "100.00"]);
+    let customer = market.token("customer", "--role spend --account buyer");
+    market.transact(
+        "declined-mix",
+        json!([{ "op": "post", "hold": "stay", "amount": "1" }, pay("promo", "fees", "999")]),
+    );
+    let own = market.gateway.ask(&customer, "GET /v1/requests/declined-mix", &[], None).unwrap().json;
+    assert_eq!(Vec::from_iter(own["steps"].as_array().unwrap().iter().map(|step| &step["amount"])), ["1.00"]);
+    market
+        .get_as(&customer, "/request?id=declined-mix")
+        .has(&["not about your accounts"])
+        .lacks(&["step 1:", "999.00"]);
 
     market.transact("sale", json!([pay("buyer", "seller", "20"), pay("seller", "fees", "1")]));
     market.transact("sale-back", json!([{ "op": "reverse", "request": "sale", "step": 0 }]));

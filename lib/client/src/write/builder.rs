@@ -166,7 +166,11 @@ impl Builder<'_> {
         }
         // The payer decides, whatever else is cached: a retry must yield the same request.
         self.facts.require(Freshness::Local)?;
-        let advice = if self.draft.needs_accounts { "" } else { "; open it first" };
+        let advice = match from[0].is_world() {
+            _ if self.draft.needs_accounts => "",
+            true => "; each asset has its own, such as world:EUR",
+            false => "; open it first",
+        };
         let message = || format!("account {} does not exist{advice}", from[0]);
         match from.iter().chain([to]).find_map(|account| self.known(account)) {
             Some(asset) => Ok(asset),
