@@ -206,7 +206,8 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
         market.get_as(&seller, &format!("/request?id={id}")).has(&[amount]);
         assert!(history().contains(&format!("asked for {amount}")), "{}", history());
     }
-    assert_eq!(market.listed(&market.admin, "account=promo&state=declined&q=order:ORD-7"), "declined-0");
+    assert_eq!(market.listed(&market.admin, "account=promo&state=declined"), "declined-0");
+    assert_eq!(market.listed(&market.admin, "state=declined&q=order:ORD-7"), "", "refused steps inherit no metadata");
     // The amount would tell one source of the draw what the other has paid.
     for (token, name, other) in [(&buyer, "buyer", "promo"), (&promo, "promo", "buyer")] {
         for path in ["/payments?type=all", &format!("/account?name={name}"), "/search?q=declined-0"] {

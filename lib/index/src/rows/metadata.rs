@@ -33,16 +33,17 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
             rows.push((keys::with(&prefix(HOLD_METADATA_KEY, id.as_str()), position.0), row));
             of_this_block.entry(id).or_default().extend(prefixes.iter().cloned());
         }
+        let inherits = entry.outcome == Outcome::Committed || request.transaction().is_none();
         // Once for each refunded payment, however many lines inherit from it.
         let originals = match &request.operation {
             Operation::Reverse { original, .. } => std::slice::from_ref(&**original),
-            Operation::Transaction(transaction) => &transaction.originals[..],
+            Operation::Transaction(transaction) if inherits => &transaction.originals[..],
             _ => &[],
         };
         for original in originals {
             prefixes.extend(original.metadata.iter().flat_map(prefixes_of));
         }
-        for id in entry.related_holds() {
+        for id in entry.related_holds().into_iter().filter(|_| inherits) {
             prefixes.extend(of_this_block.get(id).into_iter().flatten().cloned());
             let of_hold = prefix(HOLD_METADATA_KEY, id.as_str());
             view.scan_prefix(&of_hold, view.height(), |(_, row)| {

@@ -47,7 +47,7 @@ pub(crate) fn holds(request: &Request, outcome: Outcome) -> BTreeSet<&RequestId>
     let Some(transaction) = refused(request, outcome) else { return BTreeSet::new() };
     let mut ids = BTreeSet::from_iter(transaction.used_holds());
     ids.extend(transaction.refunded_parts().all().filter_map(Refundable::hold));
-    // Its own holds were never placed, and their ids may be somebody else's.
+    // A refused transaction places no holds, so their ids may belong to other requests.
     transaction.hold_ids().for_each(|id| _ = ids.remove(id));
     ids
 }
@@ -85,7 +85,8 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
                 }
                 _ => with_hold(line((payer, payee)), id, hold),
             };
-            each(line.or_memo(own.map_or("", |leg| &leg.memo)));
+            // A search by a payment's metadata does not find refused steps, and programs may rely on that.
+            each(EntryLine { inherited: [None; 3], ..line.or_memo(own.map_or("", |leg| &leg.memo)) });
         }
     }
 }
