@@ -75,7 +75,7 @@ mod tests {
             served.lock().unwrap().push_str(name);
             sleep(Duration::from_millis(1)).await;
         };
-        join_all(["a", "a", "a", "a", "a", "b"].map(|name| read(name))).await;
+        join_all(["a", "a", "a", "a", "a", "b"].map(read)).await;
         assert_eq!(*served.lock().unwrap(), "aabaaa");
 
         let token = Author::parse("a").unwrap();

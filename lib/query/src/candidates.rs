@@ -8,8 +8,8 @@ use crate::{Error, Mention, Mentions, Position, Seek, Source};
 
 /// The most accounts whose postings are merged.
 const ACCOUNTS_MAX: usize = 256;
-/// After so many rows of postings, a jump is cheaper than reading on.
-const ROWS_BEFORE_JUMP: usize = 4;
+/// After this many rows of postings, a seek is cheaper than a sequential scan.
+const ROWS_BEFORE_SEEK: usize = 4;
 /// In the units of [`Seek`].
 const ROW_COST: u64 = 10;
 
@@ -77,7 +77,7 @@ impl<'a> Postings<'a> {
             if let Some(mention) = self.row.get(self.row.partition_point(|mention| mention.position > at)) {
                 return Ok(Some(mention.position));
             }
-            let rows = match self.rows.take().filter(|_| read != ROWS_BEFORE_JUMP) {
+            let rows = match self.rows.take().filter(|_| read != ROWS_BEFORE_SEEK) {
                 Some(rows) => rows,
                 None => source.mentions(&self.account, self.first..=at, true)?,
             };
