@@ -2,12 +2,47 @@
 
 use std::path::Path;
 
+use raftbank_api::{NodeReply, ReportRows};
 use serde_json::{Value, json};
 
 /// Corrects the released response to a request of `answers.jsonl`. CSV has been parsed into rows.
 pub fn correct(fixture: &Path, request: &Value, released: &mut Value) {
     if fixture.parent().is_some_and(|release| release.ends_with("0.3.0")) {
         add_inherited_metadata(request, released);
+    }
+    if fixture.ends_with("0.4.0/raft") || fixture.ends_with("0.4.0/paxos") {
+        add_declined_steps(request, released);
+        remove_false_warnings(released);
+    }
+}
+
+/// The replacement of a reply in `socket.jsonl`, if it has one.
+pub fn corrected_reply(release: &Path, command: &Value, released: NodeReply) -> Option<NodeReply> {
+    let NodeReply::Report(mut report) = released else { return None };
+    let ReportRows::Statement(figures) = &mut report.rows else { return None };
+    // 0.4.0 did not count the declined `refund-minibar-too-much`.
+    figures.turnover.lines += 1;
+    (release.ends_with("0.4.0") && command == "statement cash:ada --limit 2").then_some(NodeReply::Report(report))
+}
+
+/// In 0.4.0, a declined adjustment and a declined refund were missing from their accounts' histories.
+fn add_declined_steps(request: &Value, released: &mut Value) {
+    let (adjustment, refund) = (("raise-four-eyes", "four_eyes_hold"), ("refund-minibar-too-much", "exceeds_original"));
+    let missing = match (request[0].as_str(), request[1].as_str()) {
+        (Some("history"), Some("bob")) => vec![("hold-four-eyes", adjustment)],
+        (Some("history"), Some("cash:ada")) => vec![("refund-minibar", refund)],
+        (Some("history"), Some("shop")) => vec![("stay-longer", adjustment), ("refund-minibar", refund)],
+        _ => return,
+    };
+    let path = if request[3] == "csv" { "/output" } else { "/output/0/postings" };
+    let rows = released.pointer_mut(path).and_then(Value::as_array_mut).expect("a history has rows");
+    for (previous, (id, outcome)) in missing {
+        let at = rows.iter().rposition(|row| row["id"] == previous).expect("the previous row is recorded");
+        rows.insert(at + 1, json!({ "id": id, "outcome": outcome, "balance": rows[at]["balance"] }));
+    }
+    if request[2] == "--limit" {
+        rows.remove(0);
+        released["output"][0]["left_out"] = json!(10);
     }
 }
 
@@ -29,6 +64,16 @@ fn add_inherited_metadata(request: &Value, released: &mut Value) {
         let rows = released["output"].as_array_mut().into_iter().flatten();
         for row in rows.filter(|row| row["reverses"] == "capture-17") {
             row["metadata"] = json!(r#"{"order":"17"}"#);
+        }
+    }
+}
+
+/// 0.4.0 took a refund's value date from the client's clock, here on the day of the recording. It is the block's day.
+fn remove_false_warnings(released: &mut Value) {
+    let is_false = |text: &Value| text.as_str().is_some_and(|text| text.contains("refund's value date 2026-12-27 is"));
+    for path in ["/output/0", "/body"] {
+        if let Some(Value::Object(fields)) = released.pointer_mut(path) {
+            fields.retain(|name, value| name != "warnings" || !value.get(0).is_some_and(is_false));
         }
     }
 }

@@ -48,6 +48,8 @@ fn replay(fixture: &Path) -> Result<()> {
         for outcome in ["exit", "status", "content_type"] {
             compatible(&released[outcome], &today[outcome], Match::Values).context(outcome).with_context(context)?;
         }
+        let warns_of_date = |answer: &Value| answer.to_string().contains("refund's value date");
+        ensure!(warns_of_date(&today) == warns_of_date(&released), context());
         let mode = if case["exact"] == true { Match::Values } else { Match::Types };
         compatible(&released, &today, mode).with_context(context)?;
     }

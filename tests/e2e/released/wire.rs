@@ -3,6 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use raftbank_api::{NodeReply, NodeRequest, RelayReply, RelayRequest, StorageReply};
@@ -18,6 +19,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::cluster::Restored;
+use super::corrections::corrected_reply;
 use super::fixtures::{bytes, each_release, json_lines, list, text};
 
 /// A socket frame after the handshake: an 8-byte id and a flag, then a message that starts with its 4-byte variant.
@@ -103,13 +105,13 @@ fn a_node_answers_the_bytes_of_a_released_bankctl() -> Result<()> {
         let mut cluster = Restored::unpack(&release.join("raft"))?;
         cluster.start()?;
         for conversation in json_lines(&release.join("socket.jsonl"))? {
-            replay(&cluster, &conversation).with_context(|| format!("bankctl {}", conversation["command"]))?;
+            replay(release, &cluster, &conversation).with_context(|| format!("bankctl {}", conversation["command"]))?;
         }
         Ok(())
     })
 }
 
-fn replay(cluster: &Restored, conversation: &Value) -> Result<()> {
+fn replay(release: &Path, cluster: &Restored, conversation: &Value) -> Result<()> {
     let mut node = UnixStream::connect(cluster.file("n1.sock"))?;
     node.set_read_timeout(Some(PATIENCE))?;
     write_frame(&mut node, &bytes(&conversation["hello"])?)?;
@@ -126,8 +128,11 @@ fn replay(cluster: &Restored, conversation: &Value) -> Result<()> {
                 break frame;
             }
         };
-        let released = bytes(&exchange["reply"])?;
+        let mut released = bytes(&exchange["reply"])?;
         let shown = |frame: &[u8]| decode::<NodeReply>(&frame[HEAD_BYTES..], LIMIT_BYTES);
+        if let Some(corrected) = corrected_reply(release, &conversation["command"], shown(&released)?) {
+            released = [&released[..HEAD_BYTES], &encode(&corrected)].concat();
+        }
         if let (Ok(NodeReply::Storage(mut today)), Ok(NodeReply::Storage(then))) = (shown(&reply), shown(&released)) {
             // The size of the index depends on its layout, which may change. A rebuild also takes new snapshots.
             ensure!(today.snapshot_height.is_some() || then.snapshot_height.is_none(), "{today:?} has no snapshot");
