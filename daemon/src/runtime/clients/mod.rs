@@ -5,7 +5,7 @@
 //! - No request is served before [`rights`] has allowed it.
 //! - Nothing here blocks the event loop. A request goes to the state machine as an event, or to the [`workers`].
 //! - A worker's answer includes every block that the node had applied when the request arrived. Only those of
-//!   [`writes`] wait for less.
+//!   `writes` wait for less.
 
 mod background;
 mod fair_queue;
