@@ -184,7 +184,11 @@ impl EventLoop {
     /// Collects all other ready events, so that they are processed as one batch.
     fn drain(&mut self, wakeup: Wakeup) -> Result<(), Failure> {
         self.poll_disk()?;
-        for _ in 0..self.ticker.take_due(self.runtime.started.elapsed()) {
+        let elapsed = self.runtime.started.elapsed();
+        if let skipped @ 1.. = self.ticker.skipped(elapsed) {
+            self.driver.push(Event::TicksSkipped(skipped));
+        }
+        for _ in 0..self.ticker.take_due(elapsed) {
             self.driver.tick(now(self.runtime.started));
             self.runtime.disk.submit();
         }

@@ -153,6 +153,9 @@ impl Timers {
 pub enum Input {
     /// One tick of the monotonic clock has passed.
     Tick,
+    /// The host was too busy to deliver this many ticks. They count towards a leader's next heartbeat, and towards no
+    /// timeout.
+    TicksSkipped(u32),
     /// A message arrived. Anything malformed is dropped.
     Receive {
         /// The sender.

@@ -24,8 +24,7 @@ use crate::node::Node;
 
 pub use raftbank_consensus::Load;
 
-/// The time after which a step leaves clients' events to the next. It is half of the default tick, because missed ticks
-/// are skipped and heartbeats count ticks.
+/// The time after which a step leaves clients' events to the next. It is half of the default tick.
 pub const CLIENT_SLICE_MS: u64 = 5;
 
 /// The initial delay between handshake attempts.

@@ -31,6 +31,8 @@ pub enum LinkChange {
 pub enum Event {
     /// `tick_ms` have passed.
     Tick,
+    /// This many ticks were skipped: see [`crate::ticker`].
+    TicksSkipped(u32),
     /// A decrypted message from a peer, not yet validated.
     Frame {
         /// The sender.

@@ -32,6 +32,7 @@ impl Node {
 
     fn handle_event(&mut self, event: Event) {
         match event {
+            Event::TicksSkipped(ticks) => self.inputs.push_back(Input::TicksSkipped(ticks)),
             Event::Tick => self.tick(),
             Event::Frame { from, payload } => self.receive(from, &payload),
             Event::CorruptFrame { from } => self.peers.record_drop(from, DropReason::Damaged, &self.cx),

@@ -5,7 +5,8 @@
 //! the frame would appear as old as they are.
 //!
 //! Ticks missed during a pause (a stopped process, a starved machine) are skipped, or the node would campaign before
-//! reading its pending messages. Quiet ticks are always delivered, since they never start an election.
+//! reading its pending messages. Quiet ticks are always delivered, since they never start an election. A leader
+//! is told of the skipped ones, or a busy one would send its heartbeats several times too slowly.
 
 use std::time::Duration;
 
@@ -29,6 +30,12 @@ impl Ticker {
     pub fn next_wakeup(&mut self, quiet: u32) -> Duration {
         self.quiet = quiet;
         self.next + self.tick * quiet
+    }
+
+    /// Returns how many whole ticks have passed beyond those that [`Ticker::take_due`] would deliver.
+    pub fn skipped(&self, now: Duration) -> u32 {
+        let late = now.saturating_sub(self.next).as_nanos() / self.tick.as_nanos().max(1);
+        u32::try_from(late).unwrap_or(u32::MAX).saturating_sub(self.quiet)
     }
 
     /// Returns how many ticks to deliver now, before any other event. Afterwards no tick counts as quiet.
@@ -64,6 +71,7 @@ mod tests {
         let delivered: Vec<u32> = (95..135).step_by(5).map(|now| ticker.take_due(ms(now))).collect();
         assert_eq!(delivered, [0, 1, 0, 1, 0, 1, 0, 1]);
         assert_eq!(ticker.next_wakeup(0), ms(140));
+        assert_eq!([135, 149, 150, 185].map(|now| ticker.skipped(ms(now))), [0, 0, 1, 4]);
     }
 
     #[test]

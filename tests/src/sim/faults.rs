@@ -292,6 +292,9 @@ impl World {
             let epoch = machine.epoch;
             if let Some(process) = machine.process.as_mut() {
                 process.paused = Some(Vec::new());
+                // The node handles this when it resumes.
+                let skipped = u32::try_from(stopped_us / machine.tick_us).unwrap_or(u32::MAX);
+                process.driver.push(raftbank_node::Event::TicksSkipped(skipped));
             }
             self.counts.pauses += 1;
             self.later(stopped_us, Event::Resume { node, epoch });

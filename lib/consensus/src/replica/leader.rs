@@ -107,6 +107,12 @@ impl Replica {
         self.transfer_tick();
     }
 
+    pub(super) fn hasten_heartbeat(&mut self, ticks: u32) {
+        if let RoleState::Leader(leader) = &mut self.state {
+            leader.heartbeat_due = leader.heartbeat_due.saturating_sub(ticks.into()).max(self.now + 1);
+        }
+    }
+
     pub(super) fn send_commit_index(&mut self, peer: NodeId) {
         let commit = self.log.commit();
         let RoleState::Leader(leader) = &mut self.state else { return };

@@ -190,6 +190,7 @@ impl Replica {
             Input::Synced(group) => self.synced(group),
             Input::Propose { term, last_index, entry, members } => self.propose(term, last_index, entry, members),
             Input::ReadBarrier(id) => self.read_barrier(id),
+            Input::TicksSkipped(ticks) => self.hasten_heartbeat(ticks),
             Input::SendCommitIndex(peer) => self.send_commit_index(peer),
             Input::Loaded { peer, from, records } => self.loaded(peer, from, records),
             Input::TransferLeadership(target) => self.transfer_leadership(target),

@@ -400,3 +400,19 @@ fn deferred_commit_index_is_sent_with_the_next_append_or_tick() {
     net.deliver();
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [10, 10, 10]);
 }
+
+#[test]
+fn skipped_ticks_hasten_a_heartbeat_and_no_timeout() {
+    let mut net = Net::new(3);
+    net.elect(0);
+    for _ in 0..2 * TIMERS.heartbeat_ticks {
+        for node in 0..3 {
+            net.step(node, Input::TicksSkipped(u32::MAX));
+            net.step(node, Input::Tick);
+        }
+        let sent = Vec::from_iter(net.in_flight.iter().map(|(from, to, _)| (*from, *to)));
+        assert_eq!(sent, [(id(0), id(1)), (id(0), id(2))]);
+        net.deliver();
+    }
+    assert_eq!([0, 1, 2].map(|node| net.role(node)), [Role::Leader, Role::Follower, Role::Follower]);
+}
