@@ -104,6 +104,16 @@ impl Caller {
         turn.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
     }
 
+    /// Waits for the token's turn to run a batch of this size.
+    ///
+    /// # Errors
+    /// The wait is too long.
+    pub async fn batch(&self, bytes: usize) -> Result<Turn, Problem> {
+        let why = "this batch waited too long behind others and was not sent; retry it, and send fewer at a time";
+        let turn = self.app.limits.batches.wait_for(&self.token.name, bytes).await;
+        turn.ok_or_else(|| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "overloaded", why))
+    }
+
     /// Acquires one of the token's permits for whole statements and exports.
     ///
     /// # Errors

@@ -31,6 +31,10 @@ const DOWNLOADS_PER_TOKEN_MAX: usize = 10;
 pub const LONG_DOWNLOADS_MAX: usize = 16;
 /// The most batches and block reads in flight per token. Each can take megabytes.
 const LARGE_PER_TOKEN_MAX: usize = 64;
+/// The bytes of batches that run per token, and in total. That keeps a leader's pipeline full. More would only make
+/// other payments wait at the node, until they time out and are sent again.
+const BATCH_BYTES_PER_TOKEN_MAX: usize = 4 << 20;
+const BATCH_BYTES_MAX: usize = 6 << 20;
 /// The most invalid secrets that one address can try per second.
 const WRONG_PER_SECOND: u32 = 10;
 const SECOND: Duration = Duration::from_secs(1);
@@ -44,6 +48,8 @@ pub struct Limits {
     pub reads: Queue,
     /// The queue of longer queries.
     pub reports: Queue,
+    /// The queue of batches, with a place for each byte.
+    pub batches: Queue,
     downloads: Arc<Permits<Author>>,
     long_downloads: Arc<Permits<()>>,
     large: Arc<Permits<Author>>,
@@ -61,6 +67,7 @@ impl Limits {
             reads: Queue::new(READS_PER_TOKEN_MAX, READS_MAX),
             // No lower total: a client that does not read its response keeps its turn.
             reports: Queue::new(REPORTS_PER_TOKEN_MAX, CONNECTIONS_MAX),
+            batches: Queue::new(BATCH_BYTES_PER_TOKEN_MAX, BATCH_BYTES_MAX),
             downloads: Permits::new(DOWNLOADS_PER_TOKEN_MAX, usize::MAX),
             long_downloads: Permits::new(LONG_DOWNLOADS_MAX, LONG_DOWNLOADS_MAX),
             large: Permits::new(LARGE_PER_TOKEN_MAX, usize::MAX),

@@ -110,6 +110,7 @@ async fn batch(
     // Acquire the permit before buffering the body.
     let permit = caller.large()?;
     let body = Whole::read(request.into_body(), BATCH_BYTES_MAX).await?;
+    let _turn = caller.batch(body.0.len()).await?;
     let Batch { transfers: rows } = body.json()?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
         let why = format!("a batch must have 1 to {BATCH_MAX} transfers, but this one has {}", rows.len());

@@ -1,4 +1,4 @@
-//! A queue in which the reads of all tokens wait their turn.
+//! A queue in which the reads, or the batches, of all tokens wait their turn.
 //!
 //! A read first waits for one of its token's places, and then for a shared one, both in order of arrival. However many
 //! reads a token sends, only a few of them are therefore ahead of another token's. The limit on a token's requests in
@@ -37,9 +37,15 @@ impl Queue {
 
     /// Waits for a turn; `None` if that takes too long.
     pub async fn wait(&self, token: &Author) -> Option<Turn> {
+        self.wait_for(token, 1).await
+    }
+
+    /// Waits for this many places, or for all of the token's if it has fewer.
+    pub async fn wait_for(&self, token: &Author, places: usize) -> Option<Turn> {
+        let places = u32::try_from(places.min(self.each_max)).ok()?;
         let turn = async {
-            let own = self.places_of(token).acquire_owned().await.ok()?;
-            Some(Turn { _places: [Arc::clone(&self.all).acquire_owned().await.ok()?, own] })
+            let own = self.places_of(token).acquire_many_owned(places).await.ok()?;
+            Some(Turn { _places: [Arc::clone(&self.all).acquire_many_owned(places).await.ok()?, own] })
         };
         timeout(WAIT_MAX, turn).await.ok()?
     }
@@ -83,5 +89,13 @@ mod tests {
         assert!(queue.wait(&token).await.is_none());
         drop(stuck);
         assert!(queue.wait(&token).await.is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn oversized_batch_takes_all_places_of_its_token_and_no_others() {
+        let (queue, [a, b]) = (Queue::new(4, 6), ["a", "b"].map(|name| Author::parse(name).unwrap()));
+        let _turn = queue.wait_for(&a, 100).await.unwrap();
+        assert!(queue.wait(&a).await.is_none());
+        assert!(queue.wait_for(&b, 2).await.is_some() && queue.wait_for(&b, 3).await.is_none());
     }
 }

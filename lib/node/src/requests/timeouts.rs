@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_api::{ApiError, FailKind, NodeReply};
+use raftbank_api::{ApiError, FailKind, MANY_REQUESTS_MAX, NodeReply};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Executed, RequestId, State};
 
@@ -12,6 +12,10 @@ use crate::requests::responses::recorded;
 use crate::requests::tracked::{Stage, Ticket, TrackedRequest};
 use crate::requests::tracker::RequestTracker;
 use crate::rules;
+
+/// With more requests than this in batches, one that times out is "unknown". Searching for copies of all its requests
+/// would hold up heartbeats.
+const BATCHED_SEARCHED_MAX: usize = 4 * MANY_REQUESTS_MAX;
 
 impl RequestTracker {
     /// Returns the requests whose deadline has passed.
@@ -69,8 +73,12 @@ impl RequestTracker {
         leader: Option<NodeId>,
         cx: &mut Context,
     ) {
+        let is_batch = |tracked: &TrackedRequest| matches!(tracked.kind, RequestKind::Batch(_));
+        let batched: usize = self.all.values().filter(|one| is_batch(one)).map(|batch| batch.kind.count()).sum();
+        let is_searched =
+            |tracked: &TrackedRequest| !tracked.may_commit() && (batched <= BATCHED_SEARCHED_MAX || !is_batch(tracked));
         let expired: Vec<Box<TrackedRequest>> = tickets.into_iter().filter_map(|ticket| self.remove(ticket)).collect();
-        let unsent = expired.iter().filter(|tracked| !tracked.may_commit());
+        let unsent = expired.iter().filter(|tracked| is_searched(tracked));
         let ids = unsent.flat_map(|tracked| tracked.kind.requests()).map(|request| &request.id);
         let copies = self.copies(ids.collect(), &expired, blocks);
         let leader = match leader {
@@ -81,7 +89,11 @@ impl RequestTracker {
             None => "this node knows of no leader".to_owned(),
         };
         for tracked in &expired {
-            let reply = without_outcome(tracked, &copies, &leader);
+            let has_copy = match is_searched(tracked) {
+                true => tracked.kind.requests().iter().any(|request| copies.contains(&request.id)),
+                false => is_batch(tracked),
+            };
+            let reply = without_outcome(tracked, has_copy, &leader);
             tracked.respond(reply, cx);
         }
     }
@@ -107,7 +119,7 @@ impl RequestTracker {
 }
 
 /// Builds the error for a request without an outcome. `leader` describes what this node knows of the leader.
-fn without_outcome(tracked: &TrackedRequest, copies: &BTreeSet<&RequestId>, leader: &str) -> NodeReply {
+fn without_outcome(tracked: &TrackedRequest, has_copy: bool, leader: &str) -> NodeReply {
     let declined = match tracked.stage {
         Stage::Declined { code, message } => Some((code, message)),
         _ => None,
@@ -126,7 +138,6 @@ fn without_outcome(tracked: &TrackedRequest, copies: &BTreeSet<&RequestId>, lead
         RequestKind::Write { .. } => "request",
         RequestKind::Batch(_) => "batch",
     };
-    let has_copy = tracked.kind.requests().iter().any(|request| copies.contains(&request.id));
     if rules::is_not_executed(tracked.may_commit(), has_copy) {
         let message = format!("not executed: this attempt did not reach a leader in time ({leader})");
         let (code, message) = declined.unwrap_or(("no_leader", &message));

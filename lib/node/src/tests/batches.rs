@@ -191,3 +191,20 @@ fn deposed_leader_forwards_its_batches() {
     cluster.assert_same_tips();
     assert_eq!(cluster.balance_at(leader, "alice"), Some(6));
 }
+
+#[test]
+fn backlog_of_batches_times_out_as_unknown_without_a_search_for_copies() {
+    let (mut cluster, leader) = Cluster::with_leader(3);
+    let follower = (leader + 1) % 3;
+    cluster.isolate(follower);
+    cluster.run_ms(1_000);
+    let batch = pack(&vec![("b", credit("alice", 5)); raftbank_api::MANY_REQUESTS_MAX]);
+    let tokens = [(); 5].map(|()| cluster.send(follower, batch.clone()));
+    let single = cluster.write(follower, "c", credit("alice", 5));
+    cluster.run_ms(6_000);
+    let kind = |token| match &cluster.replies[follower][&token] {
+        NodeReply::Failed(error) => error.kind,
+        other => panic!("{other:?}"),
+    };
+    assert_eq!((tokens.map(kind), kind(single)), ([FailKind::Unknown; 5], FailKind::NotExecuted));
+}
