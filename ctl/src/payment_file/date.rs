@@ -106,7 +106,7 @@ fn month_named(text: &str) -> Option<u32> {
 fn without_time(text: &str) -> Option<&str> {
     let Some((before, _)) = text.split_once(':') else { return Some(text) };
     let (date, time) = text.split_at(before.rfind([' ', 'T'])?);
-    let suffixes = ["Z", "+00:00", "+0000", "UTC", "AM", "PM"];
+    let suffixes = ["Z", "+00:00", "+0000", "+00", "+0000 UTC", "UTC", "GMT", "AM", "PM"];
     let time = suffixes.iter().find_map(|suffix| time.strip_suffix(suffix)).unwrap_or(time);
     time[1..].trim_end().split([':', '.']).all(is_digits).then_some(date)
 }
