@@ -70,6 +70,13 @@ pub fn is_number(text: &str) -> bool {
     [DecimalMark::Point, DecimalMark::Comma].into_iter().any(|mark| plain(split_unit(text).0, mark).is_some())
 }
 
+/// The cells can be read as the same number, whatever their units.
+pub fn same_value(one: &str, other: &str) -> bool {
+    let value = |text, mark| plain(split_unit(text).0, mark)?.parse::<f64>().ok();
+    let is_same = |mark| value(one, mark).is_some_and(|number| value(other, mark) == Some(number));
+    is_same(DecimalMark::Point) || is_same(DecimalMark::Comma)
+}
+
 /// Returns the decimal mark that this cell implies, if it can be read with only one.
 pub fn proves(text: &str) -> Option<DecimalMark> {
     let (number, _) = split_unit(text);
@@ -145,9 +152,9 @@ impl Ambiguous {
         self.is_plain && asset.decimals() >= 3
     }
 
-    /// The decimal mark and the amount, if the asset has too few decimals for the other reading.
+    /// The decimal mark and the amount, if an asset without decimals leaves one reading.
     pub fn only_reading(&self, asset: Asset) -> Option<(DecimalMark, Money)> {
-        // A program that writes 1.234 for euros or yen has failed to round; it does not mean a thousand times as much.
+        // A program that writes 1.234 for yen has failed to round; it does not mean a thousand times as much.
         if self.is_plain {
             return None;
         }
@@ -159,10 +166,13 @@ impl Ambiguous {
         let number = &self.text;
         let [point, comma] =
             [DecimalMark::Point, DecimalMark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
-        if self.is_plain
-            && let Err(error) = money::read(&point, asset)
-        {
-            return Failure::from(error).hint(format!("round it; for {comma}: --decimal-mark comma"));
+        for (fraction, whole, mark) in [(&point, &comma, "comma"), (&comma, &point, "point")] {
+            if money::read(fraction, asset).is_err() && money::read(whole, asset).is_ok() {
+                let message =
+                    format!("the amount {number} has too many decimals, and no other row shows that it is {whole}");
+                let hint = format!("round it; for {whole}: --decimal-mark {mark}");
+                return Failure::usage("bad_amount", message).hint(hint);
+            }
         }
         let message =
             format!("the amount {number} can be {point} or {comma}, and no other row settles the decimal mark");

@@ -2,6 +2,8 @@
 
 use raftbank_ledger::Asset;
 
+use super::heading::is_among;
+
 /// ISO 4217, and common crypto assets. The ledger's own assets are recognised whether or not they are listed.
 const CODES: &str = "\
 AED AFN ALL AMD ANG AOA ARS AUD AWG AZN BAM BBD BDT BGN BHD BIF BMD BND BOB BRL BSD BTN BWP BYN BZD CAD CDF CHF CLP CNY \
@@ -26,16 +28,51 @@ const WORDS: [&str; 16] =
     ["ALL", "AMD", "BAM", "BOB", "COP", "CUP", "DOP", "GEL", "MAD", "MOP", "PEN", "PHP", "RON", "SOS", "TOP", "TRY"];
 /// Names that people write after an amount instead of a code, in lower case.
 const NAMES: &str = "\
-euro|euros|dollar|dollars|us dollars|fr|sfr|francs|franken|kr|kroner|kronor|sek|nok|dkk|zł|zl|pln|kč|czk|huf|lei|лв|\
+euro|euros|dollar|dollars|us dollar|us dollars|fr|sfr|francs|franken|kr|kroner|kronor|sek|nok|dkk|zł|zl|pln|kč|czk|huf|lei|лв|\
 руб|грн|tl|rs|inr|rupees|pesos|reais|yen|yuan|円|元|원";
+
+/// For each of the most used currencies: its code, its ISO 4217 number, and the words of its names in the singular.
+const SPELLINGS: &str = "\
+EUR|978|евро USD|840|us|us$|dollar|dólar GBP|826|pound|sterling|pfund JPY|392|yen|円 CHF|756|swiss|fr|sfr|franc|franken \
+CAD|124|canadian|c$|ca$|dollar AUD|036|australian|a$|au$|dollar CNY|156|yuan|renminbi|rmb|元 INR|356|rs|rupee \
+SEK|752|swedish|kr|krona|kronor NOK|578|norwegian|kr|krone|kroner DKK|208|danish|kr|krone|kroner \
+PLN|985|zł|zl|złoty|zloty CZK|203|kč|koruna BRL|986|r$|real|reais MXN|484|mx$|peso";
+
+/// Whether a currency in any spelling is this asset. `None` if that takes the asset's names, and they are not known.
+pub fn agrees(text: &str, asset: Asset) -> Option<bool> {
+    let text = text.to_lowercase();
+    let words = || text.split([' ', '-', '_', '.', ',', '/', '(', ')']);
+    let spells = |word: &str, names| is_among(word, names) || is_among(word.trim_end_matches('s'), names);
+    let own = SPELLINGS.split(' ').find(|names| is_among(asset.code(), names));
+    let is_own = |word: &str| {
+        let upper = word.to_uppercase();
+        denotes(word, asset)
+            || (upper.starts_with(asset.code()) && !is_currency(&upper))
+            || own.is_some_and(|names| spells(word, names))
+    };
+    let is_known = |word: &str| {
+        is_currency(&word.to_uppercase()) || (own.is_some() && SPELLINGS.split(' ').any(|names| spells(word, names)))
+    };
+    let (has_own, has_other) = (words().any(is_own), words().any(|word| !is_own(word) && is_known(word)));
+    (has_own || has_other || own.is_some()).then_some(has_own && !has_other)
+}
+
+/// The currency that prose gives for amounts: `USD`, `Amounts in SEK`, `Currency: CAD`, `Payouts (GBP)`.
+pub fn declared(text: &str) -> Option<&str> {
+    let mut words = text.rsplit(|c: char| c.is_whitespace() || ",;|:.\"()".contains(c)).filter(|word| !word.is_empty());
+    let code = words.next().filter(|code| is_currency(code) && !is_also_a_word(code))?;
+    let is_declared = match words.next() {
+        Some(word) => is_among(&word.to_lowercase(), "in|currency|währung") || text.contains(&format!("({code})")),
+        // Other codes may be initials or departments.
+        None => is_among(code, "USD|EUR|GBP|JPY|CHF"),
+    };
+    is_declared.then_some(code)
+}
 
 /// A currency in any spelling, including those that name no asset exactly: `kr`, `US$`, `₺`.
 pub fn is_unit(text: &str) -> bool {
     let is_sign = |c: char| matches!(c, '$' | '¢'..='¥' | '฿' | '\u{20a0}'..='\u{20cf}');
-    let lower = text.to_lowercase();
-    is_currency(text)
-        || NAMES.split('|').any(|name| name == lower)
-        || (text.chars().count() <= 3 && text.contains(is_sign))
+    is_currency(text) || is_among(&text.to_lowercase(), NAMES) || (text.chars().count() <= 3 && text.contains(is_sign))
 }
 
 pub fn is_also_a_word(code: &str) -> bool {

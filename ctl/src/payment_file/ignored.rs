@@ -4,51 +4,32 @@
 use raftbank_ledger::{Asset, Assets};
 
 use super::ambiguities::Ambiguities;
+use super::amount::{is_digits, is_number, same_value, split_unit};
+use super::heading::{self, is_among, mentions};
 use super::layout::Layout;
+use super::options::Column;
+use super::pricing::Parties;
 use super::records::CsvRecord;
 use super::{at_line, currency, quoted};
 use crate::failure::Failure;
 
-const CURRENCY_HINT: &str = "if this is the currency of the amount, name the column currency; to ignore it: \
-                             --columns NAMES, with skip in its place";
-const MARKS_HINT: &str =
-    "every row is paid from `from` to `to`; to ignore the marks: --columns NAMES, with skip in their place";
+const DOUBT_HINT: &str = "to ignore the column: --columns NAMES, with skip in its place";
 
 /// Debit and credit, as bank statements mark them.
-const MARKS: [(&str, &str); 22] = [
-    ("d", "c"),
-    ("d", "h"),
-    ("d", "k"),
-    ("s", "h"),
-    ("-", "+"),
-    ("dr", "cr"),
-    ("db", "cr"),
-    ("dbit", "crdt"),
-    ("dbt", "cdt"),
-    ("debit", "credit"),
-    ("débit", "crédit"),
-    ("débito", "crédito"),
-    ("debet", "credit"),
-    ("debet", "kredit"),
-    ("soll", "haben"),
-    ("belastung", "gutschrift"),
-    ("af", "bij"),
-    ("debe", "haber"),
-    ("dare", "avere"),
-    ("out", "in"),
-    ("outgoing", "incoming"),
-    ("withdrawal", "deposit"),
-];
-/// Words by which a heading says that its currency is that of another amount.
-const OTHER_AMOUNTS: [&str; 8] = ["orig", "fee", "invoice", "order", "foreign", "local", "source", "home"];
-/// Headings under which any value names a currency, in whatever spelling.
-const CURRENCY_TITLES: [&str; 11] =
-    ["cur", "curr", "währung", "waehrung", "valuta", "waluta", "devise", "monnaie", "moneda", "divisa", "moeda"];
+const MARKS: &str = "d/c d/h d/k s/h -/+ dr/cr db/cr dbit/crdt dbt/cdt debit/credit débit/crédit débito/crédito \
+                     debet/credit debet/kredit soll/haben belastung/gutschrift af/bij debe/haber dare/avere out/in \
+                     outgoing/incoming withdrawal/deposit";
+/// Words by which a heading says that its currency may be that of another amount.
+const QUALIFIERS: [&str; 8] = ["fee", "orig", "invoice", "order", "foreign", "local", "source", "home"];
+const AMOUNTS: [&str; 9] = ["amount", "amt", "total", "value", "price", "gross", "net", "sum", "betrag"];
+/// The last words of headings under which any value names a currency, in whatever spelling.
+const CURRENCY_TITLES: &str = "currency|ccy|cur|curr|waehrung|valuta|waluta|devise|monnaie|moneda|divisa|moeda";
+const PLACEHOLDERS: &str = "n/a|na|\\n|none|null|n|no|false|default";
 /// The most distinct values that are kept per column.
 const VALUES_MAX: usize = 4;
 
 /// A summary of the ignored columns over the whole file.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Ignored(Vec<IgnoredColumn>);
 
 #[derive(Debug, Default)]
@@ -56,6 +37,10 @@ struct IgnoredColumn {
     at: usize,
     heading: String,
     has_currency_title: bool,
+    has_amount_title: bool,
+    qualifier: Option<&'static str>,
+    /// The currency in a heading such as `Amount (USD)`.
+    unit: Option<String>,
     filled: usize,
     /// Counts of the cells that are well-known currencies, of those that are not also ordinary words, and of those that
     /// could be any asset.
@@ -66,27 +51,9 @@ struct IgnoredColumn {
     values: Vec<(String, u64)>,
 }
 
-/// A cell that may state the currency of its row.
-#[derive(Clone, Debug)]
-pub struct CurrencyCell {
-    text: String,
-    column: String,
-    /// Most of its column are well-known currencies.
-    is_currency: bool,
-    has_currency_title: bool,
-    /// The column may mean something other than the currency of the payment.
-    is_ambiguous: bool,
-}
-
 impl Ignored {
     pub fn new(layout: &Layout) -> Self {
-        let contents = |(at, heading): &(usize, String)| IgnoredColumn {
-            at: *at,
-            heading: heading.clone(),
-            has_currency_title: CURRENCY_TITLES.contains(&heading.to_lowercase().trim_end_matches('.')),
-            ..IgnoredColumn::default()
-        };
-        Self(layout.ignored.iter().map(contents).collect())
+        Self(layout.ignored.iter().map(|(at, heading)| IgnoredColumn::new(*at, heading)).collect())
     }
 
     pub fn note(&mut self, record: &CsvRecord) {
@@ -95,7 +62,7 @@ impl Ignored {
             if text.is_empty() {
                 continue;
             }
-            let is_currency = currency::is_currency(text);
+            let is_currency = names_currency(text);
             column.filled += 1;
             column.currencies += usize::from(is_currency);
             column.unmistakable += usize::from(is_currency && !currency::is_also_a_word(text));
@@ -115,61 +82,129 @@ impl Ignored {
     }
 
     /// Refuses a file whose rows go in both directions, or against their columns.
-    pub fn check_marks(&self, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
-        self.0.iter().try_for_each(|column| column.check_marks(ambiguities))
+    pub fn check_marks(&self, layout: &Layout, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
+        self.0.iter().try_for_each(|column| column.check_marks(layout, ambiguities))
     }
 
-    pub fn codes(&self, record: &CsvRecord) -> Vec<CurrencyCell> {
-        let columns = self.0.iter().take_while(|column| column.at < record.cells.len());
-        let columns = columns
-            .filter(|column| column.has_currency_title || (column.codes > 0 && 2 * column.codes >= column.filled));
-        let code = |column: &IgnoredColumn| {
-            let (text, heading) = (record.cells[column.at].value(), column.heading.to_lowercase());
-            CurrencyCell {
-                text: text.to_owned(),
-                column: column.name(),
-                is_currency: currency::is_currency(text) && 2 * column.currencies >= column.filled,
-                has_currency_title: column.has_currency_title,
-                is_ambiguous: (currency::is_also_a_word(text) && column.unmistakable == 0)
-                    || OTHER_AMOUNTS.iter().any(|word| heading.contains(word)),
+    /// Refuses a row that names a currency other than `asset`, unless that belongs to another amount.
+    pub fn check_currencies(
+        &self,
+        record: &CsvRecord,
+        layout: &Layout,
+        Parties { assets, asset, .. }: Parties<'_>,
+        ambiguities: &mut Ambiguities,
+    ) -> Result<(), Failure> {
+        let amount = layout.value(record, Column::Amount);
+        let is_stated = layout.stated_currencies(record).next().is_some();
+        // Whole units may stand for any currency.
+        for column in self.0.iter().take_while(|column| column.at < record.cells.len() && !asset.is_none()) {
+            let cell = record.value(column.at);
+            let is_code = column.is_code(cell, assets);
+            let named = if is_code { Some(cell) } else { column.currency(cell, amount) };
+            let Some(text) = named.filter(|text| !currency::denotes(text, asset)) else { continue };
+            let is_asset = assets.get(text).is_some();
+            let agrees = if is_asset { Some(false) } else { currency::agrees(text, asset) };
+            if agrees == Some(true) {
+                continue;
             }
-        };
-        columns.map(code).collect()
+            let is_its_amount = |other: &IgnoredColumn| {
+                let number = record.value(other.at).trim_start_matches('-');
+                other.has_amount_title
+                    && other.qualifier == column.qualifier
+                    && is_number(number)
+                    && !same_value(number, amount)
+            };
+            let is_of_other_amount = match column.qualifier {
+                Some(word) => is_stated || word == "fee" || self.0.iter().any(is_its_amount),
+                None => is_stated && !is_code,
+            };
+            let is_word = currency::is_also_a_word(text) && column.unmistakable == 0 && !column.has_currency_title;
+            let message = || {
+                let (name, text) = (layout.column_name(column.at), quoted(text));
+                format!("the row would be paid in {asset}, but the ignored column {name} has {text}")
+            };
+            if agrees.is_some() && !is_of_other_amount && (is_asset || !is_word) {
+                let hint = format!("if the amounts are in {asset}: {}", layout.flag_with(column.at, Column::Skip));
+                return Err(Failure::usage("asset_mismatch", message()).hint(hint));
+            }
+            ambiguities.note(DOUBT_HINT, record.line, message);
+        }
+        Ok(())
     }
 }
 
 impl IgnoredColumn {
-    fn name(&self) -> String {
-        if self.heading.is_empty() { (self.at + 1).to_string() } else { quoted(&self.heading) }
+    fn new(at: usize, heading: &str) -> Self {
+        let words = heading::words(heading);
+        let noun = words.rsplit(' ').find(|word| !is_among(word, "code|iso|name|symbol")).unwrap_or_default();
+        let has_amount_title = AMOUNTS.iter().any(|word| words.contains(word));
+        let unit = heading
+            .split([' ', '_', '(', ')'])
+            .find(|word| currency::is_currency(word) && !currency::is_also_a_word(word));
+        Self {
+            at,
+            heading: heading.to_owned(),
+            has_currency_title: is_among(noun, CURRENCY_TITLES)
+                || noun.ends_with("währung")
+                || mentions(&words, "currency of"),
+            has_amount_title,
+            qualifier: QUALIFIERS.into_iter().find(|word| words.contains(word)),
+            unit: unit.map(str::to_owned),
+            ..Self::default()
+        }
     }
 
-    fn check_marks(&self, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
+    /// The cell is a currency or an asset, like most of its column.
+    fn is_code(&self, cell: &str, assets: &Assets) -> bool {
+        (2 * self.currencies >= self.filled && names_currency(cell))
+            || (2 * self.codes >= self.filled && assets.get(cell).is_some())
+    }
+
+    /// The currency that any other cell gives: by its heading, by repeating the amount with a unit, or in words.
+    fn currency<'a>(&'a self, cell: &'a str, amount: &str) -> Option<&'a str> {
+        // `Valuta` is also German for the value date.
+        let is_name = || match cell.contains(|c: char| c.is_ascii_digit()) {
+            true => cell.len() == 3 && is_digits(cell) && !self.has_amount_title,
+            false => {
+                (cell.contains(char::is_alphabetic) || currency::is_unit(cell))
+                    && !is_among(&cell.to_lowercase(), PLACEHOLDERS)
+            }
+        };
+        if self.has_currency_title && is_name() {
+            return Some(cell);
+        }
+        let unit = Some(split_unit(cell).1).filter(|unit| currency::is_currency(unit)).or(self.unit.as_deref());
+        unit.filter(|_| same_value(cell, amount)).or_else(|| currency::declared(cell))
+    }
+
+    fn check_marks(&self, layout: &Layout, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
+        let marks = || MARKS.split(' ').filter_map(|pair| pair.split_once('/'));
+        let name = || layout.column_name(self.at);
         let heading: String = self.heading.to_lowercase().chars().filter(|c| c.is_alphabetic()).collect();
-        let is_titled = MARKS.iter().any(|(debit, credit)| {
+        let is_titled = marks().any(|(debit, credit)| {
             let orders = [format!("{debit}{credit}"), format!("{credit}{debit}")];
             orders.iter().any(|both| heading == *both || (both.len() > 4 && heading.contains(both)))
         });
         let line_of = |mark: &str| self.values.iter().find(|(value, _)| value == mark).map(|(_, line)| *line);
         // A single letter among others is a size or a grade.
-        let fits = |(debit, credit): &&(&str, &str)| {
+        let fits = |(debit, credit): &(&str, &str)| {
             is_titled || self.values.iter().all(|(value, _)| value == debit || value == credit)
         };
-        for (debit, credit) in MARKS.iter().filter(fits) {
+        for (debit, credit) in marks().filter(fits) {
             if let Some(line) = line_of(credit).filter(|_| is_titled || line_of(debit).is_some()) {
-                let message = format!(
-                    "the ignored column {} has debit and credit marks, and marks this row as a credit",
-                    self.name()
-                );
-                return Err(at_line(line, Failure::usage("bad_row", message).hint(MARKS_HINT)));
+                let message =
+                    format!("the ignored column {} has debit and credit marks, and marks this row as a credit", name());
+                let hint = format!("to pay every row from `from` to `to`: {}", layout.flag_with(self.at, Column::Skip));
+                return Err(at_line(line, Failure::usage("bad_row", message).hint(hint)));
             }
         }
         // One mark on every row may be the payer's view or the payee's.
         if let [(value, line)] = &self.values[..]
-            && MARKS.iter().any(|(debit, credit)| value == debit || value == credit)
+            && marks().any(|(debit, credit)| value == debit || value == credit)
             && (is_titled || value.len() > 1)
         {
-            ambiguities.note(MARKS_HINT, *line, || {
-                let (column, value) = (self.name(), quoted(value));
+            ambiguities.note(DOUBT_HINT, *line, || {
+                let (column, value) = (name(), quoted(value));
                 format!(
                     "the row is read as a payment, but the mark {value} in the ignored column {column} may reverse it"
                 )
@@ -179,29 +214,7 @@ impl IgnoredColumn {
     }
 }
 
-impl CurrencyCell {
-    /// Compares it with the asset that the row is paid in.
-    pub fn check(
-        &self,
-        line: u64,
-        asset: Asset,
-        assets: &Assets,
-        ambiguities: &mut Ambiguities,
-    ) -> Result<(), Failure> {
-        let Self { text, column, .. } = self;
-        let is_code = self.is_currency || assets.get(text).is_some();
-        // `Euro` agrees with EUR. Of `Dollar` or `840` we cannot tell.
-        let is_name = self.has_currency_title && !text.is_empty() && !text.to_uppercase().starts_with(asset.code());
-        // Whole units may stand for any currency.
-        if asset.is_none() || currency::denotes(text, asset) || !(is_code || is_name) {
-            return Ok(());
-        }
-        let message =
-            || format!("the row would be paid in {asset}, but the ignored column {column} has {}", quoted(text));
-        if is_code && !self.is_ambiguous {
-            return Err(Failure::usage("asset_mismatch", message()).hint(CURRENCY_HINT));
-        }
-        ambiguities.note(CURRENCY_HINT, line, message);
-        Ok(())
-    }
+/// A currency whatever the heading is. Short names are also languages and people: `fr`, `Yen`.
+fn names_currency(text: &str) -> bool {
+    currency::is_currency(text) || (((5..=10).contains(&text.len()) || text == "US$") && currency::is_unit(text))
 }

@@ -7,47 +7,33 @@ use clap::ValueEnum;
 use raftbank_client::account;
 use raftbank_ledger::Account;
 
+use super::heading::columns;
 use super::options::{self, Column, FileArgs};
 use super::records::{Cell, CsvRecord, Records, Syntax};
 use super::text::Text;
 use super::{Schema, amount, at_line, quoted};
 use crate::failure::Failure;
 
-const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
+pub const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 const REQUIRED: [Column; 3] = [Column::From, Column::To, Column::Amount];
 /// The most lines of text above the table.
 const TITLES_MAX: usize = 50;
 /// The most names in one warning.
 const NAMES_SHOWN: usize = 20;
 
-/// Headings of the accounts in providers' payout files. They count only with `--from`, so that a file that was
-/// written for an earlier release keeps its ignored columns.
-const PAYER_TITLES: [&str; 7] = ["from", "payer", "payor", "sender", "debtor", "debit account", "source account"];
-const PAYEE_TITLES: [&str; 12] = [
-    "to",
-    "payee",
-    "recipient",
-    "receiver",
-    "beneficiary",
-    "creditor",
-    "seller",
-    "merchant",
-    "vendor",
-    "destination",
-    "credit account",
-    "account",
-];
-
-pub const COLUMNS_HINT: &str = "a header needs to, amount, and from or --from ACCOUNT. If this line is a header with \
-                                other names: --skip-lines 1 --columns NAMES";
 pub const PAYER_HINT: &str = "name the account that pays every row: --from ACCOUNT";
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Layout {
     pub syntax: Syntax,
     pub columns: Vec<Column>,
     /// A header or `--columns` says what the columns are.
     pub is_named: bool,
+    pub has_header: bool,
+    /// The header lacks `from` or `to`, so `--from` or another heading stands in.
+    pub has_guessed_party: bool,
+    /// The skipped lines of text above the table.
+    pub titles: Vec<(u64, String)>,
     /// The account of `--from`.
     pub payer: Option<Account>,
     /// The positions and headings of the header's unrecognised columns.
@@ -69,29 +55,28 @@ impl Layout {
         let payer = payer.map_err(|error| Failure { message: format!("--from: {}", error.message), ..error.into() })?;
         let syntax = Syntax { delimiter: args.delimiter.unwrap_or(','), quotes: !args.no_quotes };
         let preamble_lines = args.skip_lines.unwrap_or(0);
-        let mut layout = Self { syntax, columns, is_named, payer, ignored: Vec::new(), preamble_lines };
-        layout.check(&layout.columns).map_err(|why| Failure::usage("usage", format!("--columns: {why}")))?;
-        let TableStart { mut titles, line, is_header } = layout.find_start(text, args.delimiter)?;
-        if is_header {
+        let mut layout = Self { syntax, columns, is_named, payer, preamble_lines, ..Self::default() };
+        layout.check().map_err(|why| Failure::usage("usage", format!("--columns: {why}")))?;
+        let line = layout.find_start(text, args.delimiter)?;
+        if layout.has_header {
             let mut records = Records::new(text.lines_after(line - 1)?, layout.syntax);
             if let Some(header) = records.next().transpose()? {
-                layout
-                    .name_columns(&header, schema, warnings)
-                    .map_err(|why| at_line(line, Failure::usage("bad_row", why)))?;
+                layout.name_columns(&header, schema, warnings).map_err(|failure| at_line(line, failure))?;
             }
             layout.preamble_lines = records.lines.number;
-            if let Some((above, _)) = titles.iter().find(|(_, title)| layout.looks_like_payment(title)) {
+            if let Some((above, _)) = layout.titles.iter().rfind(|(_, title)| layout.looks_like_payment(title)) {
                 let message = format!("it looks like a payment, but is above the header on line {line}");
                 let hint = format!("move it below the header; to ignore it: --skip-lines {above}");
                 return Err(at_line(*above, Failure::usage("bad_row", message).hint(hint)));
             }
         } else {
             // Without a header, a line that may be a mistyped payment is a row, and is refused as one.
+            let titles = &layout.titles;
             let first_row = titles.iter().position(|(_, title)| !layout.is_title(title)).unwrap_or(titles.len());
             layout.preamble_lines = titles.get(first_row).map_or(line, |(line, _)| *line) - 1;
-            titles.truncate(first_row);
+            layout.titles.truncate(first_row);
         }
-        for (line, title) in titles {
+        for (line, title) in &layout.titles {
             warnings.push(format!("line {line} is skipped as a title: {}", quoted(title.trim())));
         }
         Ok(layout)
@@ -105,6 +90,7 @@ impl Layout {
     pub fn is_header<'a>(&self, cells: impl Iterator<Item = &'a str>) -> bool {
         let columns = columns(&cells.collect::<Vec<_>>(), self.payer.is_some());
         self.required().iter().all(|required| columns.contains(required))
+            || (self.is_named && columns.get(self.amount_at()) == Some(&Column::Amount))
     }
 
     /// The record would be a header or a payment with `--from`.
@@ -123,6 +109,24 @@ impl Layout {
         self.columns.iter().position(|other| *other == column)
     }
 
+    pub fn amount_at(&self) -> usize {
+        self.position(Column::Amount).expect("the column is required")
+    }
+
+    /// An ignored column's heading, or else its number.
+    pub fn column_name(&self, at: usize) -> String {
+        let heading = self.ignored.iter().find(|(other, heading)| *other == at && !heading.is_empty());
+        heading.map_or_else(|| (at + 1).to_string(), |(_, heading)| quoted(heading))
+    }
+
+    /// The `--columns` flag that gives `role` to the column at `at` alone, and leaves the rest as it is.
+    pub fn flag_with(&self, at: usize, role: Column) -> String {
+        let mut columns: Vec<_> =
+            self.columns.iter().map(|old| if *old == role { Column::Skip } else { *old }).collect();
+        columns[at] = role;
+        format!("--columns {}", columns.into_iter().map(Column::name).collect::<Vec<_>>().join(","))
+    }
+
     pub fn cell<'a>(&self, record: &'a CsvRecord, column: Column) -> Option<&'a Cell> {
         record.cells.get(self.position(column)?)
     }
@@ -130,6 +134,12 @@ impl Layout {
     /// The value in a column; empty if the cell is omitted.
     pub fn value<'a>(&self, record: &'a CsvRecord, column: Column) -> &'a str {
         self.cell(record, column).map_or("", Cell::value)
+    }
+
+    /// The codes or symbols in the asset column and beside the number.
+    pub fn stated_currencies<'a>(&self, record: &'a CsvRecord) -> impl Iterator<Item = &'a str> {
+        let stated = [self.value(record, Column::Asset), amount::split_unit(self.value(record, Column::Amount)).1];
+        stated.into_iter().filter(|text| !text.is_empty())
     }
 
     /// The line has account names and an amount in their columns.
@@ -148,7 +158,7 @@ impl Layout {
         let shape = match self.is_named {
             true => names.join(","),
             false => {
-                let (needed, optional) = names.split_at(self.position(Column::Amount).map_or(0, |at| at + 1));
+                let (needed, optional) = names.split_at(self.amount_at() + 1);
                 format!("{}[,{}{}", needed.join(","), optional.join("[,"), "]".repeat(optional.len()))
             }
         };
@@ -182,9 +192,9 @@ impl Layout {
         }
     }
 
-    fn check(&self, columns: &[Column]) -> Result<(), String> {
+    fn check(&self) -> Result<(), String> {
         for column in Column::value_variants().iter().filter(|column| **column != Column::Skip) {
-            match columns.iter().filter(|other| *other == column).count() {
+            match self.columns.iter().filter(|other| *other == column).count() {
                 0 if *column == Column::From && self.payer.is_none() => {
                     return Err(format!("the column from is missing; {PAYER_HINT}"));
                 }
@@ -198,8 +208,9 @@ impl Layout {
         Ok(())
     }
 
-    /// Sets the delimiter. If nothing is recognised, the table starts at the first text, whose error then says why.
-    fn find_start(&mut self, text: &mut Text, mut delimiter: Option<char>) -> Result<TableStart, Failure> {
+    /// Sets the delimiter and the titles, and returns the first line of the table. If nothing is recognised, that is
+    /// the first text, whose error then says why.
+    fn find_start(&mut self, text: &mut Text, mut delimiter: Option<char>) -> Result<u64, Failure> {
         let mut lines = text.lines_after(self.preamble_lines)?;
         let mut titles: Vec<(u64, String)> = Vec::new();
         while titles.len() <= TITLES_MAX
@@ -218,7 +229,8 @@ impl Layout {
                 let is_header = self.is_header(cells.iter().map(String::as_str));
                 self.guess_payer_column(&cells);
                 if is_header || self.is_payment(&cells) {
-                    return Ok(TableStart { titles, line: lines.number, is_header });
+                    (self.titles, self.has_header) = (titles, is_header);
+                    return Ok(lines.number);
                 }
             }
             titles.push((lines.number, line));
@@ -226,7 +238,7 @@ impl Layout {
         let first = titles.iter().find(|(_, title)| !is_comment(title)).or(titles.first());
         let count = |candidate: &char| first.map_or(0, |(_, title)| title.matches(*candidate).count());
         self.syntax.delimiter = delimiter.or(DELIMITERS.into_iter().rev().max_by_key(count)).unwrap_or(',');
-        Ok(TableStart { line: first.map_or(lines.number + 1, |(line, _)| *line), titles: Vec::new(), is_header: false })
+        Ok(first.map_or(lines.number + 1, |(line, _)| *line))
     }
 
     /// Whether a line is a comment, or a single cell that is not a payment under any other delimiter.
@@ -237,28 +249,33 @@ impl Layout {
         let is_year = |word: &String| word.parse().is_ok_and(|year: u32| (2000..2100).contains(&year));
         let has_year = words.get(if self.position(Column::From).is_some() { 2 } else { 1 }).is_some_and(is_year);
         let is_prose = !line.trim_end_matches(|c: char| !c.is_alphanumeric()).contains(DELIMITERS);
-        let cells = self.syntax.guess_cells(line).iter().filter(|cell| !cell.is_empty()).count();
-        is_comment(line) || (cells == 1 && (!self.is_payment(&words) || (has_year && is_prose)))
+        let cells = self.syntax.guess_cells(line);
+        // `,5.00` has lost its payee.
+        let has_amount = cells.get(self.amount_at()).is_some_and(|text| amount::is_number(text) && !is_year(text));
+        let is_single = cells.iter().filter(|cell| !cell.is_empty()).count() == 1;
+        is_comment(line) || (is_single && !has_amount && (!self.is_payment(&words) || (has_year && is_prose)))
     }
 
-    fn name_columns(&mut self, header: &CsvRecord, schema: &Schema, warnings: &mut Vec<String>) -> Result<(), String> {
+    fn name_columns(&mut self, header: &CsvRecord, schema: &Schema, warnings: &mut Vec<String>) -> Result<(), Failure> {
         let titles: Vec<&str> = header.cells.iter().map(Cell::value).collect();
-        let columns = columns(&titles, self.payer.is_some() && !self.is_named);
+        let literal = columns(&titles, false);
         if self.is_named {
-            let mut pairs = columns.iter().zip(&self.columns);
-            return match pairs.find(|(titled, given)| titled != given && ![**titled, **given].contains(&Column::Skip)) {
-                Some((titled, given)) => {
-                    Err(format!("the header has {} where --columns has {}", titled.name(), given.name()))
-                }
-                None => Ok(()),
-            };
+            let differ =
+                |(titled, given): &(&Column, &Column)| titled != given && ![**titled, **given].contains(&Column::Skip);
+            let Some((titled, given)) = literal.iter().zip(&self.columns).find(differ) else { return Ok(()) };
+            let message = format!("the header has {} where --columns has {}", titled.name(), given.name());
+            return Err(Failure::usage("bad_row", message).hint(format!("to ignore it: --skip-lines {}", header.line)));
         }
+        self.has_guessed_party = !REQUIRED.iter().all(|column| literal.contains(column));
+        (self.columns, self.is_named) = (columns(&titles, self.payer.is_some()), true);
+        let columns = &self.columns;
         if !schema.has_ids() && columns.contains(&Column::Id) {
             warnings.push("the column \"id\" is ignored: the whole file is one request, whose id is --id".to_owned());
         }
-        let ignored =
-            titles.iter().zip(&columns).filter(|(title, column)| **column == Column::Skip && !title.is_empty());
-        let mut ignored: Vec<String> = ignored.map(|(title, _)| quoted(title)).collect();
+        let ignored = titles.iter().enumerate().filter(|(at, _)| columns[*at] == Column::Skip);
+        self.ignored = ignored.map(|(at, title)| (at, (*title).to_owned())).collect();
+        let mut ignored: Vec<_> =
+            self.ignored.iter().filter(|(_, text)| !text.is_empty()).map(|(_, text)| quoted(text)).collect();
         if ignored.len() > NAMES_SHOWN {
             ignored[NAMES_SHOWN] = format!("and {} more", ignored.len() - NAMES_SHOWN);
             ignored.truncate(NAMES_SHOWN + 1);
@@ -266,46 +283,17 @@ impl Layout {
         if !ignored.is_empty() {
             warnings.push(format!("ignored columns: {}", ignored.join(", ")));
         }
-        self.check(&columns).map_err(|why| match self.payer {
-            Some(_) => format!("{why}, perhaps under another heading; name the columns with --columns NAMES"),
-            None => why,
-        })?;
-        let ignored = titles.iter().enumerate().filter(|(at, _)| columns[*at] == Column::Skip);
-        self.ignored = ignored.map(|(at, title)| (at, (*title).to_owned())).collect();
-        self.columns = columns;
-        self.is_named = true;
-        Ok(())
+        self.check().map_err(|why| {
+            let named = || columns.iter().enumerate().filter(|(_, column)| **column != Column::Skip);
+            let rivals = named().filter(|(_, column)| named().filter(|(_, other)| other == column).count() > 1);
+            let choices = rivals.map(|(at, role)| format!("for {}: {}", quoted(titles[at]), self.flag_with(at, *role)));
+            Failure::usage("bad_row", why).hint(choices.take(NAMES_SHOWN).collect::<Vec<_>>().join("; "))
+        })
     }
-}
-
-/// The first line of the table, and the lines with text above it.
-struct TableStart {
-    titles: Vec<(u64, String)>,
-    line: u64,
-    is_header: bool,
 }
 
 fn is_comment(line: &str) -> bool {
     line.trim_start().starts_with('#')
-}
-
-/// Maps headings to columns. Those of a payout file stand in for a missing `from` or `to`.
-fn columns(titles: &[&str], is_payout: bool) -> Vec<Column> {
-    let mut columns: Vec<Column> =
-        titles.iter().map(|title| Column::from_str(title, true).unwrap_or(Column::Skip)).collect();
-    for (column, known) in [(Column::From, &PAYER_TITLES[..]), (Column::To, &PAYEE_TITLES[..])] {
-        if !is_payout || columns.contains(&column) {
-            continue;
-        }
-        for (title, found) in titles.iter().zip(&mut columns) {
-            let title = title.to_lowercase().replace(['_', '-'], " ");
-            let stems = ["", " account", " id"].map(|suffix| title.strip_suffix(suffix));
-            if stems.iter().flatten().any(|stem| known.contains(stem)) {
-                *found = column;
-            }
-        }
-    }
-    columns
 }
 
 /// The delimiter of a line such as `sep=;`, which Excel reads.

@@ -6,22 +6,25 @@
 //! 1. [`text`] makes a private UTF-8 copy, and [`layout`] finds the delimiter and the columns.
 //! 2. [`survey`] collects the conventions of the whole file for amounts, dates and ids.
 //! 3. [`row`] checks every row. No node is needed up to here.
-//! 4. [`pricing`] checks the rows against the assets of their accounts.
+//! 4. [`pricing`] checks the rows against the ledger: their assets, and the accounts in ignored text ([`parties`]).
 //! 5. [`ambiguities`] lists the rows that still have a second reading, and asks for confirmation on a terminal.
 
 mod ambiguities;
 mod amount;
 mod currency;
 mod date;
+mod heading;
 mod ignored;
 mod layout;
 mod options;
+mod parties;
 mod preview;
 mod pricing;
 #[cfg(test)]
 mod properties;
 mod records;
 mod row;
+mod shapes;
 mod shift;
 mod split;
 mod survey;
@@ -41,6 +44,7 @@ pub use self::preview::{print_row, print_totals};
 pub use self::pricing::Priced;
 use self::records::Records;
 pub use self::row::Row;
+use self::row::Source;
 use self::survey::Conventions;
 use self::text::Text;
 use crate::failure::Failure;
@@ -103,7 +107,7 @@ impl PaymentFile {
         let format = RowFormat { schema, args: args.clone(), id_prefix: id_prefix.map(str::to_owned), layout };
         let conventions = survey::run(&mut text, &format, &mut warnings)?;
         let mut ambiguities = Ambiguities::default();
-        conventions.ignored.check_marks(&mut ambiguities)?;
+        conventions.ignored.check_marks(&format.layout, &mut ambiguities)?;
         let mut file = Self { text, format, conventions, repeats: Vec::new(), numeric_ids: 0, ambiguities, warnings };
         file.check_rows()?;
         Ok(file)
@@ -123,7 +127,7 @@ impl PaymentFile {
     pub fn rows(&mut self) -> Result<impl Iterator<Item = Result<Row, Failure>> + Send, Failure> {
         let Self { text, format, conventions, .. } = self;
         let (format, conventions) = (&*format, &*conventions);
-        Ok(format.records(text)?.map(move |record| Row::read(&record?, format, conventions)))
+        Ok(format.records(text)?.map(move |record| Source { record: &record?, format, conventions }.row()))
     }
 
     /// Reads every row once, and looks for ids that occur twice.
@@ -161,21 +165,15 @@ impl PaymentFile {
         let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
         if let Some((line, first)) = pairs().min().filter(|_| !self.format.args.allows(Allow::RepeatedIds)) {
             let row = self.rows()?.flatten().find(|row| row.line == line);
-            // Cents repeat, and ids do not.
-            if let Some(split) =
-                row.as_ref().filter(|row| row.numeric_id().is_some()).and_then(|row| row.split.as_ref())
-                && split.is_in_id()
-                && !self.conventions.next_column.has_short_ids()
-            {
-                return Err(at_line(
-                    line,
-                    split.refused(&format!("as an id, its second part would repeat line {first}")),
-                ));
-            }
             let id = row.and_then(|row| row.id);
             let id = id.as_ref().map_or("", RequestId::as_str);
             let message = format!("the id {id} is already used on line {first}, and an id is executed only once");
-            let hint = "give each payment its own id; to execute only the first row with an id: --allow repeated-ids";
+            // Cents repeat, and ids do not.
+            let fix = match self.format.layout.syntax.delimiter == ',' && id.len() <= 3 && amount::is_digits(id) {
+                true => "quote an amount that is split at its comma, or give each payment its own id",
+                false => "give each payment its own id",
+            };
+            let hint = format!("{fix}; to execute only the first row with an id: --allow repeated-ids");
             return Err(at_line(line, Failure::usage("bad_id", message).hint(hint)));
         }
         self.repeats = pairs().map(|(line, _)| line).collect();

@@ -8,12 +8,14 @@ use raftbank_ledger::{Account, Asset, Assets, Balance, Money};
 
 use super::ambiguities::Ambiguities;
 use super::options::DecimalMark;
-use super::{PaymentFile, Row, at_line};
+use super::row::Source;
+use super::{PaymentFile, Row, at_line, parties};
 use crate::failure::Failure;
 use crate::output::progress;
 
-/// Rows whose accounts are looked up together.
+/// Rows whose accounts are looked up together, and the most text that they may have.
 const ROWS_EACH: usize = 2_000;
+const BYTES_EACH: usize = 256 << 10;
 
 const GROUPED_HINT: &str =
     "round the amounts; if the mark separates thousands, name the other one: --decimal-mark MARK";
@@ -48,7 +50,7 @@ pub(super) struct Parties<'a> {
     pub asset: Asset,
     /// The payee's asset, if that account is known.
     pub payee: Option<Asset>,
-    /// [`Row::other_payee`] is an account.
+    /// [`Source::other_payee`] is an account.
     pub has_other_payee: bool,
 }
 
@@ -64,14 +66,16 @@ pub struct Priced {
 
 impl Priced {
     pub async fn new(mut file: PaymentFile, ledger: &impl AssetLookup) -> Result<Self, Failure> {
+        parties::check_titles(&file.format.layout, ledger).await?;
+        file.conventions.other_parties.check(&file.format.layout, ledger).await?;
         let mut ambiguities = std::mem::take(&mut file.ambiguities);
         if file.conventions.mark.is_none() && file.conventions.has_ambiguous_amount {
             file.conventions.mark = possible_mark(&mut file, ledger, &mut ambiguities).await?;
         }
         let (count, repeats) = (file.row_count(), std::mem::take(&mut file.repeats));
         let (mut amounts, mut totals) = (Vec::with_capacity(count), BTreeMap::new());
-        each_row(&mut file, ledger, |row, parties| {
-            let amount = row.price(parties, &mut ambiguities)?;
+        each_row(&mut file, ledger, |source, row, parties| {
+            let amount = source.price(row, parties, &mut ambiguities)?;
             if repeats.binary_search(&row.line).is_err() {
                 *totals.entry(amount.asset).or_default() += Balance::from(amount);
             }
@@ -95,25 +99,27 @@ impl Priced {
     }
 }
 
-/// The decimal mark that is left when the readings with too many decimals are dropped: `1,250` yen are not 1.25.
+/// The decimal mark that assets without decimals leave: `1,250` yen are not 1.25. In any other asset, a third decimal
+/// may be an unrounded result.
 async fn possible_mark(
     file: &mut PaymentFile,
     ledger: &impl AssetLookup,
     ambiguities: &mut Ambiguities,
 ) -> Result<Option<DecimalMark>, Failure> {
     let (mut marks, mut has_decimal_point) = (Vec::new(), false);
-    each_row(file, ledger, |row, Parties { asset, .. }| {
-        let Some(amount) = &row.ambiguous else { return Ok(()) };
-        has_decimal_point |= amount.is_plain_in(asset);
+    each_row(file, ledger, |source, row, Parties { asset, .. }| {
+        let Some(amount) = source.ambiguous() else { return Ok(()) };
+        if asset.decimals() > 0 {
+            has_decimal_point = true;
+            return source.check_amount(asset);
+        }
         let Some((mark, whole)) = amount.only_reading(asset) else { return Ok(()) };
         if !marks.contains(&mark) {
             marks.push(mark);
         }
-        // Three decimals may be an unrounded result.
-        if asset.decimals() > 0 || !amount.is_usual_grouping {
+        if !amount.is_usual_grouping {
             ambiguities.note(GROUPED_HINT, row.line, || {
-                let (text, decimals) = (&amount.text, asset.decimals());
-                format!("{text} is read as {whole}, because {asset} has {decimals} decimals, but may be unrounded")
+                format!("{} is read as {whole}, because {asset} has 0 decimals, but may be unrounded", amount.text)
             });
         }
         Ok(())
@@ -129,28 +135,38 @@ async fn possible_mark(
 async fn each_row(
     file: &mut PaymentFile,
     ledger: &impl AssetLookup,
-    mut visit: impl FnMut(&Row, Parties<'_>) -> Result<(), Failure> + Send,
+    mut visit: impl FnMut(Source<'_>, &Row, Parties<'_>) -> Result<(), Failure> + Send,
 ) -> Result<(), Failure> {
     let (count, mut done, mut show) = (file.row_count() as u64, 0, progress("rows checked"));
-    let mut rows = file.rows()?;
+    let (format, conventions) = (&file.format, &file.conventions);
+    let mut records = format.records(&mut file.text)?;
     loop {
-        let chunk: Vec<Row> = rows.by_ref().take(ROWS_EACH).collect::<Result<_, _>>()?;
+        let (mut chunk, mut bytes) = (Vec::new(), 0);
+        while chunk.len() < ROWS_EACH
+            && bytes < BYTES_EACH
+            && let Some(record) = records.next().transpose()?
+        {
+            let source = Source { record: &record, format, conventions };
+            bytes += record.source.len();
+            chunk.push((source.row()?, source.other_payee(), record));
+        }
         if chunk.is_empty() {
             return Ok(());
         }
         let accounts: Vec<&Account> =
-            chunk.iter().flat_map(|row| [&row.from, &row.to].into_iter().chain(&row.other_payee)).collect();
+            chunk.iter().flat_map(|(row, other, _)| [&row.from, &row.to].into_iter().chain(other)).collect();
         let (assets, found) = ledger.assets(&accounts).await?;
         let mut found = found.into_iter();
-        for row in &chunk {
+        for (row, other_payee, record) in &chunk {
             let (payer, payee) = (found.next().flatten(), found.next().flatten());
-            let has_other_payee = row.other_payee.is_some() && found.next().flatten().is_some();
+            let has_other_payee = other_payee.is_some() && found.next().flatten().is_some();
             let at_row = |failure| at_line(row.line, failure);
             let asset = match money::only(&assets).or(payer).or(payee) {
                 Some(asset) => asset,
                 None => ledger.asset_of(&row.from, &row.to).await.map_err(|error| at_row(error.into()))?,
             };
-            visit(row, Parties { assets: &assets, asset, payee, has_other_payee }).map_err(at_row)?;
+            let parties = Parties { assets: &assets, asset, payee, has_other_payee };
+            visit(Source { record, format, conventions }, row, parties).map_err(at_row)?;
         }
         done += chunk.len() as u64;
         show(done, count);

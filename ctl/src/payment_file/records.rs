@@ -10,7 +10,7 @@ use super::text::{LINE_BYTES_MAX, Lines};
 use crate::failure::Failure;
 
 /// How cells are separated.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Syntax {
     /// An ASCII character.
     pub delimiter: char,
@@ -50,6 +50,13 @@ pub struct CsvRecord {
     pub cells: Vec<Cell>,
     /// As in the file: more than one line if a quoted cell has line breaks.
     pub source: String,
+}
+
+impl CsvRecord {
+    /// The value at a position; empty if the cell is omitted.
+    pub fn value(&self, at: usize) -> &str {
+        self.cells.get(at).map_or("", Cell::value)
+    }
 }
 
 /// The records that have a value in some cell.

@@ -1,12 +1,11 @@
 //! Parses one record as a payment.
 
 use raftbank_client::{account, money, request_id};
-use raftbank_ledger::{Account, Day, MEMO_BYTES_MAX, Money, RequestId};
+use raftbank_ledger::{Account, Asset, Day, MEMO_BYTES_MAX, Money, RequestId};
 
 use super::ambiguities::Ambiguities;
 use super::amount::{self, Ambiguous};
-use super::ignored::CurrencyCell;
-use super::layout::{COLUMNS_HINT, Layout, PAYER_HINT};
+use super::layout::{Layout, PAYER_HINT};
 use super::options::{Allow, Column, DecimalMark};
 use super::pricing::Parties;
 use super::records::{Cell, CsvRecord};
@@ -33,50 +32,49 @@ pub struct Row {
     pub has_own_id: bool,
     pub memo: String,
     pub date: Option<Day>,
-    /// The row names its payer itself.
-    has_payer: bool,
-    /// The codes or symbols in the asset column and beside the number; empty if there are none.
-    stated: [String; 2],
-    /// Ambiguities that only the ledger's assets and accounts can resolve.
-    pub(super) split: Option<Box<Split>>,
-    pub(super) ambiguous: Option<Ambiguous>,
-    ignored: Vec<CurrencyCell>,
-    /// The other reading, if an earlier cell may have moved the amount.
-    shifted: Option<String>,
-    /// With `--from` and no header, `100,200,5` may also be a payment of 5 from the account 100 to this one.
-    pub(super) other_payee: Option<Account>,
-    /// The cell after the amount, if no header names it: exports often have the currency there.
-    unnamed: String,
+}
+
+/// A record with all that the file says about reading it.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub record: &'a CsvRecord,
+    pub format: &'a RowFormat,
+    pub conventions: &'a Conventions,
 }
 
 impl Row {
-    pub(super) fn read(record: &CsvRecord, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
-        let split = match format.args.allows(Allow::NumberAfterAmount) {
-            true => None,
-            false => Split::find(record, format, &conventions.next_column, conventions.mark),
-        };
-        let refusal = |decimals| split.as_ref().and_then(|split| split.refusal(decimals));
+    /// The id, if it is a number that the file gives.
+    pub fn numeric_id(&self) -> Option<&str> {
+        self.id.as_ref().map(RequestId::as_str).filter(|id| amount::is_digits(id))
+    }
+}
+
+impl<'a> Source<'a> {
+    pub fn row(self) -> Result<Row, Failure> {
+        let Self { record, format, conventions } = self;
+        let check_split =
+            |decimals| Split::of(record, format).map_or(Ok(()), |split| split.check(conventions, decimals));
         // A split amount shifts all cells after it, whose errors would mislead.
-        let row = refusal(0).map_or_else(|| Self::from_cells(record, format, conventions), Err);
-        let row = row.map_err(|failure| match &*failure.code {
+        let row = check_split(0).and_then(|()| self.parse()).map_err(|failure| match &*failure.code {
             "bad_name" => failure,
-            _ => refusal(2).unwrap_or(failure),
+            _ => check_split(2).err().unwrap_or(failure),
         });
-        let row = row.map_err(|failure| at_line(record.line, explained(failure, record, &format.layout)))?;
-        Ok(Self { split: split.map(Box::new), ..row })
+        row.map_err(|failure| at_line(record.line, explained(failure, record, &format.layout)))
     }
 
-    fn from_cells(record: &CsvRecord, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
+    fn parse(self) -> Result<Row, Failure> {
+        let Self { record, format, conventions } = self;
         let layout = &format.layout;
         let value = |column| layout.value(record, column);
         layout.check_width(record)?;
         let (from, to) = (payer(value(Column::From), layout)?, name(value(Column::To))?);
-        let (number, ambiguous) = number(value(Column::Amount), layout, conventions.mark)?;
-        let has_payer = layout.position(Column::From).is_some();
-        let unnamed = record.cells.get(2 + usize::from(has_payer)).filter(|_| !layout.is_named).map_or("", Cell::value);
+        let (text, mark, unnamed) = (value(Column::Amount), conventions.mark, self.unnamed());
+        let number = amount::plain(amount::split_unit(text).0, mark.unwrap_or(DecimalMark::Point));
+        let number = number.ok_or_else(|| amount::malformed(text, mark))?;
+        money::check(&number)?;
         let id = match (value(Column::Id), &format.id_prefix) {
             _ if !format.schema.has_ids() => None,
-            _ if currency::is_currency(unnamed) => return Err(misplaced_currency(unnamed, Column::Id, has_payer)),
+            _ if currency::is_currency(unnamed) => return Err(misplaced_currency(unnamed, Column::Id, layout)),
             ("", Some(prefix)) => Some(request_id(&format!("{prefix}:{}", record.line))?),
             ("", None) => return Err(Failure::usage("no_id", "the row has no id; give ids or --id-prefix PREFIX")),
             (id, _) => Some(request_id(id).map_err(|error| rounded("id", id, error.into()))?),
@@ -85,105 +83,113 @@ impl Row {
             "" => None,
             text => Some(date::read(text, &conventions.orders)?),
         };
-        let may_have_payer = !has_payer && amount::is_number(unnamed);
-        Ok(Self {
-            line: record.line,
-            from,
-            to,
-            number,
-            id,
-            has_own_id: !value(Column::Id).is_empty(),
-            memo: memo(record, layout)?,
-            date,
-            has_payer: !value(Column::From).is_empty(),
-            stated: [value(Column::Asset), amount::split_unit(value(Column::Amount)).1].map(str::to_owned),
-            split: None,
-            ambiguous,
-            ignored: conventions.ignored.codes(record),
-            shifted: shift::other_reading(record, layout).filter(|_| !format.args.allows(Allow::NumberAfterAmount)),
-            other_payee: may_have_payer.then(|| Account::parse(value(Column::Amount)).ok()).flatten(),
-            unnamed: unnamed.to_owned(),
-        })
+        let has_own_id = !value(Column::Id).is_empty();
+        Ok(Row { line: record.line, from, to, number, id, has_own_id, memo: memo(record, layout)?, date })
     }
 
-    /// The id, if it is a number that the file gives.
-    pub fn numeric_id(&self) -> Option<&str> {
-        self.id.as_ref().map(RequestId::as_str).filter(|id| amount::is_digits(id))
+    /// With `--from` and no header, `100,200,5` may also be a payment of 5 from the account 100 to this one.
+    pub fn other_payee(self) -> Option<Account> {
+        let may_have_payer = self.format.layout.position(Column::From).is_none() && amount::is_number(self.unnamed());
+        may_have_payer.then(|| Account::parse(self.value(Column::Amount)).ok()).flatten()
+    }
+
+    /// The amount, if it depends on a decimal mark that nothing has settled.
+    pub fn ambiguous(self) -> Option<Ambiguous> {
+        let delimiter = self.format.layout.syntax.delimiter;
+        self.conventions.mark.is_none().then(|| Ambiguous::of(self.value(Column::Amount), delimiter)).flatten()
+    }
+
+    /// Refuses an amount that has more than one reading in this asset.
+    pub fn check_amount(self, asset: Asset) -> Result<(), Failure> {
+        let split = Split::of(self.record, self.format);
+        split.iter().try_for_each(|split| split.check(self.conventions, asset.decimals().into()))?;
+        match (self.ambiguous().filter(|amount| !amount.is_plain_in(asset)), split) {
+            (None, _) => Ok(()),
+            (Some(_), Some(split)) if split.fits(2) => Err(split.refused("its first part is grouped in thousands")),
+            (Some(amount), _) => Err(amount.refusal(asset)),
+        }
     }
 
     /// The amount in the asset of the payer.
-    pub(super) fn price(&self, parties: Parties<'_>, ambiguities: &mut Ambiguities) -> Result<Money, Failure> {
-        let Parties { assets, asset, .. } = parties;
-        let decimals = usize::from(asset.decimals());
-        self.check_payer_column(parties)?;
-        if let Some(refusal) = self.split.as_ref().and_then(|split| split.refusal(decimals)) {
-            return Err(refusal);
+    pub fn price(self, row: &Row, parties: Parties<'_>, ambiguities: &mut Ambiguities) -> Result<Money, Failure> {
+        let Self { record, format, conventions } = self;
+        self.check_payer_column(row, parties)?;
+        self.check_amount(parties.asset)?;
+        self.check_currency(row, parties)?;
+        conventions.ignored.check_currencies(record, &format.layout, parties, ambiguities)?;
+        let amount = money::read(&row.number, parties.asset)?;
+        if let Some(split) = Split::of(record, format) {
+            split.note_ambiguity(conventions, amount, parties.assets, ambiguities)?;
         }
-        if let Some(amount) = self.ambiguous.as_ref().filter(|amount| !amount.is_plain_in(asset)) {
-            return Err(match &self.split {
-                Some(split) if split.is_short() => split.refused("its first part is grouped in thousands"),
-                _ => amount.refusal(asset),
-            });
+        if !format.args.allows(Allow::NumberAfterAmount)
+            && let Some(readings) = shift::other_reading(record, &format.layout)
+        {
+            ambiguities.note(shift::HINT, row.line, || readings);
         }
-        self.check_currency(parties)?;
-        self.ignored.iter().try_for_each(|code| code.check(self.line, asset, assets, ambiguities))?;
-        // A spreadsheet pads to the decimals of the column's format.
-        let number = match self.number.split_once('.') {
-            Some((_, fraction)) if fraction.len() > decimals => self.number.trim_end_matches('0').trim_end_matches('.'),
-            _ => &self.number,
-        };
-        let amount = money::read(number, asset)?;
-        if let Some(split) = &self.split {
-            split.note_ambiguity(self.line, amount, assets, ambiguities)?;
-        }
-        if let Some(readings) = &self.shifted {
-            ambiguities.note(shift::HINT, self.line, || readings.clone());
-        }
-        if let Some(id) = self.id.as_ref().map(RequestId::as_str).filter(|id| is_rounded(id)) {
+        if let Some(id) = row.id.as_ref().map(RequestId::as_str).filter(|id| is_rounded(id)) {
             ambiguities
-                .note(ROUNDED_HINT, self.line, || format!("the id {id} may be a number that a spreadsheet rounded"));
+                .note(ROUNDED_HINT, row.line, || format!("the id {id} may be a number that a spreadsheet rounded"));
         }
         Ok(amount)
     }
 
+    fn value(self, column: Column) -> &'a str {
+        self.format.layout.value(self.record, column)
+    }
+
+    /// The cell after the amount, if no header names it: exports often have the currency there.
+    fn unnamed(self) -> &'a str {
+        if self.format.layout.is_named { "" } else { self.record.value(self.format.layout.amount_at() + 1) }
+    }
+
     /// Without a payer column, more rows look like payments than are.
-    fn check_payer_column(&self, parties: Parties<'_>) -> Result<(), Failure> {
-        if let Some(payee) = self.other_payee.as_ref().filter(|_| parties.has_other_payee) {
-            let message = format!("{payee} can be the amount, or an account that {} pays", self.to);
+    fn check_payer_column(self, row: &Row, parties: Parties<'_>) -> Result<(), Failure> {
+        if parties.has_other_payee {
+            let message =
+                format!("{} can be the amount, or an account that {} pays", self.value(Column::Amount), row.to);
             let hint =
                 "name the columns in a header or with a flag: --columns to,amount,… or --columns from,to,amount,…";
             return Err(Failure::usage("bad_row", message).hint(hint));
         }
-        let name = self.to.as_str().trim_end_matches(':');
-        if !self.has_payer && parties.payee.is_none() && TOTALS.iter().any(|word| word.eq_ignore_ascii_case(name)) {
+        let is_total = |word: &&str| word.eq_ignore_ascii_case(row.to.as_str().trim_end_matches(':'));
+        if self.value(Column::From).is_empty() && parties.payee.is_none() && TOTALS.iter().any(is_total) {
             return Err(totals_row(Failure::usage("bad_row", "")));
         }
         Ok(())
     }
 
-    fn check_currency(&self, Parties { assets, asset, payee, .. }: Parties<'_>) -> Result<(), Failure> {
-        let text = &self.unnamed;
-        if !text.is_empty() && (currency::is_currency(text) || assets.get(text).is_some()) {
-            match self.id {
-                Some(_) => return Err(misplaced_currency(text, Column::Id, self.has_payer)),
-                None if !currency::denotes(text, asset) => {
-                    return Err(misplaced_currency(text, Column::Memo, self.has_payer));
-                }
-                None => {}
+    fn check_currency(self, row: &Row, Parties { assets, asset, payee, .. }: Parties<'_>) -> Result<(), Failure> {
+        let (layout, text) = (&self.format.layout, self.unnamed());
+        let is_code = !text.is_empty() && (currency::is_currency(text) || assets.get(text).is_some());
+        if is_code && (row.id.is_some() || !currency::denotes(text, asset)) {
+            return Err(misplaced_currency(text, if row.id.is_some() { Column::Id } else { Column::Memo }, layout));
+        }
+        for stated in layout.stated_currencies(self.record) {
+            let accounts = [(&row.from, asset), (&row.to, payee.unwrap_or(asset))];
+            if let Some((name, own)) = accounts.into_iter().find(|(_, own)| !currency::denotes(stated, *own)) {
+                let own = if own.is_none() { "whole units without an asset" } else { own.code() };
+                let message = format!("the row is in {}, but the account {name} is in {own}", quoted(stated));
+                let column = layout.position(Column::Asset).filter(|at| self.record.value(*at) == stated);
+                let hint =
+                    column.map(|at| format!("if the amounts are in {own}: {}", layout.flag_with(at, Column::Skip)));
+                return Err(Failure { next: Vec::from_iter(hint), ..Failure::usage("asset_mismatch", message) });
             }
         }
-        for stated in self.stated.iter().filter(|stated| !stated.is_empty()) {
-            let accounts = [(&self.from, asset), (&self.to, payee.unwrap_or(asset))];
-            if let Some((name, account_asset)) =
-                accounts.into_iter().find(|(_, account_asset)| !currency::denotes(stated, *account_asset))
-            {
-                let account_asset =
-                    if account_asset.is_none() { "whole units without an asset" } else { account_asset.code() };
-                let message = format!("the row is in {}, but the account {name} is in {account_asset}", quoted(stated));
-                return Err(Failure::usage("asset_mismatch", message));
-            }
+        if asset.is_none() || layout.stated_currencies(self.record).next().is_some() {
+            return Ok(());
         }
-        Ok(())
+        let (titles, memo) = (&self.conventions.declared, self.value(Column::Memo));
+        let (place, code, flag) = match (titles.last(), layout.position(Column::Memo).filter(|_| !layout.is_named)) {
+            (Some((line, code)), _) if !titles.iter().any(|(_, code)| currency::denotes(code, asset)) => {
+                ("a title", code.as_str(), format!("--skip-lines {line}"))
+            }
+            (_, Some(at)) if currency::declared(memo) == Some(memo) && !currency::denotes(memo, asset) => {
+                ("a cell without a heading", memo, layout.flag_with(at, Column::Memo))
+            }
+            _ => return Ok(()),
+        };
+        let message = format!("the row would be paid in {asset}, but {place} has {}", quoted(code));
+        Err(Failure::usage("asset_mismatch", message).hint(format!("if the amounts are in {asset}: {flag}")))
     }
 }
 
@@ -194,7 +200,9 @@ fn payer(text: &str, layout: &Layout) -> Result<Account, Failure> {
         Some(payer) if text.is_empty() || text == payer.as_str() => Ok(payer.clone()),
         Some(payer) => {
             let message = format!("the row is paid by {}, but --from names {payer}", quoted(text));
-            let hint = "omit --from; to ignore the file's payers: --columns NAMES, with skip in their place";
+            let at = layout.position(Column::From).unwrap_or_default();
+            let [theirs, ours] = [Column::From, Column::Skip].map(|role| layout.flag_with(at, role));
+            let hint = format!("for the file's payers: {theirs} without --from; to ignore them: {ours}");
             Err(Failure::usage("bad_row", message).hint(hint))
         }
     }
@@ -218,15 +226,6 @@ fn rounded(what: &str, text: &str, failure: Failure) -> Failure {
     Failure { message, ..failure }.hint(ROUNDED_HINT)
 }
 
-/// The number, and its other reading if its mark could also be a group separator.
-fn number(text: &str, layout: &Layout, mark: Option<DecimalMark>) -> Result<(String, Option<Ambiguous>), Failure> {
-    let (number, _) = amount::split_unit(text);
-    let plain =
-        amount::plain(number, mark.unwrap_or(DecimalMark::Point)).ok_or_else(|| amount::malformed(text, mark))?;
-    money::check(&plain)?;
-    Ok((plain, Ambiguous::of(text, layout.syntax.delimiter).filter(|_| mark.is_none())))
-}
-
 /// Spaces around an unquoted memo are padding, except where release 0.2.0 kept them: in a comma-separated row without
 /// other padding. The memo is part of the request, so a file that is run again after an upgrade must give the same one.
 fn memo(record: &CsvRecord, layout: &Layout) -> Result<String, Failure> {
@@ -240,7 +239,8 @@ fn memo(record: &CsvRecord, layout: &Layout) -> Result<String, Failure> {
     Ok(memo.to_owned())
 }
 
-fn misplaced_currency(text: &str, column: Column, has_payer: bool) -> Failure {
+fn misplaced_currency(text: &str, column: Column, layout: &Layout) -> Failure {
+    let has_payer = layout.position(Column::From).is_some();
     let (column, first) = (column.name(), if has_payer { "from,to,amount" } else { "to,amount" });
     let hint = format!(
         "name the columns in a header or with a flag: --columns {first},currency,{column} for a currency, \
@@ -273,7 +273,8 @@ fn explained(failure: Failure, record: &CsvRecord, layout: &Layout) -> Failure {
         && record.cells.len() >= layout.required().len()
         && !values().any(|value| value.contains(|c: char| c.is_ascii_digit()))
     {
-        failure.hint(COLUMNS_HINT)
+        let needs = "a header needs to, amount, and from or --from ACCOUNT";
+        failure.hint(format!("{needs}; for one with other names: --skip-lines {} --columns NAMES", record.line))
     } else {
         failure
     }

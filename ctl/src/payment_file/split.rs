@@ -1,17 +1,19 @@
 //! Amounts that an unquoted comma has split: `alice,bob,1,250.00` is not a payment of 1 with the id `250.00`.
 //!
-//! One rule holds under any header: a whole amount followed by a cell that could continue it is ambiguous. If anything
-//! else in the file indicates a split, the file is refused. Otherwise it is read as written, after a confirmation or a
-//! warning.
+//! A whole amount followed by a cell that could continue it has two readings. If the other rows prove the layout, the
+//! row is paid as written. Otherwise any sign of a split refuses the file, and without one the row is doubtful.
+
+use std::cmp::Ordering;
 
 use raftbank_client::money;
 use raftbank_ledger::{Account, Assets, Money, RequestId};
 
 use super::ambiguities::Ambiguities;
-use super::amount::{is_digits, plain, split_unit};
-use super::layout::Layout;
-use super::options::{Column, DecimalMark};
+use super::amount::{is_digits, is_number, plain, split_unit};
+use super::options::{Allow, Column, DecimalMark};
 use super::records::{Cell, CsvRecord};
+use super::shapes::Shapes;
+use super::survey::Conventions;
 use super::{RowFormat, currency, quoted};
 use crate::failure::Failure;
 
@@ -25,123 +27,160 @@ const ASCENDING_MIN: usize = 8;
 /// The characters that follow the digits of an amount in `250.-`, `250/-` and `50-`.
 const MARKS: [char; 8] = ['.', '-', '\u{2013}', '\u{2014}', '\u{2212}', '/', '=', ':'];
 
-/// An amount and the next cell, which also read as one number.
-#[derive(Clone, Debug)]
-pub struct Split {
-    joined: String,
-    /// The values that `joined` can have, in plain form.
-    readings: Vec<String>,
-    /// The next cell, and its column.
-    cell: String,
+/// An unquoted amount and the next cell, which also read as one number.
+pub(super) struct Split<'a> {
+    record: &'a CsvRecord,
+    format: &'a RowFormat,
+    /// The amount as written, and its digits.
+    written: &'a str,
+    head: &'a str,
+    tail: Tail<'a>,
+    /// The position of the tail, and its column.
+    at: usize,
     column: Column,
-    /// The text after the digits, which may be one of the ledger's own assets.
-    suffix: String,
-    /// In an asset with fewer decimals, the cell cannot continue the amount.
-    decimals_min: usize,
-    /// The amount is like `1.250`, in a file with decimal points.
-    has_decimal_point: bool,
-    evidence: Option<Evidence>,
 }
 
-/// Evidence of a split.
-#[derive(Clone, Copy, Debug)]
-struct Evidence {
-    reason: &'static str,
-    /// It counts for assets with at least this many decimals.
-    decimals_min: usize,
-}
+impl<'a> Split<'a> {
+    pub fn of(record: &'a CsvRecord, format: &'a RowFormat) -> Option<Self> {
+        let at = format.layout.amount_at() + 1;
+        let amount = record.cells.get(at - 1).filter(|_| !format.args.allows(Allow::NumberAfterAmount))?;
+        let (written, tail) = (amount.value(), Tail::of(record.cells.get(at)?)?);
+        let column = format.layout.columns.get(at).copied().unwrap_or(Column::Skip);
+        let split = Self { record, format, written, head: split_unit(written).0, tail, at, column };
+        (!amount.is_quoted && written.ends_with(split.head) && is_number(&split.number()) && split.can_shift(1))
+            .then_some(split)
+    }
 
-impl Split {
-    pub(super) fn find(
-        record: &CsvRecord,
-        format: &RowFormat,
-        others: &NextColumn,
-        mark: Option<DecimalMark>,
-    ) -> Option<Self> {
-        let layout = &format.layout;
-        let pair = Pair::of(record, layout)?;
-        let Pair { tail, at, .. } = &pair;
-        let column = layout.columns.get(*at).copied().unwrap_or(Column::Skip);
-        let is_group = pair.value(DecimalMark::Point).is_some();
-        let (written, significant) = (tail.number.len(), tail.number.trim_end_matches('0').len());
-        // `12,50` and `1,250` look like amounts whatever the asset; `1,2345` only if it has four decimals.
-        let looks_min = if is_group || written <= 2 { 0 } else { written };
-        let fits_min = if is_group { 0 } else { looks_min.max(significant) };
-        let further = pair.with_further_groups(record, layout);
-
-        // The evidence that 0.3.0 knew counts even if the asset cannot hold the joined amount: it refused these files.
-        let by_looks = match tail.suffix {
-            "" if is_digits(tail.number) => others.lacks_numbers(record, format, *at),
-            "" => Some("its second part has decimals"),
-            suffix => currency::is_currency(suffix).then_some(HAS_UNIT),
+    /// Refuses the row if there is evidence of a split for an asset with this many decimals.
+    pub fn check(&self, file: &Conventions, decimals: usize) -> Result<(), Failure> {
+        let (others, tail) = (&file.next_column, &self.tail);
+        let (looks, fits) = (self.looks_like_amount(decimals), self.fits(decimals));
+        let reason = others.contradicts(self).filter(|_| looks && fits);
+        if reason.is_none() && self.compare(file).is_some_and(Ordering::is_le) {
+            return Ok(());
+        }
+        let has_groups = self.with_further_groups().is_some() && (tail.number.len() == 3 || !others.has_short_ids());
+        // This counts even if the asset cannot hold the joined amount: 0.3.0 refused these files.
+        let by_looks = match is_digits(tail.text) {
+            true => others.lacks_numbers(self),
+            false => currency::is_currency(tail.suffix).then_some(HAS_UNIT),
         };
-        let by_value = pair.own_evidence(mark).or_else(|| others.contradicts(&pair, record, layout));
-        let by_groups = further.as_ref().filter(|_| written == 3 || !others.has_short_ids()).map(|_| HAS_GROUP);
-        let all_evidence = [(by_groups, 0), (by_value, fits_min), (by_looks, looks_min)];
-        let all_evidence = all_evidence
-            .into_iter()
-            .filter_map(|(reason, decimals_min)| Some(Evidence { reason: reason?, decimals_min }));
-
-        let mut readings: Vec<String> =
-            [DecimalMark::Point, DecimalMark::Comma].iter().filter_map(|m| pair.value(*m)).collect();
-        readings.dedup();
-        Some(Self {
-            joined: further.unwrap_or_else(|| pair.text()),
-            readings,
-            cell: tail.text.to_owned(),
-            column,
-            suffix: tail.suffix.to_owned(),
-            // `12,5000` may be padded with zeros, but among ids it is just a round number.
-            decimals_min: if column == Column::Id && significant > 0 { fits_min } else { fits_min.min(significant) },
-            has_decimal_point: mark == Some(DecimalMark::Point) && pair.head.contains('.'),
-            evidence: all_evidence.min_by_key(|evidence| evidence.decimals_min),
-        })
+        let by_value = self.own_evidence(file.mark).filter(|_| fits).or(reason);
+        let reason = has_groups.then_some(HAS_GROUP).or(by_value.or(by_looks).filter(|_| looks));
+        reason.map_or(Ok(()), |reason| Err(self.refused(reason)))
     }
 
-    /// Returns the refusal, if there is evidence of a split for an asset with this many decimals.
-    pub fn refusal(&self, decimals: usize) -> Option<Failure> {
-        self.evidence.filter(|evidence| evidence.decimals_min <= decimals).map(|evidence| self.refused(evidence.reason))
-    }
-
-    /// The cell could continue an amount of a usual currency.
-    pub fn is_short(&self) -> bool {
-        self.decimals_min <= 2
-    }
-
-    /// The id of the row could be cents or thousands.
-    pub fn is_in_id(&self) -> bool {
-        self.column == Column::Id && self.is_short()
+    /// The joined amount is possible in an asset with this many decimals.
+    pub fn fits(&self, decimals: usize) -> bool {
+        let significant = self.tail.number.trim_end_matches('0').len();
+        // `12,5000` may be padded with zeros, but among ids it is just a round number.
+        let is_round_id = self.column == Column::Id && significant > 0 && !self.looks_like_amount(decimals);
+        self.value(DecimalMark::Point).is_some() || (significant <= decimals && !is_round_id)
     }
 
     pub fn refused(&self, reason: &str) -> Failure {
-        let message = format!("{} looks like one amount that is split at its comma: {reason}", quoted(&self.joined));
-        Failure::usage("bad_amount", message).hint(HINT)
+        let joined = quoted(&self.with_further_groups().unwrap_or_else(|| self.text()));
+        let hint = if self.format.layout.check_width(self.record).is_ok() { HINT } else { "put the amount in quotes" };
+        Failure::usage("bad_amount", format!("{joined} looks like one amount that is split at its comma: {reason}"))
+            .hint(hint)
     }
 
     /// Records the ambiguity of a row that pays `amount` as written.
     pub fn note_ambiguity(
         &self,
-        line: u64,
+        file: &Conventions,
         amount: Money,
         assets: &Assets,
         ambiguities: &mut Ambiguities,
     ) -> Result<(), Failure> {
         let decimals = usize::from(amount.asset.decimals());
-        if decimals < self.decimals_min || (self.has_decimal_point && decimals >= 3) {
+        let is_complete = file.mark == Some(DecimalMark::Point) && self.head.contains('.') && decimals >= 3;
+        // A row may leave out its id, so the width proves less there.
+        let is_proven = self.column != Column::Id && self.compare(file) == Some(Ordering::Less);
+        if !self.fits(decimals) || is_complete || is_proven {
             return Ok(());
         }
-        if assets.get(&self.suffix).is_some() {
+        if !self.tail.suffix.is_empty() && assets.get(self.tail.suffix).is_some() {
             return Err(self.refused(HAS_UNIT));
         }
-        ambiguities.note(HINT, line, || {
-            let readings = self.readings.iter().filter_map(|number| money::read(number, amount.asset).ok());
-            let readings: Vec<String> = readings.map(|joined| joined.to_string()).collect();
-            let (joined, cell) = (quoted(&self.joined), quoted(&self.cell));
+        ambiguities.note(HINT, self.record.line, || {
+            let read = |mark| Some(money::read(&self.value(mark)?, amount.asset).ok()?.to_string());
+            let readings: Vec<String> = [DecimalMark::Point, DecimalMark::Comma].into_iter().filter_map(read).collect();
+            let (joined, cell) = (quoted(&self.text()), quoted(self.tail.text));
             let other = if readings.is_empty() { "one amount".to_owned() } else { readings.join(" or ") };
             let role = if self.column == Column::Skip { "ignored cell".to_owned() } else { self.column.name() };
             format!("{joined} is read as {amount} with the {role} {cell}, but may be {other}, split at its comma")
         });
         Ok(())
+    }
+
+    /// `Less` if the row fits the file better as written than joined. `None` if the file does not prove its layout.
+    fn compare(&self, file: &Conventions) -> Option<Ordering> {
+        let (RowFormat { layout, args, .. }, shapes) = (self.format, &file.next_column.shapes);
+        if !layout.is_named || !shapes.is_table(layout.columns.len()) || !self.tail.suffix.is_empty() {
+            return None;
+        }
+        let has_other_mark =
+            file.mark.is_some_and(|mark| self.value(mark).is_none()) && self.with_further_groups().is_none();
+        let has_other_grouping = file.mark == Some(DecimalMark::Point) && shapes.has_ungrouped_amount;
+        match has_other_mark && args.decimal_mark == Some(DecimalMark::Point) {
+            true => Some(Ordering::Less),
+            false => shapes.compare(self.record, self.at, has_other_mark || has_other_grouping),
+        }
+    }
+
+    /// `12,50` and `1,250` look like amounts whatever the asset; `1,2345` only if it has four decimals.
+    fn looks_like_amount(&self, decimals: usize) -> bool {
+        self.tail.number.len() <= decimals.max(2) || self.value(DecimalMark::Point).is_some()
+    }
+
+    fn text(&self) -> String {
+        format!("{}{}{}", self.written, self.format.layout.syntax.delimiter, self.tail.text)
+    }
+
+    fn number(&self) -> String {
+        format!("{}{}{}", self.head, self.format.layout.syntax.delimiter, self.tail.number)
+    }
+
+    fn value(&self, mark: DecimalMark) -> Option<String> {
+        plain(&self.number(), mark)
+    }
+
+    /// A split moves the later cells to the right, so the accounts among them must be found there.
+    fn can_shift(&self, cells: usize) -> bool {
+        let accounts = [Column::From, Column::To].into_iter().filter_map(|column| self.format.layout.position(column));
+        accounts.filter(|at| *at >= self.at).all(|at| Account::parse(self.record.value(at + cells)).is_ok())
+    }
+
+    /// The text with the cells after the tail that continue it too, as in `1,250,000`.
+    fn with_further_groups(&self) -> Option<String> {
+        let (mut text, mut number, mut longest) = (self.text(), self.number(), None);
+        let tails = self.record.cells[self.at + 1..].iter().map_while(Tail::of).take(8);
+        for (count, tail) in (2..).zip(tails).filter(|_| self.tail.suffix.is_empty()) {
+            text.extend([self.format.layout.syntax.delimiter].into_iter().chain(tail.text.chars()));
+            number.extend([self.format.layout.syntax.delimiter].into_iter().chain(tail.number.chars()));
+            let is_part = tail.suffix.is_empty() || tail.has_unit;
+            if is_part && plain(&number, DecimalMark::Point).is_some() && self.can_shift(count) {
+                longest = Some(text.clone());
+            }
+            if !tail.suffix.is_empty() {
+                break;
+            }
+        }
+        longest
+    }
+
+    /// Returns the evidence of a split in the two cells themselves.
+    fn own_evidence(&self, mark: Option<DecimalMark>) -> Option<&'static str> {
+        // Unless the file has decimal commas, `1.250` may be complete.
+        let is_grouped = !is_digits(self.head) && (!self.head.contains('.') || mark == Some(DecimalMark::Comma));
+        if self.tail.has_unit || self.written != self.head {
+            Some(HAS_UNIT)
+        } else if is_grouped || !is_digits(self.tail.number) {
+            Some(HAS_GROUP)
+        } else {
+            self.head.bytes().all(|byte| byte == b'0').then_some("0 alone is no amount")
+        }
     }
 }
 
@@ -178,83 +217,10 @@ impl<'a> Tail<'a> {
     }
 }
 
-/// An unquoted amount, and the cell that could continue it.
-struct Pair<'a> {
-    /// The amount as written, and its digits.
-    written: &'a str,
-    head: &'a str,
-    delimiter: char,
-    tail: Tail<'a>,
-    /// The position of the tail.
-    at: usize,
-}
-
-impl<'a> Pair<'a> {
-    fn of(record: &'a CsvRecord, layout: &Layout) -> Option<Self> {
-        let at = layout.position(Column::Amount)? + 1;
-        let (amount, tail) = (record.cells.get(at - 1)?, Tail::of(record.cells.get(at)?)?);
-        let (written, delimiter) = (amount.value(), layout.syntax.delimiter);
-        let pair = Self { written, head: split_unit(written).0, delimiter, tail, at };
-        let is_number = || pair.value(DecimalMark::Point).or_else(|| pair.value(DecimalMark::Comma)).is_some();
-        (!amount.is_quoted && written.ends_with(pair.head) && is_number() && pair.can_shift(record, layout, 1))
-            .then_some(pair)
-    }
-
-    fn text(&self) -> String {
-        format!("{}{}{}", self.written, self.delimiter, self.tail.text)
-    }
-
-    fn number(&self) -> String {
-        format!("{}{}{}", self.head, self.delimiter, self.tail.number)
-    }
-
-    fn value(&self, mark: DecimalMark) -> Option<String> {
-        plain(&self.number(), mark)
-    }
-
-    /// A split moves the later cells to the right, so the accounts among them must be found there.
-    fn can_shift(&self, record: &CsvRecord, layout: &Layout, cells: usize) -> bool {
-        let accounts = [Column::From, Column::To].into_iter().filter_map(|column| layout.position(column));
-        accounts
-            .filter(|at| *at >= self.at)
-            .all(|at| record.cells.get(at + cells).is_some_and(|cell| Account::parse(cell.value()).is_ok()))
-    }
-
-    /// The text with the cells after the tail that continue it too, as in `1,250,000`.
-    fn with_further_groups(&self, record: &CsvRecord, layout: &Layout) -> Option<String> {
-        let (mut text, mut number, mut longest) = (self.text(), self.number(), None);
-        let tails = record.cells[self.at + 1..].iter().map_while(Tail::of).take(8);
-        for (count, tail) in (2..).zip(tails).filter(|_| self.tail.suffix.is_empty()) {
-            text.extend([self.delimiter].into_iter().chain(tail.text.chars()));
-            number.extend([self.delimiter].into_iter().chain(tail.number.chars()));
-            let is_part = tail.suffix.is_empty() || tail.has_unit;
-            if is_part && plain(&number, DecimalMark::Point).is_some() && self.can_shift(record, layout, count) {
-                longest = Some(text.clone());
-            }
-            if !tail.suffix.is_empty() {
-                break;
-            }
-        }
-        longest
-    }
-
-    /// Returns the evidence of a split in the two cells themselves.
-    fn own_evidence(&self, mark: Option<DecimalMark>) -> Option<&'static str> {
-        // Unless the file has decimal commas, `1.250` may be complete.
-        let is_grouped = !is_digits(self.head) && (!self.head.contains('.') || mark == Some(DecimalMark::Comma));
-        if self.tail.has_unit || self.written != self.head {
-            Some(HAS_UNIT)
-        } else if is_grouped || !is_digits(self.tail.number) {
-            Some(HAS_GROUP)
-        } else {
-            self.head.bytes().all(|byte| byte == b'0').then_some("0 alone is no amount")
-        }
-    }
-}
-
 /// Statistics on the cells after the amounts, over the whole file.
 #[derive(Debug, Default)]
 pub struct NextColumn {
+    shapes: Shapes,
     rows: usize,
     /// Cells that are whole numbers: how many, the first and the last.
     numbers: usize,
@@ -286,10 +252,11 @@ struct LongNumbers {
 }
 
 impl NextColumn {
-    pub fn note(&mut self, record: &CsvRecord, layout: &Layout) {
+    pub(super) fn note(&mut self, record: &CsvRecord, format: &RowFormat) {
         self.rows += 1;
-        let amount = layout.value(record, Column::Amount);
-        let text = layout.position(Column::Amount).map_or("", |at| value(record, at + 1));
+        let (at, is_apart) = (format.layout.amount_at() + 1, Split::of(record, format).is_none());
+        self.shapes.note(record, at, !is_apart);
+        let (amount, text) = (record.value(at - 1), record.value(at));
         let number = match text.parse::<u128>() {
             Ok(number) if is_digits(text) => number,
             _ if text.is_empty() => return self.has_blank = true,
@@ -303,7 +270,6 @@ impl NextColumn {
             self.has_gaps |= number.saturating_sub(self.last) > 1;
         }
         (self.numbers, self.last) = (self.numbers + 1, number);
-        let is_apart = Pair::of(record, layout).is_none();
         self.has_proof |= is_apart;
         if text.len() <= 3 {
             self.has_short_proof |= is_apart;
@@ -318,7 +284,7 @@ impl NextColumn {
     }
 
     /// Whether short numbers clearly belong in this column.
-    pub fn has_short_ids(&self) -> bool {
+    fn has_short_ids(&self) -> bool {
         self.has_short_proof || (self.is_counter() && self.first == 1)
     }
 
@@ -329,11 +295,10 @@ impl NextColumn {
         self.text_width == 0 && !self.is_unordered && !is_sorted_list && self.numbers >= numbers_min
     }
 
-    /// Returns why a bare number is out of place at `at`. Only an `id` column or a counter may hold one.
-    fn lacks_numbers(&self, record: &CsvRecord, format: &RowFormat, at: usize) -> Option<&'static str> {
-        let layout = &format.layout;
-        let (number, next) = (value(record, at), value(record, at + 1));
-        let is_id = layout.columns.get(at) == Some(&Column::Id);
+    /// Returns why a bare number is out of place in an unproven layout. Only an `id` column or a counter may hold one.
+    fn lacks_numbers(&self, &Split { record, format, at, column, .. }: &Split<'_>) -> Option<&'static str> {
+        let (layout, is_id) = (&format.layout, column == Column::Id);
+        let (number, next) = (record.value(at), record.value(at + 1));
         // Without a prefix the only row needs an id, and a counter starts at 1.
         let starts_counter = is_id && self.rows == 1 && number == "1" && format.id_prefix.is_none();
         if layout.is_named && record.cells.len() > layout.columns.len() {
@@ -341,7 +306,7 @@ impl NextColumn {
         } else if starts_counter || (self.is_counter() && (is_id || self.first == 1)) {
             None
         } else if !is_id || !layout.is_named || matches!(number, "00" | "000") {
-            Some("nothing shows that such a number belongs in the next column")
+            Some("the other rows do not prove that such a number belongs in the next column")
         } else if self.has_proof {
             None
         } else if self.has_blank && format.id_prefix.is_some() {
@@ -353,12 +318,12 @@ impl NextColumn {
     }
 
     /// Returns the evidence, from the other ids and the rest of the row, that a number in the id column is not an id.
-    fn contradicts(&self, pair: &Pair<'_>, record: &CsvRecord, layout: &Layout) -> Option<&'static str> {
-        if layout.columns.get(pair.at) != Some(&Column::Id) || !is_digits(pair.tail.text) {
+    fn contradicts(&self, split: &Split<'_>) -> Option<&'static str> {
+        if split.column != Column::Id || !is_digits(split.tail.text) {
             return None;
         }
-        let next = value(record, pair.at + 1);
-        let is_next_free = layout.columns.get(pair.at + 1) == Some(&Column::Memo);
+        let next = split.record.value(split.at + 1);
+        let is_next_free = split.format.layout.columns.get(split.at + 1) == Some(&Column::Memo);
         // 999 and 1000 have one shape; so have numbers of many lengths.
         let stands_out = |long: &LongNumbers| {
             let is_usual = 2 * long.count >= self.numbers || (is_digits(next) && long.digits == Some(next.len()));
@@ -366,7 +331,7 @@ impl NextColumn {
         };
         if self.text_width > 0 {
             Some(OTHER_IDS)
-        } else if self.has_short_ids() || pair.tail.text.len() > 3 {
+        } else if self.has_short_ids() || split.tail.text.len() > 3 {
             None
         } else if self.long.as_ref().is_some_and(stands_out) {
             Some(OTHER_IDS)
@@ -374,12 +339,8 @@ impl NextColumn {
             Some(HAS_UNIT)
         } else {
             // `1,250,00`
-            let has_cents = pair.tail.text.len() == 3 && next.len() == 2 && is_digits(next);
+            let has_cents = split.tail.text.len() == 3 && next.len() == 2 && is_digits(next);
             (is_next_free && has_cents && !self.is_counter()).then_some(HAS_GROUP)
         }
     }
-}
-
-fn value(record: &CsvRecord, at: usize) -> &str {
-    record.cells.get(at).map_or("", Cell::value)
 }

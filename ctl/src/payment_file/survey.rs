@@ -4,13 +4,14 @@ use super::amount::{self, Ambiguous};
 use super::date::{self, ORDERS};
 use super::ignored::Ignored;
 use super::options::{Allow, Column, DateOrder, DecimalMark};
+use super::parties::OtherParties;
 use super::records::CsvRecord;
 use super::split::NextColumn;
 use super::text::Text;
-use super::{RowFormat, at_line, quoted};
+use super::{RowFormat, at_line, currency, quoted};
 use crate::failure::Failure;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Conventions {
     pub rows: usize,
     pub lines: u64,
@@ -22,6 +23,9 @@ pub struct Conventions {
     pub orders: Vec<DateOrder>,
     pub next_column: NextColumn,
     pub ignored: Ignored,
+    pub other_parties: OtherParties,
+    /// The currencies that titles give, with their lines.
+    pub declared: Vec<(u64, String)>,
     /// The lines that settled the mark and the order, for the error if another line contradicts them.
     mark_line: u64,
     order_line: u64,
@@ -29,16 +33,13 @@ pub struct Conventions {
 
 pub(super) fn run(text: &mut Text, format: &RowFormat, warnings: &mut Vec<String>) -> Result<Conventions, Failure> {
     let RowFormat { schema, args, layout, .. } = format;
+    let declared = |(line, title): &(u64, String)| Some((*line, currency::declared(title)?.to_owned()));
     let mut found = Conventions {
-        rows: 0,
-        lines: 0,
         mark: args.decimal_mark,
-        has_ambiguous_amount: false,
         orders: args.date_order.map_or(ORDERS.to_vec(), |order| vec![order]),
-        next_column: NextColumn::default(),
         ignored: Ignored::new(layout),
-        mark_line: 0,
-        order_line: 0,
+        declared: layout.titles.iter().filter_map(declared).collect(),
+        ..Conventions::default()
     };
     let mut records = format.records(text)?;
     for record in &mut records {
@@ -58,9 +59,11 @@ pub(super) fn run(text: &mut Text, format: &RowFormat, warnings: &mut Vec<String
 }
 
 impl Conventions {
-    fn note(&mut self, record: &CsvRecord, RowFormat { args, layout, .. }: &RowFormat) -> Result<(), Failure> {
+    fn note(&mut self, record: &CsvRecord, format: &RowFormat) -> Result<(), Failure> {
+        let RowFormat { args, layout, .. } = format;
         self.rows += 1;
-        self.next_column.note(record, layout);
+        self.next_column.note(record, format);
+        self.other_parties.note(record, layout);
         self.ignored.note(record);
         // Two stray quotes make valid CSV, in which the rows between them are one cell.
         let lines = || record.source.split(['\r', '\n']).filter(|line| !line.is_empty());

@@ -2,6 +2,7 @@
 
 mod ambiguities;
 mod payouts;
+mod readings;
 
 use std::io::{self, Read};
 
@@ -17,14 +18,16 @@ fn asset(code: &str, decimals: u8) -> Asset {
     Asset::new(code, decimals).expect("an asset")
 }
 
-/// A ledger that also has the asset PTS. Its accounts are in one asset: `200`, and all that start with a small letter.
+/// A ledger that also has the account `points` in PTS. Its other accounts are in one asset: `200`, and all that start
+/// with a small letter.
 struct OneAsset(Asset);
 
 impl AssetLookup for OneAsset {
     async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
         let encoded = [&[3], self.0.code().as_bytes(), &[self.0.decimals()], b"\x03PTS\0"].concat();
         let exists = |name: &str| name == "200" || name.starts_with(|c: char| c.is_ascii_lowercase());
-        let found = accounts.iter().map(|account| exists(account.as_str()).then_some(self.0));
+        let own = |name: &str| if name == "points" { asset("PTS", 0) } else { self.0 };
+        let found = accounts.iter().map(|account| exists(account.as_str()).then(|| own(account.as_str())));
         Ok((Assets::decode(&encoded).expect("codes of three letters, in order"), found.collect()))
     }
 
@@ -240,7 +243,8 @@ fn grouped_digits_and_decimal_commas_need_the_whole_file_to_agree() {
 fn dates_are_read_if_the_file_is_unambiguous() {
     let file = |dates: &[&str]| dates.iter().map(|date| format!("a;b;1;;;{date}\n")).collect::<String>();
     let spellings = "2024/11/30|20241130|30.11.2024|11/30/2024|11/30/24|30 Nov 2024|November 30, 2024|30-Nov-24|\
-                     2024-11-30 00:00:00|2024-11-30T23:59:59Z|11/30/2024 1:05 PM";
+                     2024-11-30 00:00:00|2024-11-30T23:59:59Z|2024-11-30 10:00:00+00|2024-11-30 10:00:00.123456+00|\
+                     11/30/2024 1:05 PM";
     for date in spellings.split('|') {
         assert_eq!(read(file(&[date]), "").as_deref(), Ok("p:1 a b 1.00 @2024-11-30"), "{date}");
     }
@@ -259,6 +263,7 @@ fn dates_are_read_if_the_file_is_unambiguous() {
     refused(file(&["13/2/2024", "2/13/2024"]), &["line 2", "another order than line 1"]);
     refused(file(&["45626"]), &["serial number"]);
     refused(file(&["2024-11-30T23:00:00-05:00"]), &["time zone"]);
+    refused(file(&["2024-11-30 00:10:00+01"]), &["time zone"]);
     refused(file(&["2023-02-29"]), &["not a valid date"]);
     refused(file(&["9024-01-01"]), &["a year ahead"]);
 }

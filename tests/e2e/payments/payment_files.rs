@@ -91,6 +91,8 @@ fn dry_run_shows_rows_and_totals_and_an_ambiguous_file_pays_nothing() -> Result<
         for (file, cause) in [
             ("alice,bob,5\nalice,bob,1,250.00\n", "line 2: \"1,250.00\" looks like one amount"),
             ("from,to,amount,memo\nalice,bob,1,\"rent\nalice,bob,2\n", "line 2: a quote is never closed"),
+            ("alice;bob;12,375\nalice;shop;20\n", "line 1: the amount 12,375 has too many decimals"),
+            ("alice,,\nalice,bob,5\nalice,shop,5\n", "line 1: alice is an account"),
             ("alice,bob,5\nalice,bob,5,USD\n", "line 2: \"USD\" looks like a currency"),
             (
                 "from,to,amount,asset\nalice,bob,5,EUR\nalice,kim,5,EUR\n",
@@ -101,6 +103,9 @@ fn dry_run_shows_rows_and_totals_and_an_ambiguous_file_pays_nothing() -> Result<
             ensure!(printed.contains(cause), "{command}: {printed}");
         }
     }
+    let payers = "source,destination,amount\nshop,bob,1.00\nshop,bob,2.00\n";
+    ensure!(ledger.run("linked - --from alice", payers, 2)?.contains("\"source\" has the account shop"));
+    ledger.run("linked - --from alice --dry-run", &payers.replacen("shop", "web", 1), 0)?;
     let two_dates = "from,to,amount,date\nalice,bob,1,2024-01-01\nalice,bob,1,2024-01-02\n";
     ensure!(ledger.run("linked -", two_dates, 2)?.contains("line 3: linked transfers share one value date"));
     ensure!(ledger.run("linked -", "alice,bob,1\n", 2)?.contains("at least 2 transfers"));

@@ -34,11 +34,11 @@ fn split_is_refused_if_there_is_other_evidence() {
         ("a,b,EUR 1,250", "currency"),
         ("a,b,12,50,EUR", "currency"),
         ("a,b,0,50", "0 alone"),
-        ("a,b,3,75\na,c,7,75", "would repeat line 2"),
     ] {
         refused(format!("from,to,amount,id,memo\n{rows}\n"), &["split at its comma", evidence, ALLOW]);
     }
     needs_flag("from,to,amount,id,memo\na,b,9.50,i-1\na,c,1,250,i-2\n", 3, ALLOW, "i-1 a b 9.50; 250 a c 1.00 [i-2]");
+    refused("from,to,amount,id\na,b,3,75\na,c,7,75\n", &["already used on line 2", "split at its comma"]);
     refused("from,to,amount,id\na,b,3.50,7\na,b,3,8\na,b,4,8\n", &["already used on line 3"]);
 }
 
@@ -129,7 +129,7 @@ fn comma_in_an_earlier_cell_may_have_moved_the_amount() {
 }
 
 #[test]
-fn reading_with_too_many_decimals_is_dropped() {
+fn asset_without_decimals_settles_the_mark() {
     let yen = |file: &str| read_as(&batch::SCHEMA, asset("JPY", 0), file.as_bytes(), "").map(|rows| rows.join("; "));
     for file in ["a,b,\"1,250\"\n", "a;b;1.250\n"] {
         assert_eq!(yen(file).as_deref(), Ok("p:1 a b 1250"), "{file}");
@@ -144,8 +144,6 @@ fn reading_with_too_many_decimals_is_dropped() {
     for file in ["a;b;3,000\n", "a;b;1.250\na;b;1,250\n"] {
         assert!(yen(file).is_err_and(|why| why.contains("--decimal-mark")), "{file}");
     }
-    assert_eq!(read("a;b;1.234\n", "").as_deref(), Ok("p:1 a b 1234.00"));
-    assert!(ambiguities("a,b,\"1,234\"\n").contains("1,234 is read as 1234.00 EUR"));
     refused("a,b,1.234\n", &["too many decimals", "--decimal-mark comma"]);
     assert!(read_as(&batch::SCHEMA, asset("KWD", 3), b"a;b;1,234\n", "").is_err());
 }
@@ -171,13 +169,10 @@ fn ignored_column_must_not_contradict_the_payment() {
         assert!(read(&file, skip).is_ok(), "{file}");
     }
     for column in [
-        "Original currency\na;b;100;USD",
+        "Original amount;Original currency\na;b;92;100;USD",
         "Approver\na;b;100;BOB",
         "Type\na;b;1;credit",
         "S/H\na;b;1;S",
-        "Währung\na;b;1;US-Dollar",
-        "Valuta\na;b;1;kr",
-        "Cur\na;b;1;840",
     ] {
         assert!(ambiguities(&format!("from;to;amount;{column}\n")).contains("ignored column"), "{column}");
     }

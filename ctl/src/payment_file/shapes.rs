@@ -1,0 +1,67 @@
+//! Compares the two readings of a row such as `bob,900,30` with the rows that have only one.
+
+use std::cmp::Ordering;
+
+use super::amount::{is_digits, is_number, split_unit};
+use super::records::CsvRecord;
+
+/// What the unambiguous rows have in the amount's column and to its right.
+#[derive(Debug, Default)]
+pub struct Shapes {
+    /// The number of cells of the first row, and whether any row has another.
+    width: Option<usize>,
+    is_ragged: bool,
+    /// For each column after the amount, the [`traits`] that occur in it.
+    columns: [[bool; 5]; COLUMNS_MAX],
+    /// By how many the numbers outnumber other text in the first of them.
+    numbers_lead: i64,
+    /// Some amount has thousands without a separator.
+    pub has_ungrouped_amount: bool,
+}
+
+/// The most columns that are compared.
+const COLUMNS_MAX: usize = 8;
+/// How much each of the [`traits`] counts in a column that lacks it. Text in a column of numbers outweighs the rest.
+const WEIGHTS: [usize; 5] = [3, 2, 1, 1, 1];
+
+impl Shapes {
+    /// `at` is the position after the amount.
+    pub fn note(&mut self, record: &CsvRecord, at: usize, is_ambiguous: bool) {
+        self.is_ragged |= *self.width.get_or_insert(record.cells.len()) != record.cells.len();
+        if is_ambiguous || self.is_ragged {
+            return;
+        }
+        self.has_ungrouped_amount |= split_unit(record.value(at - 1)).0.get(..4).is_some_and(is_digits);
+        for (position, seen) in (at..record.cells.len()).zip(&mut self.columns) {
+            let traits @ [is_text, is_number, ..] = traits(record.value(position));
+            self.numbers_lead += if position == at { i64::from(is_number) - i64::from(is_text) } else { 0 };
+            seen.iter_mut().zip(traits).for_each(|(seen, has)| *seen |= has);
+        }
+    }
+
+    /// All rows have the same number of cells, and omit no column. A split would have made its row wider.
+    pub fn is_table(&self, columns: usize) -> bool {
+        !self.is_ragged && self.width >= Some(columns)
+    }
+
+    /// `Less` if the row differs less from the others as written than with the cell at `at` joined to its amount.
+    /// `None` unless they have numbers there. `is_odd_amount`: they write no amount like the joined one.
+    pub fn compare(&self, record: &CsvRecord, at: usize, is_odd_amount: bool) -> Option<Ordering> {
+        let misfit = |first: usize| -> usize {
+            let cells = (first..).map(|position| traits(record.value(position))).zip(self.columns);
+            let new = cells.flat_map(|(has, seen)| (0..WEIGHTS.len()).filter(move |at| has[*at] && !seen[*at]));
+            new.map(|at| WEIGHTS[at]).sum()
+        };
+        (self.numbers_lead > 0).then(|| misfit(at).cmp(&(misfit(at + 1) + usize::from(is_odd_amount))))
+    }
+}
+
+/// Whether a cell is text or a number, and whether it looks like the end of an amount: `250.75`, `050`, `2.00`.
+fn traits(text: &str) -> [bool; 5] {
+    let unsigned = text.trim_start_matches('-');
+    if !is_number(unsigned) {
+        return [!unsigned.is_empty(), false, false, false, false];
+    }
+    let is_padded = text.starts_with('0') && text.get(..2).is_some_and(is_digits);
+    [false, true, text.find('.') >= Some(3), is_padded, text.ends_with(".00") || text == "000"]
+}
