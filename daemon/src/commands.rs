@@ -10,7 +10,7 @@ use crate::config::{Config, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
 use crate::offline::restore;
-use crate::offline::{check_config, dump, import, migrate, refound, verify};
+use crate::offline::{check_config, dump, import, migrate, refound, staging, verify};
 use crate::server::{self, NodeIdentity};
 
 /// Runs the command and returns the exit code.
@@ -47,6 +47,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if !args.key {
         // Checked before the key and the genesis file, which a node of format 3 lacks or has in the old form.
         migrate::refuse_directory(&config.node.data_dir, &args.config)?;
+    }
+    if !(args.key || args.check_config || args.rejoin || args.join.is_some() || args.import.is_some()) {
+        staging::refuse_unfinished(&config.node.data_dir)?;
     }
     let keys = node_key::load(&config.node.key)?;
     if args.key {

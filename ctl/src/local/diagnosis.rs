@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftbank_os::file::parent_dir;
 use rustix::fs::{Access, FlockOperation, access, flock};
 use rustix::io::Errno;
 use tokio::net::UnixStream;
@@ -12,7 +13,7 @@ use super::files::{self, FileError, NodeFile};
 use super::paths::{NodePaths, instances};
 use super::unit::{self, Unit, UnitStatus};
 use super::users::{self, CurrentUser};
-use super::{command, in_time};
+use super::{command, in_time, restore};
 
 /// The remedy for a file system that does not respond.
 pub const CHECK_DISK: &str = "check the disk or network file system: dmesg | tail";
@@ -22,7 +23,7 @@ pub const AFTER_FULL_DISK: &str = "if release 0.3.0 set the flag while the disk 
 /// The code for a machine whose nodes run as `raftbankd@` instances.
 pub const OTHER_NODES: &str = "other_nodes";
 const SET_UP: &str = "to set up a node, as root: bankctl cluster install NAME.bundle; bankctl cluster new writes the \
-                      bundles (installation.md, Set up a cluster)";
+                      bundles (installation.md, Set up a cluster). To recover a ledger, add --restore DIR (backup.md)";
 /// The most instances that a message lists.
 const INSTANCES_LISTED_MAX: usize = 7;
 
@@ -88,6 +89,9 @@ fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<I
     let Some(config) = paths.config.clone() else { return Err(unpackaged_socket(socket)) };
     let file = paths.file().map_err(|file_error| unconfigured(&config, &file_error))?;
     if let Some(why) = other_nodes(&paths, &file, root) {
+        return Err(why);
+    }
+    if let Some(why) = file.data_dir.as_ref().and_then(|dir| restore::unfinished(parent_dir(&config), dir)) {
         return Err(why);
     }
     genesis(&config, &file, &paths.check_command())?;

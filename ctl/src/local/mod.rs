@@ -7,6 +7,7 @@ pub mod diagnosis;
 pub mod files;
 pub mod paths;
 pub mod ranges;
+pub mod restore;
 pub mod sockets;
 pub mod unit;
 pub mod users;

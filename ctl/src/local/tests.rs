@@ -235,3 +235,22 @@ async fn pipe_in_place_of_a_file_does_not_block() {
     assert!(read.is_finished() && read.join().unwrap(), "it waits for a writer");
     assert_eq!(system.code().await, "bad_config");
 }
+
+#[tokio::test]
+async fn unfinished_restore_is_never_answered_with_a_new_ledger() {
+    let command = "bankctl cluster install /root/n1.bundle --restore /root/backup";
+    for staged in ["data.restoring", "data/.staging"] {
+        let system = System::new();
+        system.config("n1");
+        system.genesis("Zm9v");
+        fs::create_dir_all(system.path(staged)).unwrap();
+        let why = system.why().await;
+        assert!(why.code == "restore_unfinished" && !why.next.concat().contains("--init"), "{why:?}");
+        fs::remove_dir(system.path(staged)).unwrap();
+        system.write("etc/raftbank/unfinished-restore", command);
+        assert!(matches!(&system.why().await.next[..], [only] if only.ends_with(command)));
+        fs::create_dir_all(system.path("data")).unwrap();
+        system.write("data/meta", "");
+        assert_eq!(system.code().await, "not_started");
+    }
+}

@@ -63,6 +63,24 @@ impl Source {
         }
         Ok(flags)
     }
+
+    /// These options for a shell, each after a space. They mean the same later, and in another directory.
+    pub fn for_shell(&self) -> Result<String, Failure> {
+        let keys = self.keys.as_ref().map(|keys| format!(" --keys {}", shell_path(keys))).unwrap_or_default();
+        Ok(match self.to.map(|to| when::in_blocks(to, false)).transpose()? {
+            Some(When::Height(height)) => format!("{keys} --to {height}"),
+            Some(When::Time(time_ms)) => format!("{keys} --to {}", when::utc(time_ms)),
+            Some(When::Day(_)) => unreachable!("a day was turned into a time"),
+            None => keys,
+        })
+    }
+}
+
+/// An absolute path as one word of a shell command.
+pub fn shell_path(path: &Path) -> String {
+    let text = std::path::absolute(path).as_deref().unwrap_or(path).display().to_string();
+    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "/._-+:".contains(c));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
 /// Joined by `=`, so that a path may begin with a hyphen.

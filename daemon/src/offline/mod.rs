@@ -12,5 +12,5 @@ pub mod migrate;
 mod progress;
 pub mod refound;
 pub mod restore;
-mod staging;
+pub mod staging;
 pub mod verify;

@@ -2,18 +2,19 @@
 //! restore or migration leaves nothing that a node would start from.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+use raftbank_backup::Staged;
 use raftbank_os::file::{parent_dir, sync_dir};
 use raftbank_service::Failure;
 use raftbank_store::SledStore;
 
 use crate::failure::of_store;
 
-/// The staging area inside a directory that already exists.
-const INSIDE: &str = ".staging";
+const INSIDE: &str = Staged::INSIDE;
 /// The store's marker of an unfinished data directory. No node starts while it is there.
 const UNFINISHED: &str = "creating";
 /// The only entry in the root of a fresh file system.
@@ -39,6 +40,27 @@ pub fn create<T>(dir: &Path, suffix: &str, fill: impl FnOnce(&Path) -> Result<T,
     let result = build(&staged, fill)?;
     rename(&staged, dir)?;
     Ok(result)
+}
+
+/// Creates the staging area ahead of the store, so that an interruption before the first block leaves a trace too.
+pub fn begin(staged: &Path) -> Result<(), Failure> {
+    match DirBuilder::new().mode(0o750).create(staged).and_then(|()| sync_dir(parent_dir(staged))) {
+        // The store creates missing parents.
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            Err(Failure::io(format!("creating {}", staged.display()))(error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Fails if `dir` is waiting for its ledger. `--init` would put an empty one in its place.
+pub fn refuse_unfinished(dir: &Path) -> Result<(), Failure> {
+    let Some(Staged { operation, dir: staged }) = Staged::find(dir) else { return Ok(()) };
+    Err(Failure::Usage(format!(
+        "the {operation} in {} has not finished: unless it is still running, repeat its command with the same options \
+         (backup.md, If a restore is interrupted)",
+        staged.display()
+    )))
 }
 
 fn create_inside<T>(dir: &Path, fill: impl FnOnce(&Path) -> Result<T, Failure>) -> Result<T, Failure> {
@@ -174,6 +196,22 @@ mod tests {
         fs::create_dir(dir.path().join(INSIDE)).unwrap();
         assert!(create(dir.path(), "x", fill).unwrap_err().to_string().contains("is not empty"));
         assert_eq!(SledStore::meta(dir.path()).unwrap().number, 1);
+    }
+
+    #[test]
+    fn unfinished_work_is_recognized_from_its_beginning_to_its_end() {
+        let (parent, mounted) = (volume(), volume());
+        for dir in [&parent.path().join("n.1"), mounted.path()] {
+            refuse_unfinished(dir).unwrap();
+            create(dir, "restoring", |staged| {
+                begin(staged)?;
+                refuse_unfinished(dir).unwrap_err();
+                fill(staged)
+            })
+            .unwrap();
+            fs::create_dir(dir.join(INSIDE)).unwrap();
+            refuse_unfinished(dir).unwrap();
+        }
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod manifest;
 mod partial;
 mod prune;
 mod set;
+mod staged;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -23,5 +24,6 @@ pub use error::Error;
 pub use manifest::Manifest;
 pub use prune::{Surplus, prune, surplus};
 pub use set::backups;
+pub use staged::Staged;
 pub use survey::{Mark, Survey};
 pub use writer::{CHUNK_BYTES, Writer};

@@ -172,6 +172,16 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     let time = raftbank_client::when::utc(cut["time_ms"].as_u64().unwrap());
     assert_eq!(json(&format!("--to {time}"))["height"], kept);
     let (_, message) = fails(&ctl, 6, &restore(&cluster, "b --keys keys.txt"));
+    // As a killed restore leaves it.
+    fs::create_dir(cluster.data(0).with_extension("restoring")).unwrap();
+    let config = cluster.config(0);
+    for flags in [&["--init"][..], &[]] {
+        let output = Command::new(program("raftbankd").unwrap()).arg("--config").arg(&config).args(flags).output();
+        assert!(String::from_utf8(output.unwrap().stderr).unwrap().contains("has not finished"), "{flags:?}");
+    }
+    let doctor =
+        cluster.ctl(0).within("2s").object(&["doctor", "--config", config.to_str().unwrap()]).unwrap().1.to_string();
+    assert!(!doctor.contains("--init") && !doctor.contains("cluster install"), "{doctor}");
     let printed = ctl.text(&words(message.split_once("bankctl ").unwrap().1)).unwrap();
     for expected in
         ["\n  freeze a2  (block", "\n  period close 2020-01-31  (block", "cannot be read: 1.", "by a quorum"]

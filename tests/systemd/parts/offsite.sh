@@ -68,6 +68,8 @@ failed_restore_can_be_repeated() {
   new_cluster again n2=10.77.0.12 && as_root n2 'cp /mnt/again/n2.bundle .' || return 1
   { as_root n2 "$install /mnt/new.keys" 2>&1 || true; } | grep -o '"code":"not_restored"' || return 1
   refused on n2 systemctl is-active --quiet raftbankd || return 1
+  install_is_refused n2 again/n2.bundle restore_unfinished || return 1
+  { on n2 bankctl doctor || true; } | grep -o "install /root/n2.bundle --restore /mnt/vault/raftbank/$1 --keys" || return 1
   as_root n2 "$install /mnt/old.keys" 2>/dev/null | grep -o '"trusted_keys":true' && until_true has_balance n2 alice 12.50
 }
 

@@ -31,6 +31,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
 use crate::local::command;
+use crate::local::restore::command_file;
 use crate::output::note;
 use crate::verbs::restore::Source;
 
@@ -70,8 +71,11 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
         _ => failure,
     })?;
     let inquiry = bundle.inquiry()?;
-    let record = Record::new(Path::new(ETC), &inquiry);
-    if record.stage()? < Stage::Initialized {
+    let etc = Path::new(ETC);
+    let (record, was_restoring) = (Record::new(etc, &inquiry), command_file(etc).exists());
+    // A restore may outlast its bundle. It makes a new identity, so no member can have run with that bundle.
+    let expires_until = if was_restoring && bundle.is_sole_member() { Stage::Started } else { Stage::Initialized };
+    if record.stage()? < expires_until {
         bundle.check_time(time::now())?;
     }
     let restore = args.restore.as_deref().map(|dir| Restore::new(&bundle, dir, &args.source)).transpose()?;
@@ -84,11 +88,20 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     if !has_data && systemd::is_up(NODE).await {
         return Err(plan.occupied("a node is running on this machine".to_owned()));
     }
+    if restore.is_none() && !bundle.joins {
+        restore::refuse_new_ledger(etc, &plan.data_dir)?;
+    }
     restore.iter().filter(|_| has_data).try_for_each(|restore| restore.accept_earlier(&plan))?;
     network::check_port(plan.gateway_socket, GATEWAY).await?;
     let relay_listener = network::check_port(plan.relay_socket, RELAY).await?;
     if !has_data {
-        network::check_unknown(&bundle, &inquiry, relay_listener.as_ref()).await?;
+        // Before the last check, which takes long enough to be interrupted.
+        restore.iter().try_for_each(|restore| restore.remember(etc, &bundle, args))?;
+        let checked = network::check_unknown(&bundle, &inquiry, relay_listener.as_ref()).await;
+        if checked.is_err() && !was_restoring {
+            restore::forget(etc)?;
+        }
+        checked?;
     }
     drop(relay_listener);
 
@@ -108,6 +121,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
                 None => init(&plan, &lock).await?,
             }
         }
+        restore::forget(etc)?;
         // The node may vote only after this is durable.
         record.write(Stage::Initialized)?;
     }

@@ -1,18 +1,23 @@
 //! `cluster install --restore`: the ledger comes from a backup, and the bundle only configures the machine.
 
 use std::ffi::OsString;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use raftbank_backup::Backup;
+use raftbank_os::write::{Owner, replace};
 use serde_json::Value;
 
+use super::InstallArgs;
 use super::plan::Plan;
-use crate::cluster::bundle::Bundle;
+use crate::cluster::bundle::{Bundle, unwritable};
 use crate::failure::Failure;
+use crate::files;
 use crate::local::command;
+use crate::local::restore::{command_file, unfinished};
 use crate::output::{Out, note};
 use crate::verbs::raftbankd;
-use crate::verbs::restore::Source;
+use crate::verbs::restore::{Source, shell_path};
 
 /// A restore that the bundle allows.
 pub struct Restore {
@@ -30,6 +35,20 @@ impl Restore {
         }
         Backup::newest(dir)?;
         Ok(Self { dir: dir.to_owned(), flags: source.flags(dir)? })
+    }
+
+    /// Records the command, for `status`, `doctor` and [`refuse_new_ledger`].
+    pub fn remember(&self, etc: &Path, bundle: &Bundle, args: &InstallArgs) -> Result<(), Failure> {
+        let file = args.bundle.canonicalize().ok().filter(|file| file.is_file() && !files::is_stdin(&args.bundle));
+        let command = format!(
+            "bankctl cluster install {}{} --restore {}{}\n",
+            file.map_or_else(|| format!("{}.bundle", bundle.node), |file| shell_path(&file)),
+            if args.nat { " --nat" } else { "" },
+            shell_path(&self.dir),
+            args.source.for_shell()?
+        );
+        let path = command_file(etc);
+        replace(&path, command.as_bytes(), Some(0o644), Owner::Writer).map_err(|error| unwritable(&path, &error))
     }
 
     /// Lets an interrupted installation continue with its data directory, unless that has the bundle's empty ledger.
@@ -53,5 +72,21 @@ impl Restore {
             note("nothing was started. Repeat this command; it takes --to and --keys as bankctl restore does");
         }
         result.map(|()| serde_json::from_slice(&report).ok())
+    }
+}
+
+/// Fails if a restore into `data_dir` has begun, with whichever bundle.
+pub fn refuse_new_ledger(etc: &Path, data_dir: &Path) -> Result<(), Failure> {
+    let Some(why) = unfinished(etc, data_dir) else { return Ok(()) };
+    let message = format!("without --restore this would start an empty ledger, but {}", why.message);
+    Err(Failure { next: why.next, ..Failure::usage(why.code, message) })
+}
+
+/// Removes the recorded command.
+pub fn forget(etc: &Path) -> Result<(), Failure> {
+    let path = command_file(etc);
+    match std::fs::remove_file(&path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(unwritable(&path, &error)),
+        _ => Ok(()),
     }
 }

@@ -5,11 +5,13 @@
 use std::fs;
 use std::path::Path;
 
+use clap::{Args, Command, FromArgMatches};
 use tempfile::TempDir;
 
+use super::InstallArgs;
 use super::plan::Plan;
 use super::record::{Record, Stage};
-use super::restore::Restore;
+use super::restore::{Restore, forget, refuse_new_ledger};
 use crate::cluster::bundle::Bundle;
 use crate::cluster::bundle::tests::sample;
 use crate::verbs::restore::Source;
@@ -112,6 +114,26 @@ fn restore_needs_a_backup_and_a_sole_member_and_never_settles_for_a_new_ledger()
     assert_eq!(resume(), Ok(()));
     bundle.joins = true;
     assert_eq!(restore(&bundle).err().unwrap(), "bad_argument");
+}
+
+#[test]
+fn begun_restore_refuses_a_new_ledger_and_names_its_whole_command() {
+    let (dir, bundle) = (machine(), sample());
+    let root = dir.path();
+    let (etc, data, copy) = (root.join("etc/raftbank"), root.join("var/lib/raftbank/n2"), root.join("a copy"));
+    put(&copy, "000001/manifest.toml", "");
+    let words = ["", "-", "--nat", "--restore", copy.to_str().unwrap(), "--keys=/k", "--to=2020-01-31"];
+    let matches = InstallArgs::augment_args(Command::new("install")).try_get_matches_from(words).unwrap();
+    let args = InstallArgs::from_arg_matches(&matches).unwrap();
+    Restore::new(&bundle, &copy, &args.source).unwrap().remember(&etc, &bundle, &args).unwrap();
+    let refusal = refuse_new_ledger(&etc, &data).unwrap_err();
+    let command = format!("n2.bundle --nat --restore '{}' --keys /k --to 2020-01-31T23:59:59.999Z", copy.display());
+    assert!(refusal.code == "restore_unfinished" && refusal.next[0].ends_with(&command), "{refusal:?}");
+    forget(&etc).unwrap();
+    assert_eq!(refuse_new_ledger(&etc, &data), Ok(()));
+    // All that 0.4.0 leaves.
+    put(root, "var/lib/raftbank/n2.restoring/meta", "");
+    assert!(refuse_new_ledger(&etc, &data).is_err());
 }
 
 #[test]

@@ -1,12 +1,13 @@
 //! Checks the configuration files. The daemons validate them; this checks that they agree with each other.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use raftbank_api::Finding;
 
 use super::view::HostView;
 use crate::local::command::{self, ProcessOutput};
 use crate::local::files::{FileError, GenesisFile};
+use crate::local::restore;
 
 /// The limit on a daemon's output.
 const REPORT_BYTES_MAX: usize = 16 << 10;
@@ -106,15 +107,21 @@ async fn validated(
 
 /// Reports a `cluster install` that was interrupted, and may have left the gateway or the backups off.
 pub fn installation(view: &HostView) -> Vec<Finding> {
-    let etc = view.paths.config.as_deref().and_then(Path::parent);
-    let finding = |record: PathBuf| {
-        let remedy = format!(
-            "run it again with the same bundle. If you completed the set-up by hand instead: echo installed > {}",
-            record.display()
-        );
-        Finding::problem("config.install", "bankctl cluster install has not finished on this machine", remedy)
+    let Some(etc) = view.paths.config.as_deref().and_then(Path::parent) else { return Vec::new() };
+    let Some(record) = crate::cluster::unfinished(etc) else { return Vec::new() };
+    let remedy = match view.data_dir().and_then(|dir| restore::unfinished(etc, dir)) {
+        Some(why) => why.next.join("; "),
+        None => {
+            let command = Some(restore::command_file(etc)).filter(|file| file.exists());
+            format!(
+                "run it again with the same bundle and options. If you completed the set-up by hand instead: {}echo \
+                 installed > {}",
+                command.map(|file| format!("rm {}; ", file.display())).unwrap_or_default(),
+                record.display()
+            )
+        }
     };
-    Vec::from_iter(etc.and_then(crate::cluster::unfinished).map(finding))
+    vec![Finding::problem("config.install", "bankctl cluster install has not finished on this machine", remedy)]
 }
 
 fn salt(genesis: &GenesisFile, path: &Path) -> Finding {

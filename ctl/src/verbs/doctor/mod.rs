@@ -29,7 +29,7 @@ pub use self::view::{ConfigArgs, HostView};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::diagnosis::CHECK_DISK;
-use crate::local::in_time;
+use crate::local::{in_time, restore};
 use crate::output::Out;
 
 /// The share of the timeout for the daemons' responses, and again for each check, so that both fit.
@@ -71,6 +71,10 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
         backup::check_verification(&view, now_ms()),
     );
     let mut cluster = cluster::check(&view, cluster_id.as_deref());
+    // The remedies for missing configuration and data would start an empty ledger.
+    if view.why.as_ref().is_some_and(|why| why.code == restore::UNFINISHED) {
+        return [cluster, installation, disk, clock].concat();
+    }
     // The node runs on this machine, so it has the same clock.
     let scrub = Vec::from_iter(scrub::check(&view, now_ms()));
     let backup = Vec::from_iter(backup::check(&view, now_ms()).into_iter().chain(verification));

@@ -36,6 +36,7 @@ const READ_AHEAD: usize = 4;
 /// Restores the backup in `dir`. Creates the node's key if it has none.
 pub fn restore(args: &Args, config: &Config, dir: &Path) -> Result<Restored, Failure> {
     staging::create(&config.node.data_dir, "restoring", |staged| {
+        staging::begin(staged)?;
         let path = &config.node.key;
         let key = data_dir::exists(path).then(|| node_key::load(path)).transpose()?;
         let (writer, replayed) = replay(config, staged, Plan::new(args, dir)?, Dropped::in_dir(staged), || Ok(()))?;

@@ -1,0 +1,36 @@
+//! Detects a restore that has begun and not finished. The usual advice for a machine without data would start an empty
+//! ledger in its place.
+
+use std::path::{Path, PathBuf};
+
+use raftbank_backup::Staged;
+
+use super::diagnosis::Absence;
+use super::files;
+
+/// The error code.
+pub const UNFINISHED: &str = "restore_unfinished";
+
+/// The file in which `cluster install --restore` keeps its command line until the data directory is complete.
+pub fn command_file(etc: &Path) -> PathBuf {
+    etc.join("unfinished-restore")
+}
+
+/// Returns the diagnosis, with the command that finishes the restore if that is known.
+pub fn unfinished(etc: &Path, data_dir: &Path) -> Option<Absence> {
+    let (file, staged) = (command_file(etc), Staged::find(data_dir));
+    if !Staged::lacks_ledger(data_dir) || staged.is_none() && !file.exists() {
+        return None;
+    }
+    let (operation, repeat) = match files::text(&file) {
+        Ok(command) => ("restore", format!("run as root: {}", command.trim_end())),
+        Err(_) => {
+            (staged.map_or("restore", |staged| staged.operation), "repeat its command with the same options".to_owned())
+        }
+    };
+    Some(Absence {
+        code: UNFINISHED,
+        message: format!("the {operation} on this machine has not finished (backup.md, If a restore is interrupted)"),
+        next: vec![format!("unless it is still running, {repeat}")],
+    })
+}
