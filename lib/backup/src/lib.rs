@@ -22,7 +22,7 @@ pub use chain::Tip;
 pub use directory::{Backup, Increment};
 pub use error::Error;
 pub use manifest::Manifest;
-pub use prune::{Surplus, prune, surplus};
+pub use prune::{Surplus, mark_damaged, prune, surplus, verify_kept};
 pub use set::backups;
 pub use staged::Staged;
 pub use survey::{Mark, Survey};

@@ -4,6 +4,7 @@
 //! shorter backup that is intact, and leftovers that the next run removes.
 
 use std::collections::HashMap;
+use std::fs;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
@@ -23,20 +24,76 @@ pub struct Surplus {
     pub tip: Tip,
 }
 
-/// The backups in `dir` before the newest `keep`, oldest first. Left out are those whose end is unknown, those with a
-/// file that no backup has written, and the last of each identity, whose keys file verifies that identity's receipts.
+/// The backups in `dir` before the newest `keep` that show no damage, oldest first. Left out are those whose end is
+/// unknown, those with a file that no backup has written, and the last of each identity, whose keys file verifies that
+/// identity's receipts.
 ///
 /// # Errors
 /// `Io`.
 pub fn surplus(dir: &Path, keep: NonZeroUsize) -> Result<Vec<Surplus>, Error> {
     let members = members(dir)?;
+    if members.len() <= keep.get() {
+        return Ok(Vec::new());
+    }
+    let counts = |member: &Member| !is_marked(dir, member) && Backup::find(&member.dir).is_ok();
+    // Nothing is deleted unless the newest is intact.
+    let mut kept = (0..members.len()).rev().filter(|at| at + 1 == members.len() || counts(&members[*at]));
+    let oldest_kept = kept.nth(keep.get() - 1).unwrap_or(0);
     let candidate = |(at, member): (usize, &Member)| {
         let last = member.last.as_ref()?;
         let mut later = members[at + 1..].iter().filter_map(|later| later.last.as_ref());
         (later.any(|later| later.cluster == last.cluster) && is_only_ours(member))
             .then(|| Surplus { member: member.clone(), tip: Tip { height: last.height, hash: last.head } })
     };
-    Ok(members[..members.len().saturating_sub(keep.get())].iter().enumerate().filter_map(candidate).collect())
+    Ok(members[..oldest_kept].iter().enumerate().filter_map(candidate).collect())
+}
+
+/// Reads the backups before the newest, until `keep` are intact with it, because [`surplus`] compares only sizes. Marks
+/// the damaged ones, and returns their errors.
+///
+/// # Errors
+/// `Io`, `Newer`.
+pub fn verify_kept(dir: &Path, keep: NonZeroUsize) -> Result<Vec<Error>, Error> {
+    let (mut intact, mut damage) = (1, Vec::new());
+    for member in members(dir)?.iter().rev().skip(1).filter(|member| !is_marked(dir, member)) {
+        if intact == keep.get() {
+            break;
+        }
+        let verified = match Backup::find(&member.dir) {
+            Ok(Some(backup)) => backup.verify(None, |_| ()).map(drop),
+            Err(error) if error.is_damage() => Err(error),
+            // It does not count for `surplus` either.
+            Ok(None) | Err(_) => continue,
+        };
+        match verified {
+            Ok(()) => intact += 1,
+            Err(error) if error.is_damage() => {
+                mark_damaged(dir, &member.dir, &error.to_string())?;
+                damage.push(error);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(damage)
+}
+
+/// Marks a backup in `dir`, so that pruning spares it as evidence and does not count it.
+///
+/// # Errors
+/// `Io`.
+pub fn mark_damaged(dir: &Path, backup: &Path, why: &str) -> Result<(), Error> {
+    let path = marker(dir, backup);
+    fs::write(&path, format!("{why}\n")).map_err(Error::io("write", &path))
+}
+
+fn marker(dir: &Path, backup: &Path) -> PathBuf {
+    // A file directly in `dir` belongs to no backup.
+    if backup == dir { dir.join(increment_name(1)).join("keep") } else { backup.join("keep") }
+}
+
+/// An empty marker is the operator's, and says nothing about damage.
+fn is_marked(dir: &Path, member: &Member) -> bool {
+    fs::metadata(marker(dir, &member.dir)).is_ok_and(|marker| marker.len() > 0)
 }
 
 fn is_only_ours(member: &Member) -> bool {

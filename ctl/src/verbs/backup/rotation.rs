@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftbank_backup::{Backup, CHUNK_BYTES, Error, Increment, Writer};
+use raftbank_backup::{Backup, CHUNK_BYTES, Error, Increment, Surplus, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::Hash;
 use raftbank_os::time::now_ms;
@@ -27,7 +27,7 @@ pub struct Rotation {
     /// Begin a new full backup in a subdirectory when the newest is this old, or cannot be continued: 30d, now or never.
     #[arg(long, value_name = "AGE", value_parser = age, conflicts_with = "local")]
     rotate: Option<Duration>,
-    /// Delete all but this many backups, once the newest is verified to contain them. The default is all.
+    /// Delete all but this many intact backups, once the newest is verified to contain them. The default is all.
     #[arg(long, value_name = "COUNT", value_parser = count, requires = "rotate", conflicts_with = "local")]
     keep: Option<NonZeroUsize>,
     /// A file outside DIR that remembers the last increment. If that is lost, a new backup begins.
@@ -147,12 +147,13 @@ impl Rotation {
     /// Deletes the backups that `--keep` does not keep, and returns their directories.
     pub async fn prune(&self, node: &NodeClient, dir: &Path, height: u64) -> Result<Vec<PathBuf>, Failure> {
         let Some(keep) = self.keep else { return Ok(Vec::new()) };
-        let mut surplus = Vec::new();
-        // A backup with blocks that the chain lacks stays for good. Asking the node spares a verification in every run.
-        for old in raftbank_backup::surplus(dir, keep)? {
-            if old.tip.height <= height && node.block(old.tip.height).await?.hash() == old.tip.hash {
-                surplus.push(old);
+        let mut surplus = surplus_in_chain(node, dir, keep, height).await?;
+        let damage = if surplus.is_empty() { Vec::new() } else { raftbank_backup::verify_kept(dir, keep)? };
+        if !damage.is_empty() {
+            for error in damage {
+                note(&format!("warning: an older backup is damaged, and does not count towards --keep: {error}"));
             }
+            surplus = surplus_in_chain(node, dir, keep, height).await?;
         }
         let mut progress = progress("blocks");
         let pruned = raftbank_backup::prune(dir, &surplus, |reached| progress(reached, height));
@@ -164,13 +165,26 @@ impl Rotation {
     }
 }
 
+/// A backup with blocks that the chain lacks stays for good. Asking the node spares a verification in every run.
+async fn surplus_in_chain(
+    node: &NodeClient,
+    dir: &Path,
+    keep: NonZeroUsize,
+    height: u64,
+) -> Result<Vec<Surplus>, Failure> {
+    let mut surplus = Vec::new();
+    for old in raftbank_backup::surplus(dir, keep)? {
+        if old.tip.height <= height && node.block(old.tip.height).await?.hash() == old.tip.hash {
+            surplus.push(old);
+        }
+    }
+    Ok(surplus)
+}
+
 /// Marks the newest backup in `dir`, so that pruning spares it.
 fn keep_as_evidence(dir: &Path, why: &str) {
-    let Ok(backup) = Backup::newest(dir) else { return };
-    // A file directly in `dir` belongs to no backup.
-    let marker = if backup == dir { dir.join("000001/keep") } else { backup.join("keep") };
-    if let Err(error) = std::fs::write(&marker, format!("{why}\n")) {
-        note(&format!("warning: cannot write {}, so that backup may be pruned: {error}", marker.display()));
+    if let Err(error) = Backup::newest(dir).and_then(|backup| raftbank_backup::mark_damaged(dir, &backup, why)) {
+        note(&format!("warning: that backup may be pruned: {error}"));
     }
 }
 

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 
 use super::*;
-use crate::{backups, prune, surplus};
+use crate::{backups, prune, surplus, verify_kept};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -92,4 +92,20 @@ fn interrupted_pruning_leaves_a_shorter_backup_and_is_finished_later() {
     drop(running);
     assert_eq!((keep(dir, 1).unwrap(), backups(dir).unwrap()), (vec![old], vec![new]));
     assert_eq!(read(dir, None).unwrap().0, ledger.blocks);
+}
+
+#[test]
+fn damaged_backups_do_not_count_as_kept() {
+    let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
+    let (dir, two) = (dir.path(), NonZeroUsize::new(2).unwrap());
+    let [old, intact, overwritten, truncated, newest] =
+        [1, 2, 3, 4, 5].map(|day| ledger.grow(1, "").start(dir, day * DAY_MS));
+    let keys = [&truncated, &overwritten].map(|backup| backup.join("000001/keys.txt"));
+    fs::write(&keys[0], "").unwrap();
+    assert_eq!(surplus(dir, two).unwrap().len(), 2);
+    fs::write(&keys[1], vec![b'x'; fs::read(&keys[1]).unwrap().len()]).unwrap();
+    assert_eq!(Vec::from_iter(verify_kept(dir, two).unwrap().into_iter().map(corrupt_path)), keys);
+    assert!(verify_kept(dir, two).unwrap().is_empty(), "damage is reported once");
+    assert_eq!(keep(dir, 2).unwrap(), [old]);
+    assert_eq!(backups(dir).unwrap(), [intact, overwritten, truncated, newest]);
 }
