@@ -77,7 +77,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.node }} is nearly full
-          description: A node exits when it cannot write, and recovers once space is available.
+          description: >-
+            A node exits when it cannot write, and recovers once space is available.
+            Backups may be taking the space; see bankctl doctor, /var/backups/raftbank and BACKUP_KEEP.
           runbook: docs/guide/alerts.md#raftbankdiskfull
 
       - alert: RaftbankMajorityAtRisk
@@ -175,7 +177,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.node }} will be full within four days
-          description: This is extrapolated from its growth over the last six hours.
+          description: >-
+            This is extrapolated from its growth over the last six hours.
+            Backups may be taking the space; see bankctl doctor, /var/backups/raftbank and BACKUP_KEEP.
           runbook: docs/guide/alerts.md#raftbankdiskfills
 
       - alert: RaftbankScrubOverdue

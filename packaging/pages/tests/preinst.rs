@@ -1,5 +1,5 @@
 //! The package's `preinst` refuses to install programs that cannot read or convert the data on the machine, and
-//! `postinst` names the migration of format 3.
+//! `postinst` names the migration of format 3 and limits the backups of a new installation.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -17,10 +17,14 @@ fn postinst(root: &Path) -> (bool, String) {
 
 /// Runs a maintainer script, completed as by `build-deb`.
 fn run(root: &Path, script: &str, action: &str) -> (bool, String) {
+    run_with(root, script, [action, "9.9"])
+}
+
+fn run_with(root: &Path, script: &str, arguments: [&str; 2]) -> (bool, String) {
     let path = root.join("script");
     let script = script.replace("@FORMAT@", "9").replace("#DATA_DIRS#", include_str!("../../debian/data-dirs.sh"));
     fs::write(&path, script).unwrap();
-    let output = Command::new("sh").arg(path).args([action, "9.9"]).env("DPKG_ROOT", root).output().unwrap();
+    let output = Command::new("sh").arg(path).args(arguments).env("DPKG_ROOT", root).output().unwrap();
     (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
 
@@ -156,4 +160,25 @@ fn nodes_on_one_file_system_are_added_up_and_each_counts_once() {
     configured(root.path(), "n2.env", "RAFTBANKD_NODE__DATA_DIR=\"/srv/the books\"\n");
     let (installs, said) = preinst(root.path());
     assert!(!installs && said.contains("raftbank/n1") && said.contains("srv/the books"), "{said}");
+}
+
+#[test]
+fn only_a_new_installation_limits_its_backups() {
+    assert!(include_str!("../../systemd/raftbank-backup.service").contains("\nEnvironment=BACKUP_KEEP=all\n"));
+    for (previous, left, is_limited) in
+        [("", "", true), ("0.4.0", "", false), ("", "ledger", false), ("", "backup", false)]
+    {
+        let dir = tempfile::tempdir().unwrap();
+        let (root, increment) = (dir.path(), dir.path().join("var/backups/raftbank/000001"));
+        fs::create_dir_all(&increment).unwrap();
+        match left {
+            "ledger" => folder(root, "var/lib/raftbank/n1", 9),
+            "backup" => fs::write(increment.join("manifest.toml"), "").unwrap(),
+            _ => {}
+        }
+        assert!(run_with(root, include_str!("../../debian/postinst"), ["configure", previous]).0);
+        assert!(postinst(root).0, "a later upgrade");
+        let setting = fs::read_to_string(root.join("etc/systemd/system/raftbank-backup.service.d/00-keep.conf"));
+        assert_eq!(setting.is_ok_and(|text| text.ends_with("BACKUP_KEEP=3\n")), is_limited, "{previous} {left}");
+    }
 }

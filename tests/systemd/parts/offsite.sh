@@ -42,6 +42,7 @@ first_cluster_is_backed_up() {
   quietly as_root n1 'bankctl credit alice 2.50 --id second' && backs_up_off_site n1 || return 1
   vault_sums >"$STAGE/old.sums" && ls "$STAGE/vault/raftbank" >"$STAGE/old.name"
 }
+backups_are_bounded() { on n1 systemctl show -p Environment raftbank-backup | grep -o BACKUP_KEEP=3; }
 drill_passes() { bring_keys "$1" "$2" && follow "$1" runbook.md --dry-run; }
 restores() { bring_keys n1 "$1" && follow n1 backup.md 'cluster new' && until_true has_balance n1 alice "$2"; }
 gateway_waits_for_the_operator() {
@@ -80,6 +81,7 @@ offsite_suite() {
   must "it is installed" in_parallel install_member n1 n2 n3
   must "it is backed up and copied off-site, twice" first_cluster_is_backed_up
   old=$(cat "$STAGE/old.name")
+  check "a new installation keeps three backups" backups_are_bounded
   check "the runbook's drill passes beside production" drill_passes n3 old
   check "production has not noticed" doctor_is_content
 

@@ -11,10 +11,12 @@ use rustix::io::Errno;
 
 use raftbank_api::Finding;
 
+use super::backup_space;
 use super::view::HostView;
 use crate::describe::bytes;
 use crate::local::files;
 
+const MAKE_ROOM: &str = "free up space or move to a larger disk (runbook.md, Larger disk)";
 /// With less free space, a node is about to stop.
 const FREE_BYTES_PROBLEM: u64 = 64 << 20;
 /// With less free space, an operator should act.
@@ -41,7 +43,12 @@ pub fn check(view: &HostView) -> Vec<Finding> {
     let Some(existing) = dir.ancestors().find(|path| path.exists()) else { return findings };
     findings.push(kind(existing));
     findings.extend(mount(existing));
-    findings.extend(space(view, existing));
+    if let Some(mut finding) = space(view, existing) {
+        for backups in backup_space::directories() {
+            backup_space::explain(&mut finding, existing, &backups, view.limit / 6);
+        }
+        findings.push(finding);
+    }
     if dir.is_dir() {
         findings.push(syncs(view, dir));
     }
@@ -172,10 +179,10 @@ fn room_to_start(dir: &Path, free: u64) -> Option<Finding> {
     let (free, needed) = (bytes(free), bytes(needed));
     Some(if is_converted {
         let message = format!("{free} free, but the next start needs {needed} to copy the active log range");
-        Finding::problem(check, message, "free up space or move to a larger disk before the node restarts")
+        Finding::problem(check, message, format!("{MAKE_ROOM} before the node restarts"))
     } else {
         let message = format!("{free} free, but converting the data directory to the current format needs {needed}");
-        Finding::warning(check, message, "free up space or move to a larger disk before you upgrade this node")
+        Finding::warning(check, message, format!("{MAKE_ROOM} before you upgrade this node"))
     })
 }
 
@@ -201,7 +208,7 @@ fn free_space(free: u64, total: u64) -> Finding {
     let check = "disk.space";
     let percent = free.saturating_mul(100).checked_div(total).unwrap_or(0);
     let message = format!("{} free of {} ({percent} %)", bytes(free), bytes(total));
-    let remedy = "free up space or move to a larger disk; the node exits with code 7 when the disk is full";
+    let remedy = format!("{MAKE_ROOM}; the node exits with code 7 when the disk is full");
     if free < FREE_BYTES_PROBLEM {
         Finding::problem(check, message, remedy)
     } else if free < FREE_BYTES_WARNING || percent < FREE_PERCENT_WARNING {

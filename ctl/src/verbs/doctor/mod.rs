@@ -4,6 +4,7 @@
 //! user may not read is a note, not a failure.
 
 pub mod backup;
+mod backup_space;
 pub mod blinding;
 mod clock;
 mod cluster;
