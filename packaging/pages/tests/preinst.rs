@@ -182,3 +182,15 @@ fn only_a_new_installation_limits_its_backups() {
         assert_eq!(setting.is_ok_and(|text| text.ends_with("BACKUP_KEEP=3\n")), is_limited, "{previous} {left}");
     }
 }
+
+#[test]
+fn units_run_only_programs_that_a_minimal_system_has() {
+    let present =
+        ["sh", "ln", "chown", "systemd-tmpfiles", "bankctl", "raftbankd", "raftbank-relayd", "raftbank-httpd"];
+    for unit in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../systemd")).unwrap() {
+        for line in fs::read_to_string(unit.unwrap().path()).unwrap().lines().filter(|line| line.starts_with("Exec")) {
+            let program = line.split(' ').next().unwrap().rsplit('/').next().unwrap();
+            assert!(present.contains(&program), "{line}");
+        }
+    }
+}
