@@ -2,10 +2,11 @@
 
 use std::fmt;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 use std::time::Duration;
 
+use nix::ifaddrs::getifaddrs;
 use raftbank_ledger::NodeName;
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +38,9 @@ impl Address {
     /// Whether it is this machine. Fails if the host name cannot be resolved.
     pub async fn is_local(&self) -> io::Result<bool> {
         let resolved = tokio::time::timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host((self.host.as_str(), 0))).await?;
-        Ok(resolved?.any(|found| is_own(found.ip())))
+        let own = own_addresses()?;
+        // All of 127.0.0.0/8 is local, and Debian gives a machine's own name 127.0.1.1.
+        Ok(resolved?.any(|found| found.ip().is_loopback() || own.contains(&found.ip())))
     }
 
     /// Where a relay on this machine listens in order to have this address.
@@ -47,15 +50,23 @@ impl Address {
             None if self.is_loopback() => Ipv4Addr::LOCALHOST.into(),
             // A machine often resolves its own name to a loopback address, so a name means all interfaces. The IPv6
             // wildcard includes IPv4.
-            _ if is_own(Ipv6Addr::LOCALHOST.into()) => Ipv6Addr::UNSPECIFIED.into(),
+            _ if own_addresses().is_ok_and(|own| own.contains(&Ipv6Addr::LOCALHOST.into())) => {
+                Ipv6Addr::UNSPECIFIED.into()
+            }
             _ => Ipv4Addr::UNSPECIFIED.into(),
         };
         SocketAddr::new(ip, self.port)
     }
 }
 
-fn is_own(ip: IpAddr) -> bool {
-    UdpSocket::bind((ip, 0)).is_ok()
+/// The addresses of this machine's interfaces. A `bind` proves nothing: with `ip_nonlocal_bind`, any address passes.
+fn own_addresses() -> io::Result<Vec<IpAddr>> {
+    let ips = getifaddrs()?.filter_map(|interface| {
+        let address = interface.address?;
+        let v4 = address.as_sockaddr_in().map(|v4| IpAddr::from(v4.ip()));
+        v4.or_else(|| address.as_sockaddr_in6().map(|v6| v6.ip().into()))
+    });
+    Ok(ips.collect())
 }
 
 impl FromStr for Address {
@@ -160,6 +171,13 @@ mod tests {
         ] {
             let address: Address = typed.parse().expect(typed);
             assert_eq!((address.to_string().as_str(), canonical.parse()), (canonical, Ok(address)));
+        }
+    }
+
+    #[tokio::test]
+    async fn an_address_that_can_be_bound_need_not_be_local() {
+        for (host, is_local) in [("127.0.0.1", true), ("127.0.1.1", true), ("255.255.255.255", false)] {
+            assert_eq!(host.parse::<Address>().expect(host).is_local().await.ok(), Some(is_local), "{host}");
         }
     }
 
