@@ -17,6 +17,8 @@ pub(crate) struct Health {
     pub(super) applied: (u64, u64),
     /// The greatest height among the peers when this node was last caught up.
     pub(super) target_height: u64,
+    /// The height of an unsigned membership change, and since when it has been seen under a leader.
+    pub(super) unsigned: Option<(u64, u64)>,
     /// Indexed by the name of the check.
     pub(super) history: BTreeMap<String, FindingHistory>,
     /// The result of the last check, causes first.

@@ -6,6 +6,11 @@ use raftbank_consensus::NodeId;
 use crate::node::Node;
 use crate::peers::table::Peer;
 
+/// Signing a change takes a checkpoint interval and a few round trips. It has stalled after two intervals and this many
+/// election timeouts, but no sooner than [`SIGNING_MS_MIN`].
+const SIGNING_ELECTIONS: u64 = 10;
+const SIGNING_MS_MIN: u64 = 10_000;
+
 impl Node {
     /// Reports that the member list names a key for this node that its key file lacked at startup.
     pub(crate) fn lacks_listed_key(&self) -> Option<Finding> {
@@ -19,32 +24,50 @@ impl Node {
         Some(Finding::problem("cluster.key", message, remedy))
     }
 
-    /// Reports that the previous voters have not signed the last change of the voters.
-    pub(crate) fn unsigned_change(&self) -> Option<Finding> {
-        let members = self.chain.state().members();
-        let height = members.unsigned()?;
+    /// Reports that the previous voters cannot sign the last change of the voters, or have not for too long.
+    pub(crate) fn unsigned_change(&mut self) -> Option<Finding> {
+        let (members, seen) = (self.chain.state().members(), self.health.unsigned.take());
         // A node that is removed, partitioned or catching up may just have missed the signature.
+        let height = members.unsigned().filter(|_| self.has_leader())?;
+        let since_ms = seen.filter(|(seen, _)| *seen == height).map_or(self.cx.now_ms(), |(_, since_ms)| since_ms);
+        self.health.unsigned = Some((height, since_ms));
         let is_ahead = |(_, peer): (NodeId, &Peer)| peer.height > self.chain.height();
-        let is_behind = self.peers.reachable(&self.cx).any(is_ahead);
-        if is_behind || !self.has_leader() || self.cx.members().get(self.cx.id().0).is_none() {
+        if self.peers.reachable(&self.cx).any(is_ahead) || self.cx.members().get(self.cx.id().0).is_none() {
             return None;
         }
         let before = members.voters_before(height);
-        let may_be_missing = before.iter().filter(|(number, old)| match NodeId(*number) {
-            id if id == self.cx.id() => !self.cx.has_key(&old.key),
-            id => !self.peers.is_reachable(id, &self.cx) || members.get(*number).is_some_and(|new| new.key != old.key),
-        });
-        let missing: Vec<String> =
-            may_be_missing.map(|(_, old)| format!("{} with key {}", old.name, old.key)).collect();
-        let missing = if missing.is_empty() { "the previous voters".to_owned() } else { missing.join(" or ") };
+        let (mut absent, mut missing) = (0, Vec::new());
+        for (number, old) in &before {
+            let is_own = NodeId(*number) == self.cx.id();
+            let is_present =
+                if is_own { self.cx.has_key(&old.key) } else { self.peers.is_reachable(NodeId(*number), &self.cx) };
+            absent += usize::from(!is_present);
+            // Only a member itself knows whether it still has its old key.
+            if !is_present || !is_own && members.get(*number).is_some_and(|new| new.key != old.key) {
+                missing.push(format!("{} with key {}", old.name, old.key));
+            }
+        }
+        let breaks_quorum = |count: usize| 2 * count >= before.len();
+        // The leader collects the signatures, so only its view of the voters is conclusive.
+        let is_blocked = self.leadership.is_leader() && breaks_quorum(absent);
+        let signing_ms = 2 * self.cx.config().checkpoint_ms + SIGNING_ELECTIONS * self.cx.election_ms();
+        if !is_blocked && self.cx.since_ms(since_ms) < signing_ms.max(SIGNING_MS_MIN) {
+            return None;
+        }
         let message = format!(
             "the membership change in block {height} is not signed by a quorum of the previous voters, so backups and \
              further changes of the voters fail"
         );
-        let remedy = format!(
-            "start {missing}; a key file may hold several keys, one per line. If that is impossible, stop the nodes \
-             and run raftbankd --refound on one of them (membership.md, Repair an unsigned change)"
-        );
+        let remedy = match breaks_quorum(missing.len()) {
+            true => format!(
+                "start {}; a key file may hold several keys, one per line. If that is impossible, stop the nodes and \
+                 run raftbankd --refound on one of them (membership.md, Repair an unsigned change)",
+                missing.join(" or ")
+            ),
+            false => {
+                "enough of them are reachable: run bankctl doctor on each, to see which is slow or behind".to_owned()
+            }
+        };
         Some(Finding::problem("cluster.unsigned", message, remedy))
     }
 

@@ -293,6 +293,23 @@ fn unsigned_change_is_reported_until_the_old_key_is_back() {
 }
 
 #[test]
+fn change_that_waits_for_the_next_checkpoint_is_no_finding() {
+    for is_rekey in [false, true] {
+        let mut cluster = Cluster::with_checkpoints(2, 12_000);
+        restart_with_keys(&mut cluster, 1, &[6, 1]);
+        let leader = cluster.leader();
+        assert!(is_committed(&cluster.execute(leader, "a", credit("alice", 1))));
+        let change = if is_rekey { rekey(1, 6) } else { remove(1 - leader) };
+        assert!(is_committed(&cluster.change_members(leader, "change", change, true)));
+        cluster.run_ms(2_000);
+        assert!(members(&cluster, leader).unsigned().is_some());
+        cluster.run_ms(12_000);
+        assert_eq!(members(&cluster, leader).unsigned(), None);
+        assert!(!cluster.warnings.concat().concat().contains("cluster.unsigned"), "{:?}", cluster.warnings);
+    }
+}
+
+#[test]
 fn rekeyed_member_signs_with_its_new_key() {
     let (mut cluster, leader) = Cluster::with_leader(2);
     let other = 1 - leader;
