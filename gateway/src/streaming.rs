@@ -3,6 +3,7 @@
 //! A short body is sent whole, so its errors have a status code. A long one that fails midway aborts its connection; see
 //! [`listen`](crate::listen). When the client leaves, the body is dropped, and with it the query that feeds it.
 
+pub mod frame;
 mod spool;
 
 use std::future::ready;

@@ -25,6 +25,12 @@ PAGES = {
 }
 SEND = """return fetch(arguments[0], {method: 'POST', body: new URLSearchParams(arguments[1])})
   .then(({status, url}) => [status, url])"""
+# As a proxy that loses the last line, and ends the response regularly.
+CUT_OFF_ONCE = r"""const real = fetch;
+window.fetch = async url => {
+  window.fetch = real;
+  return new Response((await (await real(url)).text()).replace(/.*\n$/, ""));
+}"""
 CHECK = """return receipt(...arguments).then(({request}) => request.id, error => {
   if (error instanceof Invalid || error instanceof Newer) return `refused: ${error.message}`;
   throw error;
@@ -44,6 +50,22 @@ class Page(Case):
 
     def balance(self, account):
         return int(json.loads(self.bank.bankctl("-o", "json", "balance", account))["balance"])
+
+    def test_a_download_is_saved_only_if_it_is_whole(self) -> None:
+        browser, folder = self.browser, Path(self.browser.folder.name) / "downloads"
+        browser.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=str(folder))
+        for page, control, name in [("/payments", "a[href^='/payments.csv']", "payments*.csv"),
+                                    ("/account?name=alice", "a[href^='/statement.csv']", "alice-*.csv"),
+                                    ("/month-end", "a[href^='/trial-balance.csv']", "trial-*.csv"),
+                                    ("/month-end", "[action='/export'] button", "journal-*.csv")]:
+            self.go(page)
+            browser.run(CUT_OFF_ONCE)
+            browser.click(control)
+            browser.says("the file was cut off")
+            self.assertEqual(list(folder.glob(name)), [])
+            browser.click(control)
+            text = browser.until(lambda: "".join(file.read_text() for file in folder.glob(name)))
+            self.assertTrue(text.startswith("\ufeff") and text.endswith("\n") and "; raftbank" not in text, text)
 
     def test_only_who_has_a_token_sees_anything(self):
         browser = self.browser

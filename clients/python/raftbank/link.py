@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 CHUNK_BYTES = 1 << 16
 ANSWER_BYTES_MAX = 64 << 20
 FILE_BYTES_MAX = 1 << 30
+FRAME_BEGIN, FRAME_END = b"; raftbank begin ", b"; raftbank end "
 LOOPBACK = ("localhost", "127.0.0.1", "::1")
 
 
@@ -68,13 +69,24 @@ class Link:
             timeout: float, *, is_file: bool = False) -> Answer:
         """Sends a request and reads its answer, both within `timeout` seconds."""
         until = time.monotonic() + timeout
+        if is_file:
+            answer = self._ask(method, f"{path}{'&' if '?' in path else '?'}framed=true", body, headers, until, True)
+            # Gateways up to 0.4.0 reject the parameter. Any other mistake is reported again.
+            if answer.status != 400:
+                return answer
+        return self._ask(method, path, body, headers, until, is_file)
+
+    def _ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
+             until: float, is_file: bool) -> Answer:
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
-        connection = self._kept() or self._connect(timeout)
+        connection = self._kept() or self._connect(max(until - time.monotonic(), 0.001))
         try:
             response = self._send(connection, method, path, data, headers, until)
             kind = response.headers.get("Content-Type", "").partition(";")[0]
             is_text = is_file and response.status == 200 and kind in ("text/plain", "text/csv")
             answer = Answer(response.status, response.headers, (_read_file if is_text else read_object)(response))
+            if (method, answer.status, kind) == ("GET", 200, "application/json") and not answer.body:
+                raise http.client.HTTPException("the response was cut off")
             if 300 <= answer.status < 400:
                 answer.body["detail"] = f"redirected to {response.headers.get('Location')}: check the gateway URL"
             if response.will_close:
@@ -196,6 +208,13 @@ def _read_file(response: http.client.HTTPResponse) -> dict[str, Any]:
     # Unlike JSON, a journal that is cut off still looks valid.
     if response.length:
         raise http.client.IncompleteRead(b"", response.length)
+    # A proxy can end such a response regularly, even within its first line.
+    if FRAME_BEGIN.startswith(data[:len(FRAME_BEGIN)]):
+        start = data.find(b"\n") + 1
+        last = FRAME_END + data[len(FRAME_BEGIN):start]
+        if not data.endswith(last):
+            raise http.client.HTTPException("the response was cut off")
+        del data[-len(last):], data[:start]
     return {"text": data.decode(errors="replace")}
 
 

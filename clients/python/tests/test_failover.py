@@ -101,6 +101,23 @@ class Safety(unittest.TestCase):
         with Server(cut_off, page, whole) as server, Bank(server.url, "secret") as bank:
             self.assertEqual(bank.export("csv"), "a\nb\n")
 
+    def test_a_cut_is_noticed_although_a_proxy_ends_the_response_regularly(self) -> None:
+        text = b'a,"\n; raftbank end 00\n"\n'
+        whole = b"; raftbank begin 7f\n" + text + b"; raftbank end 7f\n"
+        for length in [0, 5, 18, 20, 42, 44, len(whole) - 1]:
+            steps = [answer(200, body, Content_Type="text/csv") for body in (whole[:length], whole)]
+            with Server(*steps) as server, Bank(server.url, "secret") as bank:
+                self.assertEqual((bank.export("csv"), len(server.seen)), (text.decode(), 2), length)
+        cut_off = answer(200, b'{"postings":[', Content_Type="application/json")
+        with Server(cut_off) as server, Bank(server.url, "secret", timeout=0.3) as bank:
+            self.assertRaises(NotExecuted, bank.statement, "shop")
+
+    def test_a_gateway_that_cannot_frame_still_exports(self) -> None:
+        steps = answer(400, {"code": "bad_request"}), answer(200, b"a\n", Content_Type="text/csv")
+        with Server(*steps) as server, Bank(server.url, "secret") as bank:
+            self.assertEqual(bank.export("csv"), "a\n")
+            self.assertEqual(["framed=true" in seen[1] for seen in server.seen], [True, False])
+
     def test_a_stream_without_its_last_chunk_raises(self):
         def aborted(kind, body):
             def step(handler):

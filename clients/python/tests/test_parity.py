@@ -77,7 +77,7 @@ ABILITIES = [
     *[("find", "GET /search", method,
        f"- q text, account account account, amount amount amount, - by by, meta meta metadata, {SPAN}")
       for method in ("search", "search_page")],
-    ("export", "GET /export", "export", f"format format format, {SPAN}"),
+    ("export", "GET /export", "export", f"format format format, - framed -, {SPAN}"),
     ("watch", "GET /events", "events", f"{ACCOUNT}, - from from_, - follow follow"),
     ("status", "GET /status", "status", ""),
 ]

@@ -19,7 +19,7 @@ use super::responses::Problems;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
-use crate::streaming::Download;
+use crate::streaming::{Download, frame};
 
 /// The route of exports.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -60,6 +60,8 @@ struct Export {
     from: Option<String>,
     /// End of the period, in the same formats. Default: now.
     to: Option<String>,
+    /// Add a first line `; raftbank begin NONCE` and, if the journal is complete, a last line `; raftbank end NONCE`.
+    framed: Option<bool>,
 }
 
 /// Export the journal.
@@ -71,6 +73,7 @@ struct Export {
 async fn export_journal(caller: Caller, Checked(Query(query)): Checked<Query<Export>>) -> Result<Response, Problem> {
     let span = span(query.from.as_deref(), query.to.as_deref())?;
     let body = journal(caller, query.format, span, Audience::Program).await?;
+    let body = if query.framed == Some(true) { frame::framed(body) } else { body };
     let content_type = match query.format {
         Format::Hledger | Format::Beancount => "text/plain; charset=utf-8",
         Format::Csv => "text/csv; charset=utf-8",

@@ -93,6 +93,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(hold_actions::router())
         .merge(check::router())
         .merge(document::assets())
+        .layer(axum::middleware::map_response(crate::streaming::frame::on_request))
         .layer(axum::Extension(crate::api::input::BodyLimit(FORM_BYTES_MAX)))
         .layer(Extension(Arc::<status_poller::StatusPoller>::default()))
         .layer(header(CONTENT_SECURITY_POLICY, POLICY))

@@ -123,6 +123,7 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
 
     let requests = [(STATEMENT, "1.1"), (STATEMENT, "1.0"), ("/v1/export?format=hledger", "1.0")];
     let responses = requests.map(|(path, version)| Response::open(&api, &api.token, path, version));
+    let mut framed = Response::open(&api, &api.token, "/v1/export?format=csv&framed=true", "1.0");
     let commands = [
         ("-o json statement a0", "{\"error\":"),
         ("-o jsonl history a0", "{\"error\":"),
@@ -134,6 +135,13 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
     api.cluster.kill_node(0).unwrap();
     // Each waits for the node to return, so they wait together.
     std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut body = Vec::new();
+            framed.body.read_to_end(&mut body).unwrap_err();
+            assert!(
+                body.starts_with(b"; raftbank begin ") && !String::from_utf8_lossy(&body).contains("; raftbank end")
+            );
+        });
         for response in responses {
             assert_eq!(response.status(), "200");
             scope.spawn(|| assert_eq!(response.read().map(drop).unwrap_err().kind(), ErrorKind::ConnectionReset));
@@ -199,6 +207,13 @@ async fn a_journal_comes_in_bounded_pieces_when_legs_repeat_long_metadata() {
     let api = Api::upgraded(Plan::new(1)).await;
     let request = with_long_metadata(linked(&[("a0", "a1", "1"); LEGS]));
     (0..5).for_each(|number| _ = api.commit("/v1/transfers/linked", &format!("long-{number}"), &request));
+    let export = |query: &str| {
+        let response = Response::open(&api, &api.token, &format!("/v1/export?format=hledger{query}"), "1.1");
+        String::from_utf8(response.read().unwrap()).unwrap()
+    };
+    let (plain, framed) = (export(""), export("&framed=true"));
+    let nonce = framed.lines().next().unwrap().strip_prefix("; raftbank begin ").unwrap();
+    assert!(framed == format!("; raftbank begin {nonce}\n{plain}; raftbank end {nonce}\n"));
     let node = api.cluster.node(0);
     let mut journal = node.journal_stream(JournalFormat::Hledger, Span::default(), Audience::Program).await.unwrap();
     let mut legs = Vec::new();

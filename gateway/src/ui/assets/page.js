@@ -1,4 +1,4 @@
-// Refreshes the overview, and continues searches. Every page also works without this.
+// Refreshes the overview, continues searches and checks downloads. Every page also works without this.
 "use strict";
 
 const live = document.getElementById("live"), lost = document.getElementById("lost");
@@ -79,3 +79,63 @@ async function search(list) {
 
 const unfinished = document.querySelector(".extent progress")?.closest("[data-page-rows]");
 if (unfinished) search(unfinished);
+
+/** Fetches a file between an opening and a closing line, because a proxy can hide that it was cut off. */
+async function wholeFile(url, progress) {
+  url.searchParams.set("framed", "true");
+  const answer = await fetch(url);
+  if (answer.redirected) throw new Error("you are logged out");
+  if (!answer.ok) {
+    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+    throw new Error(page.querySelector("main p")?.textContent ?? `HTTP status ${answer.status}`);
+  }
+  const name = /filename="(.+)"/.exec(answer.headers.get("Content-Disposition"))?.[1] ?? url.pathname.slice(1);
+  let bytes = 0;
+  const counted = answer.body.pipeThrough(new TransformStream({
+    transform(piece, output) {
+      progress(bytes += piece.length);
+      output.enqueue(piece);
+    },
+  }));
+  const body = await new Response(counted).blob(), start = await body.slice(0, 100).text();
+  const begin = "; raftbank begin ";
+  // During an upgrade, a load balancer may pick a gateway that cannot frame.
+  if (!begin.startsWith(start.slice(0, begin.length))) return new File([body], name);
+  const first = start.slice(0, start.indexOf("\n") + 1), last = first.replace("begin", "end");
+  if (!first || await body.slice(-last.length).text() !== last) throw new Error("the file was cut off");
+  return new File([body.slice(first.length, -last.length)], name);
+}
+
+/** Saves a download only once it is complete, and reports on it after its link or form. */
+async function download(event, source, url) {
+  event.preventDefault();
+  if (source.ariaBusy) return;
+  source.parentNode.querySelector(".downloading")?.remove();
+  const status = Object.assign(document.createElement("p"), { className: "downloading", role: "status" });
+  const progress = bytes => status.replaceChildren(`Downloading: ${Math.floor(bytes / 1e6)} MB`);
+  const finished = new AbortController();
+  addEventListener("beforeunload", leaving => leaving.preventDefault(), { signal: finished.signal });
+  source.after(status);
+  source.ariaBusy = "true";
+  progress(0);
+  try {
+    const file = await wholeFile(url, progress).finally(() => finished.abort());
+    // Without this type, a browser may append .txt to the name.
+    const href = URL.createObjectURL(new Blob([file], { type: "application/octet-stream" }));
+    Object.assign(document.createElement("a"), { href, download: file.name }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60_000);
+    status.remove();
+  } catch (error) {
+    status.classList.add("says", "bad");
+    status.replaceChildren(`The download failed, and nothing was saved: ${error.message}`);
+  }
+  source.ariaBusy = null;
+}
+
+for (const link of document.links) {
+  if (link.pathname.endsWith(".csv")) link.onclick = event => download(event, link, new URL(link.href));
+}
+document.querySelector("form[action='/export']")?.addEventListener("submit", event => {
+  const form = event.target;
+  download(event, form, new URL(`${form.action}?${new URLSearchParams(new FormData(form))}`));
+});
