@@ -64,7 +64,8 @@ impl Caller {
                 return Err(too_many("too many invalid tokens from your address; retry later"));
             }
             tracing::warn!(%peer, "request rejected: unknown token");
-            let why = "invalid token: it was revoked, or the secret is wrong or truncated";
+            let why = "invalid token: it was revoked, or the secret is wrong or truncated, or it was created at another \
+                       gateway: each has its own tokens file (gateway.md, High availability)";
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
         };
         if let Some(expires) = token.expires.filter(|expires| expires.has_passed()) {
