@@ -91,7 +91,10 @@ pub async fn run_node(
         faults: Faults::default(),
     };
     let keys = node.decryption_keys();
-    let link = |address: &String| LinkConfig::new(address, secret.clone(), keys.clone());
+    let link = |address: &String| LinkConfig {
+        cache_dir: Some(config.node.data_dir.clone()),
+        ..LinkConfig::new(address, secret.clone(), keys.clone())
+    };
     let (paths, link_events) = Paths::spawn(relays.iter().map(link).collect(), hello);
 
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);

@@ -4,7 +4,6 @@
 //! that have met it. So nodes tell their relays which members they have met ([`Control::Known`]), and a relay repeats
 //! that to whoever holds such a member's key. An inquiry is never admitted, so it changes nothing in the cluster.
 
-use std::io;
 use std::time::Duration;
 
 use raftbank_api::software::{LEVEL_MAX, Software};
@@ -15,12 +14,13 @@ use tokio::time::{sleep, timeout};
 
 use crate::admission::{self, AdmissionError, Answer, Hello, Roster, RosterEntry, Secret};
 use crate::control::{self, Control};
+use crate::dial::Dialer;
 use crate::faults::Faults;
 use crate::frame::{Frame, FrameError, PEER_BYTES_MAX, ReadTimeouts, read_tagged};
 
 /// The incarnation in the hello of an inquiry. No data directory has it.
 pub const NO_INCARNATION: u64 = 0;
-/// The timeout for connecting, and for each step afterwards.
+/// The timeout for connecting to an address, and for each step afterwards.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most connections that [`Inquiry::listen`] serves at once.
 const CONNECTIONS_MAX: usize = 64;
@@ -57,8 +57,7 @@ pub enum Verdict {
 impl Inquiry {
     /// Asks the relay at `address`.
     pub async fn ask(&self, address: &str) -> Verdict {
-        let connected = timeout(STEP_TIMEOUT, TcpStream::connect(address)).await;
-        let mut stream = match connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+        let mut stream = match Dialer::new(address).connect(STEP_TIMEOUT).await {
             Ok(stream) => stream,
             Err(error) => return Verdict::Unreachable(error.to_string()),
         };

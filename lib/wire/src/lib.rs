@@ -5,6 +5,7 @@
 //! - [`frame`] and [`queue`]: length-prefixed frames, and bounded queues of them for a socket.
 //! - [`client`] and [`server`]: both ends of a Unix socket.
 //! - [`admission`], [`control`] and [`link`]: a node's TCP connection to a relay. [`paths`] combines several.
+//! - [`dial`]: TCP connections by host name.
 //! - [`inquiry`]: asks relays or nodes whether a member has run before.
 //! - [`faults`]: the faults that relays inject.
 #![forbid(unsafe_code)]
@@ -13,6 +14,7 @@ pub mod admission;
 pub mod client;
 pub mod control;
 mod copies;
+pub mod dial;
 mod envelope;
 pub mod faults;
 pub mod frame;

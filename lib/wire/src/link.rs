@@ -5,18 +5,19 @@
 
 mod backoff;
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use raftbank_os::time;
 use tokio::io::BufReader;
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use self::backoff::Backoff;
 use crate::admission::{AdmissionError, Answer, Hello, Roster, Secret, ask};
 use crate::control::{self, Control, Seal};
+use crate::dial::Dialer;
 use crate::faults::Faults;
 use crate::frame::{Frame, FrameError, PEER_BYTES_MAX, ReadTimeouts, next_tagged};
 use crate::queue::Queue;
@@ -41,8 +42,10 @@ const STALE_PINGS: u32 = 3;
 #[derive(Clone)]
 #[allow(missing_debug_implementations, reason = "it has a private key")]
 pub struct LinkConfig {
-    /// `host:port` of the relay; resolved at each attempt.
+    /// `host:port` of the relay.
     pub address: String,
+    /// Where to keep a host name's addresses across restarts.
+    pub cache_dir: Option<PathBuf>,
     /// The secret shared by relays and nodes.
     pub secret: Secret,
     /// The node's X25519 private keys. During a key rotation it has two, and tries them in turn.
@@ -53,7 +56,7 @@ pub struct LinkConfig {
     pub queue_bytes_max: usize,
     /// The maximum number of undelivered events. Then reading stops.
     pub events_max: usize,
-    /// The connect timeout.
+    /// The timeout for connecting to each of the relay's addresses.
     pub connect: Duration,
     /// The timeout for each step of the handshake.
     pub handshake: Duration,
@@ -75,6 +78,7 @@ impl LinkConfig {
     pub fn new(address: impl Into<String>, secret: Secret, keys: Vec<[u8; 32]>) -> Self {
         Self {
             address: address.into(),
+            cache_dir: None,
             secret,
             keys,
             queue_frames_max: 8_192,
@@ -260,6 +264,10 @@ enum AttemptEnd {
 }
 
 async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender: LinkSender, events: EventSender) {
+    let mut dialer = Dialer::new(&config.address);
+    if let Some(dir) = &config.cache_dir {
+        dialer.cache_in(dir).await;
+    }
     let mut keys = config.keys.iter().cycle();
     let mut key = keys.next().copied().unwrap_or_default();
     let mut backoff = Backoff::new(config.backoff, QUICK_TRIES);
@@ -272,7 +280,7 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
         let end = tokio::select! {
             biased;
             () = events.sender.closed() => AttemptEnd::ReceiverDropped,
-            end = attempt(&config, &key, &introduction, &sender, &events) => end,
+            end = attempt(&config, &mut dialer, &key, &introduction, &sender, &events) => end,
         };
         let was_connected = sender.queue().take().inspect(|queue| queue.discard()).is_some();
         sender.set_round_trip(None);
@@ -329,21 +337,19 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
 /// Runs one connection until it ends.
 async fn attempt(
     config: &LinkConfig,
+    dialer: &mut Dialer,
     key: &[u8; 32],
     introduction: &Mutex<Introduction>,
     sender: &LinkSender,
     events: &EventSender,
 ) -> AttemptEnd {
-    let mut stream = match timeout(config.connect, TcpStream::connect(&config.address)).await {
-        Ok(Ok(stream)) => stream,
-        Ok(Err(error)) => return AttemptEnd::Failed(format!("cannot connect: {error}")),
-        Err(_) => return AttemptEnd::Failed(format!("cannot connect within {:?}", config.connect)),
+    let mut stream = match dialer.connect(config.connect).await {
+        Ok(stream) => stream,
+        Err(error) => return AttemptEnd::Failed(format!("cannot connect: {error}")),
     };
-    if let Err(error) = stream.set_nodelay(true) {
-        return AttemptEnd::Failed(format!("TCP_NODELAY: {error}"));
-    }
     let hello = introduction.lock().unwrap_or_else(PoisonError::into_inner).hello();
-    let (connected, seal) = match ask(&mut stream, (&config.secret, key), &hello, config.handshake).await {
+    let answer = ask(&mut stream, (&config.secret, key), &hello, config.handshake).await;
+    let (connected, seal) = match answer.inspect_err(|_| dialer.demote()) {
         Ok((Answer::Welcome { connected }, seal)) => (connected, seal),
         Ok((Answer::Refuse { message, .. }, _)) => return AttemptEnd::Refused(message),
         Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Failed("protocol error: unexpected answer".to_owned()),

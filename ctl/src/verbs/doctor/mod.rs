@@ -11,6 +11,7 @@ mod cluster;
 mod config;
 mod data_dir;
 mod disk;
+mod reachable;
 mod relay;
 pub mod scrub;
 #[cfg(test)]

@@ -1,18 +1,12 @@
 //! Checks that the relays are reachable, and what the node and the local relay report about each other.
 
-use tokio::net::TcpStream;
-use tokio::time::timeout;
-
 use raftbank_api::Finding;
 use raftbank_api::relay_problem::RelayProblem;
 
 use super::view::HostView;
 
 pub async fn check(view: &HostView) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for address in view.node.iter().flat_map(|node| &node.relays) {
-        findings.push(reachable(address, view).await);
-    }
+    let mut findings = super::reachable::check(view).await;
     findings.extend(view.node_findings("relay."));
     findings.extend(refused(view));
     findings.extend(faults(view));
@@ -26,17 +20,6 @@ fn remedy(why: &str) -> String {
         "two processes are running as this node, possibly on different machines; stop one".to_owned()
     } else {
         "compare the members and keys in bankctl member with raftbankd --key on the node's machine".to_owned()
-    }
-}
-
-async fn reachable(address: &str, view: &HostView) -> Finding {
-    let check = "relay.reachable";
-    let remedy = "check systemctl status raftbank-relayd on the relay's machine, then relay.addresses, relay.listen and any \
-     firewalls. If that machine is gone for good, move its relay (membership.md, Add a relay)";
-    match timeout(view.limit, TcpStream::connect(address)).await {
-        Ok(Ok(_)) => Finding::ok(check, format!("{address} accepts connections")),
-        Ok(Err(error)) => Finding::problem(check, format!("cannot connect to {address}: {error}"), remedy),
-        Err(_) => Finding::problem(check, format!("{address} did not respond within {:?}", view.limit), remedy),
     }
 }
 
