@@ -274,7 +274,7 @@ fn authors(words: &[std::ffi::OsString]) -> BTreeSet<String> {
 /// Runs one command. A failure mentions any injected faults that may have caused it.
 pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> {
     match run(context, verb).await {
-        Err(failure) => Err(faults::explain(&context.relay, failure).await),
+        Err(failure) => Err(faults::explain(context, failure).await),
         done => done,
     }
 }

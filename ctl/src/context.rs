@@ -29,7 +29,8 @@ pub struct Options {
     pub sockets: Vec<PathBuf>,
 
     /// The relay's Unix socket, used by `partition` and `link`. If repeated, the first that responds is used. Default:
-    /// BANKCTL_RELAY_SOCKET, then the socket next to the node's.
+    /// BANKCTL_RELAY_SOCKET, then the socket next to the node's, then the local relay, then any relay through the
+    /// node, which takes changes only from root.
     #[arg(long = "relay-socket", global = true, value_name = "PATH")]
     pub relay_sockets: Vec<PathBuf>,
 
@@ -58,6 +59,8 @@ pub struct Context {
     pub node: NodeClient,
     /// The client of the relay.
     pub relay: RelayClient,
+    /// Whether the user specified the relay's socket.
+    pub is_relay_named: bool,
     /// The destination and format of results.
     pub out: Out,
     /// The command's timeout. Requests to the node use `node.timeout()`, which may be longer.
@@ -81,13 +84,15 @@ impl Context {
         let (sockets, relay_sockets) = (named(sockets, "BANKCTL_SOCKET"), named(relay_sockets, "BANKCTL_RELAY_SOCKET"));
         let root = Path::new("/");
         let nodes = if sockets.is_empty() { sockets::nodes(root, Path::new("")) } else { sockets.clone() };
-        let relays = if relay_sockets.is_empty() { sockets::relays(&nodes[0], root) } else { relay_sockets };
+        let is_relay_named = !relay_sockets.is_empty();
+        let relays = if is_relay_named { relay_sockets } else { sockets::relays(&nodes[0], root) };
         let (first, limit) = (nodes[0].clone(), timeout.unwrap_or(TIMEOUT));
         let node = NodeClient::of_any(nodes, limit);
         let node = by.as_ref().map_or(node.clone(), |by| node.on_behalf_of(by));
         Self {
             node: if timeout.is_none() { node.paced() } else { node },
             relay: RelayClient::of_any(relays, limit),
+            is_relay_named,
             out: Out::new(output),
             timeout: limit,
             by,
@@ -105,6 +110,7 @@ impl Context {
             context = Self { out: self.out, ..Self::new(Options { by, timeout, excel: false, ..line }) };
         } else if !relay_sockets.is_empty() {
             context.relay = RelayClient::of_any(relay_sockets, self.timeout);
+            context.is_relay_named = true;
         }
         if let Some(by) = by {
             (context.node, context.by) = (context.node.on_behalf_of(&by), Some(by));

@@ -430,9 +430,10 @@ tests:
     input_series:
       - { series: 'raftbank_relay_faults{socket="r1"}', values: "1x40" }
       - { series: 'raftbank_relay_faults{socket="r2"}', values: "1x20 0x20" }
+      - { series: 'raftbank_node_finding{node="n3",check="relay.faults",level="warning"}', values: "1x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 29m }
-      - { expr: *firing, eval_time: 31m, exp_samples: [{ labels: '{alertname="RaftbankFaultsSet"}', value: 1 }] }
+      - { expr: *firing, eval_time: 31m, exp_samples: [{ labels: '{alertname="RaftbankFaultsSet"}', value: 2 }] }
   # An upgrade takes less than six hours.
   - name: RaftbankVersionsMixed
     interval: 1m

@@ -364,12 +364,12 @@ groups:
           runbook: docs/guide/alerts.md#raftbanknodereports
 
       - alert: RaftbankFaultsSet
-        expr: raftbank_relay_faults == 1
+        expr: raftbank_relay_faults == 1 or raftbank_node_finding{check="relay.faults"}
         for: 30m
         labels: { severity: info }
         annotations:
           summary: Network fault injection is active
-          description: Faults are set on the relay {{ $labels.socket }} on {{ $labels.instance }}. Clear them if the test is over.
+          description: The gateway {{ $labels.instance }} sees injected faults. Clear them if the test is over.
           runbook: docs/guide/alerts.md#raftbankfaultsset
 
       - alert: RaftbankVersionsMixed

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raftbank_api::software::{LEVEL_MAX, Software};
+use raftbank_api::{ApiError, FailKind, RelayRequest};
 use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
 use raftbank_wire::control::{self, Control, Seal};
 use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, ReadTimeouts, next_tagged};
@@ -19,9 +20,11 @@ use raftbank_wire::server::ACCEPT_ADVICE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
+use crate::admin;
 use crate::admission::Refusal;
 use crate::hub::{Hub, SOFTWARE, Session, already_connected};
 
@@ -44,6 +47,8 @@ const LINGER: Duration = Duration::from_secs(1);
 const LINGER_BYTES_MAX: u64 = 1 << 20;
 /// Pause after an error of `accept`, such as too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Maximum number of a node's fault changes that wait for their turn.
+const CHANGES_MAX: usize = 16;
 /// Size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
 
@@ -157,10 +162,13 @@ async fn forward(hub: &Hub, session: &Session, mut stream: TcpStream, applicant:
     if let Err(error) = admission::answer(&mut stream, seal, &answer, HANDSHAKE_TIMEOUT).await {
         return error.to_string();
     }
-    let _ = session.queue.push_over(Control::Software(Software::announce(SOFTWARE, LEVEL_MAX)).frame());
+    let software = format!("{} {}", Software::announce(SOFTWARE, LEVEL_MAX), control::TAKES_REQUESTS);
+    let _ = session.queue.push_over(Control::Software(software).frame());
+    let (changes, queued) = mpsc::channel(CHANGES_MAX);
     let (reader, mut writer) = stream.into_split();
     tokio::select! {
-        reason = read(hub, session, reader, seal) => reason,
+        reason = read(hub, session, reader, seal, &changes) => reason,
+        () = admin::serve_changes(hub, session, queued) => unreachable!("the sender outlives it"),
         result = session.queue.write_to(&mut writer, STALL_TIMEOUT) => match result {
             Ok(()) => "the connection was replaced, or the node stopped reading".to_owned(),
             Err(error) if is_disconnect(&error) => "the connection was closed".to_owned(),
@@ -170,7 +178,13 @@ async fn forward(hub: &Hub, session: &Session, mut stream: TcpStream, applicant:
     }
 }
 
-async fn read(hub: &Hub, session: &Session, reader: OwnedReadHalf, seal: &Seal) -> String {
+async fn read(
+    hub: &Hub,
+    session: &Session,
+    reader: OwnedReadHalf,
+    seal: &Seal,
+    changes: &mpsc::Sender<(u64, RelayRequest)>,
+) -> String {
     let mut reader = BufReader::with_capacity(READ_BYTES, reader);
     let timeouts = ReadTimeouts { idle: Some(IDLE_TIMEOUT), frame: FRAME_TIMEOUT };
     loop {
@@ -185,9 +199,20 @@ async fn read(hub: &Hub, session: &Session, reader: OwnedReadHalf, seal: &Seal) 
             if opened.as_deref().is_some_and(Control::is_newer) {
                 continue;
             }
-            let control = opened.and_then(|payload| Control::parse(&payload));
-            if !control.is_some_and(|control| hub.handle_control(session, control)) {
-                return "it sent an unexpected control frame".to_owned();
+            match opened.and_then(|payload| Control::parse(&payload)) {
+                // A change waits for the nodes' confirmations, which this loop has to read.
+                Some(Control::Request(id, request)) if request.changes_faults() => {
+                    if changes.try_send((id, request)).is_err() {
+                        let message = "too many changes are waiting at the relay; retry";
+                        admin::respond(session, id, ApiError::new(FailKind::NotExecuted, "overloaded", message).into());
+                    }
+                }
+                Some(Control::Request(id, request)) => admin::serve_node(hub, session, id, &request).await,
+                control => {
+                    if !control.is_some_and(|control| hub.handle_control(session, control)) {
+                        return "it sent an unexpected control frame".to_owned();
+                    }
+                }
             }
         } else if !hub.route(session, tag, payload) {
             return "the connection was replaced".to_owned();

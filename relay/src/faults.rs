@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use raftbank_api::{LinkCommand, LinkCut, LinkReply, PartitionCommand};
+use raftbank_api::{LinkCommand, LinkReply, PartitionCommand};
 use raftbank_wire::faults::{CUTS_MAX, Fault, FaultKind, Faults};
 use rand::{Rng, RngExt};
 use thiserror::Error;
@@ -113,17 +113,14 @@ impl ActiveFaults {
     /// Replaces the faults with a set from another relay.
     pub fn import(&mut self, faults: Faults, now: Instant) {
         self.set.clear();
-        // Ignore faults that name nodes that are not members here.
-        let is_known = |kind: &FaultKind| {
-            let names: Vec<&String> = match kind {
-                FaultKind::Partition(groups) => groups.iter().flatten().collect(),
-                FaultKind::Cut { from, to } => vec![from, to],
-                FaultKind::Delay(..) | FaultKind::Loss(_) => Vec::new(),
-            };
-            names.into_iter().all(|name| self.members.contains(name))
-        };
-        let known: Vec<Fault> = faults.set.into_iter().filter(|fault| is_known(&fault.kind)).collect();
-        for Fault { kind, ends_in_ms } in known {
+        for Fault { mut kind, ends_in_ms } in faults.set {
+            // A member may have left since. The rest of its partition still applies at the other relays.
+            let is_member = |name: &String| self.members.contains(name);
+            match &mut kind {
+                FaultKind::Partition(groups) => groups.iter_mut().for_each(|group| group.retain(is_member)),
+                FaultKind::Cut { from, to } if !is_member(from) || !is_member(to) => continue,
+                _ => {}
+            }
             let until = ends_in_ms.map(|ms| now + Duration::from_millis(ms.min(FOR_MS_MAX)));
             self.put(kind, until);
         }
@@ -255,43 +252,13 @@ impl ActiveFaults {
 
     /// Returns the groups of the partition (a single group if there is none) and the milliseconds until it heals.
     pub fn show_partition(&self, now: Instant) -> (Vec<Vec<String>>, Option<u64>) {
-        let found = self.set.iter().find_map(|(kind, until)| match kind {
-            FaultKind::Partition(groups) => Some((groups, remaining_ms(*until, now))),
-            _ => None,
-        });
-        let Some((groups, remaining_ms)) = found else { return (vec![self.members.clone()], None) };
-        let is_member = |name: &&String| self.members.contains(name);
-        let mut shown: Vec<Vec<String>> =
-            groups.iter().map(|group| group.iter().filter(is_member).cloned().collect()).collect();
-        // Members that joined after the partition was set form a group of their own.
-        shown.push(self.members.iter().filter(|name| !groups.concat().contains(name)).cloned().collect());
-        shown.retain(|group| !group.is_empty());
-        (shown, remaining_ms)
+        let shown = self.export(now).partition(&self.members);
+        (shown.groups, shown.heals_in_ms)
     }
 
     /// Returns the cuts, the delay and the loss rate.
     pub fn show_link(&self, now: Instant) -> LinkReply {
-        let mut reply = LinkReply {
-            cuts: Vec::new(),
-            delay_ms: self.delay_ms(),
-            delay_ends_in_ms: None,
-            loss_percent: self.loss(),
-            loss_ends_in_ms: None,
-            not_at: Vec::new(),
-        };
-        for (kind, until) in &self.set {
-            let ends_in_ms = remaining_ms(*until, now);
-            match kind {
-                FaultKind::Partition(_) => {}
-                FaultKind::Cut { from, to } => {
-                    reply.cuts.push(LinkCut { from: from.clone(), to: to.clone(), heals_in_ms: ends_in_ms });
-                }
-                FaultKind::Delay(..) => reply.delay_ends_in_ms = ends_in_ms,
-                FaultKind::Loss(_) => reply.loss_ends_in_ms = ends_in_ms,
-            }
-        }
-        reply.cuts.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
-        reply
+        self.export(now).links()
     }
 
     fn put(&mut self, new: FaultKind, until: Option<Instant>) {

@@ -71,6 +71,8 @@ pub struct Session {
     pub member: u16,
     /// The cluster id in its hello.
     cluster_id: [u8; 32],
+    /// The public key that it has proven.
+    key: [u8; 32],
     /// Distinguishes this connection from the member's other ones.
     pub number: u64,
     /// The outgoing frames.
@@ -159,7 +161,7 @@ impl Hub {
         }
         let activity = Arc::clone(state.activity.entry(member).or_default());
         self.reschedule.notify_one();
-        Ok(Session { member, cluster_id: hello.cluster_id, number, queue, connected, activity })
+        Ok(Session { member, cluster_id: hello.cluster_id, key: *key, number, queue, connected, activity })
     }
 
     /// Applies the changes that a quorum has agreed on.
@@ -210,10 +212,21 @@ impl Hub {
                 return true;
             }
             Control::Pong => return true,
-            Control::LinkUp(_) | Control::LinkDown(_) | Control::Software(_) => return false,
+            Control::LinkUp(_)
+            | Control::LinkDown(_)
+            | Control::Software(_)
+            | Control::Request(..)
+            | Control::Reply(..) => return false,
         };
         self.apply(&mut state, agreed);
         true
+    }
+
+    /// The name of a session's member, if a quorum has vouched for its key. A new relay admits anyone with the secret.
+    pub fn confirmed_name(&self, session: &Session) -> Option<String> {
+        let state = self.lock();
+        let cluster = state.admission.cluster().filter(|cluster| cluster.cluster_id == session.cluster_id)?;
+        cluster.roster.members.iter().find(|entry| entry.key == session.key).map(|entry| entry.name.clone())
     }
 
     /// Ends a session. Returns false if it had already ended.

@@ -66,6 +66,8 @@ fn control_frames() {
         Control::Elsewhere(any()),
         Control::Software(any()),
         Control::Known(any()),
+        Control::Request(260, any()),
+        Control::Reply(261, any()),
     ];
     assert!(Control::is_newer(&[controls.len() as u8]), "a kind of control frame has no sample");
     for control in controls {

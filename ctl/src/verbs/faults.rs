@@ -1,11 +1,14 @@
 //! `partition` and `link`: fault injection on the relay. Also names the active faults when a command fails for lack of
 //! a leader or a quorum.
 
+mod route;
+
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use raftbank_api::{FailKind, LinkCommand, LinkReply, PartitionCommand, PartitionReply};
-use raftbank_client::RelayClient;
+use raftbank_api::{
+    Finding, LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayReply, RelayRequest, injected,
+};
 use serde_json::{Value, json};
 
 use crate::args::duration;
@@ -113,9 +116,11 @@ pub async fn partition(context: &mut Context, args: PartitionArgs) -> Result<(),
         Some(PartitionAction::Set { groups, for_ }) => PartitionCommand::Set { groups, for_ms: for_.map(millis) },
         Some(PartitionAction::Heal) => PartitionCommand::Heal,
     };
-    let is_change = command != PartitionCommand::Show;
-    let PartitionReply { groups, heals_in_ms, not_at } = context.relay.partition(command).await?;
-    warn_if_partial(&context.relay, &not_at, is_change).await;
+    let reply = route::ask(context, RelayRequest::Partition(command)).await?;
+    let RelayReply::Partition(PartitionReply { groups, heals_in_ms, not_at }) = reply else {
+        return Err(route::unexpected().into());
+    };
+    warn_if_partial(&not_at);
     let heals_in_s = heals_in_ms.map(seconds);
     let object = json!({ "groups": groups, "heals_in_s": heals_in_s, "not_at": not_at });
     context.out.result(object, || {
@@ -143,27 +148,18 @@ pub async fn link(context: &mut Context, args: LinkArgs) -> Result<(), Failure> 
         }
         Some(LinkAction::Clear) => LinkCommand::Clear,
     };
-    let is_change = command != LinkCommand::Show;
-    let link = context.relay.link(command).await?;
-    warn_if_partial(&context.relay, &link.not_at, is_change).await;
+    let RelayReply::Link(link) = route::ask(context, RelayRequest::Link(command)).await? else {
+        return Err(route::unexpected().into());
+    };
+    warn_if_partial(&link.not_at);
     context.out.result(link_json(&link), || link_text(&link));
     Ok(())
 }
 
 /// Warns about relays that a change has not reached.
-async fn warn_if_partial(relay: &RelayClient, not_at: &[String], is_change: bool) {
+fn warn_if_partial(not_at: &[String]) {
     for relay in not_at {
         note(&format!("the relay at {relay} has not applied this change yet, so traffic through it is unaffected"));
-    }
-    // Without its nodes, a relay does not even know whether there are other relays.
-    if is_change && let Ok(status) = relay.within(RELAY_TIMEOUT).status().await {
-        let connected = status.members.iter().filter(|member| member.connected).count();
-        if 2 * connected <= status.members.len() {
-            note(&format!(
-                "only {connected} members are connected to this relay; other relays, if any, get this change once a \
-                 quorum is"
-            ));
-        }
     }
 }
 
@@ -241,62 +237,30 @@ pub fn loss(text: &str) -> Result<f64, Failure> {
     }
 }
 
-/// Short, because the relay is queried after a command has already failed.
-const RELAY_TIMEOUT: Duration = Duration::from_millis(250);
-/// The error codes that a network fault can cause.
-const NETWORK_ERROR_CODES: [&str; 6] =
-    ["no_leader", "timeout", "outcome_unknown", "no_checkpoint", "keys_incomplete", "member_unreachable"];
-
-/// An active injected fault.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InjectedFault {
-    /// Its description.
-    pub what: String,
-    /// The command that ends it.
-    pub end: &'static str,
-}
+/// Short, because these queries only add to a command's result.
+const QUERY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Adds the faults that may have caused this failure, and how to end them.
-pub async fn explain(relay: &RelayClient, mut failure: Failure) -> Failure {
-    let is_candidate = [FailKind::Refused, FailKind::NotExecuted, FailKind::Unknown].contains(&failure.kind);
-    if !is_candidate || !NETWORK_ERROR_CODES.contains(&failure.code.as_str()) {
-        return failure;
+pub async fn explain(context: &Context, mut failure: Failure) -> Failure {
+    if injected::may_cause(failure.kind, &failure.code) {
+        let faults = active(context).await;
+        injected::mention(&mut failure.message, &faults);
+        failure.next.splice(0..0, faults.into_iter().filter_map(|fault| fault.remedy));
     }
-    let faults = active(relay).await;
-    for InjectedFault { what, .. } in &faults {
-        failure.message += &format!("; {what}");
-    }
-    failure.next.splice(0..0, faults.iter().map(|fault| fault.end.to_owned()));
     failure
 }
 
-/// Returns the faults that are active on this relay, or none if it does not respond at once.
-pub async fn active(relay: &RelayClient) -> Vec<InjectedFault> {
-    let relay = relay.within(RELAY_TIMEOUT);
-    match tokio::join!(relay.partition(PartitionCommand::Show), relay.link(LinkCommand::Show)) {
-        (Ok(partition), Ok(link)) => [of_partition(&partition), of_link(&link)].into_iter().flatten().collect(),
-        _ => Vec::new(),
+/// Returns the faults that the node reports at once, or else the local relay: a node of 0.4.0 reports none.
+pub async fn active(context: &Context) -> Vec<Finding> {
+    let (node, relay) = (context.node.within(QUERY_TIMEOUT), context.relay.within(QUERY_TIMEOUT));
+    let (status, partition, link) =
+        tokio::join!(node.status(), relay.partition(PartitionCommand::Show), relay.link(LinkCommand::Show));
+    let mut faults = status.map(|status| status.findings).unwrap_or_default();
+    faults.retain(|finding| finding.check == injected::CHECK);
+    match (partition, link) {
+        (Ok(partition), Ok(link)) if faults.is_empty() => injected::findings(&partition, &link),
+        _ => faults,
     }
-}
-
-fn of_partition(PartitionReply { groups, heals_in_ms, .. }: &PartitionReply) -> Option<InjectedFault> {
-    let groups: Vec<String> = groups.iter().map(|group| group.join(",")).collect();
-    let heals = heals_in_ms.map_or_else(String::new, |ms| format!(", heals in {} s", ms.div_ceil(1_000)));
-    let what = format!("an injected partition is active: {}{heals}", groups.join(" / "));
-    (groups.len() > 1).then_some(InjectedFault { what, end: "bankctl partition heal" })
-}
-
-fn of_link(link: &LinkReply) -> Option<InjectedFault> {
-    let LinkReply { cuts, delay_ms: (min, max), loss_percent, .. } = link;
-    let mut effects: Vec<String> = cuts.iter().map(|cut| format!("cuts {} -> {}", cut.from, cut.to)).collect();
-    if *max > 0 {
-        effects.push(format!("delays each message by {min}..{max} ms"));
-    }
-    if *loss_percent > 0.0 {
-        effects.push(format!("drops {loss_percent} % of messages"));
-    }
-    let what = format!("injected link faults are active: the relay {}", effects.join(", "));
-    (!effects.is_empty()).then_some(InjectedFault { what, end: "bankctl link clear" })
 }
 
 #[cfg(test)]

@@ -280,7 +280,7 @@ impl EventLoop {
     }
 
     fn on_request(&mut self, request: Incoming<NodeRequest>) {
-        if let Some(event) = self.runtime.clients.admit(request, &self.runtime.node) {
+        if let Some(event) = self.runtime.clients.admit(request, &self.runtime.node, &self.runtime.paths) {
             self.driver.push(event);
         }
     }

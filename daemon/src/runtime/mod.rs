@@ -11,6 +11,7 @@ pub mod clock;
 pub mod diagnosis;
 pub mod disk;
 pub mod event_loop;
+mod faults;
 mod index_lag;
 mod last_backup;
 pub mod lookups;

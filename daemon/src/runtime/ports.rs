@@ -22,7 +22,7 @@ use super::lookups::Lookups;
 use super::miner::{self, Miner};
 use super::notices::Notices;
 use super::supervisor::Supervisor;
-use super::{WorkerEvent, index_lag};
+use super::{WorkerEvent, faults, index_lag};
 
 /// Concurrent reads of old records for peers. Consensus requests one chunk per peer at a time.
 pub const LOADS_MAX: usize = 6;
@@ -118,6 +118,7 @@ impl Ports for Runtime {
     }
 
     fn reply(&mut self, token: u64, mut reply: NodeReply, last: bool) -> bool {
+        faults::annotate(&mut reply, &self.paths, &self.node);
         if let NodeReply::Upgrade(upgrade) = &mut reply {
             for (relay, software) in upgrade.relays.iter_mut().zip(self.paths.relay_versions()) {
                 relay.software = software;

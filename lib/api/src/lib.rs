@@ -12,6 +12,7 @@ mod execute;
 mod finding;
 mod held;
 mod history;
+pub mod injected;
 mod lookup;
 mod many;
 mod queue;

@@ -17,6 +17,16 @@ pub enum RelayRequest {
     Link(LinkCommand),
 }
 
+impl RelayRequest {
+    /// Whether it sets or ends a fault.
+    pub fn changes_faults(&self) -> bool {
+        !matches!(
+            self,
+            Self::Status | Self::Diagnose | Self::Partition(PartitionCommand::Show) | Self::Link(LinkCommand::Show)
+        )
+    }
+}
+
 impl Question for RelayRequest {
     type Reply = RelayReply;
     const DAEMON: Daemon = Daemon::Relay;
@@ -162,6 +172,13 @@ pub struct RelayStatusReply {
     pub faults: bool,
     /// Message counters since startup.
     pub counters: RelayCounters,
+}
+
+impl RelayStatusReply {
+    /// Whether more than half of the members are connected.
+    pub fn has_majority(&self) -> bool {
+        2 * self.members.iter().filter(|member| member.connected).count() > self.members.len()
+    }
 }
 
 /// A member as the relay sees it.

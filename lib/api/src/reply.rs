@@ -222,6 +222,8 @@ pub enum NodeReply {
     Details(Box<crate::DetailsReply>),
     /// A page of an account's history.
     HistoryPage(crate::HistoryPageReply),
+    /// A relay's response. Its errors arrive as `Failed` instead.
+    FromRelay(Box<crate::RelayReply>),
 }
 
 impl NodeReply {

@@ -433,6 +433,8 @@ pub enum NodeRequest {
         /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
+    /// Passes a request to one of the node's relays. Only root may change faults or diagnose. Response: `FromRelay`.
+    ToRelay(crate::RelayRequest),
 }
 
 impl Question for NodeRequest {
@@ -512,6 +514,7 @@ impl Question for NodeRequest {
             | Self::SearchLines(_)
             | Self::SearchTagged(_)
             | Self::HoldSteps { .. }
+            | Self::ToRelay(_)
             | Self::EntryAt { .. }
             | Self::Entries { .. }
             | Self::Details { .. }

@@ -124,6 +124,7 @@ pub enum DaemonRequest {
     Invite(String),
     Verify(Option<(u64, [u8; 32])>),
     Explain(Vec<(u64, u32)>),
+    ToRelay(crate::RelayRequest),
     Facts(Box<crate::FactsQuery>),
     /// With the height of a backup to record first.
     Storage(Option<u64>),
@@ -227,6 +228,7 @@ impl From<NodeRequest> for Routed {
             N::Verify { against } => Daemon(D::Verify(against)),
             N::Explain { positions } => Daemon(D::Explain(positions)),
             N::Facts { query, height_min } => at_height(height_min, Daemon(D::Facts(query))),
+            N::ToRelay(request) => Daemon(D::ToRelay(request)),
             N::Storage => Daemon(D::Storage(None)),
             N::RecordBackup { height } => Daemon(D::Storage(Some(height))),
             N::BackupVerification => Daemon(D::BackupVerification(None)),

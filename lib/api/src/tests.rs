@@ -100,6 +100,9 @@ fn requests() {
 fn relay_requests() {
     check(RelayRequest::Status, Golden::variant(0));
     check(RelayRequest::Diagnose, Golden::variant(1));
+    check(NodeRequest::ToRelay(RelayRequest::Diagnose), Golden::variant(62).short(1));
+    let healed = RelayReply::Partition(PartitionReply { groups: Vec::new(), heals_in_ms: None, not_at: Vec::new() });
+    check(NodeReply::FromRelay(Box::new(healed)), Golden::variant(52).short(3).long(0).byte(0).long(0));
     let partition = |number| Golden::variant(2).short(number);
     check(RelayRequest::Partition(PartitionCommand::Show), partition(0));
     let set = PartitionCommand::Set { groups: "n1/n2".into(), for_ms: Some(5) };

@@ -3,6 +3,7 @@
 //! They are sealed with the handshake's keys. An attacker on the path can delay or drop them but not forge them, which
 //! matters because a false member list would lock the real members out.
 
+use raftbank_api::{ApiError, FailKind, RelayReply, RelayRequest};
 use raftbank_codec::{decode, encode};
 
 use crate::admission::Roster;
@@ -12,6 +13,8 @@ pub use crate::seal::Seal;
 
 /// The tag of control frames; no member has this number.
 pub const TAG: u16 = 0;
+/// The word in a relay's announcement which says that it answers [`Control::Request`]. Older ones ignore those.
+pub const TAKES_REQUESTS: &str = "requests";
 
 /// A control frame.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,12 +39,28 @@ pub enum Control {
     Software(String),
     /// Node to relay: the members whose data directory the node has accepted. See [`crate::inquiry`].
     Known(Vec<u16>),
+    /// Node to relay: an id, and a request from an operator on the node's machine.
+    Request(u64, RelayRequest),
+    /// The response to the `Request` with this id.
+    Reply(u64, Box<RelayReply>),
 }
 
 impl Control {
     /// Encodes the frame, not yet sealed.
     pub fn frame(&self) -> Frame {
         Frame::tagged(TAG, self.payload())
+    }
+
+    /// Checks a frame whose size depends on input.
+    ///
+    /// # Errors
+    /// The receiver would not accept it.
+    pub fn within_limit(self) -> Result<Self, ApiError> {
+        if self.payload().len() <= ADMISSION_BYTES_MAX as usize {
+            return Ok(self);
+        }
+        let message = format!("too long to pass between a node and a relay: the limit is {ADMISSION_BYTES_MAX} bytes");
+        Err(ApiError::new(FailKind::Usage, "usage", message))
     }
 
     pub(crate) fn payload(&self) -> Vec<u8> {
@@ -56,6 +75,8 @@ impl Control {
             Self::Elsewhere(relays) => [&[6][..], &encode(relays)].concat(),
             Self::Software(software) => [&[7][..], &encode(software)].concat(),
             Self::Known(members) => [&[8][..], &encode(members)].concat(),
+            Self::Request(id, request) => [&[9][..], &encode(&(id, request))].concat(),
+            Self::Reply(id, reply) => [&[10][..], &encode(&(id, reply))].concat(),
         }
     }
 
@@ -71,26 +92,38 @@ impl Control {
             [6, ref relays @ ..] => Self::Elsewhere(decode(relays, ADMISSION_BYTES_MAX.into()).ok()?),
             [7, ref software @ ..] => Self::Software(decode(software, ADMISSION_BYTES_MAX.into()).ok()?),
             [8, ref members @ ..] => Self::Known(decode(members, ADMISSION_BYTES_MAX.into()).ok()?),
+            [9, ref request @ ..] => {
+                let (id, request) = decode(request, ADMISSION_BYTES_MAX.into()).ok()?;
+                Self::Request(id, request)
+            }
+            [10, ref reply @ ..] => {
+                let (id, reply) = decode(reply, ADMISSION_BYTES_MAX.into()).ok()?;
+                Self::Reply(id, reply)
+            }
             _ => return None,
         })
     }
 
     /// The payload is of a kind that a later version has added.
     pub fn is_newer(payload: &[u8]) -> bool {
-        payload.first().is_some_and(|kind| *kind > 8)
+        payload.first().is_some_and(|kind| *kind > 10)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Control, Elsewhere, Faults, Roster};
+    use raftbank_api::PartitionReply;
+
+    use super::{Control, Elsewhere, Faults, RelayReply, RelayRequest, Roster};
 
     #[test]
     fn golden_bytes_both_ways() {
         let members = Control::Members(Roster { version: 1, members: Vec::new() });
         let faults = Control::Faults(Faults { version: 2, set: Vec::new() });
         let relays = Control::Elsewhere(vec![Elsewhere { address: "a".into(), version: None }]);
-        let golden: [(Control, &[u8]); 9] = [
+        let healed = PartitionReply { groups: Vec::new(), heals_in_ms: None, not_at: Vec::new() };
+        let reply = [&[0, 0, 0, 32, 0, 0, 10, 7, 0, 0, 0, 0, 0, 0, 0, 3][..], &[0; 20]].concat();
+        let golden: [(Control, &[u8]); 11] = [
             (Control::Ping, &[0, 0, 0, 3, 0, 0, 0]),
             (Control::Pong, &[0, 0, 0, 3, 0, 0, 1]),
             (Control::LinkUp(4), &[0, 0, 0, 5, 0, 0, 2, 0, 4]),
@@ -100,13 +133,15 @@ mod tests {
             (relays, &[0, 0, 0, 21, 0, 0, 6, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, b'a', 0]),
             (Control::Software("s".into()), &[0, 0, 0, 12, 0, 0, 7, 1, 0, 0, 0, 0, 0, 0, 0, b's']),
             (Control::Known(vec![260]), &[0, 0, 0, 13, 0, 0, 8, 1, 0, 0, 0, 0, 0, 0, 0, 4, 1]),
+            (Control::Request(7, RelayRequest::Diagnose), &[0, 0, 0, 15, 0, 0, 9, 7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0]),
+            (Control::Reply(7, Box::new(RelayReply::Partition(healed))), &reply),
         ];
         for (control, bytes) in golden {
             assert_eq!(control.frame().into_bytes(), bytes);
             assert_eq!(Control::parse(&bytes[6..]), Some(control));
             assert!(!Control::is_newer(&bytes[6..]));
         }
-        for unknown in [&[][..], &[9], &[0, 0], &[2], &[2, 1], &[2, 1, 1, 1], &[4]] {
+        for unknown in [&[][..], &[9], &[11], &[0, 0], &[2], &[2, 1], &[2, 1, 1, 1], &[4]] {
             assert_eq!(Control::parse(unknown), None);
         }
     }

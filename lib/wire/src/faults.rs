@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use raftbank_api::{LinkCut, LinkReply, PartitionReply};
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of cuts, so that all faults fit in a hello.
@@ -65,6 +66,45 @@ impl Faults {
         }
         self.set.retain(|fault| fault.ends_in_ms != Some(0));
         self
+    }
+
+    /// The partition among these members: a single group if there is none.
+    pub fn partition(&self, members: &[String]) -> PartitionReply {
+        let found = self.set.iter().find_map(|fault| match &fault.kind {
+            FaultKind::Partition(groups) => Some((groups.clone(), fault.ends_in_ms)),
+            _ => None,
+        });
+        let Some((mut groups, heals_in_ms)) = found else {
+            return PartitionReply { groups: vec![members.to_vec()], heals_in_ms: None, not_at: Vec::new() };
+        };
+        groups.iter_mut().for_each(|group| group.retain(|name| members.contains(name)));
+        // Members that joined after the partition was set form a group of their own.
+        let named = groups.concat();
+        groups.push(members.iter().filter(|name| !named.contains(name)).cloned().collect());
+        groups.retain(|group| !group.is_empty());
+        PartitionReply { groups, heals_in_ms, not_at: Vec::new() }
+    }
+
+    /// The cuts, the delay and the loss rate.
+    pub fn links(&self) -> LinkReply {
+        let mut reply = LinkReply {
+            cuts: Vec::new(),
+            delay_ms: (0, 0),
+            delay_ends_in_ms: None,
+            loss_percent: 0.0,
+            loss_ends_in_ms: None,
+            not_at: Vec::new(),
+        };
+        for Fault { kind, ends_in_ms } in self.set.iter().cloned() {
+            match kind {
+                FaultKind::Partition(_) => {}
+                FaultKind::Cut { from, to } => reply.cuts.push(LinkCut { from, to, heals_in_ms: ends_in_ms }),
+                FaultKind::Delay(min, max) => (reply.delay_ms, reply.delay_ends_in_ms) = ((min, max), ends_in_ms),
+                FaultKind::Loss(percent) => (reply.loss_percent, reply.loss_ends_in_ms) = (percent, ends_in_ms),
+            }
+        }
+        reply.cuts.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
+        reply
     }
 
     /// Whether both stem from the same command. Ignores faults that expire, which either may have dropped.

@@ -4,6 +4,7 @@
 //! matters. [`LinkSender::send`] returns false only if no byte of the frame was or will be written.
 
 mod backoff;
+mod operator;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,9 +13,10 @@ use std::time::{Duration, Instant};
 use raftbank_os::time;
 use tokio::io::BufReader;
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use self::backoff::Backoff;
+use self::operator::OperatorState;
 use crate::admission::{AdmissionError, Answer, Hello, Roster, Secret, ask};
 use crate::control::{self, Control, Seal};
 use crate::dial::Dialer;
@@ -130,6 +132,7 @@ pub struct LinkSender {
     round_trip: Arc<Mutex<Option<Duration>>>,
     /// The relay's announcement on it.
     software: Arc<Mutex<Option<Software>>>,
+    operator: Arc<Mutex<OperatorState>>,
 }
 
 /// The sender of a link's events, which tags them with the link's index.
@@ -285,6 +288,7 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
         let was_connected = sender.queue().take().inspect(|queue| queue.discard()).is_some();
         sender.set_round_trip(None);
         sender.set_software(None);
+        *sender.operator() = OperatorState::default();
         if was_connected {
             if started.elapsed() >= STABLE_AFTER {
                 backoff = Backoff::new(config.backoff, QUICK_TRIES);
@@ -462,6 +466,7 @@ where
                 }
                 Some(Control::Software(announced)) => {
                     sender.set_software(Some(Software::parse(&announced)));
+                    sender.operator().takes_requests = announced.split(' ').any(|word| word == control::TAKES_REQUESTS);
                     let known = introduction.lock().unwrap_or_else(PoisonError::into_inner).known.clone();
                     // Within the queue's limit, because a faulty relay could repeat its announcement.
                     let _ = queue.push(Control::Known(known).frame());
@@ -469,12 +474,19 @@ where
                 }
                 Some(Control::LinkUp(member)) => LinkEvent::PeerUp(member),
                 Some(Control::LinkDown(member)) => LinkEvent::PeerDown(member),
-                Some(Control::Faults(faults)) => LinkEvent::Faults(faults),
+                Some(Control::Faults(faults)) => {
+                    sender.operator().faults = Some((faults.clone(), Instant::now()));
+                    LinkEvent::Faults(faults)
+                }
+                Some(Control::Reply(id, reply)) => {
+                    sender.operator().answer(id, *reply);
+                    continue;
+                }
                 Some(Control::Members(roster)) => {
                     members.version = Some(roster.version);
                     continue;
                 }
-                Some(Control::Elsewhere(_) | Control::Known(_)) | None => continue,
+                Some(Control::Elsewhere(_) | Control::Known(_) | Control::Request(..)) | None => continue,
             }
         };
         if events.send(event).await.is_err() {

@@ -104,6 +104,11 @@ impl Paths {
         self.relays.iter().map(|relay| relay.connection.clone()).collect()
     }
 
+    /// The address and the link of each relay.
+    pub fn links(&self) -> impl Iterator<Item = (&str, &LinkSender)> {
+        self.relays.iter().map(|relay| (relay.connection.address.as_str(), &relay.link))
+    }
+
     /// The round trip to each relay in microseconds, if known.
     pub fn round_trips_us(&self) -> Vec<Option<u64>> {
         let us = |took: Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);

@@ -177,3 +177,11 @@ fn exported_faults_keep_their_remaining_time() {
     other.import(Faults { version: 900, set }, later);
     assert!(!other.any());
 }
+
+#[test]
+fn joining_relay_applies_a_partition_that_names_a_former_member() {
+    let groups = vec![vec!["n1".into()], vec!["n2".into(), "n3".into(), "n4".into()]];
+    let (mut faults, set) = (three_members(), vec![Fault { kind: FaultKind::Partition(groups), ends_in_ms: None }]);
+    faults.import(Faults { version: 1, set }, Instant::now());
+    assert_eq!([faults.blocks("n1", "n2"), faults.blocks("n2", "n3")], [Some(Reason::Partition), None]);
+}

@@ -6,6 +6,7 @@ mod debug_bundle;
 mod dev;
 mod doctor;
 mod failover;
+mod faults;
 mod first_session;
 mod options;
 mod terminal;

@@ -1,7 +1,7 @@
 //! Admission: only members of one cluster that know the secret may connect, each of them once.
 
-use raftbank_api::{RelayReply, RelayRequest};
-use raftbank_tests::wait::POLL_TIMEOUT;
+use raftbank_api::{LinkCommand, RelayReply, RelayRequest};
+use raftbank_tests::wait::{POLL_TIMEOUT, until};
 use raftbank_wire::admission::{Answer, Hello, Roster, ask};
 use raftbank_wire::control::Control;
 use raftbank_wire::link::LinkEvent;
@@ -155,4 +155,17 @@ async fn the_configuration_can_restrict_members_and_cluster() {
     // The name comes from the member list, not from the node.
     let (code, message) = refused(&relay, 3, Hello { node: "n1".into(), ..hello(3) }).await;
     assert!(code == "other_members" && message.contains("relay.members does not list \"n3\""), "{message}");
+}
+
+#[tokio::test]
+async fn a_node_changes_faults_only_once_a_quorum_has_vouched_for_it() {
+    let relay = Relay::start();
+    let first = relay.node(1).await;
+    let loss = RelayRequest::Link(LinkCommand::Loss { percent: 100.0, for_ms: None });
+    let ask = async || until("a response", async || first.sender.ask(loss.clone(), POLL_TIMEOUT).await).await;
+    assert!(matches!(ask().await, RelayReply::Failed(_)));
+    let _second = relay.node(2).await;
+    assert!(!relay.operator().await.status().await.faults);
+    assert!(matches!(ask().await, RelayReply::Link(_)));
+    assert!(relay.operator().await.status().await.faults);
 }

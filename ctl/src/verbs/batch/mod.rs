@@ -17,7 +17,7 @@ use raftbank_ledger::{Metadata, Money, Operation, Request};
 
 use self::forecast::Forecast;
 use self::tally::Tally;
-use super::faults::{self, InjectedFault};
+use super::faults;
 use super::submit;
 use crate::context::Context;
 use crate::failure::Failure;
@@ -158,8 +158,8 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
     if !context.out.is_json() {
         note(&tally.summary());
         if tally.is_incomplete() {
-            for InjectedFault { what, end } in faults::active(&context.relay).await {
-                note(&format!("{what}\n  next: {end}"));
+            for fault in faults::active(context).await {
+                note(&format!("{}\n  next: {}", fault.message, fault.remedy.unwrap_or_default()));
             }
         }
     }

@@ -9,7 +9,8 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = super::reachable::check(view).await;
     findings.extend(view.node_findings("relay."));
     findings.extend(refused(view));
-    findings.extend(faults(view));
+    // The node names the faults, which says more.
+    findings.extend(faults(view).filter(|finding| view.node_findings(&finding.check).is_empty()));
     findings
 }
 

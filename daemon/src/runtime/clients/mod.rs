@@ -24,12 +24,14 @@ use raftbank_node::{Event, Node};
 use raftbank_proofs::Join;
 use raftbank_wire::admission::Secret;
 use raftbank_wire::old_clients::{OldProcess, OldProcesses};
+use raftbank_wire::paths::Paths;
 use raftbank_wire::server::{Incoming, Responder};
 use tokio::sync::watch;
 
 use self::response::failed;
 use self::rights::Rights;
 use self::workers::Workers;
+use super::faults::RelayRequests;
 
 /// The clients that wait for a response.
 pub struct Clients {
@@ -43,6 +45,7 @@ pub struct Clients {
     workers: Workers,
     join: JoinSettings,
     rights: Rights,
+    to_relay: RelayRequests,
     old: watch::Receiver<OldProcesses>,
 }
 
@@ -60,14 +63,15 @@ pub struct JoinSettings {
 impl Clients {
     /// `old` tracks the connected clients of a lower feature level.
     pub fn new(workers: Workers, join: JoinSettings, rights: Rights, old: watch::Receiver<OldProcesses>) -> Self {
-        let (histories, explained) = Default::default();
-        Self { waiting: BTreeMap::new(), histories, next_token: 1, explained, workers, join, rights, old }
+        let (histories, explained, to_relay) = Default::default();
+        Self { waiting: BTreeMap::new(), histories, next_token: 1, explained, workers, join, rights, to_relay, old }
     }
 
     /// Dispatches a request. Returns an event if the state machine is to serve it.
-    pub fn admit(&mut self, incoming: Incoming<NodeRequest>, node: &Node) -> Option<Event> {
-        let Incoming { mut request, by_owner, user, responder } = incoming;
-        if let Err(message) = self.rights.check(&mut request, user.as_deref(), by_owner) {
+    pub fn admit(&mut self, incoming: Incoming<NodeRequest>, node: &Node, paths: &Paths) -> Option<Event> {
+        let Incoming { mut request, by_owner, by_root, user, responder } = incoming;
+        let allowed = self.rights.check(&mut request, user.as_deref(), by_owner);
+        if let Err(message) = allowed.and_then(|()| rights::check_relay(&request, by_root)) {
             responder.finish(&failed(FailKind::Refused, "not_permitted", message));
             return None;
         }
@@ -97,6 +101,7 @@ impl Clients {
             Route::Daemon(DaemonRequest::Verify(against)) => workers.verify(against, responder, head),
             Route::Daemon(DaemonRequest::Explain(positions)) => workers.explain(&positions, responder, node),
             Route::Daemon(DaemonRequest::Facts(query)) => workers.facts(*query, request.height_min, responder, state),
+            Route::Daemon(DaemonRequest::ToRelay(request)) => self.to_relay.forward(request, paths, responder),
             Route::Daemon(DaemonRequest::Storage(backup_height)) => workers.storage(backup_height, responder),
             Route::Daemon(DaemonRequest::BackupVerification(passed)) => workers.backup_verification(passed, responder),
         }

@@ -1,9 +1,10 @@
 //! Authorization on the Unix socket, and the author that a request is recorded with.
 //!
-//! Any user who can open the socket may read and write. Root and the node's own user may do everything. A gateway acts
-//! for its token holders, so it may name the author, and send the verbs and steps that its roles guard.
+//! Any user who can open the socket may read and write. Root and the node's own user may administer the node, but only
+//! root may inject faults. A gateway acts for its token holders, so it may name the author, and send the verbs and
+//! steps that its roles guard.
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{NodeRequest, RelayRequest};
 use raftbank_ledger::{Author, Privilege, Request, Verb};
 
 /// The permissions of this machine's users.
@@ -47,6 +48,19 @@ impl Rights {
     }
 }
 
+/// Authorizes a request for a relay. Anyone may read the faults, which `status` shows too.
+///
+/// # Errors
+/// The reason for the denial.
+pub fn check_relay(request: &NodeRequest, by_root: bool) -> Result<(), String> {
+    let what = match request {
+        NodeRequest::ToRelay(RelayRequest::Diagnose) => "diagnose a relay",
+        NodeRequest::ToRelay(request) if request.changes_faults() => "set or end faults",
+        _ => return Ok(()),
+    };
+    if by_root { Ok(()) } else { Err(format!("only root may {what} through a node; use sudo")) }
+}
+
 /// The privilege that a request needs, with a description of the action. No wildcard: each new request must decide.
 fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
     let admin = |what: &str| Some((Privilege::Admin, what.to_owned()));
@@ -69,6 +83,8 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
             };
             Some((privilege, what))
         }
+        // See `check_relay`.
+        NodeRequest::ToRelay(_) => None,
         // The node refuses a batch with a privileged verb or a transaction, whoever sends it.
         NodeRequest::WriteMany { .. }
         | NodeRequest::ExecuteMany { .. }
@@ -132,10 +148,10 @@ pub fn name_of(uid: u32) -> String {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_api::NodeRequest;
+    use raftbank_api::{LinkCommand, NodeRequest, PartitionCommand, RelayRequest};
     use raftbank_ledger::{Account, Amount, Asset, Leg, Operation, Request, RequestId, Step, Transaction, Verb};
 
-    use super::Rights;
+    use super::{Rights, check_relay};
 
     const ROOT: Option<&str> = Some("root");
     const ALICE: Option<&str> = Some("alice");
@@ -197,6 +213,20 @@ mod tests {
             rights().check(&mut request, ROOT, true).expect("root may do everything");
         }
         rights().check(&mut NodeRequest::Status, GATEWAY, false).expect("any user may read");
+    }
+
+    #[test]
+    fn only_root_changes_faults() {
+        for (request, is_open) in [
+            (RelayRequest::Partition(PartitionCommand::Show), true),
+            (RelayRequest::Link(LinkCommand::Show), true),
+            (RelayRequest::Partition(PartitionCommand::Heal), false),
+            (RelayRequest::Link(LinkCommand::Loss { percent: 1.0, for_ms: None }), false),
+            (RelayRequest::Diagnose, false),
+        ] {
+            let request = NodeRequest::ToRelay(request);
+            assert_eq!([true, false].map(|by_root| check_relay(&request, by_root).is_ok()), [true, is_open]);
+        }
     }
 
     #[test]

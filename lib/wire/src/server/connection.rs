@@ -73,7 +73,7 @@ pub(super) async fn serve<Q: Question>(
     } else {
         None
     };
-    let by_owner = is_owner(&stream);
+    let (by_owner, by_root) = (is_owner(&stream), stream.peer_cred().is_ok_and(|peer| peer.uid() == 0));
     let queue = Queue::counted(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX, unread);
     let connection = Connection::new(Arc::clone(&queue), config.stall);
     let permits = Arc::new(Semaphore::new(config.in_flight_max));
@@ -87,7 +87,7 @@ pub(super) async fn serve<Q: Question>(
     let end = tokio::select! {
         biased;
         _ = stopped.changed() => None,
-        end = read(&mut reader, &config, &connection, user, by_owner, &permits, &requests) => Some(end),
+        end = read(&mut reader, &config, &connection, user, (by_owner, by_root), &permits, &requests) => Some(end),
         _ = &mut writing => Some(None),
     };
     drop(requests);
@@ -147,7 +147,7 @@ async fn read<Q: Question>(
     config: &ServerConfig,
     connection: &Arc<Connection>,
     mut user: Option<User>,
-    by_owner: bool,
+    (by_owner, by_root): (bool, bool),
     permits: &Arc<Semaphore>,
     requests: &mpsc::Sender<Incoming<Q>>,
 ) -> Option<(&'static str, String)> {
@@ -179,7 +179,9 @@ async fn read<Q: Question>(
         let dropped = if request.as_ref().is_some_and(Q::writes) { FailKind::Unknown } else { FailKind::NotExecuted };
         let responder = Responder::new(id, Arc::clone(connection), kind == KIND_STREAM, dropped, permit);
         match (request, name) {
-            (Some(request), Ok(user)) => requests.send(Incoming { request, by_owner, user, responder }).await.ok()?,
+            (Some(request), Ok(user)) => {
+                requests.send(Incoming { request, by_owner, by_root, user, responder }).await.ok()?
+            }
             (Some(_), Err(error)) => _ = responder.finish(&error.into()),
             (None, _) => _ = responder.finish(&ApiError::unsupported(&config.software).into()),
         }

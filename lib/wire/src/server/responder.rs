@@ -28,6 +28,8 @@ pub struct Incoming<Q: Question> {
     pub request: Q,
     /// Whether the client runs as root or as the daemon's own user.
     pub by_owner: bool,
+    /// Whether it runs as root.
+    pub by_root: bool,
     /// For a write, the sender's user name. `None` if the peer's credentials are unavailable or
     /// `ServerConfig::user_names` is unset.
     pub user: Option<Arc<str>>,

@@ -1,0 +1,94 @@
+//! Gets a fault command to a relay: through that relay's socket on this machine, or else through the node.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use raftbank_api::{
+    ApiError, FailKind, NodeReply, NodeRequest, RelayReply, RelayRequest, RelayStatusReply, UNSUPPORTED,
+};
+
+use super::QUERY_TIMEOUT;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output::note;
+
+/// A local relay that takes longer to report its status is passed over.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy)]
+enum Via {
+    Socket,
+    Node,
+}
+
+/// Sends a command, and warns if its relay cannot spread the change yet.
+pub async fn ask(context: &Context, request: RelayRequest) -> Result<RelayReply, Failure> {
+    let (via, reply) = deliver(context, &request).await?;
+    // Without its nodes, a relay does not even know whether there are other relays.
+    if request.changes_faults()
+        && let Some(status) = via.status(context, QUERY_TIMEOUT).await.filter(|status| !status.has_majority())
+    {
+        let connected = status.members.iter().filter(|member| member.connected).count();
+        note(&format!(
+            "only {connected} members are connected to this relay; other relays, if any, get this change once a quorum is"
+        ));
+    }
+    Ok(reply)
+}
+
+/// The error for a response of the wrong type.
+pub fn unexpected() -> ApiError {
+    ApiError::new(FailKind::Internal, "internal", "the relay's response does not match the command")
+}
+
+async fn deliver(context: &Context, request: &RelayRequest) -> Result<(Via, RelayReply), Failure> {
+    let begun = Instant::now();
+    let send = async |via: Via| {
+        let left = context.timeout.saturating_sub(begun.elapsed()).max(QUERY_TIMEOUT);
+        via.ask(context, request.clone(), left).await.map(|reply| (via, reply))
+    };
+    let probe = Via::Socket.status(context, PROBE_TIMEOUT.min(context.timeout / 4));
+    // A relay that the user has named may belong to another cluster than the node.
+    if context.is_relay_named || probe.await.is_some_and(|status| status.has_majority()) {
+        return Ok(send(Via::Socket).await?);
+    }
+    let of_node = match send(Via::Node).await {
+        Err(error) if error.code == UNSUPPORTED => old_node(context).await,
+        Err(error) if matches!(error.kind, FailKind::NotExecuted | FailKind::Refused) => error,
+        settled => return Ok(settled?),
+    };
+    let has_relay = context.relay.socket().await.parent().is_some_and(|dir| Path::new(".").join(dir).exists());
+    match send(Via::Socket).await {
+        Err(_) if !has_relay => Err(of_node.into()),
+        Err(error) if error.kind == FailKind::NotExecuted => {
+            Err(ApiError { message: format!("{}; {}", error.message, of_node.message), ..error }.into())
+        }
+        settled => Ok(settled?),
+    }
+}
+
+async fn old_node(context: &Context) -> ApiError {
+    let relays = match context.node.status().await {
+        Ok(status) => Vec::from_iter(status.relays.into_iter().map(|relay| relay.address)).join(", "),
+        Err(error) => return error,
+    };
+    let message = format!("the node is too old to pass this on; run the command on the machine of a relay: {relays}");
+    ApiError::new(FailKind::NotExecuted, "unreachable", message)
+}
+
+impl Via {
+    async fn ask(self, context: &Context, request: RelayRequest, limit: Duration) -> Result<RelayReply, ApiError> {
+        match self {
+            Self::Socket => context.relay.within(limit).ask(request).await,
+            Self::Node => match context.node.within(limit).ask(NodeRequest::ToRelay(request)).await? {
+                NodeReply::FromRelay(reply) => Ok(*reply),
+                _ => Err(unexpected()),
+            },
+        }
+    }
+
+    async fn status(self, context: &Context, limit: Duration) -> Option<RelayStatusReply> {
+        let reply = self.ask(context, RelayRequest::Status, limit).await;
+        if let Ok(RelayReply::Status(status)) = reply { Some(status) } else { None }
+    }
+}
