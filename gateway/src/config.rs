@@ -86,6 +86,8 @@ pub struct Witness {
     pub ca_file: PathBuf,
     /// Pause between submissions, unless a request waits for one.
     pub interval_ms: u64,
+    /// The minimum pause per request to a witness; `None`: a second, or `interval_ms` if that is shorter.
+    pub pause_min_ms: Option<u64>,
     /// How long one witness may take.
     pub timeout_ms: u64,
 }
@@ -127,12 +129,18 @@ impl Default for Witness {
             submission_key: PathBuf::from("/var/lib/raftbank-httpd/submission.key"),
             ca_file: PathBuf::from("/etc/ssl/certs/ca-certificates.crt"),
             interval_ms: 60_000,
+            pause_min_ms: None,
             timeout_ms: 10_000,
         }
     }
 }
 
 impl Witness {
+    /// `pause_min_ms`, or its default, which fits the largest quota of the public witness network.
+    pub fn pause_ms(&self) -> u64 {
+        self.pause_min_ms.unwrap_or(self.interval_ms.min(1_000))
+    }
+
     /// The names and endpoints in `urls`.
     ///
     /// # Errors
@@ -154,8 +162,11 @@ impl Witness {
     }
 
     fn check(&self) -> Result<(), String> {
-        for (key, value, most) in [("interval_ms", self.interval_ms, 300_000), ("timeout_ms", self.timeout_ms, 60_000)]
-        {
+        for (key, value, most) in [
+            ("interval_ms", self.interval_ms, 300_000),
+            ("pause_min_ms", self.pause_ms(), 3_600_000),
+            ("timeout_ms", self.timeout_ms, 60_000),
+        ] {
             if !(100..=most).contains(&value) {
                 return Err(format!("witness.{key} = {value}: it must be from 100 to {most}"));
             }
@@ -238,6 +249,7 @@ mod tests {
             ("[witness]\nurls = [\"w w.example\"]", "https://"),
             ("[witness]\nurls = [\"w http://a\", \"w http://b\"]", "entry 2"),
             ("[witness]\ninterval_ms = 0", "witness.interval_ms"),
+            ("[witness]\npause_min_ms = 0", "witness.pause_min_ms"),
             ("[bank]\nnodes = []", "bank.nodes"),
             ("[bank]\nrelays = [\"\"]", "bank.relays"),
         ] {

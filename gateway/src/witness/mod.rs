@@ -7,6 +7,7 @@
 //! reports the size that it has seen, so any number of gateways may submit, and restart.
 
 mod metrics;
+mod pace;
 mod protocol;
 mod rounds;
 mod setup;

@@ -6,6 +6,7 @@ use raftbank_os::time::now;
 use raftbank_proofs::{Checkpoint, ConsistencyProof, Head, SignatureLine, VerifierKey};
 
 use super::setup::{Setup, Witness};
+use super::transport::Transport;
 
 /// Requests per submission. The first may only learn the witness's size, and other gateways may change it meanwhile.
 const ATTEMPTS_MAX: usize = 4;
@@ -31,6 +32,7 @@ pub enum NotCosigned {
 pub async fn add_checkpoint(
     setup: &Setup,
     witness: &Witness,
+    transport: &mut Transport,
     client: &NodeClient,
     head: &Head,
     known: &mut u64,
@@ -47,14 +49,20 @@ pub async fn add_checkpoint(
             hashes.map_err(|error| failed(format!("no node gives a consistency proof: {}", error.message)))?
         };
         let body = ConsistencyProof { old_size, hashes, new: new.clone() }.to_string();
-        let (status, text) = witness.endpoint.post(&setup.tls, body).await.map_err(failed)?;
+        let (status, text) = transport.post(body).await.map_err(failed)?;
         let size = text.trim_end().parse::<u64>().ok().filter(|size| *size != old_size);
         match (status, size) {
             (StatusCode::OK, _) => {
                 *known = head.size;
                 return cosignature(&witness.key, head, &text, now().as_secs());
             }
-            (StatusCode::CONFLICT, Some(size)) if size > head.size => return Err(ahead(client, size).await),
+            (StatusCode::CONFLICT, Some(size)) if size > head.size => {
+                let why = ahead(client, size).await;
+                if why == NotCosigned::Overtaken {
+                    *known = size;
+                }
+                return Err(why);
+            }
             (StatusCode::CONFLICT, Some(size)) => *known = size,
             _ => return Err(refusal(status, &text, old_size, head.size)),
         }
@@ -85,6 +93,7 @@ fn refusal(status: StatusCode, text: &str, old_size: u64, size: u64) -> NotCosig
         }
         StatusCode::NOT_FOUND => failed(format!("the URL is wrong, or the origin is not registered there ({said})")),
         StatusCode::FORBIDDEN => failed(format!("the submission key is not registered there ({said})")),
+        StatusCode::TOO_MANY_REQUESTS => failed(format!("its quota is exceeded; raise witness.pause_min_ms ({said})")),
         _ => failed(said),
     }
 }

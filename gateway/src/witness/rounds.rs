@@ -7,14 +7,16 @@ use futures_util::future::join_all;
 use raftbank_client::{NodeClient, keys_of};
 use raftbank_proofs::{Checkpoint, Head, Keys, SignatureLine, VotersProof};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use super::pace::Pace;
 use super::protocol::{NotCosigned, add_checkpoint};
+use super::transport::Transport;
 use super::{Setup, WitnessMetrics, Witnessed, Witnesses};
 
 /// How long a round that has enough cosignatures waits for the rest.
 const GRACE: Duration = Duration::from_secs(1);
-/// The minimum pause between rounds, however many requests wait: witnesses are other people's servers.
+/// The pause between rounds in which no witness sets the pace: each round also queries the nodes.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// The current round.
@@ -38,11 +40,14 @@ struct Rounds<'a> {
     client: &'a NodeClient,
     metrics: &'a WitnessMetrics,
     current: watch::Sender<Round>,
+    /// By the witness's position.
+    paces: watch::Sender<Vec<Pace>>,
 }
 
 /// Never returns.
 pub async fn run(shared: &Witnesses, setup: &Setup, client: &NodeClient, metrics: &WitnessMetrics) {
-    let rounds = Rounds { setup, client, metrics, current: watch::Sender::default() };
+    let paces = watch::Sender::new(vec![Pace::new(Instant::now()); setup.witnesses.len()]);
+    let rounds = Rounds { setup, client, metrics, current: watch::Sender::default(), paces };
     tokio::join!(rounds.lead(shared), join_all((0..setup.witnesses.len()).map(|position| rounds.serve(position))));
 }
 
@@ -67,9 +72,11 @@ impl Rounds<'_> {
                 }
             };
             shared.newest.send_modify(|newest| *newest = witnessed.or_else(|| newest.take()));
-            let pause = PAUSE_MIN.min(self.setup.interval);
-            sleep(pause).await;
-            let _ = timeout(self.setup.interval - pause, shared.wanted.notified()).await;
+            let ended = Instant::now();
+            sleep(self.setup.pause.min(PAUSE_MIN)).await;
+            let due = self.paces.borrow().iter().filter(|pace| !pace.is_failing()).map(|pace| pace.due).max();
+            sleep_until(due.unwrap_or(ended)).await;
+            let _ = timeout(self.setup.interval.saturating_sub(ended.elapsed()), shared.wanted.notified()).await;
         }
     }
 
@@ -77,7 +84,7 @@ impl Rounds<'_> {
     async fn collect(&self, mut checkpoint: Checkpoint) -> Option<Witnessed> {
         let (count, required) = (self.setup.witnesses.len(), self.setup.required());
         let mut current = self.current.subscribe();
-        // Each witness answers within two timeouts: one for an earlier round, and one for this.
+        // Each witness answers within its pause and two timeouts: one for an earlier round, and one for this.
         let _ = current.wait_for(|round| round.answers.len() == count || round.cosigned() >= required).await;
         let _ = timeout(GRACE, current.wait_for(|round| round.answers.len() == count)).await;
         let mut round = current.borrow().clone();
@@ -92,13 +99,23 @@ impl Rounds<'_> {
         let (witness, limit) = (&self.setup.witnesses[position], self.setup.timeout);
         let (name, mut current) = (witness.key.name(), self.current.subscribe());
         let (mut served, mut known, mut last_failure) = (0, 0, None);
+        let mut transport = Transport::new(&witness.endpoint, &self.setup.tls);
         loop {
+            let pace = self.paces.borrow()[position];
+            if !pace.is_failing() {
+                sleep_until(pace.due).await;
+            }
             let next = current.wait_for(|round| round.number > served).await.map(|round| round.clone());
             let Ok(Round { number, head, .. }) = next else { return };
             served = number;
             let Some(head) = head else { continue };
             let start = Instant::now();
-            let answer = timeout(limit, add_checkpoint(self.setup, witness, self.client, &head, &mut known)).await;
+            if start < pace.due {
+                self.answer(number, position, None);
+                continue;
+            }
+            let submission = add_checkpoint(self.setup, witness, &mut transport, self.client, &head, &mut known);
+            let answer = timeout(limit, submission).await;
             let answer = answer.unwrap_or_else(|_| Err(NotCosigned::Failed(format!("no answer within {limit:?}"))));
             let failure = answer.as_ref().err();
             self.metrics.record(name, head.size, failure, start.elapsed());
@@ -106,12 +123,23 @@ impl Rounds<'_> {
                 log(name, &head, failure);
                 last_failure = failure.cloned();
             }
-            self.current.send_modify(|round| {
-                if round.number == number {
-                    round.answers.push((position, answer.ok()));
-                }
-            });
+            let (usage, has_failed) =
+                (transport.take_usage(), failure.is_some_and(|why| *why != NotCosigned::Overtaken));
+            if let Some(asked) = usage.retry_after.filter(|_| has_failed) {
+                tracing::info!("witness {name} asks for a pause of {} s", asked.as_secs());
+            }
+            self.paces.send_modify(|paces| paces[position].record(usage, has_failed, self.setup.pause, Instant::now()));
+            self.answer(number, position, answer.ok());
         }
+    }
+
+    /// Records a witness's answer, unless its round is over.
+    fn answer(&self, number: u64, position: usize, line: Option<SignatureLine>) {
+        self.current.send_modify(|round| {
+            if round.number == number {
+                round.answers.push((position, line));
+            }
+        });
     }
 }
 

@@ -29,6 +29,7 @@ pub struct Setup {
     pub(super) witnesses: Vec<Witness>,
     pub(super) tls: Arc<ClientConfig>,
     pub(super) interval: Duration,
+    pub(super) pause: Duration,
     pub(super) timeout: Duration,
 }
 
@@ -74,7 +75,8 @@ impl Setup {
         let authorities = witnesses.iter().any(|witness| witness.endpoint.is_https()).then_some(&*config.ca_file);
         let tls = client_config(authorities).map_err(|error| invalid("witness.ca_file", &config.ca_file, error))?;
         let (interval, timeout) = (Duration::from_millis(config.interval_ms), Duration::from_millis(config.timeout_ms));
-        Ok(Some(Self { keys, submission_key, witnesses, tls, interval, timeout }))
+        let pause = Duration::from_millis(config.pause_ms());
+        Ok(Some(Self { keys, submission_key, witnesses, tls, interval, pause, timeout }))
     }
 
     /// How many cosignatures make a checkpoint witnessed.

@@ -1,27 +1,36 @@
-//! One bounded HTTP or HTTPS request to a witness. No redirect is followed, and no proxy used.
+//! Bounded HTTP or HTTPS requests to a witness, on one persistent connection. No redirect is followed, and no proxy used.
 
 use std::error::Error;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
 
 use axum::body::{Body, to_bytes};
-use axum::http::header::{CONTENT_TYPE, HOST, USER_AGENT};
-use axum::http::{Request, StatusCode, Uri};
+use axum::http::header::{CONTENT_TYPE, HOST, RETRY_AFTER, USER_AGENT};
+use axum::http::{Request, Response, StatusCode, Uri};
+use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
+use raftbank_wire::dial::Dialer;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
+use super::pace::Usage;
+
 /// The maximum size of a response's headers, and of its body. Post-quantum cosignatures take over 3 KiB each.
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// Version-free, because a witness is an outsider.
 const AGENT: &str = "raftbank-httpd";
+/// The timeout for connecting to each address.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A firewall may have silently dropped a connection that was idle for longer.
+const IDLE_MAX: Duration = Duration::from_secs(90);
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
@@ -64,41 +73,100 @@ impl Endpoint {
     pub(super) fn is_https(&self) -> bool {
         self.is_https
     }
+}
+
+/// The HTTP client of one witness.
+pub(super) struct Transport {
+    endpoint: Endpoint,
+    tls: TlsConnector,
+    dialer: Dialer,
+    /// The connection of the last complete response, and when that arrived. A request takes it out, so that a timeout
+    /// closes it.
+    idle: Option<(Connection, Instant)>,
+    /// The last connection has given no response, so its address may be dead even though it accepts.
+    is_suspect: bool,
+    usage: Usage,
+}
+
+struct Connection {
+    sender: http1::SendRequest<Body>,
+    /// Drives the connection until it is dropped. Its errors reach the response too.
+    _driver: JoinSet<hyper::Result<()>>,
+}
+
+impl Transport {
+    pub fn new(endpoint: &Endpoint, tls: &Arc<ClientConfig>) -> Self {
+        let (host, port) = (endpoint.host.to_str(), endpoint.port);
+        let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+        let (dialer, tls) = (Dialer::new(&address), TlsConnector::from(Arc::clone(tls)));
+        Self { endpoint: endpoint.clone(), tls, dialer, idle: None, is_suspect: false, usage: Usage::default() }
+    }
 
     /// Returns the response's status and text. The caller bounds the time.
-    pub(super) async fn post(&self, tls: &Arc<ClientConfig>, body: String) -> Result<(StatusCode, String), AnyError> {
-        let request = Request::post(&self.path).header(HOST, &self.authority).header(USER_AGENT, AGENT);
-        let request = request.header(CONTENT_TYPE, "text/plain; charset=utf-8").body(Body::from(body))?;
-        let stream = TcpStream::connect((&*self.host.to_str(), self.port)).await?;
-        stream.set_nodelay(true)?;
-        if self.is_https {
-            exchange(TlsConnector::from(Arc::clone(tls)).connect(self.host.clone(), stream).await?, request).await
-        } else {
-            exchange(stream, request).await
+    pub async fn post(&mut self, body: String) -> Result<(StatusCode, String), AnyError> {
+        self.usage.requests += 1;
+        if let Some((mut connection, _)) = self.idle.take().filter(|(_, since)| since.elapsed() < IDLE_MAX)
+            && connection.sender.ready().await.is_ok()
+        {
+            match connection.sender.send_request(self.request(body.clone())?).await {
+                Ok(response) => return self.read(response, connection).await,
+                // The witness may just have closed it as idle. Repeating a submission is harmless.
+                Err(_) => self.usage.requests += 1,
+            }
         }
+        let mut connection = self.connect().await?;
+        let response = connection.sender.send_request(self.request(body)?).await?;
+        self.read(response, connection).await
+    }
+
+    /// The usage since the last call.
+    pub fn take_usage(&mut self) -> Usage {
+        std::mem::take(&mut self.usage)
+    }
+
+    fn request(&self, body: String) -> axum::http::Result<Request<Body>> {
+        let Endpoint { path, authority, .. } = &self.endpoint;
+        let request = Request::post(path).header(HOST, authority).header(USER_AGENT, AGENT);
+        request.header(CONTENT_TYPE, "text/plain; charset=utf-8").body(Body::from(body))
+    }
+
+    async fn connect(&mut self) -> Result<Connection, AnyError> {
+        if std::mem::take(&mut self.is_suspect) {
+            self.dialer.demote();
+        }
+        let stream = self.dialer.connect(CONNECT_TIMEOUT).await?;
+        self.is_suspect = true;
+        if self.endpoint.is_https {
+            handshake(self.tls.connect(self.endpoint.host.clone(), stream).await?).await
+        } else {
+            handshake(stream).await
+        }
+    }
+
+    async fn read(
+        &mut self,
+        response: Response<Incoming>,
+        connection: Connection,
+    ) -> Result<(StatusCode, String), AnyError> {
+        let (head, body) = response.into_parts();
+        let header = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+        self.usage.retry_after = header.and_then(|value| retry_after(value, SystemTime::now()));
+        let body = to_bytes(Body::new(body), RESPONSE_BYTES_MAX).await?;
+        (self.idle, self.is_suspect) = (Some((connection, Instant::now())), false);
+        Ok((head.status, String::from_utf8_lossy(&body).into_owned()))
     }
 }
 
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    request: Request<Body>,
-) -> Result<(StatusCode, String), AnyError> {
-    let (mut sender, connection) =
+async fn handshake(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<Connection, AnyError> {
+    let (sender, connection) =
         http1::Builder::new().max_buf_size(RESPONSE_BYTES_MAX).handshake(TokioIo::new(stream)).await?;
-    let response = async {
-        let (head, body) = sender.send_request(request).await?.into_parts();
-        let body = to_bytes(Body::new(body), RESPONSE_BYTES_MAX).await?;
-        Ok::<_, AnyError>((head.status, String::from_utf8_lossy(&body).into_owned()))
-    };
-    // Not a task of its own, so that a timeout closes it. Its errors reach the response too.
-    let drive = async {
-        let _ = connection.await;
-        std::future::pending().await
-    };
-    tokio::select! {
-        response = response => response,
-        never = drive => never,
-    }
+    Ok(Connection { sender, _driver: JoinSet::from_iter([connection]) })
+}
+
+/// Reads seconds or a date (RFC 9110, section 10.2.3).
+fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
+    let until_date = || httpdate::parse_http_date(value).ok()?.duration_since(now).ok();
+    value.parse().ok().map(Duration::from_secs).or_else(until_date)
 }
 
 /// Trusts the certificate authorities in a PEM file, or none.
@@ -128,7 +196,7 @@ mod tests {
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 
-    use super::{Endpoint, client_config};
+    use super::{Endpoint, SystemTime, Transport, client_config, retry_after};
     use crate::tls::Identity;
 
     #[tokio::test]
@@ -152,11 +220,39 @@ mod tests {
                 stream.shutdown().await.unwrap();
             }
         });
-        let post = async |authorities| endpoint.post(&client_config(authorities).unwrap(), "!".to_owned()).await;
+        let post = async |authorities| {
+            Transport::new(&endpoint, &client_config(authorities).unwrap()).post("!".to_owned()).await
+        };
         assert!(post(None).await.unwrap_err().to_string().contains("certificate"));
         let (status, text) = post(Some(&certificate)).await.unwrap();
         assert_eq!((status.as_u16(), &*text), (409, "7\n"));
         client_config(Some(&key)).unwrap_err();
+    }
+
+    #[tokio::test]
+    async fn connection_is_reused_until_the_witness_closes_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = Endpoint::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        tokio::spawn(async move {
+            for number in 0..2 {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                for _ in 0..2 {
+                    while stream.read_u8().await.unwrap() != b'!' {}
+                    let response = format!("HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n{number}");
+                    stream.write_all(response.as_bytes()).await.unwrap();
+                }
+            }
+        });
+        let mut transport = Transport::new(&endpoint, &client_config(None).unwrap());
+        for connection in ["0", "0", "1", "1"] {
+            assert_eq!(transport.post("!".to_owned()).await.unwrap().1, connection);
+        }
+    }
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let seconds = |value| retry_after(value, SystemTime::UNIX_EPOCH).map(|wait| wait.as_secs());
+        assert_eq!(["60", "Thu, 01 Jan 1970 00:02:00 GMT", "-1", ""].map(seconds), [Some(60), Some(120), None, None]);
     }
 
     #[test]

@@ -54,7 +54,8 @@ impl Fixture {
         let text = fs::read_to_string(&path).unwrap();
         let before = text.split("[witness]").next().unwrap();
         let section = format!("urls = {urls:?}\nkeys = {keys:?}\nsubmission_key = {key:?}\n");
-        fs::write(&path, format!("{before}[witness]\n{section}interval_ms = 200\ntimeout_ms = 2000\n")).unwrap();
+        let timers = "interval_ms = 200\npause_min_ms = 100\ntimeout_ms = 2000\n";
+        fs::write(&path, format!("{before}[witness]\n{section}{timers}")).unwrap();
     }
 
     fn register(&self) {
@@ -232,6 +233,15 @@ async fn a_faulty_witness_is_reported_and_stops_no_payment() {
         fixture.await_metric("inconsistent", 3, 1);
         fixture.witnesses[2].state.lock().unwrap().newest = Some(head.clone());
     }
+
+    fixture.await_metric("up", 2, 1);
+    fixture.witnesses[1].behave(Behaviour::Throttling);
+    fixture.await_log("its quota is exceeded");
+    let requests = |witness: usize| fixture.witnesses[witness].state.lock().unwrap().requests;
+    let before = [0, 1].map(requests);
+    fixture.witnesses[1].behave(Behaviour::Honest);
+    eventually("rounds with the other witnesses", || requests(0) >= before[0] + 4);
+    assert_eq!(requests(1), before[1], "Retry-After was ignored");
 }
 
 #[tokio::test]

@@ -19,6 +19,8 @@ pub enum Behaviour {
     Lying,
     /// Sends a body that never ends.
     Endless,
+    /// Asks for a pause of an hour.
+    Throttling,
 }
 
 #[derive(Default)]
@@ -62,6 +64,7 @@ fn serve(mut stream: &TcpStream, key: &SignerKey, state: &Mutex<State>) -> io::R
     match behaviour {
         Behaviour::Dead => Ok(()),
         Behaviour::Silent => reader.read_to_end(&mut body).map(drop),
+        Behaviour::Throttling => stream.write_all(b"HTTP/1.1 429 -\r\nretry-after: 3600\r\n\r\n"),
         Behaviour::Endless => {
             stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
             io::copy(&mut io::repeat(b'a'), &mut stream).map(drop)
@@ -69,7 +72,7 @@ fn serve(mut stream: &TcpStream, key: &SignerKey, state: &Mutex<State>) -> io::R
         Behaviour::Honest | Behaviour::Lying => {
             let request = ConsistencyProof::parse(&String::from_utf8(body).unwrap()).unwrap();
             let (status, text) = add_checkpoint(&request, key, &mut state.lock().unwrap());
-            write!(stream, "HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{text}", text.len())
+            write!(stream, "HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{text}", text.len())
         }
     }
 }
