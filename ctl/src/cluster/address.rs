@@ -11,7 +11,7 @@ use raftbank_ledger::NodeName;
 use serde::{Deserialize, Serialize};
 
 /// The default port of a relay.
-const RELAY_PORT: u16 = 7400;
+pub const RELAY_PORT: u16 = 7400;
 const HOST_NAME_BYTES_MAX: usize = 253;
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(20);
 

@@ -12,6 +12,8 @@ mod systemd;
 use clap::{Args, Subcommand};
 
 pub use self::install::unfinished;
+pub use self::relays::STOP_RELAY;
+pub use self::relays::members::before_removal;
 use crate::context::Context;
 use crate::failure::Failure;
 
@@ -41,7 +43,7 @@ enum Action {
     Add(add::AddArgs),
     /// Replace a member, and write the new one's bundle
     Replace(add::ReplaceArgs),
-    /// Set the relays of this machine's node, and restart it
+    /// Set the cluster's relays
     Relays(relays::RelaysArgs),
 }
 
@@ -51,7 +53,7 @@ pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
         Action::Install(args) => install::run(context, &args).await,
         Action::Add(args) => add::run(context, None, args).await,
         Action::Replace(args) => add::run(context, Some(args.old), args.new).await,
-        Action::Relays(args) => relays::run(context.out, &args).await,
+        Action::Relays(args) => relays::run(context, &args).await,
     }
 }
 

@@ -15,7 +15,8 @@ use serde_json::json;
 
 use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin, unwritable};
-use super::{next_steps, relays};
+use super::next_steps;
+use super::relays::placement;
 use crate::failure::Failure;
 use crate::output::{Out, note, table};
 
@@ -56,10 +57,12 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     let cluster_id = genesis.block().map_err(|error| invalid(&error.to_string()))?.hash();
     let public_keys = voter_keys(&cluster_id, genesis.members.iter().map(|(name, key)| (name, &key.0)))?;
 
-    let relay_hosts = args.members.iter().take(relays::wanted(args.members.len()));
+    let relay_hosts = args.members.iter().take(placement::wanted(args.members.len()));
     let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
     let (secret, origin) = (Secret::new(rand::random()).to_text(), Origin::Genesis(text));
-    let bundle = |(member, key)| Bundle::new(member, key, &relays, &secret, &origin, args.lifetime);
+    let bundle = |(member, key): (&Placement, _)| {
+        Bundle::new(member, key, &placement::for_bundle(&relays, &member.address), &secret, &origin, args.lifetime)
+    };
     let bundles: Vec<Bundle> = args.members.iter().zip(&keys).map(bundle).collect();
 
     let path = |bundle: &Bundle| args.dir.join(format!("{}.bundle", bundle.node));

@@ -5,10 +5,10 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
+use raftbank_api::relay_list::LISTED_MAX;
 use raftbank_ledger::NodeName;
 use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
-use raftbank_wire::paths::RELAYS_MAX;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
@@ -217,7 +217,7 @@ pub fn nodes_of(dir: &Path) -> BTreeMap<String, PathBuf> {
 
 /// The number of relays in the previous run.
 fn relays_of(dir: &Path) -> Option<usize> {
-    cluster(dir)?["relays"].as_array().map(Vec::len).filter(|count| (1..=RELAYS_MAX).contains(count))
+    cluster(dir)?["relays"].as_array().map(Vec::len).filter(|count| (1..=LISTED_MAX).contains(count))
 }
 
 fn members(genesis: &Path) -> Result<Vec<String>, Failure> {

@@ -14,6 +14,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::submit::random_id;
+use crate::cluster::before_removal;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{note, table};
@@ -126,12 +127,14 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
         }
         MemberAction::Remove { name: text, force } => {
             let name = name(&text)?;
+            let relay_advice = before_removal(&context.node, name.as_str()).await?;
             let was_member = remove(&context.node, &name, force.force).await?;
             let text = match was_member {
                 true => format!("{name} was removed; stop it on its machine"),
                 false => format!("{name} is not a member"),
             };
             done(context, &text);
+            relay_advice.iter().for_each(|advice| note(advice));
             Ok(())
         }
         MemberAction::Replace { old, new, force } => {
@@ -275,8 +278,10 @@ async fn replace(
         }
         sleep(POLL_INTERVAL).await;
     }
+    let relay_advice = before_removal(&context.node, old.as_str()).await?;
     remove(&context.node, old, force).await?;
     note(&format!("{name} is now a voter and {old} was removed; stop {old} on its machine"));
+    relay_advice.iter().for_each(|advice| note(advice));
     Ok(())
 }
 

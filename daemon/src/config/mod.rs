@@ -11,12 +11,12 @@ pub mod relays;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use raftbank_api::relay_list::LISTED_MAX;
 use raftbank_consensus::Timers as Ticks;
 use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, NodeName};
 use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
 use raftbank_store::Limits;
-use raftbank_wire::paths::RELAYS_MAX;
 use serde::Deserialize;
 
 /// The longest timer.
@@ -121,7 +121,7 @@ pub struct Node {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Relay {
-    /// `host:port` of up to three relays. If empty, the join file's are used.
+    /// `host:port` of relays that are tried beside the cluster's. If empty, the join file's are used.
     #[serde(default, deserialize_with = "list")]
     pub addresses: Vec<String>,
     /// The file with the secret that relays and nodes share.
@@ -244,9 +244,9 @@ impl Settings for Config {
         for address in &self.relay.addresses {
             check_address(address).map_err(|what| format!("relay.addresses: \"{address}\" {what}"))?;
         }
-        if self.relay.addresses.len() > RELAYS_MAX {
+        if self.relay.addresses.len() > LISTED_MAX {
             return Err(format!(
-                "relay.addresses lists {} relays; the limit is {RELAYS_MAX}",
+                "relay.addresses lists {} relays; the limit is {LISTED_MAX}",
                 self.relay.addresses.len()
             ));
         }
@@ -302,7 +302,7 @@ impl Config {
 }
 
 /// `host:port`, `1.2.3.4:port` or `[v6]:port`. Names are resolved at each attempt to connect.
-fn check_address(address: &str) -> Result<(), String> {
+pub(crate) fn check_address(address: &str) -> Result<(), String> {
     let Some((host, port)) = address.rsplit_once(':') else {
         return Err("has no port: use host:port, such as 127.0.0.1:7400".to_owned());
     };

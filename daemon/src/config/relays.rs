@@ -27,7 +27,7 @@ pub fn resolve(config: &Config, join: Option<&Join>) -> Result<(Vec<String>, Sec
         _ => &config.relay.addresses,
     };
     if relays.is_empty() {
-        return Err(Failure::Usage("relay.addresses is empty: list one to three relays".to_owned()));
+        return Err(Failure::Usage("relay.addresses is empty: list at least one relay".to_owned()));
     }
     Ok((relays.clone(), secret))
 }

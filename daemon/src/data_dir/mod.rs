@@ -26,6 +26,8 @@ use crate::random;
 
 /// The copy of the join file, on a member that was added later.
 const JOIN_NAME: &str = "join";
+/// The cluster's relay list.
+pub const RELAYS_NAME: &str = "relays";
 /// In the data directory of a node that has no genesis file: block 0.
 const GENESIS_NAME: &str = "block0";
 
@@ -74,7 +76,7 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<GenesisB
     // An interrupted run may have created the store, but not yet copied the join file.
     let is_this_member =
         |meta: Meta| (meta.cluster_id, &meta.node, meta.number) == (genesis.cluster_id, &join.node, join.number);
-    let has_origin = [JOIN_NAME, GENESIS_NAME].iter().any(|name| exists(&dir.join(name)));
+    let has_origin = [JOIN_NAME, GENESIS_NAME, RELAYS_NAME].iter().any(|name| exists(&dir.join(name)));
     if has_origin || !SledStore::meta(dir).is_ok_and(is_this_member) {
         create(dir, config, &genesis, join.number)?;
     }
@@ -108,7 +110,7 @@ pub fn kept_genesis(config: &Config) -> Result<Option<GenesisBlock>, Failure> {
     genesis.map(Some).ok_or_else(|| Failure::Corrupt(format!("{} is corrupt", path.display())))
 }
 
-/// Copies the files that stand in for a genesis file to a new data directory.
+/// Copies the files that stand in for a genesis file, and the relay list, to a new data directory.
 pub fn copy_origin(from: &Path, to: &Path) -> Result<(), Failure> {
     for name in [JOIN_NAME, GENESIS_NAME] {
         let path = from.join(name);

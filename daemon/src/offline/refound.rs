@@ -39,8 +39,8 @@ pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failur
     Ok(format!(
         "forced a new cluster: {node} is its only member, at block {height}\nits new identity   {identity}\n\
          the old directory  {old}\n\n\
-         next: stop each relay, delete the file `members` in its directory, and restart it. \
-         Then start this node and add members with `bankctl cluster add`"
+         next: stop each surviving relay, delete the file `members` in its directory, and restart it. \
+         Then start this node and add members with `bankctl cluster add`, which starts a relay here if none is left"
     ))
 }
 

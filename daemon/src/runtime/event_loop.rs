@@ -8,9 +8,9 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use raftbank_api::NodeRequest;
+use raftbank_node::Event;
 use raftbank_node::driver::{CLIENT_SLICE_MS, Driver, NodeExit};
 use raftbank_node::ticker::Ticker;
-use raftbank_node::{Event, LinkChange};
 use raftbank_service::Failure;
 use raftbank_store::StoreError;
 use raftbank_wire::link::LinkEvent;
@@ -86,8 +86,7 @@ enum Wakeup {
 
 impl EventLoop {
     async fn run(&mut self) -> Result<NodeExit, Failure> {
-        // A relay that is never reached causes no event, but must still be listed.
-        self.driver.link(LinkChange::Relays(self.runtime.paths.relays()), now(self.runtime.started));
+        self.review_relays(Instant::now());
         let (mut swept, mut lag_log) = (Instant::now(), LagLog::default());
         loop {
             if let Some(ended) = self.driver.perform(&mut self.runtime) {
@@ -117,8 +116,10 @@ impl EventLoop {
             let wakeup = if self.driver.is_idle() && !is_due { self.wait().await } else { Wakeup::Due };
             self.drain(wakeup)?;
             self.end_window().await?;
-            if swept.elapsed() >= SWEEP_EVERY {
-                swept = Instant::now();
+            let drained = Instant::now();
+            self.review_relays(drained);
+            if drained >= swept + SWEEP_EVERY {
+                swept = drained;
                 self.runtime.notices.log_summary(false);
                 lag_log.update(self.runtime.reader.index().lag());
                 for event in self.runtime.clients.sweep() {
@@ -136,6 +137,12 @@ impl EventLoop {
             // Fed only here, so that the supervisor kills a loop that hangs anywhere above. A hung disk does not block
             // the loop; it has its own timeout ([`disk::STALL`]) and exit code.
             self.runtime.watchdog.feed();
+        }
+    }
+
+    fn review_relays(&mut self, at: Instant) {
+        for change in self.runtime.relays.review(&self.runtime.node, &mut self.runtime.paths, at) {
+            self.driver.link(change, now(self.runtime.started));
         }
     }
 
@@ -276,11 +283,15 @@ impl EventLoop {
     }
 
     fn on_link_event(&mut self, (relay, event): (usize, LinkEvent)) {
+        if !matches!(event, LinkEvent::Frame { .. }) {
+            self.runtime.relays.link_changed(event == LinkEvent::Disconnected);
+        }
         relays::on_event(&mut self.runtime.paths, &mut self.driver, relay, event, now(self.runtime.started));
     }
 
     fn on_request(&mut self, request: Incoming<NodeRequest>) {
-        if let Some(event) = self.runtime.clients.admit(request, &self.runtime.node, &self.runtime.paths) {
+        let Runtime { clients, node, paths, relays, .. } = &mut self.runtime;
+        if let Some(event) = clients.admit(request, node, paths, relays) {
             self.driver.push(event);
         }
     }

@@ -18,6 +18,7 @@ pub mod lookups;
 pub mod miner;
 pub mod notices;
 pub mod ports;
+pub mod relay_list;
 pub mod relays;
 pub mod scrub;
 pub mod supervisor;

@@ -21,6 +21,7 @@ use super::disk::Disk;
 use super::lookups::Lookups;
 use super::miner::{self, Miner};
 use super::notices::Notices;
+use super::relay_list::Relays;
 use super::supervisor::Supervisor;
 use super::{WorkerEvent, faults, index_lag};
 
@@ -47,6 +48,8 @@ pub struct Runtime {
     pub miner: Miner,
     /// The window for which the next block waits: its number and its deadline.
     pub window_deadline: Option<(u64, Instant)>,
+    /// The cluster's relay list.
+    pub relays: Relays,
     /// The links to the relays.
     pub paths: Paths,
     /// Events from those links, with the relay's number.
@@ -125,9 +128,11 @@ impl Ports for Runtime {
             }
         }
         if let NodeReply::Status(status) = &mut reply {
+            status.findings.extend(self.relays.findings());
             status.findings.extend(index_lag::finding(self.reader.index().lag()));
         }
         if let NodeReply::Diagnosis(mut diagnosis) = reply {
+            diagnosis.findings.extend(self.relays.findings());
             diagnosis.findings.extend(index_lag::finding(self.reader.index().lag()));
             diagnosis.round_trips_us = self.paths.round_trips_us();
             let Some(responder) = self.clients.take(token) else { return false };

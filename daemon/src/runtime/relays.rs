@@ -26,17 +26,23 @@ pub fn roster(members: &Members) -> Roster {
     Roster { version: members.version(), members: leaving.chain(members.iter()).filter_map(place).collect() }
 }
 
+/// Returns the connections as `status` shows them.
+pub fn connections(paths: &Paths) -> Vec<RelayConnection> {
+    let shown = |relay: RelayConnection| RelayConnection { refused: relay.refused.as_deref().map(shortened), ..relay };
+    paths.relays().into_iter().map(shown).collect()
+}
+
+/// Makes a relay's words safe to print.
+pub fn shortened(why: &str) -> String {
+    printable(why, REFUSAL_BYTES_MAX)
+}
+
 /// Logs an event of the link to `relay`, and passes it on to the node.
 pub fn on_event(paths: &mut Paths, driver: &mut Driver, relay: usize, event: LinkEvent, now: Now) {
-    let address = || paths.relays().swap_remove(relay).address;
-    match &event {
-        LinkEvent::Connected => tracing::info!("connected to the relay at {}", address()),
-        LinkEvent::Disconnected => {
-            tracing::warn!("lost the connection to the relay at {}; reconnecting", address())
-        }
-        // The link retries forever, so log each reason once.
-        LinkEvent::Refused(why) if paths.relays()[relay].refused.as_ref() != Some(why) => {
-            tracing::warn!("the relay at {} rejected this node: {}", address(), printable(why, REFUSAL_BYTES_MAX));
+    match (&event, paths.connection(relay)) {
+        (LinkEvent::Connected, Some(to)) => tracing::info!("connected to the relay at {}", to.address),
+        (LinkEvent::Disconnected, Some(to)) => {
+            tracing::warn!("lost the connection to the relay at {}; reconnecting", to.address)
         }
         _ => {}
     }
@@ -47,16 +53,10 @@ pub fn on_event(paths: &mut Paths, driver: &mut Driver, relay: usize, event: Lin
             }
             return;
         }
-        Some(PathEvent::Relays) => {
-            let shown = |relay: RelayConnection| RelayConnection {
-                refused: relay.refused.map(|why| printable(&why, REFUSAL_BYTES_MAX)),
-                ..relay
-            };
-            LinkChange::Relays(paths.relays().into_iter().map(shown).collect())
-        }
         Some(PathEvent::Up(peer)) => LinkChange::Up(NodeId(peer)),
         Some(PathEvent::Down(peer)) => LinkChange::Down(NodeId(peer)),
-        None => return,
+        // The review of the relay list reports the connections.
+        Some(PathEvent::Relays) | None => return,
     };
     driver.link(change, now);
 }

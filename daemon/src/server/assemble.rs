@@ -34,6 +34,7 @@ use crate::runtime::lookups::Lookups;
 use crate::runtime::miner::Miner;
 use crate::runtime::notices::Notices;
 use crate::runtime::ports::{LOADS_MAX, Runtime};
+use crate::runtime::relay_list::Relays;
 use crate::runtime::relays::roster;
 use crate::runtime::scrub::Scrubber;
 use crate::runtime::supervisor::Supervisor;
@@ -90,12 +91,10 @@ pub async fn run_node(
         roster: roster(node.members()),
         faults: Faults::default(),
     };
-    let keys = node.decryption_keys();
-    let link = |address: &String| LinkConfig {
-        cache_dir: Some(config.node.data_dir.clone()),
-        ..LinkConfig::new(address, secret.clone(), keys.clone())
-    };
-    let (paths, link_events) = Paths::spawn(relays.iter().map(link).collect(), hello);
+    let link =
+        LinkConfig { cache_dir: Some(config.node.data_dir.clone()), ..LinkConfig::new("", secret.clone(), Vec::new()) };
+    let (paths, link_events) = Paths::spawn(Vec::new(), hello);
+    let relays = Relays::open(NodeId(meta.number), relays, link, &config.node.data_dir);
 
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);
     let user_names = Some(UserNames::new(rights::name_of));
@@ -103,7 +102,7 @@ pub async fn run_node(
     let server_config =
         ServerConfig { patience: config.timers.patience(), user_names, cluster, ..ServerConfig::new(SOFTWARE) };
     let server = socket::spawn(bound, server_config, requests);
-    let (join, rights) = (JoinSettings { relays, secret, genesis }, Rights::new(config.node.gateways));
+    let (join, rights) = (JoinSettings { secret, genesis }, Rights::new(config.node.gateways));
     let lookups =
         Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
     let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())
@@ -118,6 +117,7 @@ pub async fn run_node(
         loads: Arc::new(Semaphore::new(LOADS_MAX)),
         miner: Miner::default(),
         window_deadline: None,
+        relays,
         paths,
         link_events,
         incoming,

@@ -18,6 +18,7 @@ mod many;
 mod queue;
 mod refund;
 mod relay;
+pub mod relay_list;
 pub mod relay_problem;
 mod reply;
 mod report;

@@ -224,6 +224,13 @@ pub enum NodeReply {
     HistoryPage(crate::HistoryPageReply),
     /// A relay's response. Its errors arrive as `Failed` instead.
     FromRelay(Box<crate::RelayReply>),
+    /// The cluster's relay list.
+    Relays(crate::relay_list::RelaysReply),
+    /// The result of `ProbeRelays`.
+    RelaysProbed {
+        /// For each address, why it does not work.
+        problems: Vec<Option<String>>,
+    },
 }
 
 impl NodeReply {

@@ -435,6 +435,20 @@ pub enum NodeRequest {
     },
     /// Passes a request to one of the node's relays. Only root may change faults or diagnose. Response: `FromRelay`.
     ToRelay(crate::RelayRequest),
+    /// The cluster's relay list, as this node knows it. Response: `Relays`.
+    Relays,
+    /// Replaces that list, without a quorum. Response: `Relays`, before any member has stored it.
+    SetRelays {
+        /// The version that it replaces.
+        version: u64,
+        /// The new entries.
+        relays: Vec<crate::relay_list::ListedRelay>,
+    },
+    /// Asks relays whether they would admit this node. Response: `RelaysProbed`.
+    ProbeRelays {
+        /// `host:port` of each.
+        addresses: Vec<String>,
+    },
 }
 
 impl Question for NodeRequest {
@@ -515,6 +529,9 @@ impl Question for NodeRequest {
             | Self::SearchTagged(_)
             | Self::HoldSteps { .. }
             | Self::ToRelay(_)
+            | Self::Relays
+            | Self::SetRelays { .. }
+            | Self::ProbeRelays { .. }
             | Self::EntryAt { .. }
             | Self::Entries { .. }
             | Self::Details { .. }

@@ -125,11 +125,19 @@ pub enum DaemonRequest {
     Verify(Option<(u64, [u8; 32])>),
     Explain(Vec<(u64, u32)>),
     ToRelay(crate::RelayRequest),
+    RelayList(RelayListRequest),
     Facts(Box<crate::FactsQuery>),
     /// With the height of a backup to record first.
     Storage(Option<u64>),
     /// With the result of a verification to record first.
     BackupVerification(Option<bool>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum RelayListRequest {
+    Get,
+    Set { version: u64, relays: Vec<crate::relay_list::ListedRelay> },
+    Probe(Vec<String>),
 }
 
 impl From<NodeRequest> for Routed {
@@ -229,6 +237,9 @@ impl From<NodeRequest> for Routed {
             N::Explain { positions } => Daemon(D::Explain(positions)),
             N::Facts { query, height_min } => at_height(height_min, Daemon(D::Facts(query))),
             N::ToRelay(request) => Daemon(D::ToRelay(request)),
+            N::Relays => Daemon(D::RelayList(RelayListRequest::Get)),
+            N::SetRelays { version, relays } => Daemon(D::RelayList(RelayListRequest::Set { version, relays })),
+            N::ProbeRelays { addresses } => Daemon(D::RelayList(RelayListRequest::Probe(addresses))),
             N::Storage => Daemon(D::Storage(None)),
             N::RecordBackup { height } => Daemon(D::Storage(Some(height))),
             N::BackupVerification => Daemon(D::BackupVerification(None)),

@@ -762,6 +762,20 @@ fn short_reads() {
 }
 
 #[test]
+fn relay_list_messages() {
+    use crate::relay_list::{ListedRelay, RelayList, RelaysReply};
+
+    let relays = vec![ListedRelay { address: "a".into(), member: Some("m".into()) }];
+    let listed = |variant| Golden::variant(variant).long(7).long(1).text("a").byte(1).text("m");
+    check(NodeRequest::Relays, Golden::variant(63));
+    check(NodeRequest::SetRelays { version: 7, relays: relays.clone() }, listed(64));
+    check(NodeRequest::ProbeRelays { addresses: vec!["a".into()] }, Golden::variant(65).long(1).text("a"));
+    let reply = RelaysReply { list: RelayList { version: 7, relays }, up: vec!["a".into()], behind: Vec::new() };
+    check(NodeReply::Relays(reply), listed(53).long(1).text("a").long(0));
+    check(NodeReply::RelaysProbed { problems: vec![None] }, Golden::variant(54).long(1).byte(0));
+}
+
+#[test]
 fn report_replies() {
     let reply = |rows| NodeReply::Report(Box::new(ReportReply { height: 7, rows, next: None }));
     let rows = |number| Golden::variant(43).long(7).short(number);

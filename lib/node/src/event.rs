@@ -1,5 +1,6 @@
 //! The inputs of a [`Node`](crate::Node).
 
+use raftbank_api::relay_list::RelayReport;
 use raftbank_api::route::Routed;
 use raftbank_api::{OldClient, RelayConnection};
 use raftbank_consensus::{NodeId, Record};
@@ -24,6 +25,8 @@ pub enum LinkChange {
     Up(NodeId),
     /// A peer no longer shares a relay with this node.
     Down(NodeId),
+    /// What to tell the peers about the relays from now on.
+    Report(RelayReport),
 }
 
 /// An input to the node.

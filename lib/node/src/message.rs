@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use raftbank_api::relay_list::RelayReport;
 use raftbank_api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use raftbank_codec::{CodecError, decode, encode};
 use raftbank_consensus::Message;
@@ -152,6 +153,8 @@ pub enum Body {
         /// In block order.
         inclusions: Vec<Inclusion>,
     },
+    /// The sender's relay list and routes. Sent only to peers of level 3; 0.4.0 skips it like any unknown variant.
+    Relays(RelayReport),
 }
 
 impl Body {
@@ -169,7 +172,7 @@ impl Body {
             | Self::HaveHead { .. } => 1,
             Self::Forward { request, .. } => request.level(),
             Self::Survey { .. } | Self::Surveyed { .. } => 2,
-            Self::Proposed { .. } => 3,
+            Self::Proposed { .. } | Self::Relays(_) => 3,
             Self::ConsensusAt { level, .. } => *level,
         }
     }
@@ -180,7 +183,7 @@ impl Body {
             Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.kind(),
             Self::Forward { .. } => "forward",
             Self::Answer { .. } => "answer",
-            Self::Beacon { .. } => "heartbeat",
+            Self::Beacon { .. } | Self::Relays(_) => "heartbeat",
             Self::Members { .. } => "members",
             Self::SignHead { .. } => "sign-head",
             Self::HeadSigned { .. } => "head-signed",
@@ -209,6 +212,7 @@ impl fmt::Display for Body {
             },
             Self::Answer { reply: None, .. } => write!(f, "returns a forwarded request: not the leader"),
             Self::Beacon { height, .. } => write!(f, "is alive, at height {height}"),
+            Self::Relays(_) => write!(f, "reports its relays"),
             Self::Members { .. } => write!(f, "sends the latest member list"),
             Self::SignHead { size, .. } => write!(f, "requests a signature for the chain of {size} blocks"),
             Self::HeadSigned { size, .. } => write!(f, "signs the chain of {size} blocks"),

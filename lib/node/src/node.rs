@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raftbank_api::RefusalCause;
+use raftbank_api::relay_list::RelayReport;
 use raftbank_consensus::{self as consensus, Input, NodeId, Protocol, Replica, Role, Term};
 use raftbank_ledger::{self as ledger, Hash, MemberKey, Members, State};
 use raftbank_proofs::{Checkpoint, SignerKey};
@@ -23,6 +24,7 @@ use crate::membership::key_check::KeyCheck;
 use crate::membership::roster::roster;
 use crate::membership::survey::Survey;
 use crate::peers::divergence::Divergence;
+use crate::peers::relay_reports::RelayReports;
 use crate::peers::table::Peers;
 use crate::reads::read_index::ReadIndex;
 use crate::requests::tracker::RequestTracker;
@@ -56,6 +58,7 @@ pub struct Node {
     pub(crate) reads: ReadIndex,
     pub(crate) lookups: Lookups,
     pub(crate) peers: Peers,
+    pub(crate) relay_reports: RelayReports,
     pub(crate) divergence: Divergence,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) survey: Survey,
@@ -108,6 +111,7 @@ impl Node {
             reads: ReadIndex::default(),
             lookups: Lookups::default(),
             peers: Peers::new(incarnations, &cx),
+            relay_reports: RelayReports::default(),
             divergence: Divergence::default(),
             survey: Survey::default(),
             key_checks: Vec::new(),
@@ -155,6 +159,21 @@ impl Node {
     /// Returns this node's peers and their keys. [`Node::others_version`] tracks changes.
     pub fn others(&self) -> impl Iterator<Item = (NodeId, MemberKey)> {
         self.cx.contacts().iter().filter(|(id, _)| **id != self.cx.id()).map(|(id, member)| (*id, member.key))
+    }
+
+    /// Returns whether a member is this node, or was heard from recently.
+    pub fn is_reachable(&self, id: NodeId) -> bool {
+        self.peers.is_reachable(id, &self.cx)
+    }
+
+    /// Returns what a peer has last reported about the relays.
+    pub fn relay_report(&self, id: NodeId) -> Option<&RelayReport> {
+        self.relay_reports.received.get(&id)
+    }
+
+    /// Increases whenever a [`Node::relay_report`] changes.
+    pub fn relay_reports_version(&self) -> u64 {
+        self.relay_reports.version
     }
 
     /// Returns the other members whose incarnation this node has stored.

@@ -7,12 +7,14 @@ mod backoff;
 mod operator;
 
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use raftbank_os::time;
 use tokio::io::BufReader;
 use tokio::sync::mpsc;
+use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
 use self::backoff::Backoff;
@@ -56,8 +58,6 @@ pub struct LinkConfig {
     pub queue_frames_max: usize,
     /// The maximum number of queued bytes.
     pub queue_bytes_max: usize,
-    /// The maximum number of undelivered events. Then reading stops.
-    pub events_max: usize,
     /// The timeout for connecting to each of the relay's addresses.
     pub connect: Duration,
     /// The timeout for each step of the handshake.
@@ -85,7 +85,6 @@ impl LinkConfig {
             keys,
             queue_frames_max: 8_192,
             queue_bytes_max: 32 << 20,
-            events_max: 256,
             connect: Duration::from_secs(2),
             handshake: Duration::from_secs(3),
             idle: Duration::from_secs(5),
@@ -133,6 +132,9 @@ pub struct LinkSender {
     /// The relay's announcement on it.
     software: Arc<Mutex<Option<Software>>>,
     operator: Arc<Mutex<OperatorState>>,
+    is_local: Arc<AtomicBool>,
+    is_quiet: Arc<AtomicBool>,
+    task: Option<AbortHandle>,
 }
 
 /// The sender of a link's events, which tags them with the link's index.
@@ -204,8 +206,8 @@ pub fn spawn_link(
     sender: mpsc::Sender<(usize, LinkEvent)>,
 ) -> LinkSender {
     let link = LinkSender::default();
-    tokio::spawn(run(config, introduction, link.clone(), EventSender { index, sender }));
-    link
+    let task = tokio::spawn(run(config, introduction, link.clone(), EventSender { index, sender }));
+    LinkSender { task: Some(task.abort_handle()), ..link }
 }
 
 impl LinkSender {
@@ -213,6 +215,26 @@ impl LinkSender {
     #[cfg(test)]
     pub(crate) fn connected_to(queue: Arc<Queue>) -> Self {
         Self { queue: Arc::new(Mutex::new(Some(queue))), ..Self::default() }
+    }
+
+    /// Closes the connection for good.
+    pub(crate) fn stop(&self) {
+        self.task.iter().for_each(AbortHandle::abort);
+        self.queue().take().inspect(|queue| queue.discard());
+    }
+
+    /// Whether the address last led to this machine.
+    pub(crate) fn is_local(&self) -> bool {
+        self.is_local.load(Ordering::Relaxed)
+    }
+
+    /// Whether nobody expects the address to work, so that failed attempts are not logged.
+    pub(crate) fn is_quiet(&self) -> bool {
+        self.is_quiet.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_quiet(&self, is_quiet: bool) {
+        self.is_quiet.store(is_quiet, Ordering::Relaxed);
     }
 
     /// Sends a control frame, if connected.
@@ -305,7 +327,9 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
         let (wait, event) = match end {
             AttemptEnd::ReceiverDropped => return,
             AttemptEnd::Failed(what) => {
-                tracing::warn!(address = config.address, "relay connection failed: {what}; retrying");
+                if !sender.is_quiet() {
+                    tracing::warn!(address = config.address, "relay connection failed: {what}; retrying");
+                }
                 (backoff.next(), (has_problem && !was_connected).then_some(LinkEvent::Problem(None)))
             }
             AttemptEnd::Stranger => {
@@ -351,6 +375,9 @@ async fn attempt(
         Ok(stream) => stream,
         Err(error) => return AttemptEnd::Failed(format!("cannot connect: {error}")),
     };
+    if let (Ok(near), Ok(far)) = (stream.local_addr(), stream.peer_addr()) {
+        sender.is_local.store(near.ip() == far.ip() || far.ip().is_loopback(), Ordering::Relaxed);
+    }
     let hello = introduction.lock().unwrap_or_else(PoisonError::into_inner).hello();
     let answer = ask(&mut stream, (&config.secret, key), &hello, config.handshake).await;
     let (connected, seal) = match answer.inspect_err(|_| dialer.demote()) {

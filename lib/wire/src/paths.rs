@@ -1,4 +1,4 @@
-//! Relay selection: a node's links to up to three relays.
+//! Relay selection: a node's links to its relays.
 //!
 //! Any relay can die, hang or drop frames. Small frames therefore go through all of them, and the receiver drops the
 //! duplicates (`raftbank-channel`). A large frame takes the relay that delivered the last fresh frame from its
@@ -18,8 +18,8 @@ use crate::faults::{Elsewhere, Faults};
 use crate::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
 use raftbank_api::RelayConnection;
 
-/// The maximum number of relays per node.
-pub const RELAYS_MAX: usize = 3;
+/// The most undelivered events of all links. Then reading stops.
+const EVENTS_MAX: usize = 512;
 /// Votes, heartbeats, acknowledgements and single requests fit this size.
 const SMALL_BYTES: usize = 512;
 /// How long large frames avoid a relay that has lost one.
@@ -45,6 +45,24 @@ pub enum PathEvent {
     },
 }
 
+/// A snapshot of one link.
+#[derive(Clone, Debug)]
+pub struct LinkState {
+    /// Its address, and whether it works.
+    pub connection: RelayConnection,
+    /// The other members that the relay forwards to.
+    pub members: BTreeSet<u16>,
+    /// Whether the address leads to this machine.
+    pub is_local: bool,
+}
+
+impl LinkState {
+    /// `host:port`.
+    pub fn address(&self) -> &str {
+        &self.connection.address
+    }
+}
+
 /// A relay as this node sees it.
 #[derive(Debug)]
 struct Relay {
@@ -59,7 +77,10 @@ struct Relay {
 /// A node's links to all its relays.
 #[derive(Debug)]
 pub struct Paths {
-    relays: Vec<Relay>,
+    /// By index. None is reused, so that a late event cannot be taken for another link's.
+    relays: BTreeMap<usize, Relay>,
+    next_index: usize,
+    events: mpsc::Sender<(usize, LinkEvent)>,
     introduction: Arc<Mutex<Introduction>>,
     /// By member: the relay that delivered its last fresh frame.
     fastest: BTreeMap<u16, usize>,
@@ -77,52 +98,87 @@ impl Paths {
     /// # Panics
     /// Outside a tokio runtime.
     pub fn spawn(configs: Vec<LinkConfig>, hello: Hello) -> (Self, mpsc::Receiver<(usize, LinkEvent)>) {
-        let events_max = configs.iter().map(|config| config.events_max).sum::<usize>().max(1);
-        let (events, receiver) = mpsc::channel(events_max);
-        let introduction = Introduction::new(hello);
-        let relay = |(index, config): (usize, LinkConfig)| {
-            let connection = RelayConnection { address: config.address.clone(), ..RelayConnection::default() };
-            let link = spawn_link(config, Arc::clone(&introduction), index, events.clone());
-            Relay { link, connection, members: BTreeSet::new(), faults: 0 }
+        let (events, receiver) = mpsc::channel(EVENTS_MAX);
+        let mut paths = Self {
+            relays: BTreeMap::new(),
+            next_index: 0,
+            events,
+            introduction: Introduction::new(hello),
+            fastest: BTreeMap::new(),
+            last_large: BTreeMap::new(),
+            lossy: BTreeMap::new(),
+            copies: Copies::default(),
         };
-        let relays = configs.into_iter().enumerate().map(relay).collect();
-        (
-            Self {
-                relays,
-                introduction,
-                fastest: BTreeMap::new(),
-                last_large: BTreeMap::new(),
-                lossy: BTreeMap::new(),
-                copies: Copies::default(),
-            },
-            receiver,
-        )
+        configs.into_iter().for_each(|config| paths.add(config));
+        (paths, receiver)
+    }
+
+    /// Connects to another relay.
+    ///
+    /// # Panics
+    /// Outside a tokio runtime.
+    pub fn add(&mut self, config: LinkConfig) {
+        let connection = RelayConnection { address: config.address.clone(), ..RelayConnection::default() };
+        let link = spawn_link(config, Arc::clone(&self.introduction), self.next_index, self.events.clone());
+        self.relays.insert(self.next_index, Relay { link, connection, members: BTreeSet::new(), faults: 0 });
+        self.next_index += 1;
+        self.report_other_relays();
+    }
+
+    /// Ends the link to an address. Its queued events are ignored.
+    pub fn remove(&mut self, address: &str) {
+        self.link_to(address).into_iter().for_each(LinkSender::stop);
+        self.relays.retain(|_, relay| relay.connection.address != address);
+        self.report_other_relays();
+    }
+
+    /// Sets whether a link is listed anywhere but in [`Paths::states`]. It keeps connecting either way.
+    pub fn set_shown(&self, address: &str, is_shown: bool) {
+        if let Some(link) = self.link_to(address).filter(|link| link.is_quiet() == is_shown) {
+            link.set_quiet(!is_shown);
+            self.report_other_relays();
+        }
+    }
+
+    /// The state of every link, shown or not.
+    pub fn states(&self) -> Vec<LinkState> {
+        let state = |relay: &Relay| LinkState {
+            connection: relay.connection.clone(),
+            members: relay.members.clone(),
+            is_local: relay.link.is_local(),
+        };
+        self.relays.values().map(state).collect()
+    }
+
+    /// The connection whose events carry this index, unless it was removed.
+    pub fn connection(&self, index: usize) -> Option<&RelayConnection> {
+        self.relays.get(&index).map(|relay| &relay.connection)
     }
 
     /// The current state of each connection.
     pub fn relays(&self) -> Vec<RelayConnection> {
-        self.relays.iter().map(|relay| relay.connection.clone()).collect()
+        self.shown().map(|relay| relay.connection.clone()).collect()
     }
 
     /// The address and the link of each relay.
     pub fn links(&self) -> impl Iterator<Item = (&str, &LinkSender)> {
-        self.relays.iter().map(|relay| (relay.connection.address.as_str(), &relay.link))
+        self.shown().map(|relay| (relay.connection.address.as_str(), &relay.link))
     }
 
     /// The round trip to each relay in microseconds, if known.
     pub fn round_trips_us(&self) -> Vec<Option<u64>> {
         let us = |took: Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        self.relays.iter().map(|relay| relay.link.round_trip().map(us)).collect()
+        self.shown().map(|relay| relay.link.round_trip().map(us)).collect()
     }
 
     /// The name and version of each relay, if known.
     pub fn relay_versions(&self) -> impl Iterator<Item = Option<String>> {
-        self.relays.iter().map(|relay| relay.link.software().map(|software| software.name))
+        self.shown().map(|relay| relay.link.software().map(|software| software.name))
     }
 
     /// Processes a link's event.
     pub fn arrived(&mut self, index: usize, event: LinkEvent) -> Option<PathEvent> {
-        let relay = self.relays.get_mut(index)?;
+        let relay = self.relays.get_mut(&index)?;
         Some(match event {
             LinkEvent::Frame { from, payload } => PathEvent::Frame { from, relay: index, payload },
             LinkEvent::Connected => {
@@ -150,7 +206,7 @@ impl Paths {
             }
             LinkEvent::PeerDown(member) => {
                 relay.members.remove(&member);
-                let is_lost = self.relays.iter().all(|relay| !relay.members.contains(&member));
+                let is_lost = self.relays.values().all(|relay| !relay.members.contains(&member));
                 return is_lost.then_some(PathEvent::Down(member));
             }
             LinkEvent::Faults(faults) => {
@@ -174,15 +230,15 @@ impl Paths {
         let lossy = self.lossy.get(&to).filter(|(_, until)| Instant::now() < *until).map(|(relay, _)| *relay);
         let fastest = self.fastest.get(&to);
         // Prefer the fastest relay, and use a lossy one only as a last resort.
-        let paths = (0..self.relays.len()).filter(|relay| self.relays[*relay].members.contains(&to));
+        let paths = self.relays.iter().filter(|(_, relay)| relay.members.contains(&to)).map(|(index, _)| *index);
         if let Some(path) = paths.min_by_key(|relay| (Some(*relay) == lossy, Some(relay) != fastest)) {
             self.last_large.insert(to, path);
-            self.relays[path].link.send(to, payload);
+            self.relays[&path].link.send(to, payload);
         }
     }
 
     fn send_small(&mut self, to: u16, payload: Vec<u8>, now: Instant) {
-        let paths = || (0..self.relays.len()).filter(|relay| self.relays[*relay].members.contains(&to));
+        let paths = || self.relays.iter().filter(|(_, relay)| relay.members.contains(&to)).map(|(index, _)| *index);
         let first = paths().min_by_key(|relay| Some(relay) != self.fastest.get(&to));
         let Some(first) = first.filter(|_| self.copies.may_hold(to, now)) else {
             return self.send_everywhere(to, payload);
@@ -190,7 +246,7 @@ impl Paths {
         for relay in paths().filter(|relay| *relay != first) {
             self.copies.hold(HeldCopy { relay, to, payload: payload.clone() }, now);
         }
-        self.relays[first].link.send(to, payload);
+        self.relays[&first].link.send(to, payload);
     }
 
     /// When [`Paths::send_copies`] has to be called.
@@ -201,7 +257,9 @@ impl Paths {
     /// Sends the redundant copies of small frames that were held back, if they are due.
     pub fn send_copies(&mut self, now: Instant) {
         for HeldCopy { relay, to, payload } in self.copies.take_due(now) {
-            self.relays[relay].link.send(to, payload);
+            if let Some(relay) = self.relays.get(&relay) {
+                relay.link.send(to, payload);
+            }
         }
     }
 
@@ -214,7 +272,7 @@ impl Paths {
     }
 
     fn send_everywhere(&self, to: u16, payload: Vec<u8>) {
-        let mut paths = self.relays.iter().filter(|relay| relay.members.contains(&to)).peekable();
+        let mut paths = self.relays.values().filter(|relay| relay.members.contains(&to)).peekable();
         while let Some(relay) = paths.next() {
             if paths.peek().is_none() {
                 relay.link.send(to, payload);
@@ -228,14 +286,14 @@ impl Paths {
     pub fn set_members(&self, roster: Roster) {
         self.introduction().set_members(roster.clone());
         let members = Control::Members(roster);
-        self.relays.iter().for_each(|relay| relay.link.send_control(&members));
+        self.relays.values().for_each(|relay| relay.link.send_control(&members));
     }
 
     /// Tells the relays which members this node has met. The others are told once they have announced their software.
     pub fn set_known(&self, members: Vec<u16>) {
         self.introduction().set_known(members.clone());
         let known = Control::Known(members);
-        let links = self.relays.iter().map(|relay| &relay.link);
+        let links = self.relays.values().map(|relay| &relay.link);
         links.filter(|link| link.software().is_some()).for_each(|link| link.send_control(&known));
     }
 
@@ -243,7 +301,7 @@ impl Paths {
     fn propagate_faults(&self, from: usize, faults: &Faults) {
         if self.introduction().adopt_faults(faults) {
             let faults = Control::Faults(faults.clone());
-            let others = self.relays.iter().enumerate().filter(|(index, _)| *index != from);
+            let others = self.relays.iter().filter(|(index, _)| **index != from);
             others.for_each(|(_, relay)| relay.link.send_control(&faults));
         }
         self.report_other_relays();
@@ -251,14 +309,22 @@ impl Paths {
 
     /// Reports to each relay the fault versions of the others.
     fn report_other_relays(&self) {
-        for (index, relay) in self.relays.iter().enumerate().filter(|_| self.relays.len() > 1) {
-            let others = self.relays.iter().enumerate().filter(|(other, _)| *other != index);
-            let elsewhere = |(_, other): (usize, &Relay)| Elsewhere {
+        for (index, relay) in self.relays.iter().filter(|_| self.next_index > 1) {
+            let others = self.relays.iter().filter(|(at, other)| *at != index && !other.link.is_quiet());
+            let elsewhere = |(_, other): (&usize, &Relay)| Elsewhere {
                 address: other.connection.address.clone(),
                 version: other.connection.connected.then_some(other.faults),
             };
             relay.link.send_control(&Control::Elsewhere(others.map(elsewhere).collect()));
         }
+    }
+
+    fn shown(&self) -> impl Iterator<Item = &Relay> {
+        self.relays.values().filter(|relay| !relay.link.is_quiet())
+    }
+
+    fn link_to(&self, address: &str) -> Option<&LinkSender> {
+        self.relays.values().find(|relay| relay.connection.address == address).map(|relay| &relay.link)
     }
 
     fn introduction(&self) -> MutexGuard<'_, Introduction> {
@@ -291,15 +357,9 @@ mod tests {
             roster: Roster::default(),
             faults: Faults::default(),
         };
-        let relays = queues.iter().map(relay).collect();
-        let paths = Paths {
-            relays,
-            introduction: Introduction::new(hello),
-            fastest: BTreeMap::new(),
-            last_large: BTreeMap::new(),
-            lossy: BTreeMap::new(),
-            copies: Copies::default(),
-        };
+        let (mut paths, _) = Paths::spawn(Vec::new(), hello);
+        paths.relays = queues.iter().map(relay).enumerate().collect();
+        paths.next_index = 2;
         (paths, queues)
     }
 

@@ -122,7 +122,7 @@ impl Relay {
     /// A node that tries to connect, with the key of this number.
     pub fn attempt(&self, key: u16, hello: Hello) -> Node {
         let config = LinkConfig::new(self.address.to_string(), secret(), vec![private(u8::try_from(key).unwrap())]);
-        let (sender, events) = mpsc::channel(config.events_max);
+        let (sender, events) = mpsc::channel(256);
         Node { sender: spawn_link(config, Introduction::new(hello), 0, sender), events }
     }
 

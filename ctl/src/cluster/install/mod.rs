@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use clap::Args;
 use nix::unistd::User;
+use raftbank_client::NodeClient;
 use raftbank_os::time;
 use rustix::fs::{FlockOperation, flock};
 use tokio::time::{Instant, sleep};
@@ -26,6 +27,7 @@ use self::record::{Record, Stage};
 use self::restore::Restore;
 use super::bundle::Bundle;
 use super::config::ETC;
+use super::relays::members;
 use super::systemd::{self, BACKUP_TIMER, GATEWAY, NODE, RELAY};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -126,7 +128,11 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
         record.write(Stage::Initialized)?;
     }
     plan.remove_join_file();
-    let units = start(&bundle, plan.is_restored()).await?;
+    let mut units = start(&bundle, plan.is_restored()).await?;
+    if bundle.joins {
+        let node = NodeClient::new(&plan.node_socket, systemd::TIMEOUT);
+        units.extend(members::installed(&node, &bundle, args.nat).await?.then_some(RELAY));
+    }
     let report = report::observe(&bundle, &plan, units).await?;
     record.write(Stage::Installed)?;
     delete(&args.bundle);

@@ -83,8 +83,12 @@ pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option
     }
     if bundle.joins && !unreachable.is_empty() {
         // This cluster was running when the bundle was written.
-        return Err(Failure::usage("no_relay", format!("cannot reach any relay: {}", unreachable.join(", ")))
-            .hint("check that the relays are running and that no firewall blocks them, and run this command again"));
+        let message = format!("cannot reach any relay: {}", unreachable.join(", "));
+        let next = vec![
+            "check that the relays are running and that no firewall blocks them, and run this command again".to_owned(),
+            format!("if they are gone, get a new bundle on a member: bankctl cluster add {node}={}", bundle.address),
+        ];
+        return Err(Failure { next, ..Failure::usage("no_relay", message) });
     }
     Ok(())
 }

@@ -19,10 +19,11 @@ const REASON_BYTES_MAX: u64 = 1_000;
 /// The user of the packaged unit.
 const USER: &str = "raftbank";
 /// The files and directories that a node writes to.
-const FILES: [&str; 14] = [
+const FILES: [&str; 15] = [
     "meta",
     "mark",
     "join",
+    "relays",
     "sled",
     "sled/db",
     "sled.previous",

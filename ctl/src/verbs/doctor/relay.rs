@@ -1,14 +1,21 @@
 //! Checks that the relays are reachable, and what the node and the local relay report about each other.
 
 use raftbank_api::Finding;
+use raftbank_api::relay_list::command;
 use raftbank_api::relay_problem::RelayProblem;
 
 use super::view::HostView;
+use crate::cluster::STOP_RELAY;
+
+/// Running nodes have reconnected to a relay this long after its start.
+const RECONNECT_MS: u64 = 5_000;
 
 pub async fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = super::reachable::check(view).await;
     findings.extend(view.node_findings("relay."));
     findings.extend(refused(view));
+    findings.extend(unused(view));
+    findings.extend(outdated(view));
     // The node names the faults, which says more.
     findings.extend(faults(view).filter(|finding| view.node_findings(&finding.check).is_empty()));
     findings
@@ -22,6 +29,38 @@ fn remedy(why: &str) -> String {
     } else {
         "compare the members and keys in bankctl member with raftbankd --key on the node's machine".to_owned()
     }
+}
+
+/// Reports a local relay that the cluster has dropped, or that no quorum uses.
+fn unused(view: &HostView) -> Option<Finding> {
+    let (check, status) = ("relay.unused", &view.relay_diagnosis.as_ref().ok()?.status);
+    if let (Some(list), Some(own)) = (&view.relay_list, view.diagnosed())
+        && list.relays.iter().all(|relay| relay.member.as_ref().is_some_and(|name| *name != own.node))
+    {
+        let set = command(list.relays.iter().map(|relay| relay.address.as_str()));
+        let remedy = format!("stop it: {STOP_RELAY}. Or list it by this machine's address: {set} ADDRESS");
+        return Some(Finding::warning(check, "this machine's relay is not in the cluster's list", remedy));
+    }
+    let connected = status.members.iter().filter(|member| member.connected).count();
+    let message =
+        format!("no quorum uses this machine's relay: {connected} of {} known members connected", status.members.len());
+    let remedy = format!(
+        "if the members are running, check the firewall, and list the relay with bankctl cluster relays. If it is not \
+         needed: {STOP_RELAY}"
+    );
+    (!status.has_majority() && status.uptime_ms >= RECONNECT_MS).then(|| Finding::warning(check, message, remedy))
+}
+
+/// Notes configured addresses that the cluster has left behind.
+fn outdated(view: &HostView) -> Option<Finding> {
+    let (list, in_use) = (view.relay_list.as_ref()?, &view.diagnosed()?.relays);
+    let listed = || list.relays.iter().map(|relay| relay.address.as_str());
+    let is_known = |address: &str| listed().chain(in_use.iter().map(|relay| &*relay.address)).any(|one| one == address);
+    let configured = view.node.as_ref().ok()?.relays.iter().map(String::as_str);
+    let unused = Some(Vec::from_iter(configured.filter(|address| !is_known(address)))).filter(|all| !all.is_empty())?;
+    let message = format!("relay.addresses has {}, which this node does not use", unused.join(" and "));
+    let remedy = format!("only a rollback to 0.4.0 needs it updated: {}", command(listed()));
+    Some(Finding { remedy: Some(remedy), ..Finding::note("relay.list", message) })
 }
 
 /// Reports the nodes that the local relay rejects.

@@ -36,6 +36,7 @@ fn view(dir: &Path) -> HostView {
         is_relay_specified: false,
         relay: Ok(()),
         relay_diagnosis: Err("no response".to_owned()),
+        relay_list: None,
     }
 }
 

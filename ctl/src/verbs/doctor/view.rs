@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftbank_api::{Diagnosis, Finding, RelayDiagnosis, StorageReply};
+use raftbank_api::relay_list::RelayList;
+use raftbank_api::{Diagnosis, Finding, NodeReply, NodeRequest, RelayDiagnosis, StorageReply};
 use raftbank_client::{ApiError, NodeClient, RelayClient};
 
 use super::blinding::Blinded;
@@ -58,6 +59,8 @@ pub struct HostView {
     pub relay: Result<(), FileError>,
     /// The local relay's own diagnosis.
     pub relay_diagnosis: Result<RelayDiagnosis, String>,
+    /// The cluster's relay list, if one was set and the node has responded.
+    pub relay_list: Option<RelayList>,
 }
 
 impl HostView {
@@ -72,7 +75,11 @@ impl HostView {
         let mut view = read.unwrap_or_else(|timed_out| Self::unread(args, socket, relay_socket, &timed_out));
         let node = NodeClient::new(&view.paths.socket, total / 2);
         let relay = RelayClient::new(&view.relay_socket, total / 2);
-        let (diagnosis, storage, relay_diagnosis) = tokio::join!(node.diagnose(), node.storage(), relay.diagnose());
+        let (diagnosis, storage, relay_diagnosis, relays) =
+            tokio::join!(node.diagnose(), node.storage(), relay.diagnose(), node.ask(NodeRequest::Relays));
+        if let Ok(NodeReply::Relays(relays)) = relays {
+            view.relay_list = Some(relays.list).filter(|list| list.version > 0);
+        }
         view.storage = Some(storage);
         let message = |error: ApiError| error.message;
         (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(message), relay_diagnosis.map_err(message));
@@ -132,6 +139,7 @@ impl HostView {
             relay: Err(file_error(&relay_config)),
             is_relay_specified: args.relay_config.is_some(),
             relay_diagnosis: Err(String::new()),
+            relay_list: None,
             paths,
             relay_config,
             relay_socket,

@@ -32,6 +32,7 @@ use self::response::failed;
 use self::rights::Rights;
 use self::workers::Workers;
 use super::faults::RelayRequests;
+use super::relay_list::Relays;
 
 /// The clients that wait for a response.
 pub struct Clients {
@@ -52,8 +53,6 @@ pub struct Clients {
 /// The part of a join file that is not in the ledger's state.
 #[derive(Clone)]
 pub struct JoinSettings {
-    /// Addresses of the relays.
-    pub relays: Vec<String>,
     /// The secret that relays and nodes share.
     pub secret: Secret,
     /// Block 0.
@@ -68,7 +67,13 @@ impl Clients {
     }
 
     /// Dispatches a request. Returns an event if the state machine is to serve it.
-    pub fn admit(&mut self, incoming: Incoming<NodeRequest>, node: &Node, paths: &Paths) -> Option<Event> {
+    pub fn admit(
+        &mut self,
+        incoming: Incoming<NodeRequest>,
+        node: &Node,
+        paths: &Paths,
+        relays: &mut Relays,
+    ) -> Option<Event> {
         let Incoming { mut request, by_owner, by_root, user, responder } = incoming;
         let allowed = self.rights.check(&mut request, user.as_deref(), by_owner);
         if let Err(message) = allowed.and_then(|()| rights::check_relay(&request, by_root)) {
@@ -97,11 +102,14 @@ impl Clients {
             }
             Route::Index(query) => workers.query(query, responder, state),
             Route::Listing(listing) => workers.list(listing, responder, state),
-            Route::Daemon(DaemonRequest::Invite(name)) => _ = responder.finish(&self.join_file(&name, node)),
+            Route::Daemon(DaemonRequest::Invite(name)) => {
+                _ = responder.finish(&self.join_file(&name, node, relays.for_joining()))
+            }
             Route::Daemon(DaemonRequest::Verify(against)) => workers.verify(against, responder, head),
             Route::Daemon(DaemonRequest::Explain(positions)) => workers.explain(&positions, responder, node),
             Route::Daemon(DaemonRequest::Facts(query)) => workers.facts(*query, request.height_min, responder, state),
             Route::Daemon(DaemonRequest::ToRelay(request)) => self.to_relay.forward(request, paths, responder),
+            Route::Daemon(DaemonRequest::RelayList(request)) => relays.serve(request, responder, node),
             Route::Daemon(DaemonRequest::Storage(backup_height)) => workers.storage(backup_height, responder),
             Route::Daemon(DaemonRequest::BackupVerification(passed)) => workers.backup_verification(passed, responder),
         }
@@ -183,12 +191,12 @@ impl Clients {
         token
     }
 
-    fn join_file(&self, name: &str, node: &Node) -> NodeReply {
+    fn join_file(&self, name: &str, node: &Node, relays: Vec<String>) -> NodeReply {
         let found = NodeName::parse(name).ok().and_then(|name| node.members().named(&name));
         let Some((number, member)) = found else {
             return failed(FailKind::Refused, "unknown_member", format!("unknown member {name:?}"));
         };
-        let JoinSettings { relays, secret, genesis } = self.join.clone();
+        let JoinSettings { secret, genesis } = self.join.clone();
         let (secret, members) = (secret.to_text().trim_end().to_owned(), node.members().clone());
         let level = node.state().level();
         let join = Join { node: member.name.clone(), number, level, relays, secret, members, genesis };

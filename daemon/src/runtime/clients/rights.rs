@@ -66,6 +66,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
     let admin = |what: &str| Some((Privilege::Admin, what.to_owned()));
     match request {
         NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => admin("change the membership"),
+        NodeRequest::SetRelays { .. } | NodeRequest::ProbeRelays { .. } => admin("change the relays"),
         NodeRequest::Lead { .. } => admin("transfer leadership"),
         NodeRequest::Finalize { .. } => admin("finalize an upgrade"),
         // The node refuses a request that it cannot decode.
@@ -115,6 +116,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::Inclusion { .. }
         | NodeRequest::Consistency { .. }
         | NodeRequest::Voters
+        | NodeRequest::Relays
         | NodeRequest::Queue
         | NodeRequest::Keys { .. }
         | NodeRequest::Assets { .. }

@@ -11,4 +11,5 @@
 pub(crate) mod clock;
 pub(crate) mod divergence;
 mod receive;
+pub(crate) mod relay_reports;
 pub(crate) mod table;

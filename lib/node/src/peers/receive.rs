@@ -56,10 +56,16 @@ impl Node {
                 let claim = self.checkpoints.receive(from, &note, self.chain.state().members(), cx);
                 self.impossible(from, claim);
             }
-            Body::Beacon { members, .. } if members < cx.members().version() => {
-                let list = cx.members().encode();
-                cx.send(from, Body::Members { list });
+            Body::Beacon { members, .. } => {
+                if members < cx.members().version() {
+                    let list = cx.members().encode();
+                    cx.send(from, Body::Members { list });
+                }
+                if self.peers.level(from) >= Some(3) {
+                    self.relay_reports.repeat(from, cx);
+                }
             }
+            Body::Relays(report) => self.relay_reports.receive(from, report, cx),
             Body::Members { list } => {
                 if cx.learn_members(from, &list) {
                     cx.set_members(self.chain.state().members(), self.chain.members_ahead());
@@ -71,7 +77,7 @@ impl Node {
                 self.survey.record(from, asked_ms, level, old_clients, cx);
                 self.conclude_surveys();
             }
-            Body::Beacon { .. } | Body::Refused { .. } => {} // handled by `Peers::open`
+            Body::Refused { .. } => {} // handled by `Peers::open`
         }
     }
 
@@ -122,8 +128,9 @@ impl Node {
         let height = self.chain.height();
         match change {
             LinkChange::Relays(relays) => {
-                for (now, before) in relays.iter().zip(self.peers.relays()) {
-                    if now.connected != before.connected {
+                for now in &relays {
+                    let before = self.peers.relays().iter().find(|before| before.address == now.address);
+                    if now.connected != before.is_some_and(|before| before.connected) {
                         self.watchers.broadcast(&relay_event(now), &mut self.cx);
                     }
                 }
@@ -133,10 +140,12 @@ impl Node {
             }
             LinkChange::Up(peer) if self.peers.get(peer).is_some() => {
                 self.cx.send_beacon(peer, height);
+                self.relay_reports.link_reset(peer);
                 self.checkpoints.send_latest(peer, &mut self.cx);
                 self.inputs.push_back(Input::LinkReset(peer));
             }
             LinkChange::Up(_) => {}
+            LinkChange::Report(report) => self.relay_reports.publish(report, &mut self.cx),
             LinkChange::Down(peer) => self.peers.disconnected(peer),
         }
         self.reroute();

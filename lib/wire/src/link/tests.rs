@@ -36,7 +36,7 @@ fn introduction() -> Arc<Mutex<Introduction>> {
 }
 
 fn spawn(config: LinkConfig) -> (LinkSender, Receiver<(usize, LinkEvent)>) {
-    let (sender, events) = mpsc::channel(config.events_max);
+    let (sender, events) = mpsc::channel(256);
     (spawn_link(config, introduction(), 7, sender), events)
 }
 

@@ -1,0 +1,149 @@
+//! Reads, probes and changes the cluster's relay list through a node.
+
+use std::time::Duration;
+
+use raftbank_api::relay_list::{ListedRelay, PORTABLE_MAX, RELAYS_CHANGED, RelayList, RelaysReply, command};
+use raftbank_api::{FailKind, MemberPart, NodeReply, NodeRequest, StatusReply, UNSUPPORTED};
+use raftbank_client::NodeClient;
+use raftbank_wire::dial::Dialer;
+use tokio::time::{Instant, sleep};
+
+use crate::failure::Failure;
+
+/// How long running members get to store a list. They repeat their reports every two seconds.
+const SPREAD_WAIT: Duration = Duration::from_secs(5);
+/// Longer than a name lookup, a connection and a handshake may take.
+const PROBE_WAIT: Duration = Duration::from_secs(60);
+const CONNECT_WAIT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The members and relays, as one node knows them.
+pub struct Cluster {
+    pub status: StatusReply,
+    pub relays: RelaysReply,
+    /// False for a node up to 0.4.0, which knows only its configuration.
+    pub has_list: bool,
+}
+
+impl Cluster {
+    pub async fn read(node: &NodeClient) -> Result<Self, Failure> {
+        let status = node.status().await?;
+        match ask(node, NodeRequest::Relays).await {
+            Err(failure) if failure.code == UNSUPPORTED => {
+                let mut relays = RelaysReply::default();
+                for relay in &status.relays {
+                    relays.list.relays.push(ListedRelay { address: relay.address.clone(), member: None });
+                    relays.up.extend(relay.connected.then(|| relay.address.clone()));
+                }
+                relays.behind = status.members.iter().map(|member| member.id.clone()).collect();
+                Ok(Self { status, relays, has_list: false })
+            }
+            relays => Ok(Self { status, relays: relays?, has_list: true }),
+        }
+    }
+
+    /// Replaces the list that was read, and waits until the running members have stored the new one. Fails with
+    /// [`RELAYS_CHANGED`] if a concurrent change has won.
+    pub async fn set(mut self, node: &NodeClient, relays: Vec<ListedRelay>) -> Result<Self, Failure> {
+        if !self.has_list {
+            self.relays.list.relays = relays;
+            return Ok(self);
+        }
+        let set = ask(node, NodeRequest::SetRelays { version: self.relays.list.version, relays }).await?.list;
+        let started = Instant::now();
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let now = Self::read(node).await?;
+            if !addresses(&now.relays.list).eq(addresses(&set)) {
+                let message = "the relay list was changed on another member at the same time, and that change has won";
+                return Err(Failure::new(FailKind::Refused, RELAYS_CHANGED, message)
+                    .hint("see the relays with bankctl status, and run this command again if it is still needed"));
+            }
+            // A node that was cut off has yet to meet the others.
+            let is_settled = now.status.leader.is_some() && !now.relays.up.is_empty() && now.behind(true).is_empty();
+            if !now.relays.behind.contains(&now.status.node) {
+                if is_settled || started.elapsed() >= SPREAD_WAIT {
+                    return Ok(now);
+                }
+            } else if started.elapsed() >= SPREAD_WAIT.max(node.timeout()) {
+                let message = "this node uses the new relay list, but has not stored it or passed it on yet";
+                return Err(Failure::new(FailKind::Unknown, "timeout", message).hint("see why with bankctl doctor"));
+            }
+        }
+    }
+
+    pub fn listed(&self) -> &[ListedRelay] {
+        &self.relays.list.relays
+    }
+
+    pub fn is_up(&self, address: &str) -> bool {
+        self.relays.up.iter().any(|up| up == address)
+    }
+
+    pub fn is_member(&self, name: &str) -> bool {
+        self.status.members.iter().any(|member| member.id == name)
+    }
+
+    /// Whether the relay is on the machine of the node that was asked.
+    pub fn is_own(&self, relay: &ListedRelay) -> bool {
+        relay.member.as_ref() == Some(&self.status.node)
+    }
+
+    /// The reachable or the unreachable members that lack the list, without those that are not installed yet.
+    pub fn behind(&self, reachable: bool) -> Vec<&str> {
+        let members = self.status.members.iter().filter(|member| member.reachable == reachable);
+        let installed = members.filter(|member| reachable || member.part != MemberPart::Joining);
+        installed.filter(|member| self.relays.behind.contains(&member.id)).map(|member| member.id.as_str()).collect()
+    }
+
+    /// The step for running members that do not follow the list. They take three relays: the newest of the members'.
+    pub fn advice_for_old_members(&self) -> Option<String> {
+        let old = Some(self.behind(true)).filter(|old| !old.is_empty())?;
+        let current =
+            self.listed().iter().filter(|relay| relay.member.as_ref().is_none_or(|name| self.is_member(name)));
+        let current: Vec<&str> = current.map(|relay| relay.address.as_str()).collect();
+        Some(format!(
+            "{} did not take the relay list, which versions up to 0.4.0 cannot. Upgrade, or run on each in turn once the \
+             relays are running: {}",
+            old.join(", "),
+            command(current[current.len().saturating_sub(PORTABLE_MAX)..].iter().copied())
+        ))
+    }
+}
+
+pub fn addresses(list: &RelayList) -> impl Iterator<Item = &str> {
+    list.relays.iter().map(|relay| relay.address.as_str())
+}
+
+/// Returns why each address does not work. Only a node can tell whether it would be admitted; without one, an open port
+/// passes.
+pub async fn probe(node: Option<&NodeClient>, addresses: Vec<String>) -> Result<Vec<Option<String>>, Failure> {
+    let Some(node) = node else {
+        let mut problems = Vec::new();
+        for address in &addresses {
+            problems.push(connect(address).await.err());
+        }
+        return Ok(problems);
+    };
+    let count = addresses.len();
+    match node.within(PROBE_WAIT).ask(NodeRequest::ProbeRelays { addresses }).await? {
+        NodeReply::RelaysProbed { problems } if problems.len() == count => Ok(problems),
+        _ => Err(unexpected()),
+    }
+}
+
+/// Checks that something listens at the address.
+pub async fn connect(address: &str) -> Result<(), String> {
+    Dialer::new(address).connect(CONNECT_WAIT).await.map(drop).map_err(|error| error.to_string())
+}
+
+async fn ask(node: &NodeClient, request: NodeRequest) -> Result<RelaysReply, Failure> {
+    match node.ask(request).await? {
+        NodeReply::Relays(relays) => Ok(relays),
+        _ => Err(unexpected()),
+    }
+}
+
+fn unexpected() -> Failure {
+    Failure::internal("the node sent an unexpected response")
+}
