@@ -219,6 +219,15 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RaftbankNodeWithoutRelay"}', value: 1 }, { labels: '{alertname="RaftbankRelayDown"}', value: 2 }] }
+  # A relay's machine may reboot without it.
+  - name: RaftbankTooFewRelays
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="relay.redundancy",level="warning"}', values: "_ 1x8" }
+      - { series: 'raftbank_node_finding{node="n4",check="relay.redundancy",level="warning"}', values: "_ 1x8" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - { expr: *firing, eval_time: 8m, exp_samples: [{ labels: '{alertname="RaftbankTooFewRelays"}', value: 1 }] }
   # One alert, however many nodes report the relay.
   - name: RaftbankRelayStale
     interval: 1m

@@ -148,6 +148,15 @@ groups:
           description: It cannot communicate with any other node.
           runbook: docs/guide/alerts.md#raftbanknodewithoutrelay
 
+      - alert: RaftbankTooFewRelays
+        expr: count by (job) (raftbank_node_finding{check="relay.redundancy"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Losing a minority of the machines can stop the cluster
+          description: Too few relays serve all voters. `bankctl status` shows the cause and the command that adds one.
+          runbook: docs/guide/alerts.md#raftbanktoofewrelays
+
       - alert: RaftbankRelayStale
         expr: count by (job) (raftbank_node_finding{check="relay.members"})
         for: 1m
