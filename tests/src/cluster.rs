@@ -84,7 +84,12 @@ impl Cluster {
 
     /// The first relay's address.
     pub fn listen(&self) -> SocketAddr {
-        self.relays[0].listen
+        self.listen_at(0)
+    }
+
+    /// A relay's address.
+    pub fn listen_at(&self, relay: usize) -> SocketAddr {
+        self.relays[relay].listen
     }
 
     /// `bankctl` for a node, run in the cluster's directory.

@@ -1,4 +1,4 @@
-//! `raftbank-relayd`. Except in `repairs`, the tests play the nodes, over TCP, and the operator, at its Unix socket.
+//! `raftbank-relayd`. Except in `list` and `repairs`, the tests play the nodes and the operator.
 
 mod admission;
 mod fault_merging;
@@ -6,6 +6,7 @@ mod fixture;
 mod forwarding;
 mod hostile;
 mod inquiry;
+mod list;
 mod program;
 mod repairs;
 mod supervision;

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 const PATIENCE: Duration = Duration::from_secs(60);
 const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd";
 
-async fn wait_for_status<T>(cluster: &Cluster, node: usize, wanted: impl Fn(&StatusReply) -> Option<T>) -> T {
+pub async fn wait_for_status<T>(cluster: &Cluster, node: usize, wanted: impl Fn(&StatusReply) -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
         let status = cluster.status(node).await;
@@ -29,7 +29,7 @@ async fn wait_for_status<T>(cluster: &Cluster, node: usize, wanted: impl Fn(&Sta
 }
 
 /// Waits until `status` has the finding, and checks that `doctor` shows it too.
-async fn reported(cluster: &Cluster, node: usize, check: &str, level: Level) -> Finding {
+pub async fn reported(cluster: &Cluster, node: usize, check: &str, level: Level) -> Finding {
     let is_wanted = |finding: &&Finding| finding.check == check && finding.level == level;
     let finding = wait_for_status(cluster, node, |status| status.findings.iter().find(is_wanted).cloned()).await;
     let (_, doctor) = cluster.ctl(node).object(&["doctor"]).unwrap();

@@ -36,11 +36,9 @@ n3_is_added_despite_kills() {
   quietly as_root n2 'bankctl cluster add n3=10.77.0.13' && copy n2 n3 /root/n3.bundle &&
     as_root n2 'rm n3.bundle' && install_despite_kills n3 && until_true is_voter n1 n3
 }
-set_relays() { quietly on "$1" bankctl cluster relays "${@:2}" && until_true serves "$1"; }
 voters_are() { diff <(members "$1" | awk '$2 == "voter" { print $1 }' | sort) <(printf '%s\n' "${@:2}"); }
 
 growth_suite() {
-  local name
   must "four blank hosts boot" blank_with_package n1 n2 n3 n4
   must "they get names and IPv6 addresses" name_the_hosts
   must "a cluster of one is defined by host name" new_cluster growth n1=db1.test --asset EUR
@@ -52,7 +50,6 @@ growth_suite() {
   must "money moves" quietly as_root n1 'bankctl open alice; bankctl credit alice 12.50'
 
   must "n2 is added by IPv6, with a relay" add_member n1 n2 add 'n2=[fd77::12]:7500'
-  must "n1 learns the new relay" set_relays n1 db1.test '[fd77::12]:7500'
   must "n3 is added, with kills at every stage" n3_is_added_despite_kills
 
   must "n3 loses its disk" lose_data n3
@@ -61,14 +58,12 @@ growth_suite() {
   must "n1 and its relay are lost" host lose n1
   check "the others serve through the relay of n2" until_true has_balance n3 alice 12.50
   must "n4 replaces n1, and takes over its relay" add_member n2 n4 replace n1 n4=10.77.0.14
-  must "n2 learns the new relay" set_relays n2 '[fd77::12]:7500' 10.77.0.14
-  must "n3 learns the new relay" set_relays n3 '[fd77::12]:7500' 10.77.0.14
   check "the voters are n2, n3 and n4" voters_are n4 n2 n3 n4
 
   must "n1 gets a new machine" eval 'disk_unmount n1 && blank_with_package n1'
   must "n1 replaces n2, which is running" add_member n3 n1 replace n2 n1=10.77.0.11
   must "n2 is removed" quietly on n3 bankctl member remove n2
-  for name in n1 n3 n4; do must "$name learns that n1 has the relay of n2" set_relays "$name" 10.77.0.11 10.77.0.14; done
+  check "n3 has learned both new relays" until_true relays_are n3 10.77.0.11 10.77.0.14 "[fd77::12]"
   must "n2 is retired, and n4 and its relay are lost" eval 'host lose n2 && host lose n4'
   check "the others serve through the relay of n1" until_true has_balance n3 alice 12.50
 }

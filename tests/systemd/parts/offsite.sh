@@ -51,7 +51,7 @@ gateway_waits_for_the_operator() {
 }
 retry_pays_nothing() { quietly as_root n1 'bankctl credit alice 2.50 --id second' && has_balance n1 alice 12.50; }
 restored_cluster_grows() {
-  add_member n1 n2 add n2=10.77.0.12 && set_relays n1 10.77.0.11 10.77.0.12 && add_member n1 n3 add n3=10.77.0.13
+  add_member n1 n2 add n2=10.77.0.12 && add_member n1 n3 add n3=10.77.0.13
 }
 second_cluster_is_backed_up() {
   keep_keys new && quietly as_root n3 'bankctl credit alice 7.50' && backs_up_off_site n1 && backs_up_off_site n3
