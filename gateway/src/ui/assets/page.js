@@ -106,16 +106,17 @@ async function wholeFile(url, progress) {
   return new File([body.slice(first.length, -last.length)], name);
 }
 
-/** Saves a download only once it is complete, and reports on it after its link or form. */
+/** Saves a download only once it is complete, and reports on it below its link or form. */
 async function download(event, source, url) {
   event.preventDefault();
   if (source.ariaBusy) return;
-  source.parentNode.querySelector(".downloading")?.remove();
+  const row = source.closest(".row, form") ?? source;
+  row.parentNode.querySelector(".downloading")?.remove();
   const status = Object.assign(document.createElement("p"), { className: "downloading", role: "status" });
   const progress = bytes => status.replaceChildren(`Downloading: ${Math.floor(bytes / 1e6)} MB`);
   const finished = new AbortController();
   addEventListener("beforeunload", leaving => leaving.preventDefault(), { signal: finished.signal });
-  source.after(status);
+  row.after(status);
   source.ariaBusy = "true";
   progress(0);
   try {
