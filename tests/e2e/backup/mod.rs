@@ -147,7 +147,7 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     for line in ["backup verify backup".to_owned(), restore(&cluster, "backup")] {
         assert!(fails(&ctl, 6, &line).1.contains(name));
     }
-    assert!(!cluster.data(0).exists() && !cluster.data(0).with_extension("restoring").exists());
+    assert!(!cluster.data(0).exists() && !cluster.data(0).with_extension("data.restoring").exists());
     fs::write(&chunk, content).unwrap();
 
     fs::create_dir_all(cluster.data(0).join("photos")).unwrap();

@@ -173,7 +173,7 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     assert_eq!(json(&format!("--to {time}"))["height"], kept);
     let (_, message) = fails(&ctl, 6, &restore(&cluster, "b --keys keys.txt"));
     // As a killed restore leaves it.
-    fs::create_dir(cluster.data(0).with_extension("restoring")).unwrap();
+    fs::create_dir(cluster.data(0).with_extension("data.restoring")).unwrap();
     let config = cluster.config(0);
     for flags in [&["--init"][..], &[]] {
         let output = Command::new(program("raftbankd").unwrap()).arg("--config").arg(&config).args(flags).output();

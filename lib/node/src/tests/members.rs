@@ -298,10 +298,9 @@ fn change_that_waits_for_the_next_checkpoint_is_no_finding() {
         let mut cluster = Cluster::with_checkpoints(2, 12_000);
         restart_with_keys(&mut cluster, 1, &[6, 1]);
         let leader = cluster.leader();
-        assert!(is_committed(&cluster.execute(leader, "a", credit("alice", 1))));
+        assert!(is_committed(&cluster.execute(leader, "a", open("alice"))));
         let change = if is_rekey { rekey(1, 6) } else { remove(1 - leader) };
         assert!(is_committed(&cluster.change_members(leader, "change", change, true)));
-        cluster.run_ms(2_000);
         assert!(members(&cluster, leader).unsigned().is_some());
         cluster.run_ms(12_000);
         assert_eq!(members(&cluster, leader).unsigned(), None);
