@@ -283,7 +283,7 @@ fn invalid_configuration_exits_with_2() {
         (node.replace(&address, "127.0.0.1:99999"), "relay.addresses"),
         (node.replace(&address, "127.0.0.1:http"), "relay.addresses"),
         (node.replace(&address, ""), "relay.addresses"),
-        (node.replace("addresses = [", "addresses = [\"a:1\", \"b:2\", \"c:3\", "), "the limit is 3"),
+        (node.replace("addresses = [", &format!("addresses = [{}", "\"a:1\", ".repeat(8))), "the limit is 8"),
         (node.replace("id = \"n1\"", "id = \"n9\""), "n9"),
         (node.replace("id = \"n1\"", "id = \"n 1\""), "node.id"),
         (node.replace("id = \"n1\"\n", ""), "id"),

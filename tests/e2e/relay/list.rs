@@ -41,6 +41,9 @@ async fn list_is_set_once_and_reaches_a_member_that_was_down() {
     let ctl = cluster.ctl(1);
     assert_eq!(ctl.fails(2, &["cluster", "relays", &c]).unwrap(), "no_relay");
     assert_eq!(ctl.fails(2, &["cluster", "relays", &a, &c]).unwrap(), "no_relay");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let names = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{}", listener.local_addr().unwrap().port()));
+    assert_eq!(ctl.fails(2, &["cluster", "relays", &names[0], &names[1]]).unwrap(), "bad_relay");
     cluster.start_relay_at(2).await.unwrap();
 
     cluster.kill_node(2).unwrap();

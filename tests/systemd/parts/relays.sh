@@ -34,8 +34,8 @@ lose_both() { host lose "$1" && host lose "$2" && until_true is_missing n3 "$@" 
 # Both bundles are written, on different members, before either is installed.
 replace_both() {
   local name
-  as_root n3 'bankctl cluster replace n1 n6=10.77.0.16' >"$STAGE/advice" 2>&1 &&
-    as_root n4 'bankctl cluster replace n2 n7=10.77.0.17' >>"$STAGE/advice" 2>&1 || { cat "$STAGE/advice"; return 1; }
+  as_root n3 'bankctl cluster replace n1 n6=10.77.0.16' >"$STAGE/advice" || return 1
+  as_root n4 'bankctl cluster replace n2 n7=10.77.0.17' >>"$STAGE/advice" || return 1
   refused grep 'cluster relays' "$STAGE/advice" && copy n3 n6 /root/n6.bundle && copy n4 n7 /root/n7.bundle || return 1
   for name in n6 n7; do
     quietly as_root $name "bankctl cluster install $name.bundle" && until_true is_voter n3 $name >/dev/null || return 1
@@ -43,8 +43,8 @@ replace_both() {
 }
 # renumber NAME OCTET
 renumber() {
-  host crash "$1" && host up "$1" "$2" "--bind-ro=$STAGE:/mnt" "--bind=$(disk "$1"):/var/lib/raftbank" &&
-    until_true serves "$1"
+  host near "$1" ip -4 address flush dev eth0 && host near "$1" ip address add "10.77.0.$2/24" dev eth0 &&
+    host crash "$1" && up_again "$1" && until_true serves "$1"
 }
 dead_list_is_refused() {
   local before

@@ -102,10 +102,11 @@ impl Cluster {
         let current =
             self.listed().iter().filter(|relay| relay.member.as_ref().is_none_or(|name| self.is_member(name)));
         let current: Vec<&str> = current.map(|relay| relay.address.as_str()).collect();
+        // An old node cannot tell which members follow a list, and its own relays must not replace that list.
+        let who = if self.has_list { old.join(", ") } else { "the members that run 0.4.0".to_owned() };
         Some(format!(
-            "{} did not take the relay list, which versions up to 0.4.0 cannot. Upgrade, or run on each in turn once the \
-             relays are running: {}",
-            old.join(", "),
+            "{who} did not take the relay list, which needs a version after 0.4.0. Upgrade, or run on each in turn once \
+             the relays are running: {}",
             command(current[current.len().saturating_sub(PORTABLE_MAX)..].iter().copied())
         ))
     }

@@ -5,12 +5,17 @@ mod machine;
 pub mod members;
 pub mod placement;
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use clap::Args;
 use raftbank_api::MemberPart;
 use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, command, is_loopback, needed};
 use raftbank_api::relay_problem::RelayProblem;
 use raftbank_client::NodeClient;
 use serde_json::json;
+use tokio::net::lookup_host;
+use tokio::time::timeout;
 
 pub use self::list::Cluster;
 use super::address::Address;
@@ -22,6 +27,7 @@ use crate::failure::Failure;
 use crate::output::note;
 
 pub const STOP_RELAY: &str = "systemctl disable --now raftbank-relayd";
+const LOOKUP_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
@@ -53,9 +59,7 @@ pub async fn run(context: &Context, args: &RelaysArgs) -> Result<(), Failure> {
 /// Returns whether the list has become the cluster's, and the remaining steps.
 async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(bool, Vec<String>), Failure> {
     let addresses: Vec<String> = relays.iter().map(Address::to_string).collect();
-    if let Some(twice) = addresses.iter().find(|one| addresses.iter().filter(|other| other == one).count() > 1) {
-        return Err(Failure::usage("bad_relay", format!("the relay {twice} is given twice")));
-    }
+    check_distinct(relays).await?;
     let (before, packaged) = (Cluster::read(node).await, machine::packaged(node).await);
     let before = match before {
         Ok(cluster) if cluster.has_list => cluster,
@@ -97,7 +101,7 @@ async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(b
         file.write()?;
         // Behind NAT, a relay without a known member may be this machine's.
         let is_elsewhere = |relay: &ListedRelay| relay.member.is_some() && !after.is_own(relay);
-        let has_moved = is_direct && after.behind(true).is_empty() && after.status.leader.is_some();
+        let has_moved = is_direct && after.relays.behind.is_empty() && after.status.leader.is_some();
         if has_moved && after.listed().iter().all(is_elsewhere) && systemd::is_up(RELAY).await {
             machine::stop_relay().await?;
             dropped.retain(|relay| !after.is_own(relay));
@@ -140,6 +144,19 @@ async fn local(relays: &[Address]) -> Vec<usize> {
 async fn to_start(relays: &[Address], own: &[usize], problems: &[Option<String>]) -> Option<usize> {
     let first = *own.first().filter(|_| own.iter().all(|index| problems[*index].is_some()))?;
     list::connect(&relays[first].to_string()).await.is_err().then_some(first)
+}
+
+/// Refuses two names for one relay, which would pass for redundancy.
+async fn check_distinct(relays: &[Address]) -> Result<(), Failure> {
+    let mut seen = BTreeMap::new();
+    for (index, relay) in relays.iter().enumerate() {
+        // The probe reports a name that cannot be resolved.
+        let Ok(Ok(sockets)) = timeout(LOOKUP_WAIT, lookup_host(relay.to_string())).await else { continue };
+        if let Some(other) = sockets.filter_map(|socket| seen.insert(socket, index)).find(|other| *other != index) {
+            return Err(Failure::usage("bad_relay", format!("{} and {relay} are the same relay", relays[other])));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses a list that the other members could not use, or could not be told.
@@ -210,7 +227,7 @@ fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
     let absent = cluster.behind(false);
     if !absent.is_empty() {
         next.push(format!(
-            "not reached: {}. A member learns the list through any of these relays that it knows. If it knows none, run \
+            "not reached: {}. A member learns the list through any running relay that it knows. If there is none, run \
              there: {}",
             absent.join(", "),
             command(list::addresses(&cluster.relays.list))
@@ -220,8 +237,17 @@ fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
     if cluster.listed().len() < needed(voters) {
         next.push(format!("add a relay: {voters} voters need {} to survive the loss of any minority", needed(voters)));
     }
-    next.extend(dropped.iter().map(|relay| {
-        format!("unless it is listed by another address, stop the relay at {}; there: {STOP_RELAY}", relay.address)
-    }));
+    let when = match &cluster.relays.behind[..] {
+        [] => "unless it is listed by another address".to_owned(),
+        behind => format!("only after the new relays have reached {}", behind.join(", ")),
+    };
+    next.extend(
+        dropped.iter().map(|relay| format!("{when}, stop the relay at {}; there: {STOP_RELAY}", relay.address)),
+    );
+    if !dropped.is_empty() {
+        next.push(
+            "before you roll a node back to 0.4.0, put up to three of these relays in its relay.addresses".into(),
+        );
+    }
     next
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use raftbank_api::relay_list::RelayList;
+use raftbank_api::relay_list::{LISTED_MAX, RelayList};
 use raftbank_os::file::read_text;
 use raftbank_os::write::{Owner, replace};
 use serde::{Deserialize, Serialize};
@@ -18,8 +18,21 @@ pub struct Known {
     pub list: RelayList,
     /// Until a list is set: by member, the working addresses that its configuration has and this node's lacks.
     pub offered: BTreeMap<String, BTreeSet<String>>,
+    /// Dropped addresses, newest first. A member that lacks the list may know no others.
+    pub former: Vec<String>,
     /// By address: the member that has found it on its own machine.
     pub hosts: BTreeMap<String, String>,
+}
+
+impl Known {
+    /// Replaces the list.
+    pub fn adopt(&mut self, list: RelayList) {
+        let listed = std::mem::replace(&mut self.list, list).relays.into_iter().map(|relay| relay.address);
+        let offered = std::mem::take(&mut self.offered).into_values().flatten();
+        let mut seen: BTreeSet<String> = self.list.relays.iter().map(|relay| relay.address.clone()).collect();
+        let before = listed.chain(offered).chain(std::mem::take(&mut self.former));
+        self.former = before.filter(|address| seen.insert(address.clone())).take(LISTED_MAX).collect();
+    }
 }
 
 /// An unreadable file does not stop the node, because its peers have the content too.

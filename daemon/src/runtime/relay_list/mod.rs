@@ -218,7 +218,7 @@ impl Relays {
     fn adopt(&mut self, list: RelayList) {
         let addresses: Vec<&str> = list.relays.iter().map(|relay| relay.address.as_str()).collect();
         tracing::info!(version = list.version, "the cluster's relays are {}", addresses.join(", "));
-        self.known.list = list;
+        self.known.adopt(list);
         self.link_changed(true);
     }
 

@@ -102,6 +102,17 @@ fn dropped_relay_is_left_once_its_members_have_moved() {
 }
 
 #[test]
+fn dropped_relay_is_dialled_until_every_member_has_the_list() {
+    let mut known = listed(&["old:1"]);
+    known.adopt(listed(&["new:1"]).list);
+    let report = RelayReport { list: known.list.clone(), routes: Vec::new() };
+    let mut members = voters(3, Some(&report));
+    assert_eq!(view(&view(&known, &members, &[]).learn(), &[], &[]).dialled(), ["new:1", "old:1"]);
+    members[0].report = Some(&report);
+    assert_eq!(view(&view(&known, &members, &[]).learn(), &[], &[]).dialled(), ["new:1"]);
+}
+
+#[test]
 fn invalid_lists_and_damaged_files_are_not_used() {
     for addresses in [&[][..], &["a"], &["a:1", "a:1"], &["a:1"; 9]] {
         assert!(check(&listed(addresses).list.relays).is_err(), "{addresses:?}");

@@ -61,6 +61,9 @@ impl<'a> View<'a> {
     /// Merges the members' routes into what is known. What an absent member has reported stays.
     pub fn learn(&self) -> Known {
         let mut known = self.known.clone();
+        if self.members.iter().all(|member| member.report.is_some_and(|report| report.list == known.list)) {
+            known.former.clear();
+        }
         let (dialled, is_one_machine) = (self.dialled(), self.configured.iter().all(|address| is_loopback(address)));
         known.hosts.retain(|address, name| self.is_member(name) && dialled.contains(&address.as_str()));
         for (member, report) in self.members.iter().filter_map(|member| Some((member, member.report?))) {
@@ -90,13 +93,13 @@ impl<'a> View<'a> {
     pub fn dialled(&self) -> Vec<&'a str> {
         let listed = self.known.list.relays.iter().map(|relay| &relay.address);
         let offered: BTreeSet<&String> = self.known.offered.values().flatten().collect();
-        let all = self.configured.iter().chain(listed).chain(offered.into_iter().take(LISTED_MAX));
+        let all =
+            self.configured.iter().chain(listed).chain(&self.known.former).chain(offered.into_iter().take(LISTED_MAX));
         let mut seen = BTreeSet::new();
         all.map(String::as_str).filter(|address| seen.insert(*address)).collect()
     }
 
-    /// Whether a link stays. A dropped relay is left only once its members are on another, or they would never learn
-    /// the new list.
+    /// Whether a link stays. A dropped relay is left only once its members have reached another.
     pub fn keeps(&self, link: &LinkState) -> bool {
         let dialled = self.dialled();
         let is_dialled = |link: &LinkState| dialled.contains(&link.address());

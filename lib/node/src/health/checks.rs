@@ -185,6 +185,11 @@ impl Node {
         let check = "relay.link";
         let remedy = match lost.iter().find_map(|relay| RelayProblem::of(relay.refused.as_deref()?)) {
             Some(problem) => problem.remedy(),
+            None if !self.peers.is_linked() => {
+                "on the relay's machine: systemctl status raftbank-relayd. If the relays \
+                 have moved or are gone, run here: bankctl cluster relays ADDRESS…"
+                    .to_owned()
+            }
             None => "on the relay's machine: systemctl status raftbank-relayd".to_owned(),
         };
         let names: Vec<&str> = lost.iter().map(|relay| relay.address.as_str()).collect();
