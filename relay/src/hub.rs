@@ -315,7 +315,12 @@ impl Hub {
             let Some(change) = change else { return Ok((reply, state.behind())) };
             state.unconfirmed.add(change, now);
             state.publish_commands();
-            (reply, state.unconfirmed.is_unpublished())
+            let is_deferred = state.unconfirmed.is_unpublished();
+            if is_deferred {
+                // The command already applies here, which the nodes' status has to show.
+                state.router.broadcast_faults(now);
+            }
+            (reply, is_deferred)
         };
         self.reschedule.notify_one();
         let deadline = (now + CONFIRM_WAIT).max(self.started + RECONNECT_WAIT);

@@ -318,7 +318,8 @@ impl Router {
         Control::Faults(self.faults.export(now))
     }
 
-    fn broadcast_faults(&mut self, now: Instant) {
+    /// Sends the faults to all nodes. They pass them on only if the version is new.
+    pub fn broadcast_faults(&mut self, now: Instant) {
         // No member has the number 0, so this goes to all.
         let faults = self.faults(now);
         self.broadcast(control::TAG, &faults);

@@ -72,8 +72,9 @@ impl RelayRequests {
 
 /// Only what a connected relay reports counts: faults that just a minority remembers end when the relays restart.
 fn active(paths: &Paths, node: &Node) -> Vec<Finding> {
-    let newest = paths.links().filter_map(|(_, link)| link.faults()).max_by_key(|faults| faults.version);
-    let Some(faults) = newest else { return Vec::new() };
+    let reported = paths.links().filter_map(|(_, link)| link.faults());
+    // A relay without a quorum changes its faults under the same version.
+    let Some(faults) = reported.max_by_key(|faults| (faults.version, faults.set.len())) else { return Vec::new() };
     let members = Vec::from_iter(node.members().iter().map(|(_, member)| member.name.to_string()));
     injected::findings(&faults.partition(&members), &faults.links())
 }

@@ -2,6 +2,7 @@
 //! play the nodes, which carry the second relay's faults.
 
 use raftbank_api::{LinkCommand, RelayReply, RelayRequest};
+use raftbank_tests::wait::until;
 use raftbank_wire::admission::Hello;
 use raftbank_wire::control::Control;
 use raftbank_wire::faults::{Elsewhere, Fault, FaultKind, Faults};
@@ -67,4 +68,12 @@ async fn command_merges_with_a_concurrent_one_and_yields_to_a_later_one() {
     announced(&mut nodes[0], merged.version).await;
     let reply = operator.ask(RelayRequest::Link(LinkCommand::Show)).await;
     assert!(matches!(&reply, RelayReply::Link(link) if link.loss_percent == 0.0), "{reply:?}");
+}
+
+#[tokio::test]
+async fn relay_without_a_quorum_shows_a_command_without_spreading_it() {
+    let relay = Relay::start();
+    let node = relay.node(1).await;
+    relay.operator().await.link(LinkCommand::Loss { percent: 5.0, for_ms: None }).await;
+    assert_eq!(until("the faults", async || node.sender.faults()).await, faults(0, &[FaultKind::Loss(5.0)]));
 }
