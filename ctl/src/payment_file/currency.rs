@@ -2,7 +2,7 @@
 
 use raftbank_ledger::Asset;
 
-use super::heading::is_among;
+use super::heading::{is_among, mentions, words};
 
 /// ISO 4217, and common crypto assets. The ledger's own assets are recognised whether or not they are listed.
 const CODES: &str = "\
@@ -28,8 +28,8 @@ const WORDS: [&str; 16] =
     ["ALL", "AMD", "BAM", "BOB", "COP", "CUP", "DOP", "GEL", "MAD", "MOP", "PEN", "PHP", "RON", "SOS", "TOP", "TRY"];
 /// Names that people write after an amount instead of a code, in lower case.
 const NAMES: &str = "\
-euro|euros|dollar|dollars|us dollar|us dollars|fr|sfr|francs|franken|kr|kroner|kronor|sek|nok|dkk|zł|zl|pln|kč|czk|huf|lei|лв|\
-руб|грн|tl|rs|inr|rupees|pesos|reais|yen|yuan|円|元|원";
+euro|euros|dollar|dollars|us dollar|us dollars|fr|sfr|francs|franken|kr|kroner|kronor|sek|nok|dkk|zł|zl|\
+pln|kč|czk|huf|lei|лв|руб|грн|tl|rs|inr|rupees|pesos|reais|yen|yuan|円|元|원";
 
 /// For each of the most used currencies: its code, its ISO 4217 number, and the words of its names in the singular.
 const SPELLINGS: &str = "\
@@ -57,16 +57,21 @@ pub fn agrees(text: &str, asset: Asset) -> Option<bool> {
     (has_own || has_other || own.is_some()).then_some(has_own && !has_other)
 }
 
-/// The currency that prose gives for amounts: `USD`, `Amounts in SEK`, `Currency: CAD`, `Payouts (GBP)`.
+/// The currencies that prose names: `USD payments`, `in US dollars`, `Currency: CAD`, but not `Training in CAD`.
+pub fn mentioned(text: &str) -> impl Iterator<Item = &str> {
+    let is_about_money = || mentions(&words(text), "amount|amounts|currency|währung|paid|payments|payouts|beträge");
+    text.split(|c: char| c.is_whitespace() || ",;|:./\"()".contains(c)).filter(move |word| {
+        let is_code = is_currency(word) && !is_also_a_word(word);
+        let is_name =
+            ["euros", "dollars", "pounds", "francs", "cents"].iter().any(|name| name.eq_ignore_ascii_case(word));
+        matches!(*word, "USD" | "EUR" | "GBP" | "JPY" | "CHF") || ((is_code || is_name) && is_about_money())
+    })
+}
+
+/// The currency that a cell gives for its row: `USD` or `amount in SEK`, but not `was 108 USD`.
 pub fn declared(text: &str) -> Option<&str> {
-    let mut words = text.rsplit(|c: char| c.is_whitespace() || ",;|:.\"()".contains(c)).filter(|word| !word.is_empty());
-    let code = words.next().filter(|code| is_currency(code) && !is_also_a_word(code))?;
-    let is_declared = match words.next() {
-        Some(word) => is_among(&word.to_lowercase(), "in|currency|währung") || text.contains(&format!("({code})")),
-        // Other codes may be initials or departments.
-        None => is_among(code, "USD|EUR|GBP|JPY|CHF"),
-    };
-    is_declared.then_some(code)
+    let may_declare = text.len() == 3 || text.starts_with("in ") || text.contains(" in ");
+    (may_declare && !text.contains(|c: char| c.is_ascii_digit())).then(|| mentioned(text).last()).flatten()
 }
 
 /// A currency in any spelling, including those that name no asset exactly: `kr`, `US$`, `₺`.

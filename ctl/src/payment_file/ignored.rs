@@ -23,7 +23,7 @@ const MARKS: &str = "d/c d/h d/k s/h -/+ dr/cr db/cr dbit/crdt dbt/cdt debit/cre
 const QUALIFIERS: [&str; 8] = ["fee", "orig", "invoice", "order", "foreign", "local", "source", "home"];
 const AMOUNTS: [&str; 9] = ["amount", "amt", "total", "value", "price", "gross", "net", "sum", "betrag"];
 /// The last words of headings under which any value names a currency, in whatever spelling.
-const CURRENCY_TITLES: &str = "currency|ccy|cur|curr|waehrung|valuta|waluta|devise|monnaie|moneda|divisa|moeda";
+const CURRENCY_TITLES: &str = "currency|ccy|cur|curr|whg|waehrung|valuta|waluta|devise|monnaie|moneda|divisa|moeda";
 const PLACEHOLDERS: &str = "n/a|na|\\n|none|null|n|no|false|default";
 /// The most distinct values that are kept per column.
 const VALUES_MAX: usize = 4;

@@ -30,8 +30,8 @@ pub struct Layout {
     /// A header or `--columns` says what the columns are.
     pub is_named: bool,
     pub has_header: bool,
-    /// The header lacks `from` or `to`, so `--from` or another heading stands in.
-    pub has_guessed_party: bool,
+    /// The header lacks `to`, so another heading stands in.
+    pub has_guessed_payee: bool,
     /// The skipped lines of text above the table.
     pub titles: Vec<(u64, String)>,
     /// The account of `--from`.
@@ -266,7 +266,7 @@ impl Layout {
             let message = format!("the header has {} where --columns has {}", titled.name(), given.name());
             return Err(Failure::usage("bad_row", message).hint(format!("to ignore it: --skip-lines {}", header.line)));
         }
-        self.has_guessed_party = !REQUIRED.iter().all(|column| literal.contains(column));
+        self.has_guessed_payee = !literal.contains(&Column::To);
         (self.columns, self.is_named) = (columns(&titles, self.payer.is_some()), true);
         let columns = &self.columns;
         if !schema.has_ids() && columns.contains(&Column::Id) {

@@ -20,7 +20,13 @@ const VALUE_CHARS_MAX: usize = 200;
 /// Words by which a heading says that its column holds neither payers nor payees.
 const UNRELATED: &str = "first|last|full|surname|contact|manager|approver|approved|created|referrer|channel|type|\
                          category|status|method|department|dept|description|note|notes|comment|fee|orders|hours|\
-                         quantity|qty|count";
+                         quantity|qty|count|requested|purpose|location";
+/// Headings that rival even `from` and `to`, and those that rival `--from`.
+const PARTIES: &str = "payer|payor|payee|beneficiary|recipient|paid by|pay to|paid to|pay from|from account|to account|\
+                       source account|destination account|debit account|credit account";
+const SOURCES: &str = "|account|konto|wallet|source|src|origin|originator|funding|funded|debit|charge|sent by";
+/// What precedes the payer in a title.
+const LABELS: &str = "account|from account|paid by|paid from|payouts from|payments from|transfers from";
 
 #[derive(Debug, Default)]
 pub struct OtherParties {
@@ -31,8 +37,8 @@ pub struct OtherParties {
 
 impl OtherParties {
     pub fn note(&mut self, record: &CsvRecord, layout: &Layout) {
-        let Some(payer) = layout.payer.as_ref().filter(|_| layout.has_guessed_party) else { return };
-        let parties = [payer.as_str(), layout.value(record, Column::To)];
+        let payer = layout.payer.as_ref().map_or(layout.value(record, Column::From), Account::as_str);
+        let parties = [payer, layout.value(record, Column::To)];
         self.has_numbered_accounts |= parties.into_iter().any(is_digits);
         for (at, _) in layout.ignored.iter().take_while(|(at, _)| *at < record.cells.len()) {
             let (text, values) = (record.value(*at), self.values.entry(*at).or_default());
@@ -46,10 +52,13 @@ impl OtherParties {
     pub async fn check(&self, layout: &Layout, ledger: &impl AssetLookup) -> Result<(), Failure> {
         for (at, title) in &layout.ignored {
             let words = heading::words(title);
-            let is_unrelated = words == "name" || mentions(&words, UNRELATED);
-            let Some(values) = self.values.get(at).filter(|_| !is_unrelated) else { continue };
-            let is_party =
-                [PAYERS, PAYEES, "paid by"].iter().any(|list| mentions(&words, list)) && !mentions(&words, "name");
+            let has = |lists: &[&str]| lists.iter().any(|list| mentions(&words, list));
+            let is_rival = layout.has_guessed_payee
+                || has(&[PARTIES])
+                || (layout.position(Column::From).is_none() && has(&[PAYERS, SOURCES]));
+            let is_unrelated = words == "name" || has(&[UNRELATED]);
+            let Some(values) = self.values.get(at).filter(|_| is_rival && !is_unrelated) else { continue };
+            let is_party = has(&[PAYERS, PAYEES, PARTIES]) && !has(&["name"]);
             let takes_numbers = is_party || self.has_numbered_accounts || mentions(&words, "account|source");
             let names = values.iter().filter(|(text, _)| takes_numbers || !is_digits(text));
             let found = existing(names.map(|(text, line)| (*line, text.as_str())).collect(), ledger).await?;
@@ -78,7 +87,7 @@ pub async fn check_titles(layout: &Layout, ledger: &impl AssetLookup) -> Result<
         let title = title.trim_matches(|c: char| is_gap(c) || c.is_whitespace());
         names.extend(title.split(is_gap).next().filter(|_| !layout.has_header).map(|name| (*line, name.trim())));
         if let Some((label, name)) = title.rsplit_once(|c| is_gap(c) || c == ' ').filter(|_| payer.is_some())
-            && [PAYERS, "account|from account|paid by"].iter().any(|list| is_among(&heading::words(label), list))
+            && [PAYERS, LABELS].iter().any(|list| is_among(&heading::words(label), list))
         {
             names.push((*line, name));
         }

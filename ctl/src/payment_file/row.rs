@@ -178,12 +178,13 @@ impl<'a> Source<'a> {
         if asset.is_none() || layout.stated_currencies(self.record).next().is_some() {
             return Ok(());
         }
+        let is_foreign = |code: &str| !currency::denotes(code, asset) && currency::agrees(code, asset) == Some(false);
         let (titles, memo) = (&self.conventions.declared, self.value(Column::Memo));
         let (place, code, flag) = match (titles.last(), layout.position(Column::Memo).filter(|_| !layout.is_named)) {
-            (Some((line, code)), _) if !titles.iter().any(|(_, code)| currency::denotes(code, asset)) => {
+            (Some((line, code)), _) if titles.iter().all(|(_, code)| is_foreign(code)) => {
                 ("a title", code.as_str(), format!("--skip-lines {line}"))
             }
-            (_, Some(at)) if currency::declared(memo) == Some(memo) && !currency::denotes(memo, asset) => {
+            (_, Some(at)) if currency::declared(memo) == Some(memo) && is_foreign(memo) => {
                 ("a cell without a heading", memo, layout.flag_with(at, Column::Memo))
             }
             _ => return Ok(()),

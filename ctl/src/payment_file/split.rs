@@ -3,8 +3,6 @@
 //! A whole amount followed by a cell that could continue it has two readings. If the other rows prove the layout, the
 //! row is paid as written. Otherwise any sign of a split refuses the file, and without one the row is doubtful.
 
-use std::cmp::Ordering;
-
 use raftbank_client::money;
 use raftbank_ledger::{Account, Assets, Money, RequestId};
 
@@ -56,7 +54,7 @@ impl<'a> Split<'a> {
         let (others, tail) = (&file.next_column, &self.tail);
         let (looks, fits) = (self.looks_like_amount(decimals), self.fits(decimals));
         let reason = others.contradicts(self).filter(|_| looks && fits);
-        if reason.is_none() && self.compare(file).is_some_and(Ordering::is_le) {
+        if reason.is_none() && self.is_two_cells(file) {
             return Ok(());
         }
         let has_groups = self.with_further_groups().is_some() && (tail.number.len() == 3 || !others.has_short_ids());
@@ -96,7 +94,7 @@ impl<'a> Split<'a> {
         let decimals = usize::from(amount.asset.decimals());
         let is_complete = file.mark == Some(DecimalMark::Point) && self.head.contains('.') && decimals >= 3;
         // A row may leave out its id, so the width proves less there.
-        let is_proven = self.column != Column::Id && self.compare(file) == Some(Ordering::Less);
+        let is_proven = self.column != Column::Id && self.is_two_cells(file);
         if !self.fits(decimals) || is_complete || is_proven {
             return Ok(());
         }
@@ -114,19 +112,17 @@ impl<'a> Split<'a> {
         Ok(())
     }
 
-    /// `Less` if the row fits the file better as written than joined. `None` if the file does not prove its layout.
-    fn compare(&self, file: &Conventions) -> Option<Ordering> {
+    /// The file proves its layout, and the row fits it better as written than joined.
+    fn is_two_cells(&self, file: &Conventions) -> bool {
         let (RowFormat { layout, args, .. }, shapes) = (self.format, &file.next_column.shapes);
         if !layout.is_named || !shapes.is_table(layout.columns.len()) || !self.tail.suffix.is_empty() {
-            return None;
+            return false;
         }
         let has_other_mark =
             file.mark.is_some_and(|mark| self.value(mark).is_none()) && self.with_further_groups().is_none();
-        let has_other_grouping = file.mark == Some(DecimalMark::Point) && shapes.has_ungrouped_amount;
-        match has_other_mark && args.decimal_mark == Some(DecimalMark::Point) {
-            true => Some(Ordering::Less),
-            false => shapes.compare(self.record, self.at, has_other_mark || has_other_grouping),
-        }
+        let is_odd = has_other_mark || shapes.excludes_comma(self.head.len(), file.mark == Some(DecimalMark::Point));
+        (has_other_mark && args.decimal_mark == Some(DecimalMark::Point))
+            || shapes.favour_two_cells(self.record, self.at, is_odd)
     }
 
     /// `12,50` and `1,250` look like amounts whatever the asset; `1,2345` only if it has four decimals.

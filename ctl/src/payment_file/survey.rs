@@ -26,6 +26,9 @@ pub struct Conventions {
     pub other_parties: OtherParties,
     /// The currencies that titles give, with their lines.
     pub declared: Vec<(u64, String)>,
+    /// The marks that ignored cells imply, and whether one of them shows the group separator too.
+    other_marks: Vec<DecimalMark>,
+    has_grouped_cell: bool,
     /// The lines that settled the mark and the order, for the error if another line contradicts them.
     mark_line: u64,
     order_line: u64,
@@ -33,12 +36,15 @@ pub struct Conventions {
 
 pub(super) fn run(text: &mut Text, format: &RowFormat, warnings: &mut Vec<String>) -> Result<Conventions, Failure> {
     let RowFormat { schema, args, layout, .. } = format;
-    let declared = |(line, title): &(u64, String)| Some((*line, currency::declared(title)?.to_owned()));
+    let declared = layout
+        .titles
+        .iter()
+        .flat_map(|(line, title)| currency::mentioned(title).take(4).map(|code| (*line, code.to_owned())));
     let mut found = Conventions {
         mark: args.decimal_mark,
         orders: args.date_order.map_or(ORDERS.to_vec(), |order| vec![order]),
         ignored: Ignored::new(layout),
-        declared: layout.titles.iter().filter_map(declared).collect(),
+        declared: declared.collect(),
         ..Conventions::default()
     };
     let mut records = format.records(text)?;
@@ -49,6 +55,14 @@ pub(super) fn run(text: &mut Text, format: &RowFormat, warnings: &mut Vec<String
             return Err(Failure::usage("too_many_rows", message));
         }
         found.note(&record, format).map_err(|failure| at_line(record.line, failure))?;
+    }
+    // In a comma-separated file, 1.250 may be the ledger's own notation.
+    if let [mark] = found.other_marks[..]
+        && found.has_grouped_cell
+        && found.has_ambiguous_amount
+        && (mark == DecimalMark::Point || layout.syntax.delimiter != ',')
+    {
+        found.mark.get_or_insert(mark);
     }
     found.lines = records.lines.number;
     warnings.extend(found.ignored.untitled().map(|number| format!("column {number} has no heading and is ignored")));
@@ -79,6 +93,14 @@ impl Conventions {
             let text = layout.value(record, Column::Amount);
             self.note_amount(text, record.line)?;
             self.has_ambiguous_amount |= self.mark.is_none() && Ambiguous::of(text, layout.syntax.delimiter).is_some();
+        }
+        for (at, _) in layout.ignored.iter().take_while(|(at, _)| self.mark.is_none() && *at < record.cells.len()) {
+            let text = record.value(*at);
+            let Some(mark) = amount::proves(text) else { continue };
+            self.has_grouped_cell |= text.contains('.') && text.contains(',');
+            if !self.other_marks.contains(&mark) {
+                self.other_marks.push(mark);
+            }
         }
         if args.date_order.is_none() {
             self.note_date(layout.value(record, Column::Date), record.line)?;
