@@ -62,6 +62,9 @@ async fn list_is_set_once_and_reaches_a_member_that_was_down() {
         cluster.start_node(node).unwrap();
     }
     uses(&cluster, 2, &[&b, &c]).await;
+
+    ctl.json(&["cluster", "relays", &a, &b, &c, "--force"]).unwrap();
+    wait_for_status(&cluster, 2, |status| status.relays.iter().any(|relay| relay.address == a).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

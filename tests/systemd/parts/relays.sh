@@ -60,6 +60,11 @@ relays_suite() {
   must "it is installed" in_parallel install_founder n1 n2 n3
   must "it serves" until_true serves n3
   must "accounts are funded" quietly as_root n3 'bankctl open alice; bankctl open bob; bankctl credit alice 1000'
+  must "n3, which has no relay, cuts itself off" quietly on n3 bankctl partition set n1,n2/n3
+  check "its doctor names the fault" until_true doctor_reports n3 relay.faults
+  check "it cannot serve" refused serves n3
+  must "it heals the partition" quietly on n3 bankctl partition heal
+  must "it serves again" until_true serves n3
   pid=$(property n3 raftbankd MainPID)
   must "n4 is added" add_member n1 n4 add n4=10.77.0.14
   must "n5 is added" with_load add_member n1 n5 add n5=10.77.0.15
