@@ -73,13 +73,14 @@ def legend():
 
 def svg(rounds):
     title, size = "Latency of single transfers over offered load", f'width="{WIDTH}" height="{HEIGHT}"'
+    basis = "one round" if len(rounds) == 1 else f"median of {len(rounds)} rounds"
     lines = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" {size} role="img">',
         f"<title>{title}</title>",
         f"<style>{STYLE}{MORE_STYLE}</style>",
         f'<rect class="back" {size}/>',
         text(LEFT, 22, title, "title"),
-        text(LEFT, 40, f"Three nodes, open loop, median of {len(rounds)} rounds. A line ends before overload."),
+        text(LEFT, 40, f"Three nodes, open loop, {basis}. A line ends before overload."),
         *legend(),
     ]
     for number, delay_ms in enumerate(DELAYS_MS):
