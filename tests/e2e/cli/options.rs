@@ -58,7 +58,7 @@ bankctl cluster install n1.bundle: nat restore
 bankctl cluster install n1.bundle --restore copy: nat to keys
 bankctl cluster add n9=a: force expires-in
 bankctl cluster replace n8 n9=a: force expires-in
-bankctl cluster relays 127.0.0.1:1: force
+bankctl cluster relays 127.0.0.1: force
 bankctl member add n9 KEY: learner force
 bankctl member remove n9: force
 bankctl member replace n8 n9 KEY: force
