@@ -274,7 +274,13 @@ class Upgrade:
 
     def wait_for_level_3(self, node: str) -> None:
         """Waits until the node has applied the block that raises the level."""
-        wait_for(f"level 3 on {node}", lambda: self.cluster.ctl("upgrade", at=node)["level"] == 3)
+
+        def has_level() -> bool:
+            result = self.cluster.bankctl("upgrade", "-o", "json", at=node)
+            # It times out while a new member's index catches up, which takes hundreds of flushes with the small limits.
+            return result.returncode == 0 and json.loads(result.stdout)["level"] == 3
+
+        wait_for(f"level 3 on {node}", has_level)
 
 
 def main(old: Path, new: Path, engine: str) -> None:
