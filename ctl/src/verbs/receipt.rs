@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use raftbank_client::bodies::ReceiptBody;
-use raftbank_client::request_id;
+use raftbank_client::{account, request_id};
 use raftbank_proofs::entry_json;
 
 use super::checkpoint;
@@ -19,12 +19,16 @@ use crate::output::note;
 Examples:
   bankctl receipt invoice-17 > invoice-17.txt
   bankctl verify-receipt invoice-17.txt --keys keys.txt    # works offline
+  bankctl receipt order-7 --account cash:ada               # without the merchant's fee
   bankctl receipt invoice-17 --checkpoint cosigned.txt     # with a witness's signature
   bankctl receipt logo --request-out logo.json > logo.txt  # for a request too large to embed")]
 pub struct ReceiptArgs {
     /// The request id.
     #[arg(allow_hyphen_values = true)]
     id: String,
+    /// Prove all of this account's movements in the request, and disclose no others.
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
+    account: Option<String>,
     /// Also write the request to this file, as one line of JSON.
     #[arg(long, value_name = "FILE")]
     request_out: Option<PathBuf>,
@@ -36,13 +40,19 @@ pub struct ReceiptArgs {
 pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure> {
     files::check_distinct(args.request_out.as_deref(), "--checkpoint", args.checkpoint.as_deref())?;
     let (node, id) = (&context.node, request_id(&args.id)?);
+    let account = args.account.as_deref().map(account).transpose()?;
     let found = match node.look_up(&id).await {
         // The request may have been acknowledged by another node.
         Err(error) if error.code == "unknown_request" && node.catch_up().await.is_ok() => node.look_up(&id).await?,
         found => found?,
     };
     let head = checkpoint::from_file(args.checkpoint.as_deref(), found.block.header.height)?;
-    let receipt = ReceiptBody::new(&found, &node.receipt(&found, head).await?);
+    let receipt = node.receipt_for(&found, account.as_ref(), head).await?;
+    if receipt.account().is_some() && args.request_out.is_some() {
+        let message = "--request-out would disclose the movements that --account hides";
+        return Err(Failure::usage("bad_argument", message).hint("leave out --request-out: this receipt is complete"));
+    }
+    let receipt = ReceiptBody::of(&found, &receipt);
     if let Some(path) = &args.request_out {
         files::write(path, &format!("{}\n", entry_json(&found.entry)))?;
     }

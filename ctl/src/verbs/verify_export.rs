@@ -63,8 +63,8 @@ enum Unverifiable {
 /// Re-executes every block.
 fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> Result<VerifyReport, Unverifiable> {
     let mut verifier: Option<Verifier> = None;
-    let mut problem = None;
-    for block in Export::new(reader) {
+    let (mut blocks, mut problem) = (Export::new(reader), None);
+    while let Some(block) = blocks.next_with(|block| verifier.as_ref()?.state().check(block).err()) {
         let checked = match block {
             Ok(block) => match execute(&mut verifier, &block) {
                 Ok(state) => compare(state, against, keys),

@@ -65,6 +65,12 @@ impl ChainWriter {
         self.append_checked(block, block.encode())
     }
 
+    /// What is wrong with the execution of a block, if it were appended.
+    pub fn violation(&self, block: &Block) -> Result<Option<Violation>, Failure> {
+        let fetched = self.fetch(block.entries.iter().map(|entry| &entry.request))?;
+        Ok(self.state.check_with(&fetched, &[], block).err())
+    }
+
     /// [`ChainWriter::append`] for a block that has passed [`Block::check_static`], and its encoding.
     pub fn append_checked(&mut self, block: &Block, bytes: Vec<u8>) -> Result<(), Failure> {
         let fetched = self.fetch(block.entries.iter().map(|entry| &entry.request))?;

@@ -70,7 +70,12 @@ fn fill(
         )));
     }
     let (mut writer, mut progress) = (ChainWriter::create(dir, config, genesis)?, ProgressLine::new("imported", None));
-    for block in blocks {
+    loop {
+        let mut looked_up = Ok(());
+        let next =
+            blocks.next_with(|block| writer.violation(block).map_err(|failure| looked_up = Err(failure)).ok()?);
+        looked_up?;
+        let Some(block) = next else { break };
         let block = block.map_err(unreadable)?;
         writer.append(&block).map_err(|failure| match failure {
             Failure::Corrupt(why) => Failure::Corrupt(format!("the export is not a valid chain: {why}")),

@@ -22,7 +22,7 @@
 //!
 //! [`NodeClient::build`] makes an operation from steps. [`NodeClient::execute_with_effects`] also returns what moved,
 //! the cause of a refusal and warnings, or makes it a dry run. Other methods return a statement
-//! ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]).
+//! ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt_for`]).
 //! [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
 

@@ -21,6 +21,8 @@ const SEED_DOMAIN: &[u8] = b"raftbank/seed/1\n";
 // These are short so that each message fits one SHA-256 block.
 const ENTRY_TAG: &[u8] = b"entry";
 const STATE_TAG: &[u8] = b"state";
+const MOVEMENTS_TAG: &[u8] = b"movements";
+const PADDING_TAG: &[u8] = b"padding";
 const BLINDED_TAG: &[u8] = b"blinded";
 
 /// A secret from which salts derive. Only those who may read whole blocks may learn it.
@@ -45,6 +47,16 @@ impl Seed {
     /// Derives the seed of the block after `previous` from the proposer's secret.
     pub(crate) fn of_block_after(self, previous: &Hash) -> Self {
         Self(halves(Hash::of(&[SEED_DOMAIN, &self.0, &previous.0]))[0])
+    }
+
+    /// The seed of the block's movement tree. With the block's own, an entry's salt would unblind a leaf of that tree.
+    pub(crate) fn of_movements(self) -> Self {
+        Self(halves(Hash::of(&[MOVEMENTS_TAG, &self.0]))[0])
+    }
+
+    /// A hash that cannot be told from a subtree of the movement tree at this depth.
+    pub(crate) fn padding(self, depth: u8) -> Hash {
+        Hash::of(&[PADDING_TAG, &self.0, &[depth]])
     }
 
     /// The salts of a block's entries, in order.

@@ -7,6 +7,7 @@ use crate::merkle;
 use crate::names::{NodeName, RequestId};
 use crate::outcome::Outcome;
 use crate::request::{Request, TRANSACTION_BYTES_MAX};
+use crate::verb::Verb;
 
 /// The maximum size of a block.
 pub const BLOCK_BYTES_MAX: usize = 4 << 20;
@@ -52,7 +53,7 @@ pub struct Header {
     pub transaction_root: Hash,
     /// Root of the sparse Merkle tree over all accounts and values after this block.
     pub state_root: Hash,
-    /// The hash of [`Block::blinding`].
+    /// The hash of [`Block::blinding`], or the [movement root](Block::movement_root), which covers that hash.
     pub blinding_hash: Option<Hash>,
     /// Leading zero bits that the hash must have.
     pub difficulty: u8,
@@ -238,11 +239,13 @@ impl Block {
     }
 
     /// The header of an encoded block, if it commits to the rest of the bytes. The entries are not decoded.
+    /// Only execution can check a movement root, and the backfill cursor under it.
     pub fn header_if_intact(bytes: &[u8]) -> Option<Header> {
         let mut reader = Reader(bytes);
         let (header, blinding) = read_prefix(&mut reader).ok()?;
         let root = root_of_body(blinding.map(|blinding| blinding.seed), reader.0).ok()?;
-        let is_bound = header.blinding_hash == blinding.as_ref().map(Blinding::hash);
+        let is_bound =
+            header.blinding_hash == blinding.as_ref().map(Blinding::hash) || may_have_movement_leaves(reader);
         (is_bound && root == header.transaction_root).then_some(header)
     }
 
@@ -310,6 +313,13 @@ impl Block {
         };
         self.entries.iter().enumerate().map(leaf).collect()
     }
+}
+
+/// Whether any of these length-prefixed entries has a verb with leaves in the movement tree.
+fn may_have_movement_leaves(mut body: Reader<'_>) -> bool {
+    let mut entries = std::iter::from_fn(|| body.bytes32(ENTRY_BYTES_MAX, "entry").ok());
+    // An entry starts with the four-byte length of its request.
+    entries.any(|entry| entry.get(4..).and_then(Verb::of).is_some_and(Verb::has_movement_leaves))
 }
 
 /// Reads the header and the blinding.

@@ -14,13 +14,13 @@ use crate::names::RequestId;
 use crate::outcome::Outcome;
 use crate::outline::Outline;
 use crate::request::{Metadata, Operation, Request};
-use crate::verb::Verb;
+use crate::verb::{Verb, WALLET_LEVEL};
 use crate::violation::Violation;
 
 /// The level of a chain that records none.
 pub const LEVEL_MIN: u32 = 1;
 /// The highest level that this build supports.
-pub const LEVEL_MAX: u32 = 3;
+pub const LEVEL_MAX: u32 = 4;
 /// Key of the value that holds the level, in decimal. Absent at level 1.
 pub const LEVEL_KEY: &[u8] = b"raftbank/level";
 
@@ -61,7 +61,8 @@ fn check_entries<'a>(
     if is_blinded != (level >= LEVEL_BLINDED) {
         return Err(Violation::Version { found: header.version, level });
     }
-    if level >= LEVEL_MAX {
+    // No request needs a higher level.
+    if level >= WALLET_LEVEL {
         return Ok(());
     }
     match entries.find(|entry| entry.request.level() > level) {

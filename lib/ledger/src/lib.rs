@@ -31,6 +31,7 @@ pub mod log_tree;
 mod members;
 pub mod merkle;
 mod movement;
+mod movement_tree;
 mod names;
 mod outcome;
 mod outline;
@@ -81,6 +82,7 @@ pub use members::{
 };
 pub use merkle::MerkleError;
 pub use movement::{Movement, accounts_named, movements, postings};
+pub use movement_tree::{LEVEL_MOVEMENTS, MovementLeaf, MovementPath, MovementRecord, MovementTree, Subject};
 pub use names::{Account, Author, NameError, NodeName, RequestId};
 pub use outcome::{Outcome, Refusal};
 pub use outline::{EntryOutline, Outline};

@@ -1,7 +1,8 @@
 //! Interprets an entry: which money it moves, reserves or releases, and what that belongs to.
 //!
 //! The index, reports, events and user interfaces all format these lines, so they cannot disagree, and a new kind of
-//! step is explained here alone. A single verb is a transaction of one step. No outcome depends on this module.
+//! step is explained here alone. A single verb is a transaction of one step. No outcome depends on this module,
+//! but the [movement tree](crate::MovementTree) hashes the lines of committed entries, so those must not change.
 
 mod kind;
 pub(crate) mod refused;

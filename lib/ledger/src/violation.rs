@@ -154,6 +154,12 @@ pub enum Violation {
         /// The root in the header.
         found: Hash,
     },
+    /// The block's movement root is wrong or missing, or it should have none.
+    #[error("the movement root is not the one that execution gives")]
+    Movements {
+        /// The root that execution gives.
+        expected: Option<Hash>,
+    },
     /// The postings of a block do not add up to zero.
     #[error(
         "the block's postings sum to {} instead of 0: a balance does not match the chain",

@@ -267,6 +267,8 @@ mutants! {
         "A block is accepted with another seed or cursor than its header commits to."
     CursorNotChecked "cursor-not-checked"
         "A follower does not compare a block's backfill cursor, which a later replay trusts."
+    MovementsNotChecked "movements-not-checked"
+        "A follower does not compare a block's movement root, so a leader can forge receipts."
     BackfillSkipsLeaf "backfill-skips-leaf"
         "The backfill moves its cursor past a leaf that it leaves unblinded."
 

@@ -2,11 +2,11 @@
 
 use std::io::{BufRead, Read};
 
-use raftbank_ledger::Block;
+use raftbank_ledger::{Block, Hash, Violation};
 
 use crate::error::ProofError;
 use crate::format3;
-use crate::json::parse_block;
+use crate::json::parse_exported;
 
 /// The maximum line length. It exceeds the JSON of a 4 MiB block in which every memo character is escaped.
 const LINE_BYTES_MAX: u64 = 64 << 20;
@@ -49,7 +49,19 @@ impl<R: BufRead> Export<R> {
         Self { is_format3: true, ..Self::new(reader) }
     }
 
-    fn read(&mut self) -> Result<Option<Block>, ExportError> {
+    /// The next block, for a caller that executes the chain. 0.4.0 exports blocks without their movement roots, which
+    /// only execution gives: `check` gets such a block, and returns the violation that it has as the next one.
+    pub fn next_with(&mut self, check: impl FnOnce(&Block) -> Option<Violation>) -> Option<Result<Block, ExportError>> {
+        if self.ended {
+            return None;
+        }
+        let root = |block: &Block| if let Violation::Movements { expected } = check(block)? { expected } else { None };
+        let read = self.read(root).transpose();
+        self.ended = !matches!(read, Some(Ok(_)));
+        read
+    }
+
+    fn read(&mut self, execute: impl FnOnce(&Block) -> Option<Hash>) -> Result<Option<Block>, ExportError> {
         self.buffer.clear();
         self.line += 1;
         let line = self.line;
@@ -62,7 +74,7 @@ impl<R: BufRead> Export<R> {
             return Err(invalid("this line is unterminated or too long for a block"));
         };
         let text = std::str::from_utf8(text).map_err(|_| invalid("this line is not UTF-8"))?;
-        let block = match if self.is_format3 { format3::parse_block(text) } else { parse_block(text) } {
+        let block = match if self.is_format3 { format3::parse_block(text) } else { parse_exported(text, execute) } {
             Err(_) if line == 1 && format3::parse_block(text).is_ok() => Err(ProofError::Format3),
             block => block,
         };
@@ -74,11 +86,6 @@ impl<R: BufRead> Iterator for Export<R> {
     type Item = Result<Block, ExportError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.ended {
-            return None;
-        }
-        let read = self.read().transpose();
-        self.ended = !matches!(read, Some(Ok(_)));
-        read
+        self.next_with(|_| None)
     }
 }

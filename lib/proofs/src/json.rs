@@ -2,12 +2,15 @@
 
 mod attestation;
 mod block;
+mod movement;
 mod read;
 mod transaction;
 mod write;
 
-pub(crate) use self::block::parse_block_with;
 pub use self::block::{block_json, parse_block};
+pub(crate) use self::block::{parse_block_with, parse_exported};
+pub use self::movement::movement_json;
+pub(crate) use self::movement::parse_movement;
 pub use self::read::parse_entry;
 pub(crate) use self::read::parse_value;
 pub use self::write::{entry_json, request_json};

@@ -103,8 +103,7 @@ impl Receipt {
             Some(leaf) => ReceiptRequest::Leaf(text::hash(WHAT, leaf)?),
             None => ReceiptRequest::Whole(parse_entry(lines.field("request")?)?),
         };
-        let index = text::decimal(WHAT, lines.field("index")?)?;
-        let index = u32::try_from(index).map_err(|_| ProofError::malformed(WHAT, "its index is out of range"))?;
+        let index = read_index(&mut lines)?;
         let header = read_header(WHAT, &mut lines)?;
         if matches!(request, ReceiptRequest::Whole(_)) && request_line(&request).len() > request_line_max(&header) {
             return Err(ProofError::malformed(WHAT, "its request is too long to be inlined in a receipt"));
@@ -162,6 +161,12 @@ fn request_line(request: &ReceiptRequest) -> String {
         ReceiptRequest::Whole(entry) => format!("request {}", entry_json(entry)),
         ReceiptRequest::Leaf(leaf) => format!("request-leaf {}", text::base64(&leaf.0)),
     }
+}
+
+/// Reads the line with an entry's position in its block.
+pub(crate) fn read_index(lines: &mut Lines<'_>) -> Result<u32, ProofError> {
+    let index = text::decimal(WHAT, lines.field("index")?)?;
+    u32::try_from(index).map_err(|_| ProofError::malformed(WHAT, "its index is out of range"))
 }
 
 /// Reads the line with a block's header.

@@ -94,6 +94,7 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::StaleLookup => vec![Named("ledger", "lookup_covers_only_its_own_requests_until_the_next_eviction")],
         Mutant::SeedReused => vec![Named("ledger", "guessing_a_neighbour_succeeds_at_level_2_and_fails_at_level_3")],
         Mutant::SeedNotBound | Mutant::CursorNotChecked => vec![Named("ledger", "changed_seed_or_cursor_is_rejected")],
+        Mutant::MovementsNotChecked => vec![Named("ledger", "follower_rejects_a_wrong_movement_root")],
         Mutant::AttestationIgnoresUncommitted => {
             vec![Named("ledger", "uncommitted_blocks_are_counted_once_with_their_latest_balances")]
         }

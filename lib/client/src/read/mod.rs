@@ -13,6 +13,7 @@ mod legacy;
 pub(crate) mod listing;
 pub(crate) mod lookup;
 pub(crate) mod proving;
+mod receipts;
 pub(crate) mod related;
 pub(crate) mod reports;
 pub(crate) mod search;

@@ -46,8 +46,12 @@ impl NodeClient {
         if is_enough { Ok(checkpoint) } else { self.newest_checkpoint(status.height + 1).await }
     }
 
-    /// The inclusion proof from a block to a checkpoint that covers it.
-    async fn log_proof(&self, height: u64, checkpoint: Checkpoint) -> Result<LogProof, ApiError> {
+    /// The inclusion proof from a block to a checkpoint that covers it: this one, or else the node's latest.
+    pub(super) async fn anchor(&self, height: u64, checkpoint: Option<Checkpoint>) -> Result<LogProof, ApiError> {
+        let checkpoint = match checkpoint {
+            Some(checkpoint) => checkpoint,
+            None => self.covering_checkpoint(height).await?,
+        };
         let hashes = self.inclusion(height, checkpoint.head.size).await?;
         Ok(LogProof { height, hashes, checkpoint })
     }
@@ -61,16 +65,11 @@ impl NodeClient {
     }
 
     /// Proves that a request is in the chain, and its outcome. The receipt is anchored to this checkpoint, which must
-    /// cover the request's block, or else to the node's latest.
+    /// cover the request's block, or else to the node's latest. [`NodeClient::receipt_for`] proves more of a capture.
     pub async fn receipt(&self, found: &Found, checkpoint: Option<Checkpoint>) -> Result<Receipt, ApiError> {
         let whole = if found.block.entries.is_empty() { Some(self.with_block(found.clone()).await?) } else { None };
         let Found { block, index, entry } = whole.as_ref().unwrap_or(found);
-        let height = block.header.height;
-        let checkpoint = match checkpoint {
-            Some(checkpoint) => checkpoint,
-            None => self.covering_checkpoint(height).await?,
-        };
-        let receipt = Receipt::of(block, *index, self.log_proof(height, checkpoint).await?);
+        let receipt = Receipt::of(block, *index, self.anchor(block.header.height, checkpoint).await?);
         receipt.check(Some(entry), None).map_err(|error| invalid_proof(&error))?;
         Ok(receipt)
     }
@@ -102,7 +101,7 @@ impl NodeClient {
             Some(_) => self.salted_balance_at(account.as_str(), height, progress).await?,
             None => self.balance_at(account.as_str(), Some(height), progress).await?,
         };
-        let log = self.log_proof(height, checkpoint).await?;
+        let log = self.anchor(height, Some(checkpoint)).await?;
         let proof = BalanceProof { account, state, header, salt, other, siblings, log };
         proof.check(None).map_err(|error| invalid_proof(&error))?;
         Ok(proof)
@@ -143,7 +142,7 @@ pub fn signer(name: &str) -> &str {
 }
 
 /// The error for responses that do not form a valid proof.
-fn invalid_proof(error: &ProofError) -> ApiError {
+pub(super) fn invalid_proof(error: &ProofError) -> ApiError {
     if error.is_newer() {
         return ApiError::new(FailKind::Usage, error.code(), format!("the node's proof was {error}"));
     }

@@ -105,7 +105,7 @@ impl NodeClient {
 
     /// The holds with these ids. A node below `height_min` might show them before they ended.
     #[boxed(Sync)]
-    async fn holds_at_least_at(
+    pub(super) async fn holds_at_least_at(
         &self,
         ids: &[String],
         height_min: u64,
@@ -149,6 +149,6 @@ impl NodeClient {
 }
 
 /// The hold of a committed single post or void, whose entry does not record what was still held.
-fn ended_by_single_verb(entry: &Entry) -> Option<&RequestId> {
+pub(super) fn ended_by_single_verb(entry: &Entry) -> Option<&RequestId> {
     entry.request.operation.ended_hold_of_single_verb().filter(|_| entry.outcome == Outcome::Committed)
 }

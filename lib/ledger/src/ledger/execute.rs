@@ -11,6 +11,7 @@ use crate::block::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, put_entry, root_of_body}
 use crate::hash::Hash;
 use crate::ids::IdRecord;
 use crate::index::ShortHash;
+use crate::movement_tree::{LEVEL_MOVEMENTS, MovementTree, has_leaves};
 use crate::outcome::Outcome;
 use crate::remainder::Remainder;
 use crate::request::{Operation, Request, Transaction};
@@ -28,6 +29,8 @@ struct Execution<'a> {
     reductions: Vec<(usize, Remainder)>,
     results: Vec<(u32, TransactionResult)>,
     attestation: Option<(u32, Box<Attestation>)>,
+    /// `None` below feature level 4.
+    movements: Option<MovementTree>,
 }
 
 impl Ledger {
@@ -66,6 +69,7 @@ impl Ledger {
             reductions: Vec::new(),
             results: Vec::new(),
             attestation: None,
+            movements: (self.level(parents) >= LEVEL_MOVEMENTS).then(MovementTree::default),
         };
         let (mut decisions, mut asked) = (Vec::with_capacity(capacity), fetched.asked.iter());
         let (mut hashes, mut resolved) = (Vec::new(), Vec::new());
@@ -91,12 +95,13 @@ impl Ledger {
                 body.reserve_exact((body.len() * (batch.len() / REQUESTS_PER_PASS) * 9 / 8).min(BLOCK_BYTES_MAX));
             }
         }
-        let Execution { overlay, body, blames, reductions, results, attestation } = execution;
+        let Execution { overlay, body, blames, reductions, results, attestation, movements } = execution;
         let (body, (mut effects, ids)) = (body.unwrap_or_default(), overlay.finish());
         let own_root = || root_of_body(blinding_seed, &body).expect("execution encoded these entries");
         let backfills = blinding_seed.is_some() && self.backfill(parents).is_none_or(|before| before.cursor.is_some());
         let tree = self.plan_tree(&mut effects, parents, height, blinding_seed);
         Executed {
+            movement_root: movements.and_then(|movements| movements.root(&effects.blinding()?)),
             transaction_root: root.unwrap_or_else(own_root),
             state_root: tree.root(),
             body,
@@ -138,6 +143,12 @@ impl Execution<'_> {
         };
         let recorded = completed.as_deref().unwrap_or(request);
         self.overlay.book(index, recorded, outcome, resolved);
+        if has_leaves(recorded, outcome)
+            && let Some(movements) = &mut self.movements
+        {
+            let hold = recorded.operation.ended_hold_of_single_verb().and_then(|id| self.overlay.holds.get(id));
+            movements.push(index, recorded, hold);
+        }
         if let Some(body) = &mut self.body {
             put_entry(body, recorded, outcome);
         }

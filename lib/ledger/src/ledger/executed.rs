@@ -59,6 +59,8 @@ pub struct Executed {
     pub transaction_root: Hash,
     /// State root after the block.
     pub state_root: Hash,
+    /// See [`Block::movement_root`].
+    pub(crate) movement_root: Option<Hash>,
     pub(crate) height: u64,
     /// The block time, which decides which holds have expired.
     pub(crate) time_ms: u64,
@@ -100,6 +102,10 @@ pub(crate) struct Effects {
 pub(crate) type TransactionResult = (Vec<Effect>, Option<Failure>);
 
 impl Effects {
+    pub fn blinding(&self) -> Option<Blinding> {
+        self.blinded.map(|(seed, backfill)| Blinding { seed, cursor: backfill.cursor })
+    }
+
     /// The accounts that change, with their new state.
     pub fn changed(&self) -> impl Iterator<Item = (&Account, &Slot, AccountState)> {
         let changed = self.accounts.rows().iter().filter(|(_, slot)| slot.is_changed);
@@ -146,7 +152,12 @@ impl Executed {
 
     /// See [`Block::blinding`].
     pub fn blinding(&self) -> Option<Blinding> {
-        self.effects.blinded.map(|(seed, backfill)| Blinding { seed, cursor: backfill.cursor })
+        self.effects.blinding()
+    }
+
+    /// See [`Header::blinding_hash`].
+    pub(crate) fn blinding_hash(&self) -> Option<Hash> {
+        self.movement_root.or_else(|| self.blinding().as_ref().map(Blinding::hash))
     }
 
     /// Assembles the block. Only for a batch that this node proposed.

@@ -5,8 +5,8 @@ use crate::holds::PendingStatus;
 use crate::names::{Account, RequestId};
 use crate::request::{Operation, Step};
 
-/// What a step does, whether it is a single verb or part of a transaction. Reports send its number, so a new kind
-/// goes last.
+/// What a step does, whether it is a single verb or part of a transaction. Reports send its number and the
+/// movement tree hashes it, so a new kind goes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LineKind {
     /// Moves money between two accounts.

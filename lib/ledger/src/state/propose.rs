@@ -4,7 +4,6 @@ use std::borrow::Borrow;
 
 use super::State;
 use crate::archive::Fetched;
-use crate::blinding::Blinding;
 use crate::block::{HEADER_VERSION, HEADER_VERSION_BLINDED, Header};
 use crate::hash::Hash;
 use crate::ledger::{BlockContext, Executed};
@@ -87,7 +86,7 @@ impl Executed {
 
     /// [`Executed::seal`] for a block whose parent is `previous`, which may still be uncommitted.
     pub fn seal_behind(&self, previous: Hash, state: &State, term: u64, proposer: NodeName) -> Header {
-        let blinding_hash = self.blinding().as_ref().map(Blinding::hash);
+        let blinding_hash = self.blinding_hash();
         Header {
             version: if blinding_hash.is_some() { HEADER_VERSION_BLINDED } else { HEADER_VERSION },
             cluster_id: state.cluster_id,

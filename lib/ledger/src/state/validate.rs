@@ -173,5 +173,8 @@ pub(super) fn compare(block: &Block, executed: &Executed) -> Result<(), Violatio
     if executed.state_root != block.header.state_root {
         return Err(Violation::StateRoot { expected: executed.state_root, found: block.header.state_root });
     }
+    if !rules::movements_match(block, executed) {
+        return Err(Violation::Movements { expected: executed.movement_root });
+    }
     Ok(())
 }

@@ -4,8 +4,8 @@
 //! into its header and its requests, and only one of them is a tree at a time.
 
 use raftbank_ledger::{
-    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Blinding, Block, Entry, HEADER_VERSION, HEADER_VERSION_BLINDED, Header, Seed,
-    VERSION_PLAUSIBLE_MAX,
+    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Blinding, Block, Entry, HEADER_VERSION, HEADER_VERSION_BLINDED, Hash, Header,
+    Seed, VERSION_PLAUSIBLE_MAX,
 };
 use serde::de::IgnoredAny;
 use serde_json::{Deserializer, Value, json};
@@ -21,7 +21,7 @@ const REQUESTS: &str = "\"requests\":[";
 
 /// A block with everything that is hashed.
 pub fn block_json(block: &Block) -> Value {
-    header_json(&block.header, block.blinding, block.entries.iter().map(entry_json).collect())
+    header_json(block, block.movement_root(), block.entries.iter().map(entry_json).collect())
 }
 
 /// Parses one line of [`block_json`], without its line feed. Only the block's own hash is verified.
@@ -29,10 +29,19 @@ pub fn block_json(block: &Block) -> Value {
 /// # Errors
 /// The line is malformed or not canonical.
 pub fn parse_block(line: &str) -> Result<Block, ProofError> {
-    parse_block_with(line, |request| {
+    parse_exported(line, |_| None)
+}
+
+/// [`parse_block`] that also reads what 0.4.0 exports at feature level 4: a line that has the block's hash, but lacks
+/// its movement root. `execute` must then find that root.
+pub(crate) fn parse_exported(line: &str, execute: impl FnOnce(&Block) -> Option<Hash>) -> Result<Block, ProofError> {
+    let (header_line, mut block) = read(line, |request| {
         let entry = parse_entry(request)?;
         Ok((entry.encode().len(), entry))
-    })
+    })?;
+    let Err(error) = check_header(&header_line, &block, block.movement_root()) else { return Ok(block) };
+    block.header.blinding_hash = Some(execute(&block).ok_or(error)?);
+    check_header(&header_line, &block, None).map(|()| block)
 }
 
 /// `parse` reads a request, checks its spelling, and also returns its encoded size.
@@ -40,6 +49,16 @@ pub(crate) fn parse_block_with(
     line: &str,
     parse: fn(&str) -> Result<(usize, Entry), ProofError>,
 ) -> Result<Block, ProofError> {
+    let (header_line, block) = read(line, parse)?;
+    check_header(&header_line, &block, None).map(|()| block)
+}
+
+fn check_header(line: &str, block: &Block, movement_root: Option<Hash>) -> Result<(), ProofError> {
+    text::check_canonical(WHAT, line, &header_json(block, movement_root, Vec::new()).to_string())
+}
+
+/// Returns the line without its requests, whose spelling is not checked yet, and the block.
+fn read(line: &str, parse: fn(&str) -> Result<(usize, Entry), ProofError>) -> Result<(String, Block), ProofError> {
     let (without_requests, requests) = split(line)?;
     let value = parse_value(WHAT, &without_requests)?;
     let (header, blinding) = Fields::of(WHAT, &value)?.header(requests.len())?;
@@ -52,8 +71,7 @@ pub(crate) fn parse_block_with(
         }
         entries.push(entry);
     }
-    text::check_canonical(WHAT, &without_requests, &header_json(&header, blinding, Vec::new()).to_string())?;
-    Ok(Block { header, blinding, entries })
+    Ok((without_requests, Block { header, blinding, entries }))
 }
 
 /// The line with an empty list of requests, and the text of each request.
@@ -77,7 +95,7 @@ fn split(line: &str) -> Result<(String, Vec<&str>), ProofError> {
     Ok(([before, REQUESTS, rest].concat(), requests))
 }
 
-fn header_json(header: &Header, blinding: Option<Blinding>, requests: Vec<Value>) -> Value {
+fn header_json(Block { header, blinding, .. }: &Block, movement_root: Option<Hash>, requests: Vec<Value>) -> Value {
     let mut object = json!({
         "schema": 1, "height": header.height, "hash": header.hash().to_string(),
         "previous": header.previous.to_string(), "term": header.term, "proposer": header.proposer.as_str(),
@@ -89,6 +107,7 @@ fn header_json(header: &Header, blinding: Option<Blinding>, requests: Vec<Value>
         object["seed"] = json!(text::base64(&seed.0));
         cursor.iter().for_each(|cursor| object["backfill_cursor"] = json!(cursor.to_string()));
     }
+    movement_root.iter().for_each(|root| object["movement_root"] = json!(root.to_string()));
     object["requests"] = Value::Array(requests);
     object
 }
@@ -109,6 +128,8 @@ impl Fields<'_> {
             Ok(HEADER_VERSION_BLINDED) => (HEADER_VERSION_BLINDED, Some(self.blinding()?)),
             _ => return Err(self.invalid("version")),
         };
+        let movement_root =
+            self.object.contains_key("movement_root").then(|| self.hash("movement_root")).transpose()?;
         let header = Header {
             version,
             cluster_id: self.hash("cluster_id")?,
@@ -120,7 +141,7 @@ impl Fields<'_> {
             request_count: u32::try_from(request_count).map_err(|_| self.invalid("requests"))?,
             transaction_root: self.hash("transaction_root")?,
             state_root: self.hash("state_root")?,
-            blinding_hash: blinding.as_ref().map(Blinding::hash),
+            blinding_hash: blinding.map(|blinding| movement_root.unwrap_or_else(|| blinding.hash())),
             difficulty: u8::try_from(self.number("difficulty")?).map_err(|_| self.invalid("difficulty"))?,
             nonce: self.number("nonce")?,
         };

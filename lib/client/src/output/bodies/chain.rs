@@ -9,6 +9,7 @@ use super::TotalBody;
 
 bodies! {
     /// The operation of a request. Which fields are present depends on the verb.
+    #[derive(Default)]
     struct OperationBody {
         /// Type of the request: `open`, `transfer`, `linked` and so on.
         verb: String,

@@ -1,8 +1,8 @@
 //! Checkpoints, keys, receipts and balance proofs, each with its verifiable text.
 
-use raftbank_proofs::{BalanceProof, Checkpoint, Keys, Receipt, ReceiptRequest, origin};
+use raftbank_proofs::{AnyReceipt, BalanceProof, Checkpoint, Keys, Receipt, ReceiptRequest, origin};
 
-use super::EntryBody;
+use super::{EntryBody, OperationBody};
 use crate::{Found, signer};
 
 bodies! {
@@ -57,7 +57,7 @@ bodies! {
         index: u32,
         /// Number of blocks covered by the proof's checkpoint.
         size: u64,
-        /// The request.
+        /// The request. If the receipt has only one account's movements: its id, verb, value date and outcome.
         request: EntryBody,
         /// True if the request is too long for the receipt, which then holds only its hash: store `request` as well.
         request_apart: bool,
@@ -106,14 +106,29 @@ impl From<&Keys> for KeysBody {
 impl ReceiptBody {
     /// Builds the body of a request's receipt.
     pub fn new(found: &Found, receipt: &Receipt) -> Self {
+        Self::of(found, &AnyReceipt::Request(Box::new(receipt.clone())))
+    }
+
+    /// Builds the body of any receipt. It has no movements that the receipt hides.
+    pub fn of(Found { entry, index, .. }: &Found, receipt: &AnyReceipt) -> Self {
+        let (id, outcome) = (entry.request.id.to_string(), entry.outcome.code().to_owned());
+        let request = match receipt.account() {
+            None => EntryBody::from(entry),
+            Some(_) => {
+                let (verb, date) = (entry.request.verb().to_owned(), entry.request.date.map(|date| date.to_string()));
+                let operation = OperationBody { verb, date, ..OperationBody::default() };
+                EntryBody { id: id.clone(), by: String::new(), outcome: outcome.clone(), operation }
+            }
+        };
+        let is_apart = |receipt: &Receipt| matches!(receipt.request, ReceiptRequest::Leaf(_));
         Self {
-            id: found.entry.request.id.to_string(),
-            outcome: found.entry.outcome.code().to_owned(),
-            height: receipt.header.height,
-            index: receipt.index,
-            size: receipt.log.checkpoint.head.size,
-            request: EntryBody::from(&found.entry),
-            request_apart: matches!(receipt.request, ReceiptRequest::Leaf(_)),
+            id,
+            outcome,
+            height: receipt.log().height,
+            index: *index,
+            size: receipt.log().checkpoint.head.size,
+            request,
+            request_apart: matches!(receipt, AnyReceipt::Request(receipt) if is_apart(receipt)),
             receipt: receipt.to_string(),
         }
     }

@@ -21,6 +21,10 @@ pub fn commits_to_blinding(block: &Block) -> bool {
     plain::commits_to_blinding(block) || mutant!(SeedNotBound)
 }
 
+pub fn movements_match(block: &Block, executed: &Executed) -> bool {
+    plain::movements_match(block, executed) || mutant!(MovementsNotChecked)
+}
+
 pub fn blinding_matches(block: &Block, executed: &Executed) -> bool {
     plain::blinding_matches(block, executed) || mutant!(CursorNotChecked)
 }
