@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail, ensure};
 use raftbank_ledger::{Entry, LogTree, Verifier};
 use raftbank_proofs::{
-    BalanceProof, Checkpoint, ConsistencyProof, KEYS_BYTES_MAX, Keys, Receipt, normalize, parse_block, parse_entry,
+    BalanceProof, Checkpoint, ConsistencyProof, Export, KEYS_BYTES_MAX, Keys, MovementReceipt, Receipt, normalize,
+    parse_block, parse_entry,
 };
 use raftbank_tests::vectors::{self, SampleLedger};
 use rand::{RngExt, SeedableRng};
@@ -51,9 +52,9 @@ fn the_worked_examples_of_the_format_are_vectors() -> Result<()> {
 /// Verifies an export line by line, optionally against a checkpoint.
 fn export(text: &str, checkpoint: Option<&Checkpoint>) -> Result<()> {
     let (mut verifier, mut log, mut seen) = (None::<Verifier>, LogTree::default(), false);
-    let whole = text.strip_suffix('\n').context("half a line")?;
-    for line in whole.split('\n') {
-        let block = parse_block(line)?;
+    let mut blocks = Export::new(text.as_bytes());
+    while let Some(block) = blocks.next_with(|block| verifier.as_ref()?.state().check(block).err()) {
+        let block = block?;
         match &mut verifier {
             None => verifier = Some(Verifier::new(&block.encode())?),
             Some(verifier) => verifier.push(&block.encode())?,
@@ -73,6 +74,11 @@ fn export(text: &str, checkpoint: Option<&Checkpoint>) -> Result<()> {
 /// Verifies a file of this kind.
 fn check(kind: &str, text: &str, keys: &Keys, detached: Option<&Entry>, old: Option<&Checkpoint>) -> Result<()> {
     match kind {
+        "receipt" if MovementReceipt::is_format_of(text) => {
+            let receipt = MovementReceipt::parse(text)?;
+            receipt.check(Some(keys))?;
+            ensure!(detached.is_none() || detached == receipt.leaf.entry(), "another request");
+        }
         "receipt" => drop(Receipt::parse(text)?.check(detached, Some(keys))?),
         "balance" => drop(BalanceProof::parse(text)?.check(Some(keys))?),
         "checkpoint" => drop(Checkpoint::parse(text)?.check(keys)?),
@@ -175,6 +181,10 @@ fn any_flipped_bit_of_a_proof_is_found() -> Result<()> {
     let mut count = 0;
     for (kind, text) in proofs(&ledger, 9, &[(0, 0), (1, 0), (2, 2), (3, 1), (6, 20)])? {
         count += check_flips(kind, &text, bits(&text), &ledger, &keys)?;
+    }
+    let read = |name: &str| fs::read_to_string(vectors_dir().join(format!("movement-{name}.txt")));
+    for text in [read("receipt-dated-cash-ada")?, read("receipt-capture")?] {
+        count += check_flips("receipt", &text, bits(&text), &ledger, &Keys::parse(&read("keys")?)?)?;
     }
     // A flip can turn a signature beyond the quorum into that of an unknown key. Then it no longer counts.
     let all = ledger.signed_by(9, &[0, 1, 2]);

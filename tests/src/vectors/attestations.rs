@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use raftbank_ledger::{
-    Attestation, Genesis, LEVEL_MAX, OVERDRAFT_UNLIMITED, Operation, Prefix, Request, Total, Totals,
+    Attestation, Genesis, LEVEL_BLINDED, OVERDRAFT_UNLIMITED, Operation, Prefix, Request, Total, Totals,
 };
 use raftbank_proofs::{ReceiptRequest, entry_json};
 
@@ -18,7 +18,7 @@ pub(super) fn attest(prefix: &str) -> Result<Operation> {
 }
 
 pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
-    let mut ledger = SampleLedger::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
+    let mut ledger = SampleLedger::begin(&Genesis { level: LEVEL_BLINDED, ..genesis()? })?;
     ledger.push(customers()?, 0)?;
     let prefixes = [("none", "nobody"), ("all", ""), ("large", "large:"), ("owed", "customer:")];
     for (number, (id, prefix)) in (1..).zip(prefixes) {

@@ -61,7 +61,7 @@ pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
         vectors.case(2, why, &["export", &newer]);
     }
     for (name, why, old, new) in [
-        ("version", "a receipt of a newer version", "receipt v1", "receipt v2"),
+        ("version", "a receipt of a newer version", "receipt v1", "receipt v3"),
         ("verb", "a verb of a newer version", "\"put\"", "\"future\""),
         ("outcome", "an outcome of a newer version", "\"committed\"", "\"future\""),
         ("header", "a block of a newer version", "block AAAAA", "block AAAAB"),

@@ -8,6 +8,7 @@ mod levels;
 mod market;
 mod members;
 mod money;
+mod movements;
 mod random;
 mod two_phase;
 mod wallet;
@@ -25,6 +26,7 @@ use raftbank_proofs::{
 };
 
 pub use files::{Case, File, cases, files, manifest};
+pub use movements::without_movement_roots;
 
 /// The public key for a private key of 32 times this byte.
 fn public(seed: u8) -> MemberKey {

@@ -58,8 +58,9 @@ impl Generator {
             6 => Operation::Annotate { account: self.account()? },
             7..=9 => {
                 let original = Box::new(recent(&mut self.random, &self.payments)?);
-                Operation::Reverse { original, amount: Some(self.money()?), memo: String::new() }
+                Operation::Reverse { original, amount: self.money_or_all()?, memo: self.memo() }
             }
+            20 => Operation::Linked { legs: vec![self.leg()?, self.leg()?] },
             10..=19 => self.step(&mut originals)?.operation().ok_or_else(|| anyhow::anyhow!("no single verb"))?,
             _ => {
                 let count = self.random.random_range(0..5_usize).saturating_sub(1).max(1);
@@ -76,7 +77,7 @@ impl Generator {
     }
 
     fn step(&mut self, originals: &mut Vec<Original>) -> Result<Step> {
-        let (hold, memo) = (recent(&mut self.random, &self.holds)?, String::new());
+        let (hold, memo) = (recent(&mut self.random, &self.holds)?, self.memo());
         // A block takes a millisecond.
         let timeout_ms = self.random.random_range(1..12);
         Ok(match self.random.random_range(0..24) {
@@ -138,7 +139,12 @@ impl Generator {
     }
 
     fn leg(&mut self) -> Result<Leg> {
-        Ok(Leg { from: self.account()?, to: self.account()?, amount: self.money()?, memo: String::new() })
+        Ok(Leg { from: self.account()?, to: self.account()?, amount: self.money()?, memo: self.memo() })
+    }
+
+    /// Often empty, because a movement must not inherit a memo.
+    fn memo(&mut self) -> String {
+        if self.random.random() { format!("memo {}", self.ids) } else { String::new() }
     }
 }
 

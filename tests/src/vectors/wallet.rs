@@ -15,28 +15,28 @@ use super::money::{account, close, eur, genesis, leg, money, pay, post, request,
 const KEYS: &str = "wallet-keys.txt";
 const MOST: &str = "92233720368547758.07 EUR";
 
-fn open(name: &str, overdraft: u64) -> Result<Step> {
+pub(super) fn open(name: &str, overdraft: u64) -> Result<Step> {
     Ok(Step::Open { account: account(name)?, asset: eur()?, overdraft })
 }
 
-fn draw(from: &[&str], to: &str, amount: Option<&str>) -> Result<Step> {
+pub(super) fn draw(from: &[&str], to: &str, amount: Option<&str>) -> Result<Step> {
     let from = from.iter().copied().map(account).collect::<Result<_>>()?;
     Ok(Step::Draw { from, to: account(to)?, amount: amount.map(money).transpose()?, memo: "order".into() })
 }
 
-fn partial(hold: &str, amount: &str) -> Result<Step> {
+pub(super) fn partial(hold: &str, amount: &str) -> Result<Step> {
     Ok(Step::PartialPost { hold: RequestId::parse(hold)?, amount: money(amount)?, memo: "night".into() })
 }
 
-fn adjust(hold: &str, amount: Option<&str>, timeout_ms: Option<u64>) -> Result<Step> {
+pub(super) fn adjust(hold: &str, amount: Option<&str>, timeout_ms: Option<u64>) -> Result<Step> {
     Ok(Step::Adjust { hold: RequestId::parse(hold)?, amount: amount.map(money).transpose()?, timeout_ms })
 }
 
-fn force(from: &str, to: &str, amount: &str) -> Result<Step> {
+pub(super) fn force(from: &str, to: &str, amount: &str) -> Result<Step> {
     Ok(Step::ForcedTransfer(Leg { memo: "fee".into(), ..leg(from, to, amount)? }))
 }
 
-fn chargeback(of: &str) -> Result<Step> {
+pub(super) fn chargeback(of: &str) -> Result<Step> {
     Ok(Step::Refund { request: RequestId::parse(of)?, step: None, amount: None, memo: "disputed".into(), force: true })
 }
 
@@ -50,28 +50,28 @@ fn limited(request: Request, amounts: &[&str]) -> Result<Request> {
 }
 
 /// A chain under construction. Each request states its outcome, so that no case silently turns into another.
-struct Script {
-    ledger: SampleLedger,
+pub(super) struct Script {
+    pub(super) ledger: SampleLedger,
     batch: Vec<(Request, &'static str)>,
 }
 
 impl Script {
-    fn new() -> Result<Self> {
+    pub(super) fn new() -> Result<Self> {
         Ok(Self { ledger: SampleLedger::begin(&Genesis { level: WALLET_LEVEL, ..genesis()? })?, batch: Vec::new() })
     }
 
-    fn add(&mut self, outcome: &'static str, request: Request) {
+    pub(super) fn add(&mut self, outcome: &'static str, request: Request) {
         self.batch.push((request, outcome));
     }
 
     /// Adds a transaction, which quotes the earlier requests that it refunds.
-    fn run(&mut self, id: &str, outcome: &'static str, steps: impl Into<Vec<Result<Step>>>) -> Result<()> {
+    pub(super) fn run(&mut self, id: &str, outcome: &'static str, steps: impl Into<Vec<Result<Step>>>) -> Result<()> {
         let request = self.transaction(id, steps.into())?;
         self.add(outcome, request);
         Ok(())
     }
 
-    fn transaction(&self, id: &str, steps: Vec<Result<Step>>) -> Result<Request> {
+    pub(super) fn transaction(&self, id: &str, steps: Vec<Result<Step>>) -> Result<Request> {
         let originals = Vec::from_iter(steps.iter().flatten().filter_map(|step| match step {
             Step::Refund { request, .. } => self.find(request.as_str()),
             _ => None,
@@ -79,12 +79,12 @@ impl Script {
         transaction(id, steps, &originals)
     }
 
-    fn find(&self, id: &str) -> Option<&Request> {
+    pub(super) fn find(&self, id: &str) -> Option<&Request> {
         let committed = self.ledger.requests().map(|(.., entry)| &entry.request);
         committed.chain(self.batch.iter().map(|(request, _)| request)).find(|request| request.id.as_str() == id)
     }
 
-    fn commit(&mut self, time_ms: u64) -> Result<()> {
+    pub(super) fn commit(&mut self, time_ms: u64) -> Result<()> {
         let (requests, outcomes): (Vec<_>, Vec<_>) = self.batch.drain(..).unzip();
         self.ledger.push_at(requests, self.ledger.blocks.len() as u64, time_ms)?;
         let entries = &self.ledger.blocks.last().context("a block")?.entries;

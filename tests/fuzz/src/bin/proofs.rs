@@ -2,13 +2,18 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
+use raftbank_ledger::Violation;
 use raftbank_proofs::{
-    BalanceProof, Checkpoint, ConsistencyProof, Export, Head, Join, Keys, Receipt, SignerKey, VotersProof, parse_entry,
+    BalanceProof, Checkpoint, ConsistencyProof, Export, Head, Join, Keys, MovementReceipt, Receipt, SignerKey,
+    VotersProof, parse_entry,
 };
 
 fuzz_target!(|text: &str| {
     if let Ok(receipt) = Receipt::parse(text) {
         let _ = receipt.check(None, None);
+    }
+    if let Ok(receipt) = MovementReceipt::parse(text) {
+        let _ = receipt.check(None);
     }
     if let Ok(proof) = BalanceProof::parse(text) {
         let _ = proof.check(None);
@@ -21,4 +26,6 @@ fuzz_target!(|text: &str| {
     }
     let _ = (Checkpoint::parse(text), VotersProof::parse(text), Join::parse(text), SignerKey::parse(text));
     let _ = (parse_entry(text.trim_end()), Export::new(text.as_bytes()).count());
+    // As if execution had found a movement root that the line omits.
+    let _ = Export::new(text.as_bytes()).next_with(|block| Some(Violation::Movements { expected: Some(block.hash()) }));
 });
