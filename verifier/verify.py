@@ -5,8 +5,10 @@ An independent implementation of docs/reference/formats.md: it shares no code wi
 other's mistakes. Requires only Python 3.11. Its sections are named after those of the specification.
 
 Exit codes: 0 valid (prints what was proven); 6 invalid (prints why); 2 usage error, unreadable file, or a file
-written by a newer version of raftbank.
+written by a newer version of raftbank. As a library, call verify().
 """
+from __future__ import annotations
+
 import argparse
 import base64
 import json
@@ -19,6 +21,7 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from copy import copy
 from datetime import date, datetime, timedelta
+from functools import reduce
 from hashlib import sha256, sha512
 from itertools import islice
 
@@ -31,7 +34,7 @@ MAX_BLOCK = 4 << 20
 MAX_REQUESTS = 16_384
 MAX_ASSETS = 256
 MAX_VERSION = 255  # of a header or schema: a higher number is damage, not a newer version
-MAX_LEVEL = 3  # the highest feature level whose rules are known here
+MAX_LEVEL = 4  # the highest feature level whose rules are known here
 BLINDED = 2  # the header version of a blinded block, and the highest that is known here
 BACKFILL = 1_024  # leaves that the backfill visits in a block
 
@@ -55,9 +58,10 @@ def need_known(table: Collection[str], text: str, what: str) -> None:
         raise Newer(f"{what} {show(text)}")
     need(text in table, f"no {what} {show(text)}")
 
-def need_version(data: bytes, kind: str) -> None:
+def need_version(data: bytes, kind: str, newest: int = 1) -> None:
     """Before anything else is read: a later format may have other parts."""
-    if version := re.match(rb"raftbank %b v([2-9]|[1-9][0-9]{1,18})\n" % kind.encode(), data):
+    version = re.match(rb"raftbank %b v([1-9][0-9]{0,18})\n" % kind.encode(), data)
+    if version and int(version[1]) > newest:
         raise Newer(f"{kind} format v{version[1].decode()}")
 
 def need(holds, why):
@@ -986,6 +990,100 @@ def is_format_3(source: object) -> bool:
     """Whether a request's object is of format 3. Every later one has "by", if only an empty one."""
     return isinstance(source, dict) and "by" not in source
 
+# ---- Movement tree
+
+MOVEMENT_KINDS = {"transfer": 0, "hold": 3, "capture": 4, "void": 5, "refund": 6, "draw": 7, "partial_capture": 8,
+                  "adjust": 9}
+COMPOUND = ["linked", "post", "void", "reverse", "transaction"]  # the verbs whose entries have leaves
+
+class Movement(namedtuple("Movement", "kind source target amount memo hold refunds force", defaults=["", "", False])):
+    def encode(self) -> bytes:
+        return (bytes([MOVEMENT_KINDS[self.kind] + 0x80 * self.force]) + sized("B", self.source)
+                + sized("B", self.target) + self.amount.encode() + sized("H", self.memo) + sized("B", self.hold)
+                + sized("B", self.refunds))
+
+    def json(self) -> dict:
+        optional = {"hold": self.hold, "refunds": self.refunds, "force": self.force}
+        return ({"kind": self.kind, "from": self.source, "to": self.target, "memo": self.memo} | self.amount.json()
+                | {key: value for key, value in optional.items() if value})
+
+def movement_of(source: dict) -> Movement:
+    need(item(source, "kind") in MOVEMENT_KINDS, f"no kind of movement {show(source['kind'])}")
+    ids = [id_of(source, key) if key in source else "" for key in ("hold", "refunds")]
+    return Movement(source["kind"], *transfer_of(source)[0], source["memo"], *ids, "force" in source)
+
+def step_movements(step: Operation, effects: list[dict], originals: dict[str, Operation]) -> Iterator[Movement]:
+    verb, first, memo, force = step.verb, step.arguments[0], step.json.get("memo", ""), "force" in step.json
+    if verb == "transfer":
+        yield Movement("transfer", *step.arguments, memo, force=force)
+    elif verb == "pending":
+        yield Movement("hold", *step.arguments[1:4], memo, first)
+    parts = dict(parts_refunded(first, originals.get(first), step.arguments[1])) if verb == "reverse" else {}
+    for effect in effects:
+        leg = effect["from"], effect["to"], amount_of(effect), memo
+        if verb == "reverse":
+            part = parts.get(effect["part"])
+            hold = part.hold if isinstance(part, Capture) else part if isinstance(part, str) else ""
+            yield Movement("refund", *leg, hold, first, force)
+        elif verb == "post":
+            yield Movement("partial_capture" if "final" in step.json and not effect["part"] else "capture", *leg, first)
+        elif verb in ("draw", "void", "adjust"):
+            yield Movement(verb, *leg, "" if verb == "draw" else first)
+
+def movements_of(entry: Entry, holds: dict[str, "Held"] | None = None) -> list[Movement]:
+    """What an entry moved. That of a single post or void is known only with the holds after it."""
+    verb, arguments, memo = entry.verb, entry.arguments, entry.json.get("memo", "")
+    if entry.outcome != "committed":
+        return []
+    if verb in ("transfer", "credit", "debit"):
+        return [Movement("transfer", *arguments, memo)]
+    if verb == "pending":
+        return [Movement("hold", *arguments[:3], memo, entry.id)]
+    if verb == "linked":
+        return [Movement("transfer", *leg, each["memo"]) for leg, each in zip(arguments[1], entry.json["transfers"])]
+    if verb in ("post", "void") and holds:
+        held = holds[arguments[0]]
+        kind, amount = ("capture", arguments[1]) if verb == "post" else ("void", None)
+        return [Movement(kind, held.source, held.target, amount or held.amount, memo, arguments[0])]
+    if verb == "reverse":
+        id_, payment, amount = arguments
+        legs = payment.arguments[1][::-1] if payment.verb == "linked" else [(*payment.arguments[:2], amount)]
+        hold = id_ if payment.verb == "pending" else ""
+        return [Movement("refund", target, source, amount, memo, hold, id_) for source, target, amount in legs]
+    movements = []
+    for number, step in enumerate(arguments[1].steps if verb == "transaction" else []):
+        effects = [effect for effect in entry.json.get("effects", []) if effect["step"] == number]
+        movements += step_movements(step, effects, arguments[1].originals)
+    return movements
+
+def capture_leaf(index: int, entry: Entry, capture: Movement) -> bytes:
+    return struct.pack(">IB", index, 0) + sized("I", entry.encoded) + capture.encode()
+
+def account_leaf(index: int, account: str, request: dict, movements: list[Movement]) -> bytes:
+    return (struct.pack(">I", index) + sized("B", account) + sized("B", request["id"])
+            + struct.pack(">I", day_of(request)[0]) + b"".join(each.encode() for each in movements))
+
+def movement_leaves(entries: list[Entry], holds: dict[str, "Held"]) -> Iterator[bytes]:
+    for index, entry in enumerate(entries):
+        movements, by_account = movements_of(entry, holds) if entry.verb in COMPOUND else [], {}
+        if movements and entry.verb == "post":
+            yield capture_leaf(index, entry, *movements)
+        for each in movements:
+            for account in (each.source, each.target):
+                by_account.setdefault(account, []).append(each)
+        yield from (account_leaf(index, account, entry.json, by_account[account]) for account in sorted(by_account))
+
+def movement_node(one: bytes, other: bytes) -> bytes:
+    return H(b"\x03" + min(one, other) + max(one, other))
+
+def movement_root(leaves: Iterator[bytes], blinding: Blinding) -> bytes | None:
+    seed, depth = H(b"movements" + blinding.seed)[:16], 0
+    level = [H(b"\x02" + entry_salt(seed, number) + data) for number, data in enumerate(leaves)]
+    while len(level) > 1 or depth < 3:
+        level += [H(b"padding" + seed + bytes([depth]))] * (len(level) % 2)
+        level, depth = list(map(movement_node, level[::2], level[1::2])), depth + 1
+    return movement_node(level[0], blinding.hash()) if level else None
+
 # ---- Header, block
 
 FIELDS = {"version": "I", "cluster_id": "32s", "height": "Q", "previous": "32s", "term": "Q", "proposer": "text8",
@@ -1019,8 +1117,9 @@ def header_decode(data):
     return Header(*start, data[85:-tail.size].decode("latin-1"), *end, difficulty, nonce, blinding_hash).check()
 
 def block_of(line, read_entry=None):
-    """Header, entries and blinding (or None) of a line of an export; the line is what they are spelled as. Without
-    read_entry, its first request decides the format."""
+    """Header, entries, blinding (or None) and stated hash of a line of an export; the line is what they are spelled
+    as. Without read_entry, its first request decides the format. The header lacks a movement root that the line
+    omits."""
     try:
         source = parse_json(line.decode("utf-8"))
     except UnicodeDecodeError:
@@ -1042,17 +1141,22 @@ def block_of(line, read_entry=None):
         return source[key] if code != "text8" else item(source, key)
 
     header, blinding = Header(*(value(key, code) for key, code in FIELDS.items())).check(), None
+    stated, root = hash_of(source, "hash"), None
     if header.version == BLINDED:
         cursor = hash_of(source, "backfill_cursor") if "backfill_cursor" in source else None
         blinding = Blinding(unb64(item(source, "seed"), "the seed", 16), cursor)
-        header = header._replace(blinding_hash=blinding.hash())
-    need(hash_of(source, "hash") == header.hash(), '"hash" is not the hash of the block')
+        root = hash_of(source, "movement_root") if "movement_root" in source else None
+        need(root != blinding.hash(), '"movement_root" is the blinding hash')
+        header = header._replace(blinding_hash=root or blinding.hash())
+    may_lack_root = blinding and not root and any(entry.verb in COMPOUND for entry in entries)
+    need(may_lack_root or stated == header.hash(), '"hash" is not the hash of the block')
     spelled = {key: value.hex() if isinstance(value, bytes) else value for key, value in header._asdict().items()}
     del spelled["request_count"], spelled["blinding_hash"]
     spelled |= blinding.json() if blinding else {}
-    spelled |= {"hash": header.hash().hex(), "requests": [entry.json for entry in entries], "schema": 1}
+    spelled |= {"movement_root": root.hex()} if root else {}
+    spelled |= {"hash": stated.hex(), "requests": [entry.json for entry in entries], "schema": 1}
     same_spelling(spell_json(spelled) + "\n", line, "the line")
-    return header, entries, blinding
+    return header, entries, blinding, stated
 
 # ---- Members
 
@@ -1856,7 +1960,9 @@ class Keys(namedtuple("Keys", "origin first witnesses changes threshold", defaul
         """The keys of those who voted before the last block of a head of this size."""
         return next((voters for height, voters in reversed(self.changes) if height < size - 1), self.first)
 
-class Checkpoint(namedtuple("Checkpoint", "origin size root signers witnesses spelled")):
+class Checkpoint(namedtuple("Checkpoint", "origin size root signers witnesses spelled names")):
+    """names: of signers and witnesses, unescaped and in the order of their lines."""
+
     def says(self):
         seen = f", witnessed by {', '.join(self.witnesses)}" if self.witnesses else ""
         return f"head of size {self.size} signed by {', '.join(self.signers)}{seen}"
@@ -1868,7 +1974,7 @@ def check_checkpoint(text, signatures, keys):
     size, root = decimal(text[1], 1, U64, "the tree size"), unb64(text[2], "the root", 32)
     body = f"{text[0]}\n{size}\n{b64(root)}\n"
     spelled, signers, witnesses, voters = body + "\n", [], [], keys.voters_of(size)
-    known, seen = {(key.name, key.id): key for key in (*voters, *keys.witnesses)}, set()
+    known, seen = {(key.name, key.id): key for key in (*voters, *keys.witnesses)}, []
     need(len(signatures) <= 32, "a checkpoint has more than 32 signatures")
     for line in signatures:
         words = line.split(" ")
@@ -1880,7 +1986,7 @@ def check_checkpoint(text, signatures, keys):
         if key is None:  # C2SP: signatures of unknown keys must be ignored
             continue
         need(key not in seen, f"{show(key.name)} has signed twice")
-        seen.add(key)
+        seen.append(key)
         message, signature = body.encode(), data[4:]
         if key.kind == 4:
             need(len(signature) == 8 + 64, "a cosignature is not 76 bytes")
@@ -1898,7 +2004,8 @@ def check_checkpoint(text, signatures, keys):
     else:
         need(len(witnesses) >= keys.threshold,
              f"cosigned by {len(witnesses)} of {len(keys.witnesses)} witnesses: the keys file requires {keys.threshold}")
-    return Checkpoint(keys.origin, size, root, signers, witnesses, spelled)
+    names = [re.sub("^raftbank/[^/]*/", "", key.name) for key in seen]
+    return Checkpoint(keys.origin, size, root, signers, witnesses, spelled, names)
 
 def checkpoint_file(data, keys):
     checkpoint = check_checkpoint(*parts_of(data, "the checkpoint", 2), keys)
@@ -1984,6 +2091,9 @@ REASONS = {"unknown_pending": "unknown hold", "already_posted": "the hold was al
            "four_eyes_hold": "a hold that needs approval cannot be raised or extended",
            "exceeds_limit": "more than the request's limit"}
 FORCED = "committed: FORCED, regardless of funds and freezes"
+ONLY_HELD = "a hold, not yet a payment"
+LATER_REFUNDS = "whether it was refunded later"
+LATER_CHANGES = "whether a hold was later adjusted, captured, voided or expired"
 # By verb, or by the kind of a change of the members. The fields are those of the JSON object.
 ACTIONS = {"open": "open {named} with overdraft limit {overdraft}", "close": "close account {account}",
            "overdraft": "set the overdraft limit of {named} to {overdraft}",
@@ -2094,12 +2204,31 @@ def operation_facts(operation: Operation, prefix: str = "", executed: int | None
     pairs = sorted(fields.get("metadata", {}).items())
     return facts + [("metadata", f"{quoted(key)} = {quoted(value)}") for key, value in pairs]
 
-def state_of(entry: Entry) -> str:
-    if entry.outcome != "committed":
-        return f"refused: {REASONS.get(entry.outcome, entry.outcome.replace('_', ' '))}"
-    if any("force" in step for step in entry.json.get("steps", [])):
+def payments_of(movements: list[Movement]) -> list[Movement]:
+    """Those that change balances."""
+    return [each for each in movements if each.kind not in ("hold", "adjust", "void")]
+
+def still_held(movements: list[Movement]) -> list[Movement]:
+    """The holds that these movements create or adjust and do not end, each with the amount that is left."""
+    holds = {}
+    for each in movements:
+        if each.kind in ("hold", "adjust"):
+            holds[each.hold] = each
+        elif each.kind in ("capture", "void"):
+            holds.pop(each.hold, None)
+        elif each.kind == "partial_capture" and (held := holds.get(each.hold)):
+            holds[each.hold] = held._replace(amount=Money(held.amount.units - each.amount.units, held.amount.asset))
+    return list(holds.values())
+
+def reason_of(outcome: str) -> str:
+    return REASONS.get(outcome, outcome.replace("_", " "))
+
+def state_of(outcome: str, movements: list[Movement]) -> str:
+    if outcome != "committed":
+        return f"refused: {reason_of(outcome)}"
+    if any(each.force for each in movements):
         return FORCED
-    return "committed: a hold, not yet a payment" if entry.verb == "pending" else "committed"
+    return f"committed: {ONLY_HELD}" if still_held(movements) and not payments_of(movements) else "committed"
 
 def value_date(day: str | None, time: int) -> str:
     recorded = utc(min(time, MAX_TIME))[:10]
@@ -2107,19 +2236,21 @@ def value_date(day: str | None, time: int) -> str:
         return f"{recorded}, the day it was recorded (UTC)"
     return f"{day}, {'LATER' if day > recorded else 'EARLIER'} than the day it was recorded ({recorded} UTC)"
 
-def entry_facts(entry: Entry, time: int) -> Facts:
-    """The facts of a request in a block of this time. The state comes first."""
+def entry_facts(entry: Entry, movements: list[Movement], time: int) -> Facts:
+    """The facts of a request with these proven movements, in a block of this time. The state comes first."""
     verb, arguments, is_committed = entry.verb, entry.arguments, entry.outcome == "committed"
     verbs, originals = {verb}, {arguments[0]: arguments[1]} if verb == "reverse" else {}
     if verb == "transaction":
         verbs, originals = {step.verb for step in arguments[1].steps}, arguments[1].originals
-    facts = [("state", state_of(entry))]
+    facts = [("state", state_of(entry.outcome, movements))]
     if failure := entry.json.get("failure"):
         account = f", account {failure['account']}" if "account" in failure else ""
         facts += [("refused at", f"step {failure['step']}{account}")]
     if verbs & set(DATED):
         facts += [("value date", value_date(entry.json.get("date"), time))]
     facts += operation_facts(entry.operation, *(("", time) if is_committed else ("not executed: ", None)))
+    if verb == "post":
+        facts += [("captured", movement(each.source, each.target, each.amount)) for each in movements]
     if (limit := limit_of(entry.json)) is not None:
         most = f"at most {' and '.join(map(str, limit))}" if limit else "nothing"
         facts += [("limit", f"{most} may move where no amount is stated")]
@@ -2127,19 +2258,41 @@ def entry_facts(entry: Entry, time: int) -> Facts:
         dated = [("value date", original.json["date"])] if "date" in original.json else []
         facts += [("original", f"{id_}, {label}: {text}") for label, text in dated + operation_facts(original)]
     facts += [("request id", entry.id), ("author", entry.by or "not recorded"), ("recorded", utc(time))]
-    if verb in ("post", "void"):  # in a transaction, the effects say the rest
+    if verb in ("post", "void") and not movements:  # in a transaction, the effects say the rest
         what = "the accounts" if verb == "post" and arguments[1] else "the amount and the accounts"
         facts += [("not shown", f"{what}: see the receipts that created and changed hold {arguments[0]}")]
     if is_committed and verbs & set(DATED) - {"reverse"}:
-        facts += [("not shown", "whether it was refunded later")]
+        facts += [("not shown", LATER_REFUNDS)]
     is_partial = any("final" in step for step in entry.json.get("steps", []))
     if is_committed and (is_partial or verbs & {"pending", "adjust"}):
-        facts += [("not shown", "whether a hold was later adjusted, captured, voided or expired")]
+        facts += [("not shown", LATER_CHANGES)]
     if verb == "attest":
         facts += [("not shown", "accounts under other names, and whether reserves back these balances"),
                   ("not shown", "totals by value date: a payment counts from when it is recorded")]
     if originals and not is_committed:
         facts += [("not shown", "whether the original is in the ledger as quoted")]
+    return facts
+
+MOVEMENT_LABELS = {"transfer": "paid", "hold": "held", "capture": "captured", "void": "released", "refund": "refunded",
+                   "draw": "drawn", "partial_capture": "captured", "adjust": "now held"}
+
+def account_facts(account: str, request: dict, movements: list[Movement], time: int) -> Facts:
+    """The facts of one account's movements in a request."""
+    facts, kinds = [("state", state_of("committed", movements))], {each.kind for each in movements}
+    if payments_of(movements) or "date" in request:
+        facts += [("value date", value_date(request.get("date"), time))]
+    facts += [("account", f"{account}: these are all of its movements in the request")]
+    for each in movements:
+        text = "FORCED " * each.force + movement(each.source, each.target, each.amount)
+        text += f" for {each.refunds}" if each.refunds else ""
+        text += f" (hold {each.hold}{' stays open' * (each.kind == 'partial_capture')})" if each.hold else ""
+        facts += action_facts(MOVEMENT_LABELS[each.kind], text, {"memo": each.memo}, time)
+    facts += [("request id", request["id"]), ("recorded", utc(time)),
+              ("not shown", "what the request moved between other accounts, its author and its metadata")]
+    if kinds & {"transfer", "draw", "capture", "partial_capture"}:
+        facts += [("not shown", LATER_REFUNDS)]
+    if kinds & {"hold", "adjust", "partial_capture"}:
+        facts += [("not shown", LATER_CHANGES)]
     return facts
 
 def balance_facts(account: str, balance: str, overdraft: str, time: int) -> Facts:
@@ -2153,12 +2306,168 @@ def balance_facts(account: str, balance: str, overdraft: str, time: int) -> Fact
             ("not shown", "holds and freezes, which reduce what can be spent"),
             ("not shown", "the balance by value date: a payment counts from when it is recorded")]
 
-def with_facts(result: str, facts: Facts) -> str:
-    """A refusal or force stands even before the result line, whose "ok" says only that the proof is valid."""
-    warning = [facts[0][1]] if facts[0][1].startswith(("refused", FORCED)) else []
-    return "\n".join([*warning, result, "", *(f"{label:<10} {text}" for label, text in facts)])
+# ---- The summary: one sentence for a customer. It quotes no memo, and never starts with a name that a user chose.
+
+MONTHS = "January February March April May June July August September October November December".split()
+MAX_LISTED = 3  # pairs of accounts, or assets, that a summary names one by one
+# The requests that have no movements, by verb. The fields are those of the JSON object.
+EVENTS = {"open": "Account {account} opened", "close": "Account {account} closed", "freeze": "Account {account} frozen",
+          "unfreeze": "Account {account} unfrozen", "overdraft": "Overdraft limit of {account} set to {overdraft}",
+          "annotate": "Metadata of account {account} changed", "asset": "Asset {asset} added",
+          "close_period": "Books closed through {day}", "reopen_period": "Books reopened from {day}",
+          "put": "A value stored", "member": "A membership change recorded", "void": "Hold {pending} released",
+          "transaction": "Request {id} moved no money"}
+
+def long_date(day: str) -> str:
+    return f"{int(day[8:10])} {MONTHS[int(day[5:7]) - 1]} {day[:4]}"
+
+def on_day(time: int, dated: str | None = None) -> str:
+    """The UTC day of a block's time, and a value date that differs from it."""
+    day = utc(min(time, MAX_TIME))[:10]
+    if dated in (None, day):
+        return f"on {long_date(day)}"
+    return f"on {long_date(day)}, with the {'LATER' if dated > day else 'EARLIER'} value date {long_date(dated)}"
+
+def listed(texts: list[str]) -> str:
+    return " and ".join(filter(None, [", ".join(texts[:-1]), texts[-1]]))
+
+def summed(amounts: list[Money]) -> str:
+    """The sum in each asset, in the order of their codes."""
+    assets = sorted({amount.asset for amount in amounts})
+    if len(assets) > MAX_LISTED:
+        return f"amounts in {len(assets)} assets"
+    return listed([str(Money(sum(units for units, of in amounts if of == asset), asset)) for asset in assets])
+
+def parties(accounts: list[str]) -> str:
+    return accounts[0] if len(set(accounts)) == 1 else f"{len(set(accounts))} accounts"
+
+def net_changes(payments: list[Movement]) -> dict[str, Money]:
+    changes = {}
+    for each in payments:
+        for account, units in ((each.source, -each.amount.units), (each.target, each.amount.units)):
+            changes[account] = Money(changes.get(account, (0,))[0] + units, each.amount.asset)
+    return changes
+
+def paid_word(payments: list[Movement]) -> str:
+    if all(each.kind == "refund" for each in payments):
+        return "refunded"
+    if all(each.source == each.amount.asset.world() for each in payments):
+        return "deposited"
+    return "withdrawn" if all(each.target == each.amount.asset.world() for each in payments) else "paid"
+
+def pair_clause(payments: list[Movement]) -> tuple[str, str, str]:
+    """Net payer, net payee and the words for all payments between two accounts."""
+    source, target, asset = payments[0].source, payments[0].target, payments[0].amount.asset
+    forth, back = (sum(each.amount.units for each in payments if each.source == payer) for payer in (source, target))
+    if back > forth:
+        source, target, forth, back = target, source, back, forth
+    if not back:
+        return source, target, f"{Money(forth, asset)} {paid_word(payments)} from {source} to {target}"
+    gross = f"{Money(forth, asset)} less {Money(back, asset)} TAKEN BACK in the same request"
+    return source, target, f"{Money(forth - back, asset)} net paid from {source} to {target} ({gross})"
+
+def bulk_clause(payments: list[Movement], account: str | None) -> str:
+    """The net result of payments between many accounts; that for `account` if they are only its own."""
+    changes, count = net_changes(payments), f"in {len(payments)} movements"
+    is_net = not {each.source for each in payments}.isdisjoint(each.target for each in payments)
+    if account and is_net:
+        units, asset = changes[account]
+        return f"{Money(abs(units), asset)} net paid {'to' if units > 0 else 'from'} {account} {count}"
+    payers, payees = ([each for each in changes if sign * changes[each].units > 0] for sign in (-1, 1))
+    if not payees:
+        return f"no balance changed {count}"
+    total, word = summed([changes[each] for each in payees]), "net paid" if is_net else paid_word(payments)
+    return f"{total} {word} from {parties(payers)} to {parties(payees)} {count}"
+
+def hold_clause(holds: list[Movement], word: str) -> str:
+    _, sources, targets, amounts, *_ = zip(*holds)
+    return f"{summed(amounts)} {word} from {parties(sources)} for {parties(targets)}"
+
+def movements_summary(movements: list[Movement], account: str | None, when: str) -> str:
+    """States net amounts, so that no step can be shown off while another one undoes it."""
+    payments, held, pairs, clauses, notes = payments_of(movements), still_held(movements), {}, [], []
+    for each in payments:
+        pairs.setdefault(frozenset([each.source, each.target]), []).append(each)
+    if len(pairs) > MAX_LISTED:
+        clauses = [bulk_clause(payments, account)]
+    elif pairs:
+        payers, payees, clauses = map(list, zip(*map(pair_clause, pairs.values())))
+        notes = [f"; net change for {each}: {'+' * (change.units > 0)}{change}"
+                 for each, change in sorted(net_changes(payments).items()) if each in payers and each in payees]
+    if held:
+        clauses += [hold_clause(held, "held")]
+    if released := [each for each in movements if each.kind == "void"]:
+        clauses += [hold_clause(released, "no longer held")]
+    if not payments:
+        notes += [f": {ONLY_HELD}" if held else ": not a payment"]
+    elif held:
+        notes += ["; what is held is not yet paid"]
+    if any(each.force for each in movements):
+        notes += ["; FORCED, regardless of funds and freezes"]
+    text = f"{listed(clauses)} {when}{''.join(notes)}"
+    return text[0].upper() + text[1:]
+
+def attestation_summary(prefix: str, totals: list[tuple[int, Money, Money]], when: str) -> str:
+    named = f' whose names start with "{prefix}"' if prefix else ""
+    if not totals:
+        return f"There were no accounts{named} {when}"
+    owed = [negative for _, _, negative in totals if negative.units]
+    text = f"The balances of all accounts{named} totalled {summed([positive for _, positive, _ in totals])} {when}"
+    return text + (f", not counting negative balances of {summed(owed)}" if owed else "")
+
+def entry_summary(entry: Entry, movements: list[Movement], time: int) -> str:
+    verb, arguments, when = entry.verb, entry.arguments, on_day(time, entry.json.get("date"))
+    if entry.outcome != "committed":
+        return f"No money moved: request {entry.id} was refused {on_day(time)} ({reason_of(entry.outcome)})"
+    if movements:
+        return movements_summary(movements, None, when)
+    if verb == "post" and arguments[1]:
+        return f"{arguments[1]} of hold {arguments[0]} captured {when}: no accounts are proven"
+    if verb == "post":
+        return f"Hold {arguments[0]} captured {when}: no amount is proven, and no accounts"
+    if verb == "attest":
+        return attestation_summary(arguments[0], arguments[2], when)
+    return f"{EVENTS[verb].format_map(entry.json)} {when}: not a payment"
+
+def balance_summary(account: str, balance: str, overdraft: str, time: int) -> str:
+    when = f"{on_day(time)} at {utc(min(time, MAX_TIME))[11:16]} UTC"
+    if balance == "none":
+        return f"There was no account {account} {when}"
+    return f"The balance of {account} was {balance} {when}" + ": the account was closed" * (overdraft == "closed")
 
 # ---- Receipts, balance proofs, consistency proofs
+
+class Verdict(namedtuple("Verdict", "summary result facts fields header checkpoint")):
+    """What a valid receipt or balance proof proves. fields: the JSON fields that depend on its kind."""
+
+    def text(self) -> str:
+        """A refusal or force has the first line to itself: scripts look for it there."""
+        state = self.facts[0][1]
+        warning = [state] if state.startswith(("refused", FORCED)) else []
+        rows = (f"{label:<10} {text}" for label, text in self.facts)
+        return "\n".join([*warning, self.summary, f"ok: {self.result}; {self.checkpoint.says()}", "", *rows])
+
+    def json(self) -> dict:
+        head = self.checkpoint
+        return self.fields | {"schema": 1, "ok": True, "summary": self.summary, "height": self.header.height,
+                              "time_ms": self.header.time_ms, "origin": head.origin, "size": head.size,
+                              "root": head.root.hex(), "signers": head.names}
+
+def receipt_fields(request: dict, movements: list[Movement], index: int) -> dict:
+    return {"kind": "receipt", "index": index, "request": request, "movements": [each.json() for each in movements]}
+
+def entry_verdict(entry: Entry, movements: list[Movement], index: int, header: Header, head: Checkpoint) -> Verdict:
+    result = f"block {header.height} of {head.origin} holds {entry.says()}, as request {index}"
+    summary, facts = entry_summary(entry, movements, header.time_ms), entry_facts(entry, movements, header.time_ms)
+    return Verdict(summary, result, facts, receipt_fields(entry.json, movements, index), header, head)
+
+def account_verdict(account: str, request: dict, movements: list[Movement], index: int, header: Header,
+                    head: Checkpoint) -> Verdict:
+    what = f"{len(movements)} movement{'s' * (len(movements) != 1)} of {account} in {request['id']}"
+    return Verdict(movements_summary(movements, account, on_day(header.time_ms, request.get("date"))),
+                   f"block {header.height} of {head.origin} holds {what}, committed, as request {index}",
+                   account_facts(account, request, movements, header.time_ms),
+                   receipt_fields(request, movements, index) | {"account": account}, header, head)
 
 def check_block_proof(header, proof, text, signatures, keys):
     """Whether the header is of a block in the log; the tlog-proof spelled anew, and its checkpoint."""
@@ -2178,11 +2487,52 @@ def request_of(text):
     need(spell_json(entry.json) == text, "the request is not in canonical form")
     return entry
 
-def check_receipt(data, keys, request=None):
-    need_version(data, "receipt")
+def movement_verdict(data: bytes, keys: Keys, given: Entry | None) -> Verdict:
+    (_, *lines), *proof = parts_of(data, "the receipt", 4)
+    entry, movements = None, []
+    if lines and lines[0].startswith("request "):
+        entry = entry_of(parse_json(field(lines, "request")))
+        spelled = f"request {spell_json(entry.json)}\n"
+    else:
+        account = name(ACCOUNT, field(lines, "account"), "account name")
+        request = {"id": name(ACCOUNT, field(lines, "id"), "request id"), "outcome": "committed"}
+        spelled = f"account {account}\nid {request['id']}\n"
+        if lines and lines[0].startswith("date "):
+            request["date"] = field(lines, "date")
+            spelled += f"date {request['date']}\n"
+    while not movements or lines and lines[0].startswith("movement "):
+        movements.append(movement_of(parse_json(field(lines, "movement"))))
+    index = decimal(field(lines, "index"), 0, U32, "the index")
+    header = header_decode(unb64(field(lines, "block"), "the header"))
+    salt, path = salt_of(lines, header), hash_lines(lines)
+    need(salt, "the receipt has no salt")
+    need(len(path) <= 32, f"{len(path)} hashes, more than 32")
+    if entry:
+        need((entry.verb, entry.outcome, len(movements)) == ("post", "committed", 1), "it is not of a single capture")
+        proven = capture_leaf(index, entry, *movements)
+    else:
+        need(all(account in (each.source, each.target) for each in movements), f"a movement is not of {account}")
+        proven = account_leaf(index, account, request, movements)
+    root = reduce(movement_node, path, H(b"\x02" + salt + proven))
+    need(root == header.blinding_hash, "the proof of the movements does not lead to the movement root of the block")
+    rest, checkpoint = check_block_proof(header, *proof, keys)
+    spelled += "".join(f"movement {spell_json(each.json())}\n" for each in movements)
+    spelled = f"raftbank receipt v2\n{spelled}index {index}\nblock {b64(header.encode())}\n{spell_salt(salt)}"
+    same_spelling(spelled + spell_hashes(path) + rest, data, "the receipt")
+    if entry:
+        need(given is None or given.json == entry.json, "the receipt is for another request than the one given")
+        return entry_verdict(entry, movements, index, header, checkpoint)
+    if given:
+        raise Usage("this receipt proves one account's movements, not a whole request: verify it without the request")
+    return account_verdict(account, request, movements, index, header, checkpoint)
+
+def receipt_verdict(data: bytes, keys: Keys, request: bytes | None) -> Verdict:
+    need_version(data, "receipt", 2)
+    given = None if request is None else request_of("\n".join(parts_of(request, "the request")[0]))
+    if data.startswith(b"raftbank receipt v2\n"):
+        return movement_verdict(data, keys, given)
     lines, *proof = parts_of(data, "the receipt", 4)
     need(lines.pop(0) == "raftbank receipt v1", "the first line does not identify a receipt")
-    given = None if request is None else request_of("\n".join(parts_of(request, "the request")[0]))
     if lines and lines[0].startswith("request-leaf "):
         entry, leaf_hash = given, unb64(field(lines, "request-leaf"), "the leaf", 32)
         spelled = f"request-leaf {b64(leaf_hash)}\n"
@@ -2208,10 +2558,12 @@ def check_receipt(data, keys, request=None):
     same_spelling(spelled + spell_hashes(path) + rest, data, "the receipt")
     if entry is None:
         raise Usage("this receipt contains only a hash of its request: pass the request with --request")
-    result = f"ok: block {header.height} of {checkpoint.origin} holds {entry.says()}, as request {index}; "
-    return with_facts(result + checkpoint.says(), entry_facts(entry, header.time_ms))
+    return entry_verdict(entry, movements_of(entry), index, header, checkpoint)
 
-def check_balance(data, keys):
+def check_receipt(data, keys, request=None):
+    return receipt_verdict(data, keys, request).text()
+
+def balance_verdict(data: bytes, keys: Keys) -> Verdict:
     need_version(data, "balance")
     lines, *proof = parts_of(data, "the balance proof", 4)
     need(lines.pop(0) == "raftbank balance v1", "the first line does not identify a balance proof")
@@ -2246,14 +2598,21 @@ def check_balance(data, keys):
         other = unb64(field(lines, "other"), "the other leaf", 64)
         root, spelled = leaf(other), spelled + f"other {b64(other)}\n"
     path = hash_lines(lines)
+    need(len(path) <= 256, f"{len(path)} hashes, more than 256")
     if other is not None:
         shares = all(bit_of(other, depth) == bit_of(key, depth) for depth in range(len(path)))
         need(other[:32] != key and shares, "the other leaf is the account's, or is not on its path")
     need(state_root_by(root, key, path) == header.state_root, "the proof does not lead to the state root of the block")
     rest, checkpoint = check_block_proof(header, *proof, keys)
     same_spelling(spelled + spell_hashes(path) + rest, data, "the balance proof")
-    result = f"ok: after block {header.height} of {checkpoint.origin} {said}; {checkpoint.says()}"
-    return with_facts(result, balance_facts(account, balance, text, header.time_ms))
+    number, _, code = balance.partition(" ")
+    fields = {"kind": "balance", "account": account, "balance": value and number} | ({"asset": code} if code else {})
+    shown = account, balance, text, header.time_ms
+    result = f"after block {header.height} of {checkpoint.origin} {said}"
+    return Verdict(balance_summary(*shown), result, balance_facts(*shown), fields, header, checkpoint)
+
+def check_balance(data, keys):
+    return balance_verdict(data, keys).text()
 
 def need_one_identity(old_data: bytes, data: bytes, keys: Keys) -> None:
     """A restore or --refound gives a cluster a new identity, and a keys file covers only one. The hashes still show
@@ -2295,7 +2654,7 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
     while line := stream.readline(MAX_LINE + 1):
         try:
             need(line.endswith(b"\n"), f"the line is unterminated or has more than {MAX_LINE} bytes")
-            header, entries, blinding = block_of(line, read_entry)
+            header, entries, blinding, stated = block_of(line, read_entry)
             if last is None:
                 # Block 0 decides the format of the whole chain.
                 if entries and is_format_3(entries[0].json):
@@ -2306,7 +2665,7 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
                 id_ = header.hash()
                 need(cluster in (None, id_.hex()), f"the cluster id is {id_.hex()}, not {cluster}")
             before = bank.members
-            check_block(last, header, entries, blinding, bank)
+            header = check_block(last, header, entries, blinding, stated, bank)
             # Those before the block sign a head that ends with it, unless they were lost.
             voters = (before if before.identity == bank.members.identity else bank.members).voters().values()
         except Invalid as error:
@@ -2340,8 +2699,8 @@ head        {last.hash().hex()}
 log root    {log.root().hex()}
 checkpoint  {contains}"""
 
-def check_block(last, header, entries, blinding, bank):
-    """Whether a block may follow the last one; executes it."""
+def check_block(last, header, entries, blinding, stated, bank):
+    """Whether a block with this stated hash may follow the last one; executes it. Returns its complete header."""
     size = len(header.encode() + (blinding.encode() if blinding else b""))
     size += sum(4 + len(entry.encoded) for entry in entries)
     need(size <= MAX_BLOCK, f"the block has {size} bytes")
@@ -2352,13 +2711,43 @@ def check_block(last, header, entries, blinding, bank):
         need(header.cluster_id == cluster_id, "the cluster id is not the hash of block 0")
         need(header.term >= last.term and header.time_ms >= last.time_ms, "term or time is below the last block's")
         need(header.difficulty == last.difficulty, "the difficulty differs from that of block 0")
-        need(int.from_bytes(header.hash(), "big") >> 256 - header.difficulty == 0, "the hash lacks the proof-of-work")
+        need(int.from_bytes(stated, "big") >> 256 - header.difficulty == 0, "the hash lacks the proof-of-work")
     tree = Tree()
     for index, entry in enumerate(entries):
         tree.append(leaf((entry_salt(blinding.seed, index) if blinding else b"") + entry.encoded))
     need(tree.root() == header.transaction_root, "the transaction root does not match the requests")
+    level = bank.level
     root = bank.root_after(entries, header.height, header.time_ms, blinding)
     need(root == header.state_root, "the state root does not match the state after the block")
+    if blinding:
+        root = movement_root(movement_leaves(entries, bank.pendings), blinding) if level >= 4 else None
+        need(header.blinding_hash in (root, blinding.hash()), "the movement root does not match the block's movements")
+        header = header._replace(blinding_hash=root or blinding.hash())
+    need(stated == header.hash(), '"hash" is not the hash of the block')
+    return header
+
+# ---- The library call
+
+def verify(proof: str | bytes, keys: str | bytes, request: str | bytes | None = None) -> dict:
+    """Verifies a receipt or balance proof, and returns the fields of `bankctl -o json verify-receipt`.
+
+    The arguments are the files' contents; `request` is needed if the receipt has only its hash. Raises Invalid if the
+    proof is not valid, and Usage (or its subclass Newer) if it cannot be checked. A refused request has a valid receipt
+    too: "movements" has what is proven to have moved or been held.
+    """
+    def contents(text: str | bytes) -> bytes:
+        if not isinstance(text, (str, bytes)):
+            raise TypeError(f"expected a file's contents as str or bytes, not {type(text).__name__}")
+        return normalize(text.encode("utf-8", "surrogatepass") if isinstance(text, str) else text)
+
+    data, trusted = contents(proof), check_keys(contents(keys))
+    need(data.startswith((b"raftbank receipt", b"raftbank balance")), "this is not a receipt or balance proof")
+    if data.startswith(b"raftbank receipt"):
+        return receipt_verdict(data, trusted, None if request is None else contents(request)).json()
+    verdict = balance_verdict(data, trusted)
+    if request is not None:
+        raise Usage("a request applies only to receipts, and this is a balance proof")
+    return verdict.json()
 
 # ---- Commands
 

@@ -19,7 +19,8 @@ class Facts(Case):
     def test_refusal_comes_first(self):
         lines = printed(("insufficient_funds", "transfer", "t", "bob", "alice", 9999))
         self.assertEqual(lines[0], "refused: insufficient funds")
-        self.assertRegex(lines[1], "^ok: block 1 .* insufficient_funds, as request 0")
+        self.assertEqual(lines[1], "No money moved: request t was refused on 2 January 1970 (insufficient funds)")
+        self.assertRegex(lines[2], "^ok: block 1 .* insufficient_funds, as request 0")
         self.assertIn("action     not executed: transfer 9999 from bob to alice", lines)
 
     def test_value_date_stands_out_on_another_day(self):
@@ -27,7 +28,7 @@ class Facts(Case):
                           ("1970-01-01", "EARLIER than the day it was recorded (1970-01-02 UTC)"),
                           ("1970-01-02", "the day it was recorded (UTC)")]:
             lines = printed(("committed", "transfer", "t", "alice", "bob", 13, {"date": day}))
-            self.assertEqual(lines[3], f"value date {day}, {text}")
+            self.assertEqual(lines[4], f"value date {day}, {text}")
 
     def test_hold_and_full_capture(self):
         hold = ("committed", "pending", "h", "alice", "bob", 7, 60_000, False)

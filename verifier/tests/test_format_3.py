@@ -6,10 +6,9 @@ import bank as made
 from common import ROOT, Case, check_export, flips, verify
 
 RELEASE = ROOT / "tests" / "releases" / "0.2.0-early"
-# Where 11ab487 judges differently: it ignores line ends, trailing blank lines and signatures of unknown keys, and an
-# unknown version is exit 2.
+# Where 11ab487 judges differently: it ignores line ends, trailing blank lines and signatures of unknown keys.
 CHANGED = {"bad-checkpoint-crlf.txt": 0, "bad-checkpoint-end.txt": 0, "bad-receipt-crlf.txt": 0,
-           "bad-receipt-more.txt": 0, "checkpoint-9-cosigned.txt": 0, "bad-receipt-version.txt": 2}
+           "bad-receipt-more.txt": 0, "checkpoint-9-cosigned.txt": 0}
 
 
 def read(name: str) -> bytes:

@@ -120,6 +120,6 @@ class KnownAnswers(Case):
                                        "0cd74da6b6a99508f9b4f2d71ef161271fe1c64d9b41f3dbc991e1a0ef1b8e1e"]):
             self.assertTrue(hash_ in page, hash_)
             self.assertEqual(example().blocks[block]["hash"].hex(), hash_)
-            header, entries, _ = verify.block_of(example().blocks[block]["line"])
+            header, entries, *_ = verify.block_of(example().blocks[block]["line"])
             self.assertEqual(header.hash().hex(), hash_)
             self.assertEqual([entry.encoded for entry in entries], example().blocks[block]["entries"])

@@ -54,9 +54,10 @@ class CommandLine(Case):
                         self.assertRegex(err, "^verify.py: not valid: .+\n$")
             got, out, err = self.run_verify("receipt", "-", *keys, folder=folder, stdin=receipt(1, 0))
             self.assertEqual((got, err), (0, ""))
-            self.assertRegex(out, '^ok: block 1 of raftbank/[0-9a-f]{64} holds "transfer" r2 from alice to bob 5, committed, as '
+            self.assertRegex(out, "^5 paid from alice to bob on 1 January 1970\n"
+                                  'ok: block 1 of raftbank/[0-9a-f]{64} holds "transfer" r2 from alice to bob 5, committed, as '
                                   "request 0; head of size 8 signed by n1, n2\n\n")
-            self.assertEqual(out.split("\n")[2:], [
+            self.assertEqual(out.split("\n")[3:], [
                 "state      committed", "value date 1970-01-01, the day it was recorded (UTC)",
                 "action     transfer 5 from alice to bob", 'memo       "rent"', "request id r2",
                 "author     not recorded", "recorded   1970-01-01 00:00:02.000 UTC",

@@ -46,7 +46,7 @@ class Rows(Case):
 
     def test_force_comes_first(self):
         for name in ("fee", "chargeback"):
-            self.assertRegex(printed(name), "^committed: FORCED, regardless of funds and freezes\nok: ")
+            self.assertRegex(printed(name), "^committed: FORCED, regardless of funds and freezes\n.*; FORCED.*\nok: ")
         self.shows("chargeback", "step 0     FORCED refund the rest of deposit")
         self.shows("force-closed", "step 0     not executed: FORCED transfer 1.00 EUR from cash to gone")
         self.shows("back-fee", "state      committed")

@@ -1,14 +1,17 @@
 //! `verify-receipt`: checks a receipt, a balance proof or a checkpoint. Needs no server.
 
 mod facts;
+mod flows;
+mod summary;
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_client::{signer, when};
-use raftbank_ledger::Entry;
+use raftbank_ledger::{Entry, Header, LineKind, MovementLeaf, MovementRecord};
 use raftbank_proofs::{
-    BalanceProof, Checkpoint, Head, Keys, PROOF_BYTES_MAX, ProofError, Receipt, ReceiptRequest, entry_json, format3,
+    BalanceProof, Checkpoint, Head, Keys, MOVEMENT_RECEIPT_BYTES_MAX, MovementReceipt, ProofError, Receipt,
+    ReceiptRequest, entry_json, format3, movement_json,
 };
 use serde_json::{Value, json};
 
@@ -48,7 +51,8 @@ pub fn run(context: &Context, args: VerifyReceiptArgs) -> Result<(), Failure> {
     let paths = [Some(args.file.as_path()), Some(keys_file), args.request.as_deref()];
     files::one_stdin(paths.into_iter().flatten())?;
     let keys = files::keys(keys_file)?;
-    let text = files::canonical(&args.file, PROOF_BYTES_MAX)?;
+    // The parsers of the other formats have lower limits.
+    let text = files::canonical(&args.file, MOVEMENT_RECEIPT_BYTES_MAX)?;
     let request = args.request.as_deref().map(request).transpose()?;
     let proven = check(&args.file, &text, request.as_ref(), &keys)?;
     proven.print(context.out);
@@ -83,11 +87,11 @@ fn request(path: &Path) -> Result<Supplied, Failure> {
 /// The statement that a valid proof makes.
 #[derive(Debug)]
 pub struct Proven {
-    /// A summary for text output.
+    /// The result line of text output.
     pub sentence: String,
     /// Every proven field for text output, the state first.
     pub facts: Vec<Fact>,
-    /// The fields for JSON output.
+    /// The fields for JSON output. Text output starts with their `summary`.
     pub fields: Value,
     /// The checkpoint that the proof rests on.
     pub head: Head,
@@ -124,10 +128,11 @@ impl Proven {
                 raftbank_proofs::origin(cluster_id)
             );
             let Some((_, state)) = self.facts.first() else { return result };
-            // A refusal or force is printed first, because "proven" only says that the proof is valid.
+            let summary = self.fields["summary"].as_str().unwrap_or_default().to_owned();
+            // A refusal or force has the first line to itself: scripts look for it there.
             let warning = (state.starts_with("refused") || state == facts::FORCED).then(|| out.red(state));
             let facts = self.facts.iter().map(|(label, text)| format!("{label:<10} {text}"));
-            Vec::from_iter(warning.into_iter().chain([result, String::new()]).chain(facts)).join("\n")
+            Vec::from_iter(warning.into_iter().chain([summary, result, String::new()]).chain(facts)).join("\n")
         });
     }
 }
@@ -144,6 +149,20 @@ pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -
         None => Ok(proven),
         Some(_) => Err(Failure::usage("bad_argument", "--request applies only to receipts, and this file is not one")),
     };
+    if MovementReceipt::is_format_of(text) {
+        let receipt = MovementReceipt::parse(text).map_err(fail)?;
+        let signers = receipt.check(Some(keys)).map_err(fail)?;
+        return match (request, receipt.leaf.entry()) {
+            (Some(_), None) => {
+                let message = "this receipt proves one account's movements, not a whole request";
+                Err(Failure::usage("bad_argument", message).hint("leave out --request"))
+            }
+            (Some(given), Some(entry)) if !matches!(given, Supplied::Current(given) if given == entry) => {
+                Err(fail(another_request()))
+            }
+            _ => Ok(proven_movements(&receipt, &signers, keys)),
+        };
+    }
     if first.starts_with("raftbank receipt") {
         return receipt(text, request, keys).map_err(fail)?.ok_or_else(|| {
             let message = "this receipt contains only the hash of its request; pass the request with --request FILE";
@@ -190,13 +209,15 @@ fn receipt(text: &str, request: Option<&Supplied>, keys: &Keys) -> Result<Option
             let signers = format3::check_request(&receipt, entry, Some(keys))?;
             Ok(Some(proven_request(&receipt, entry, format3::entry_json, &signers, keys)))
         }
-        (Some(Supplied::Current(_)), _) if inline.is_some() => {
-            Err(ProofError::NotProven("the receipt is for another request".to_owned()))
-        }
+        (Some(Supplied::Current(_)), _) if inline.is_some() => Err(another_request()),
         (Some(Supplied::Current(entry)), _) => current(Some(entry)),
         (None, ReceiptRequest::Whole(_)) => current(None),
         (None, ReceiptRequest::Leaf(leaf)) => receipt.check_leaf(*leaf, Some(keys)).map(|_| None),
     }
+}
+
+fn another_request() -> ProofError {
+    ProofError::NotProven("the receipt is for another request".to_owned())
 }
 
 fn proven_request(
@@ -206,20 +227,66 @@ fn proven_request(
     signers: &[&str],
     keys: &Keys,
 ) -> Proven {
-    let header = &receipt.header;
-    let sentence = format!(
-        "{}\nplace      block {}, request {}, made at {}",
-        describe::entry(entry),
-        header.height,
-        receipt.index,
-        when::local(header.time_ms)
-    );
-    let fields = json!({
-        "kind": "receipt", "height": header.height, "index": receipt.index, "time_ms": header.time_ms,
-        "request": json(entry),
-    });
-    let proven = Proven::new(sentence, fields, &receipt.log.checkpoint.head, signers, keys);
-    Proven { facts: facts::of_entry(entry, header.time_ms), ..proven }
+    let mut movements = MovementRecord::all_of(entry, None);
+    // The format has no such kinds: they are transfers from or to a world account.
+    for movement in movements.iter_mut().filter(|each| matches!(each.kind, LineKind::Deposit | LineKind::Withdrawal)) {
+        movement.kind = LineKind::Transfer;
+    }
+    let claim = Claim::of_entry(entry, json(entry), &movements, receipt.header.time_ms);
+    claim.proven(&receipt.header, receipt.index, &receipt.log.checkpoint.head, signers, keys)
+}
+
+fn proven_movements(
+    MovementReceipt { leaf, header, log, .. }: &MovementReceipt,
+    signers: &[&str],
+    keys: &Keys,
+) -> Proven {
+    let claim = match leaf.entry() {
+        Some(entry) => Claim::of_entry(entry, entry_json(entry), &leaf.movements, header.time_ms),
+        None => Claim::of_account(leaf, header.time_ms),
+    };
+    claim.proven(header, leaf.index, &log.checkpoint.head, signers, keys)
+}
+
+/// What a receipt says, apart from its place in the chain.
+struct Claim<'a> {
+    result: String,
+    facts: Vec<Fact>,
+    fields: Value,
+    movements: &'a [MovementRecord],
+}
+
+impl<'a> Claim<'a> {
+    fn of_entry(entry: &Entry, request: Value, movements: &'a [MovementRecord], time_ms: u64) -> Self {
+        let fields = json!({ "request": request, "summary": summary::of_entry(entry, movements, time_ms) });
+        Self { result: describe::entry(entry), facts: facts::of_entry(entry, movements, time_ms), fields, movements }
+    }
+
+    fn of_account(leaf: &'a MovementLeaf, time_ms: u64) -> Self {
+        let (account, movements) = (leaf.account().expect("a leaf without an entry has an account"), &leaf.movements);
+        let mut fields = json!({
+            "account": account.as_str(), "request": { "id": leaf.id().as_str(), "outcome": "committed" },
+            "summary": summary::of_movements(movements, Some(account), time_ms, leaf.date()),
+        });
+        if let Some(date) = leaf.date() {
+            fields["request"]["date"] = json!(date.to_string());
+        }
+        let noun = if movements.len() == 1 { "movement" } else { "movements" };
+        let result = format!("request {}: {} {noun} of {account}: committed", leaf.id(), movements.len());
+        Self { result, facts: facts::of_account(account, leaf, time_ms), fields, movements }
+    }
+
+    fn proven(self, header: &Header, index: u32, head: &Head, signers: &[&str], keys: &Keys) -> Proven {
+        let Self { result, facts, mut fields, movements } = self;
+        let (height, time) = (header.height, when::local(header.time_ms));
+        fields["kind"] = json!("receipt");
+        fields["height"] = json!(height);
+        fields["index"] = json!(index);
+        fields["time_ms"] = json!(header.time_ms);
+        fields["movements"] = movements.iter().map(movement_json).collect();
+        let sentence = format!("{result}\nplace      block {height}, request {index}, made at {time}");
+        Proven { facts, ..Proven::new(sentence, fields, head, signers, keys) }
+    }
 }
 
 fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {
@@ -232,6 +299,7 @@ fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {
     let balance = state.map(|state| state.asset.show(state.balance));
     let mut fields = json!({
         "kind": "balance", "account": account.as_str(), "balance": balance, "height": height, "time_ms": header.time_ms,
+        "summary": summary::of_balance(account, state.as_ref(), header.time_ms),
     });
     if let Some(asset) = state.map(|state| state.asset).filter(|asset| !asset.is_none()) {
         fields["asset"] = json!(asset.code());

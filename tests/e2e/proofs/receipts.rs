@@ -1,6 +1,7 @@
 //! Receipts, proofs and exports of a real cluster verify offline in two independent verifiers, and expose a rollback of
 //! all its disks.
 
+mod movements;
 mod new_identity;
 
 use std::fs;

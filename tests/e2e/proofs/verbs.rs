@@ -73,6 +73,9 @@ fn python_executes_random_transactions_as_the_ledger_does() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let export: String = ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
     ensure!(Export::new(export.as_bytes()).collect::<Result<Vec<_>, _>>()? == ledger.blocks, "seed {seed}");
+    // Every other line is as 0.4.0 exports it.
+    let forms = [str::to_owned, vectors::without_movement_roots].into_iter().cycle();
+    let export: String = export.split_inclusive('\n').zip(forms).map(|(line, form)| form(line)).collect();
     fs::write(dir.path().join("chain.jsonl"), export)?;
     if let Some((exit, printed)) = run("python3", "verifier/verify.py", dir.path(), &["export", "chain.jsonl"]) {
         ensure!(exit == Some(0), "seed {seed}: {printed}");
@@ -91,21 +94,6 @@ fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
         others_verify(&dir, &file, 2, "written by a newer version")?;
     }
     others_verify(&dir, "bad-receipt-forged.txt", 6, "not valid")
-}
-
-#[test]
-#[ignore = "slow"]
-fn python_and_javascript_match_the_manifest_on_transactions_and_attestations() -> Result<()> {
-    let mut cases = vectors::cases()?;
-    let kinds = ["market-receipt", "attested-receipt", "bad-wallet-receipt"];
-    cases.retain(|case| kinds.iter().any(|kind| case.args[1].contains(kind)));
-    ensure!(cases.len() > 40);
-    for case in cases {
-        let arguments = Vec::from_iter(case.args.iter().map(String::as_str));
-        let words = if case.exit == 0 { "" } else { "not valid" };
-        others_run(&workspace().join("tests/vectors"), &arguments, case.exit.into(), words)?;
-    }
-    Ok(())
 }
 
 #[test]

@@ -353,7 +353,7 @@ fn the_published_vectors_keep_their_verdicts() {
             "bad-checkpoint-crlf.txt" | "bad-checkpoint-end.txt" | "bad-receipt-crlf.txt" | "bad-receipt-more.txt" => 0,
             "checkpoint-9-cosigned.txt" => 0,
             // Refused as a file of another kind, not as a forgery.
-            "bad-receipt-version.txt" | "bad-chain-spaces.jsonl" => 2,
+            "bad-chain-spaces.jsonl" => 2,
             _ => case["exit"].as_i64().unwrap(),
         };
         assert_eq!(output.status.code().map(i64::from), Some(expected), "{case}: {output:?}");

@@ -1,13 +1,17 @@
 //! The facts that a receipt or balance proof proves, worded for a customer. `verifier/verify.py` and the web UI print
 //! the same rows.
 
+mod account;
+
 use raftbank_client::text::visible;
 use raftbank_client::when;
 use raftbank_ledger::{
-    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, MemberChange, Metadata, Money, Operation,
-    Original, Outcome, Step, movements,
+    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, MemberChange, Metadata, Money, MovementRecord,
+    Operation, Original, Outcome, Step, movements,
 };
 
+pub use self::account::of_account;
+use super::flows;
 use crate::describe;
 
 /// A label and its text. Neither has a line break or a control character.
@@ -15,20 +19,24 @@ pub type Fact = (String, String);
 
 /// The state of a committed request with a forced step.
 pub const FORCED: &str = "committed: FORCED, regardless of funds and freezes";
+/// What a request is that reserves money and moves none.
+pub const ONLY_HELD: &str = "a hold, not yet a payment";
+const LATER_REFUNDS: &str = "whether it was refunded later";
+const LATER_CHANGES: &str = "whether a hold was later adjusted, captured, voided or expired";
 
 fn fact(label: &str, text: impl Into<String>) -> Fact {
     (label.to_owned(), text.into())
 }
 
-/// The facts of a request in a block of this time. The state comes first.
-pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
+/// The facts of a request with these proven movements, in a block of this time. The state comes first.
+pub fn of_entry(entry: &Entry, proven: &[MovementRecord], time_ms: u64) -> Vec<Fact> {
     let request = &entry.request;
     let (operation, is_committed) = (&request.operation, entry.outcome == Outcome::Committed);
     let mut rows = match is_committed {
         true => Rows { facts: Vec::new(), prefix: "", executed_ms: Some(time_ms) },
         false => Rows { facts: Vec::new(), prefix: "not executed: ", executed_ms: None },
     };
-    rows.push("state", state(entry));
+    rows.push("state", state(entry.outcome, proven));
     if let Some(failure) = request.transaction().and_then(|transaction| transaction.failure.as_ref()) {
         let account = failure.account.as_ref().map(|account| format!(", account {account}")).unwrap_or_default();
         rows.push("refused at", format!("step {}{account}", failure.step));
@@ -43,6 +51,9 @@ pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
         rows.push("value date", value_date(request.date, time_ms));
     }
     rows.operation(operation, &request.metadata);
+    if let (Operation::Post { .. }, [MovementRecord { leg, .. }]) = (operation, proven) {
+        rows.push("captured", movement(leg.amount, &leg.from, &leg.to));
+    }
     rows.facts.extend(request.limit.as_deref().map(of_limit));
     let originals: Vec<&Original> = match operation {
         Operation::Reverse { original, .. } => vec![original],
@@ -58,10 +69,9 @@ pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
     let leaves_hold = has(&["pending", "hold", "adjust"])
         || request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_partial));
     let not_shown = [
-        hold_not_shown(operation),
-        (is_committed && pays).then(|| "whether it was refunded later".to_owned()),
-        (is_committed && leaves_hold)
-            .then(|| "whether a hold was later adjusted, captured, voided or expired".to_owned()),
+        hold_not_shown(operation).filter(|_| proven.is_empty()),
+        (is_committed && pays).then(|| LATER_REFUNDS.to_owned()),
+        (is_committed && leaves_hold).then(|| LATER_CHANGES.to_owned()),
         has(&["attest"]).then(|| "accounts under other names, and whether reserves back these balances".to_owned()),
         has(&["attest"]).then(|| "totals by value date: a payment counts from when it is recorded".to_owned()),
         (!is_committed && !originals.is_empty()).then(|| "whether the original is in the ledger as quoted".to_owned()),
@@ -86,11 +96,21 @@ pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64)
 }
 
 /// `committed`, or `refused: ` and the reason.
-fn state(Entry { request, outcome }: &Entry) -> String {
+fn state(outcome: Outcome, proven: &[MovementRecord]) -> String {
+    if outcome != Outcome::Committed {
+        format!("refused: {}", reason(outcome))
+    } else if proven.iter().any(|each| each.is_forced) {
+        FORCED.to_owned()
+    } else if proven.iter().any(|each| each.kind.moves_money()) || flows::still_held(proven).is_empty() {
+        "committed".to_owned()
+    } else {
+        format!("committed: {ONLY_HELD}")
+    }
+}
+
+/// A refusal in plain English.
+pub fn reason(outcome: Outcome) -> String {
     let reason = match outcome.code() {
-        "committed" if request.verb() == "pending" => return "committed: a hold, not yet a payment".to_owned(),
-        "committed" if request.operation.is_forced() => return FORCED.to_owned(),
-        "committed" => return "committed".to_owned(),
         "unknown_pending" => "unknown hold",
         "already_posted" => "the hold was already captured",
         "already_voided" => "the hold was already voided",
@@ -105,7 +125,7 @@ fn state(Entry { request, outcome }: &Entry) -> String {
         "exceeds_limit" => "more than the request's limit",
         code => code,
     };
-    format!("refused: {}", reason.replace('_', " "))
+    reason.replace('_', " ")
 }
 
 fn value_date(date: Option<Day>, time_ms: u64) -> String {

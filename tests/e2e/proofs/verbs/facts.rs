@@ -1,89 +1,99 @@
-//! All three verifiers name the same facts, in the same words.
+//! All three verifiers give the same verdict: summary, facts and JSON fields.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
 use raftbank_client::text::is_invisible;
-use raftbank_ledger::Operation;
+use raftbank_ledger::{Account, Operation};
 use raftbank_proofs::entry_json;
 use raftbank_tests::binaries::{program, workspace};
 use raftbank_tests::vectors::{self, SampleLedger};
+use serde_json::{Value, json};
 
 use super::run;
 
-/// Runs `verify.py` once for each argument list, in one process to save time.
-const PYTHON: &str = "import json, runpy, sys
-verify = runpy.run_path(sys.argv[1])
-print(json.dumps([verify['run'](verify['arguments'](words)) + '\\n' for words in json.loads(sys.argv[2])]))";
-
-/// What `bankctl` prints for the arguments of `verify.py`.
-fn bankctl(dir: &Path, arguments: &[String]) -> Result<String> {
+/// Runs `bankctl` with the arguments of `verify.py`.
+fn bankctl(dir: &Path, format: &str, arguments: &[String]) -> Result<Output> {
     let mut command = Command::new(program("bankctl")?);
-    let output = command.arg("verify-receipt").args(&arguments[1..]).env("TZ", "UTC").current_dir(dir).output()?;
-    ensure!(output.status.success(), "{output:?}");
-    Ok(String::from_utf8(output.stdout)?)
+    Ok(command
+        .args(["-o", format, "verify-receipt"])
+        .args(&arguments[1..])
+        .env("TZ", "UTC")
+        .current_dir(dir)
+        .output()?)
 }
 
-/// The facts follow the result and an empty line.
-fn facts(output: &str) -> Result<&str> {
-    Ok(output.split_once("\n\n").with_context(|| format!("no facts in {output}"))?.1)
+/// The verdict of `bankctl`, in the form of `verdicts.py` and `verdicts.mjs`.
+fn verdict(dir: &Path, call: &[String]) -> Result<Value> {
+    let output = bankctl(dir, "json", call)?;
+    if !output.status.success() {
+        return Ok(json!({ "exit": output.status.code() }));
+    }
+    let fields: Value = serde_json::from_slice(&output.stdout)?;
+    let text = String::from_utf8(bankctl(dir, "table", call)?.stdout)?;
+    ensure!(!text.contains(|c| c != '\n' && is_invisible(c)), "{text:?}");
+    let (_, facts) = text.split_once("\n\n").with_context(|| format!("no facts in {text}"))?;
+    let state = facts.lines().next().and_then(|line| line.strip_prefix("state      ")).context("a state")?;
+    let warning = ["refused: ", "committed: FORCED"].iter().any(|start| state.starts_with(start)).then_some(state);
+    let headline = text.lines().take_while(|line| !line.starts_with("proven: "));
+    ensure!(headline.eq(warning.into_iter().chain(fields["summary"].as_str())), "{text}");
+    Ok(json!({ "exit": 0, "fields": fields, "facts": Vec::from_iter(facts.lines()) }))
 }
 
-fn all_agree(dir: &Path, calls: &[Vec<String>]) -> Result<()> {
-    let mut python = raftbank_tests::python();
-    python.args(["-c", PYTHON]).arg(workspace().join("verifier/verify.py")).arg(serde_json::to_string(calls)?);
-    let python: Vec<String> = match python.current_dir(dir).output() {
-        Ok(output) => serde_json::from_slice(&output.stdout).with_context(|| format!("{output:?}"))?,
-        Err(error) => {
-            raftbank_os::skipped(format!("python3 ({error})"));
-            Vec::new()
+/// Each call has the arguments of `verify.py` and the expected exit code.
+fn all_agree(dir: &Path, calls: &[(Vec<String>, u8)]) -> Result<()> {
+    let list = tempfile::NamedTempFile::new()?;
+    fs::write(&list, serde_json::to_string(&Vec::from_iter(calls.iter().map(|(call, _)| call)))?)?;
+    let mut others: Vec<(&str, Vec<Value>)> = Vec::new();
+    for (interpreter, extension) in [("python3", "py"), ("node", "mjs")] {
+        let script = format!("tests/e2e/proofs/verbs/verdicts.{extension}");
+        if let Some((_, printed)) = run(interpreter, &script, dir, &[&list.path().display().to_string()]) {
+            others.push((interpreter, serde_json::from_str(&printed).with_context(|| printed.clone())?));
         }
-    };
-    for (number, call) in calls.iter().enumerate() {
-        let rust = bankctl(dir, call)?;
-        ensure!(facts(&rust)?.starts_with("state "), "{rust}");
-        let files = Vec::from_iter(call.iter().skip(1).step_by(2).map(String::as_str));
-        // The web UI checks only receipts.
-        let javascript = (call[0] == "receipt").then(|| run("node", "tests/browser/check-receipt.mjs", dir, &files));
-        for other in
-            python.get(number).into_iter().chain(javascript.iter().flatten().map(|(_, output_text)| output_text))
-        {
-            assert_eq!(facts(other)?, facts(&rust)?, "{call:?}");
-        }
-        for printed in python.get(number).into_iter().chain([&rust]) {
-            ensure!(!printed.contains(|c| c != '\n' && is_invisible(c)), "{printed:?}");
-            for warning in ["refused: ", "committed: FORCED"] {
-                assert_eq!(printed.starts_with(warning), facts(printed)?.starts_with(&format!("state      {warning}")));
-            }
+    }
+    for (number, (call, exit)) in calls.iter().enumerate() {
+        let rust = verdict(dir, call)?;
+        assert_eq!(rust["exit"], *exit, "{call:?}");
+        for (interpreter, verdicts) in &others {
+            assert_eq!(verdicts[number], rust, "{interpreter}: {call:?}");
         }
     }
     Ok(())
 }
 
+/// `verifier/tests` has the expected words.
 #[test]
 #[ignore = "slow"]
 fn verifiers_agree_on_the_published_vectors() -> Result<()> {
     let mut cases = vectors::cases()?;
-    cases.retain(|case| case.exit == 0 && ["receipt", "balance"].contains(&case.args[0].as_str()));
-    // The browser decodes files; the script that stands in for it reads only UTF-8.
-    cases.retain(|case| case.args.iter().all(|argument| !argument.contains("mailed")));
-    ensure!(cases.len() > 60, "{}", cases.len());
-    // Each case starts a JavaScript runtime, and the next test covers every verb.
-    let sample = cases.into_iter().step_by(if raftbank_tests::long() { 1 } else { 4 });
-    all_agree(&workspace().join("tests/vectors"), &Vec::from_iter(sample.map(|case| case.args)))
+    cases.retain(|case| ["receipt", "balance"].contains(&case.args[0].as_str()));
+    ensure!(cases.len() > 200, "{}", cases.len());
+    let calls = Vec::from_iter(cases.into_iter().map(|case| (case.args, case.exit)));
+    all_agree(&workspace().join("tests/vectors"), &calls)
 }
 
-/// `verifier/tests/test_wallet.py` has the expected rows.
 #[test]
 #[ignore = "slow"]
-fn verifiers_agree_on_draws_adjustments_and_forced_steps() -> Result<()> {
-    let mut cases = vectors::cases()?;
-    cases.retain(|case| case.args[1].starts_with("wallet-receipt"));
-    ensure!(cases.len() > 12, "{}", cases.len());
-    all_agree(&workspace().join("tests/vectors"), &Vec::from_iter(cases.into_iter().map(|case| case.args)))
+fn verifiers_agree_on_the_receipts_of_random_requests() -> Result<()> {
+    let ledger = SampleLedger::random(raftbank_tests::seed(1), if raftbank_tests::long() { 200 } else { 15 })?;
+    let (dir, mut calls) = (tempfile::tempdir()?, Vec::new());
+    let file = |name: String, text: String| fs::write(dir.path().join(&name), text).map(|()| name);
+    let keys = file("keys".to_owned(), ledger.keys()?.to_string())?;
+    let accounts = [None, Some(Account::parse("shop")?), Some(Account::parse("a")?)];
+    for (height, index, entry) in ledger.requests().filter(|(.., entry)| entry.has_movement_leaves()) {
+        let request = file(format!("{height}-{index}.json"), entry_json(entry).to_string())?;
+        let whole = file(format!("{height}-{index}"), ledger.receipt(height, index, ledger.blocks.len()).to_string())?;
+        calls.push((["receipt", &whole, "--keys", &keys, "--request", &request].map(str::to_owned).to_vec(), 0));
+        for receipt in accounts.iter().filter_map(|account| ledger.movement_receipt(height, index, account.as_ref())) {
+            let name = file(format!("{whole}-{}", calls.len()), receipt.to_string())?;
+            calls.push((["receipt", &name, "--keys", &keys].map(str::to_owned).to_vec(), 0));
+        }
+    }
+    ensure!(calls.iter().any(|(call, _)| call.len() == 4), "no movement receipts");
+    all_agree(dir.path(), &calls)
 }
 
 #[test]
@@ -113,7 +123,7 @@ fn verifiers_agree_on_every_verb_refusal_and_member_change() -> Result<()> {
             receipt.log.checkpoint = ledger.signed_by(ledger.blocks.len(), &Vec::from_iter(0..ledger.signers.len()));
             let receipt = file("receipt", receipt.to_string())?;
             let (keys, request) = (file("keys", keys.to_string())?, file("request", format!("{json}\n"))?);
-            calls.push(["receipt", &receipt, "--keys", &keys, "--request", &request].map(str::to_owned).to_vec());
+            calls.push((["receipt", &receipt, "--keys", &keys, "--request", &request].map(str::to_owned).to_vec(), 0));
         }
     }
     ensure!(calls.len() > 35, "{seen:?}");
@@ -125,6 +135,7 @@ fn the_released_lines_stay_between_a_refusal_and_the_facts() -> Result<()> {
     let call = ["receipt", "market-receipt-short.txt", "--keys", "market-keys.txt"].map(str::to_owned);
     let expected = "\
 refused: insufficient funds
+No money moved: request short was refused on 10 February 1970 (insufficient funds)
 proven:    request short: transaction 0: hold h4  alice -> shop  1.00 EUR  for 15m; 1: transfer  fees -> shop  9.00 \
 EUR: refused (insufficient_funds)
 place      block 2, request 1, made at 1970-02-10 00:00:00+00:00
@@ -143,6 +154,6 @@ request id short
 author     kim
 recorded   1970-02-10 00:00:00.000 UTC
 ";
-    assert_eq!(bankctl(&workspace().join("tests/vectors"), &call)?, expected);
+    assert_eq!(String::from_utf8(bankctl(&workspace().join("tests/vectors"), "table", &call)?.stdout)?, expected);
     Ok(())
 }

@@ -1,0 +1,212 @@
+//! What a proof proves, in one sentence for a customer. `verifier/verify.py` and the JavaScript verifier use the same
+//! words. A sentence quotes no memo, and never starts with a name that a user chose.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftbank_ledger::{
+    Account, AccountState, Asset, Attestation, Balance, Day, Entry, LineKind, MovementRecord, Operation, Outcome,
+};
+
+use super::facts::{ONLY_HELD, reason};
+use super::flows::{self, Flow};
+
+/// How many pairs of accounts, or assets, a sentence names one by one.
+const LISTED_MAX: usize = 3;
+const MONTHS: &str = "January February March April May June July August September October November December";
+
+/// The sentence for a request with these proven movements, in a block of this time.
+pub fn of_entry(Entry { request, outcome }: &Entry, movements: &[MovementRecord], time_ms: u64) -> String {
+    let (id, when) = (&request.id, on_day(time_ms, request.date));
+    if *outcome != Outcome::Committed {
+        return format!("No money moved: request {id} was refused {} ({})", on_day(time_ms, None), reason(*outcome));
+    }
+    if !movements.is_empty() {
+        return of_movements(movements, None, time_ms, request.date);
+    }
+    let event = match &request.operation {
+        Operation::Post { pending, amount: Some(amount), .. } => {
+            return format!("{amount} of hold {pending} captured {when}: no accounts are proven");
+        }
+        Operation::Post { pending, amount: None, .. } => {
+            return format!("Hold {pending} captured {when}: no amount is proven, and no accounts");
+        }
+        Operation::Attest(attestation) => return of_attestation(attestation, &when),
+        Operation::Open { account, .. } => format!("Account {account} opened"),
+        Operation::Close { account } => format!("Account {account} closed"),
+        Operation::Freeze { account } => format!("Account {account} frozen"),
+        Operation::Unfreeze { account } => format!("Account {account} unfrozen"),
+        Operation::Overdraft { account, asset, overdraft } => {
+            format!("Overdraft limit of {account} set to {}", asset.show_overdraft(*overdraft))
+        }
+        Operation::Annotate { account } => format!("Metadata of account {account} changed"),
+        Operation::Asset(asset) => format!("Asset {asset} added"),
+        Operation::ClosePeriod { through } => format!("Books closed through {through}"),
+        Operation::ReopenPeriod { from } => format!("Books reopened from {from}"),
+        Operation::Put { .. } => "A value stored".to_owned(),
+        Operation::Member(_) => "A membership change recorded".to_owned(),
+        Operation::Void { pending } => format!("Hold {pending} released"),
+        // Of these, only a transaction can commit without a movement.
+        Operation::Transaction(_)
+        | Operation::Transfer { .. }
+        | Operation::Credit { .. }
+        | Operation::Debit { .. }
+        | Operation::Linked { .. }
+        | Operation::Pending { .. }
+        | Operation::Reverse { .. } => format!("Request {id} moved no money"),
+    };
+    format!("{event} {when}: not a payment")
+}
+
+/// The sentence for all movements of a request, or of one `account` in it. It states net amounts, so that no step can
+/// be shown off while another one undoes it.
+pub fn of_movements(
+    movements: &[MovementRecord],
+    account: Option<&Account>,
+    time_ms: u64,
+    date: Option<Day>,
+) -> String {
+    let (payments, held) = (flows::of_kind(movements, LineKind::moves_money), flows::still_held(movements));
+    let released = flows::of_kind(movements, |kind| kind == LineKind::Void);
+    let (mut clauses, mut notes) = payment_clauses(&payments, account);
+    clauses.extend(hold_clause(&held, "held").into_iter().chain(hold_clause(&released, "no longer held")));
+    match (payments.is_empty(), held.is_empty()) {
+        (true, false) => notes += &format!(": {ONLY_HELD}"),
+        (true, true) => notes += ": not a payment",
+        (false, false) => notes += "; what is held is not yet paid",
+        (false, true) => {}
+    }
+    if movements.iter().any(|movement| movement.is_forced) {
+        notes += "; FORCED, regardless of funds and freezes";
+    }
+    let mut text = format!("{} {}{notes}", listed(&clauses), on_day(time_ms, date));
+    text[..1].make_ascii_uppercase();
+    text
+}
+
+/// The sentence for an account after a block of this time.
+pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64) -> String {
+    let minutes = time_ms / 60_000;
+    let when = format!("{} at {:02}:{:02} UTC", on_day(time_ms, None), minutes / 60 % 24, minutes % 60);
+    let Some(state) = state else { return format!("There was no account {account} {when}") };
+    let closed = if state.is_closed() { ": the account was closed" } else { "" };
+    format!("The balance of {account} was {} {when}{closed}", state.asset.tell(state.balance))
+}
+
+fn of_attestation(attestation: &Attestation, when: &str) -> String {
+    let (prefix, totals) = (attestation.prefix.as_str(), attestation.totals.rows());
+    let named = if prefix.is_empty() { String::new() } else { format!(" whose names start with \"{prefix}\"") };
+    if totals.is_empty() {
+        return format!("There were no accounts{named} {when}");
+    }
+    let positive = summed(totals.iter().map(|total| (total.asset, total.positive)));
+    let negative = summed(totals.iter().filter(|total| total.negative != 0).map(|total| (total.asset, total.negative)));
+    let except = if negative.is_empty() { "" } else { ", not counting negative balances of " };
+    format!("The balances of all accounts{named} totalled {positive} {when}{except}{negative}")
+}
+
+/// The clauses, and a note on each account that they show as both payer and payee.
+fn payment_clauses(payments: &[Flow<'_>], account: Option<&Account>) -> (Vec<String>, String) {
+    let mut pairs: Vec<Vec<Flow<'_>>> = Vec::new();
+    for each in payments {
+        let both_ways = [(each.from, each.to), (each.to, each.from)];
+        match pairs.iter().position(|pair| both_ways.contains(&(pair[0].from, pair[0].to))) {
+            Some(known) => pairs[known].push(*each),
+            None if pairs.len() < LISTED_MAX => pairs.push(vec![*each]),
+            None => return (vec![bulk_clause(payments, account)], String::new()),
+        }
+    }
+    let (nets, clauses): (Vec<_>, Vec<_>) = pairs.iter().map(|pair| pair_clause(pair)).unzip();
+    let (changes, mut notes) = (flows::net_changes(payments), String::new());
+    for name in flows::paying_and_paid(&nets) {
+        let (asset, units) = changes[name];
+        notes += &format!("; net change for {name}: {}{}", if units > 0 { "+" } else { "" }, asset.tell(units));
+    }
+    (clauses, notes)
+}
+
+/// The net payment between two accounts, and its words.
+fn pair_clause<'a>(payments: &[Flow<'a>]) -> (Flow<'a>, String) {
+    let paid_by =
+        |payer: &str| payments.iter().filter(|each| each.from == payer).map(|each| each.units).sum::<Balance>();
+    let Flow { from, to, asset, .. } = payments[0];
+    let (from, to) = if paid_by(to) > paid_by(from) { (to, from) } else { (from, to) };
+    let units = paid_by(from) - paid_by(to);
+    let [net, forth, back] = [units, paid_by(from), paid_by(to)].map(|units| asset.tell(units));
+    let text = match paid_by(to) {
+        0 => format!("{net} {} from {from} to {to}", paid_word(payments)),
+        _ => format!("{net} net paid from {from} to {to} ({forth} less {back} TAKEN BACK in the same request)"),
+    };
+    (Flow { from, to, units, ..payments[0] }, text)
+}
+
+/// The net result of payments between many accounts; that for `account` if they are only its own.
+fn bulk_clause(payments: &[Flow<'_>], account: Option<&Account>) -> String {
+    let (changes, count) = (flows::net_changes(payments), payments.len());
+    let is_net = !flows::paying_and_paid(payments).is_empty();
+    let own = account.filter(|_| is_net).and_then(|account| changes.get_key_value(account.as_str()));
+    if let Some((name, (asset, units))) = own {
+        let way = if *units > 0 { "to" } else { "from" };
+        return format!("{} net paid {way} {name} in {count} movements", asset.tell(units.abs()));
+    }
+    let total = summed(changes.values().copied().filter(|(_, units)| *units > 0));
+    if total.is_empty() {
+        return format!("no balance changed in {count} movements");
+    }
+    let [from, to] = [-1, 1]
+        .map(|sign| parties(changes.iter().filter(|(_, (_, units))| units.signum() == sign).map(|(name, _)| *name)));
+    let word = if is_net { "net paid" } else { paid_word(payments) };
+    format!("{total} {word} from {from} to {to} in {count} movements")
+}
+
+fn hold_clause(holds: &[Flow<'_>], word: &str) -> Option<String> {
+    let total = summed(holds.iter().map(|hold| (hold.asset, hold.units)));
+    let (from, to) = (parties(holds.iter().map(|hold| hold.from)), parties(holds.iter().map(|hold| hold.to)));
+    (!holds.is_empty()).then(|| format!("{total} {word} from {from} for {to}"))
+}
+
+fn paid_word(payments: &[Flow<'_>]) -> &'static str {
+    if payments.iter().all(|each| each.kind == LineKind::Refund) {
+        "refunded"
+    } else if payments.iter().all(|each| each.from == Account::world(each.asset).as_str()) {
+        "deposited"
+    } else if payments.iter().all(|each| each.to == Account::world(each.asset).as_str()) {
+        "withdrawn"
+    } else {
+        "paid"
+    }
+}
+
+/// The sum in each asset, in the order of their codes. Empty without amounts.
+fn summed(amounts: impl Iterator<Item = (Asset, Balance)>) -> String {
+    let mut sums = BTreeMap::<Asset, Balance>::new();
+    amounts.for_each(|(asset, units)| *sums.entry(asset).or_default() += units);
+    if sums.len() > LISTED_MAX {
+        return format!("amounts in {} assets", sums.len());
+    }
+    listed(&Vec::from_iter(sums.iter().map(|(asset, units)| asset.tell(*units))))
+}
+
+fn parties<'a>(accounts: impl Iterator<Item = &'a str>) -> String {
+    let accounts = BTreeSet::from_iter(accounts);
+    if accounts.len() == 1 { String::from_iter(accounts) } else { format!("{} accounts", accounts.len()) }
+}
+
+fn listed(texts: &[String]) -> String {
+    match texts {
+        [] | [_] => texts.concat(),
+        [before @ .., last] => format!("{} and {last}", before.join(", ")),
+    }
+}
+
+/// The UTC day of a block's time, and a value date that differs from it.
+fn on_day(time_ms: u64, date: Option<Day>) -> String {
+    let day = Day::of(time_ms);
+    let Some(date) = date.filter(|date| *date != day) else { return format!("on {}", long_date(day)) };
+    let word = if date > day { "LATER" } else { "EARLIER" };
+    format!("on {}, with the {word} value date {}", long_date(day), long_date(date))
+}
+
+fn long_date(date: Day) -> String {
+    let (year, month, day) = date.parts();
+    format!("{day} {} {year}", MONTHS.split(' ').nth(month as usize - 1).expect("a month"))
+}
