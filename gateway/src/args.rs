@@ -47,6 +47,7 @@ A token can have several roles. Every role except `metrics` can also read the to
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:
   raftbank-httpd token add ada --role spend --account customer:ada --up-to 500:EUR --up-to 80000:JPY --ids ada:
+  raftbank-httpd token add kim --role spend --account promo:kim --account cash:kim --payee 'merchant:*'
   raftbank-httpd token add till-2 --role cash --up-to 1000 --expires 90d
   raftbank-httpd token add prometheus --role metrics";
 
@@ -117,6 +118,11 @@ pub struct AddArgs {
     /// all accounts. Required with `--role spend`.
     #[arg(long = "account", value_name = "NAME")]
     pub accounts: Vec<String>,
+    /// Let the token pay, refund or hold money only for this account (repeatable), with prefixes as in `--account`.
+    /// Its own accounts are not implied; `world` allows withdrawals. Gateways up to 0.4.0 do not accept such a token.
+    /// Default: any payee.
+    #[arg(long = "payee", value_name = "NAME")]
+    pub payees: Vec<String>,
     /// Maximum amount per request (repeatable): `500:EUR` for one asset, or `500` for every asset without a limit of
     /// its own. An asset that no limit applies to is refused. Legs and steps are summed. A larger new payment, but no
     /// refund, can still be submitted as a four-eyes hold.
@@ -129,6 +135,9 @@ pub struct AddArgs {
     /// (2027-03-31). Gateways of version 0.2.0 do not accept such a token. Default: never.
     #[arg(long, value_name = "WHEN")]
     pub expires: Option<String>,
+    /// For `bankctl dev up --token`: a file with the secret. Hidden, because a fast hash protects only random secrets.
+    #[arg(long, hide = true, value_name = "FILE")]
+    pub dev_secret_file: Option<PathBuf>,
 }
 
 #[cfg(test)]

@@ -34,6 +34,8 @@ pub struct Rights {
     pub roles: Vec<Role>,
     /// The accounts that it is restricted to. Empty: all.
     pub accounts: Vec<Scope>,
+    /// The accounts that it may pay or hold money for, even among its own. Empty: all.
+    pub payees: Vec<Scope>,
     /// The most that one request may move. Empty: any amount.
     pub up_to: Vec<Limit>,
 }

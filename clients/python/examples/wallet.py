@@ -1,18 +1,21 @@
 """A wallet with promotional credit and a card. docs/guide/wallets.md explains each step.
 
-Usage: DISPUTES_TOKEN=... python3 wallet.py [DIRECTORY OF `bankctl dev up --asset EUR`]
+Usage: DISPUTES_TOKEN=... [ADA_TOKEN=...] python3 wallet.py [DIRECTORY OF `bankctl dev up --asset EUR`]
 
 No amount is computed from a balance: the ledger decides it as it executes the write, so nothing can race with a read.
 Every write has a fixed id, so the program can be interrupted and run again: nothing is paid twice.
 """
+from __future__ import annotations
+
 import json
 import os
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from pathlib import Path
 
-from raftbank import Bank, Committed, Effect, Open, Refused, Transfer
+from raftbank import Bank, BankError, Committed, Effect, Open, Refused, Transfer
 
 MARKETING, SHOP, HOTEL, FEES = "platform:marketing", "merchant:shop", "merchant:hotel", "platform:fees"
 SHOPPERS = [f"c{number}" for number in range(20)]
@@ -35,6 +38,11 @@ def onboard(bank: Bank, name: str) -> None:
 def buy(bank: Bank, name: str, price: str, order: str) -> Committed:
     """Spends promotional credit first, then cash."""
     return bank.draw([f"promo:{name}", f"cash:{name}"], SHOP, price, id=order)
+
+
+def cash_out(ada: Bank) -> None:
+    """Fails, because the customer's token may pay only merchants."""
+    ada.transfer("promo:ada", "cash:ada", "10.00", id="cash-out")
 
 
 def stay_at_hotel(bank: Bank) -> Iterator[str]:
@@ -87,14 +95,19 @@ def end_promotion(bank: Bank) -> Iterator[str]:
     yield f"second sweep: {'the same' if second == first else 'different'} amounts"
 
 
-def run(bank: Bank, disputes: Bank) -> Iterator[str]:
-    """Books the whole example, and reports each step."""
+def run(bank: Bank, disputes: Bank, ada: Bank | None = None) -> Iterator[str]:
+    """Books the whole example, and reports each step. `ada` has that customer's own token."""
     bank.transaction([Open(MARKETING, overdraft="unlimited"), Open(SHOP), Open(HOTEL), Open(FEES)], id="platform")
     for name in ["ada", *SHOPPERS]:
         onboard(bank, name)
     yield f"onboarded: {1 + len(SHOPPERS)} customers"
 
-    yield f"purchase: {moved(buy(bank, 'ada', '30.00', 'order:ada'))}"
+    if ada:
+        try:
+            cash_out(ada)
+        except BankError as denial:
+            yield f"turning credit into cash: {denial.code}"
+    yield f"purchase: {moved(buy(ada or bank, 'ada', '30.00', 'order:ada'))}"
     yield f"partial refund: {moved(bank.refund('order:ada', '5.00', id='order:ada:refund'))}"
 
     yield from stay_at_hotel(bank)
@@ -111,8 +124,10 @@ def main() -> None:
     if not cluster.exists() or not os.environ.get("DISPUTES_TOKEN"):
         sys.exit(__doc__)
     http = json.loads(cluster.read_text())["http"]
-    with Bank(http["url"], http["token"]) as bank, Bank(http["url"], os.environ["DISPUTES_TOKEN"]) as disputes:
-        for line in run(bank, disputes):
+    url, ada_token = http["url"], os.environ.get("ADA_TOKEN")
+    customer = Bank(url, ada_token) if ada_token else nullcontext()
+    with Bank(url, http["token"]) as bank, Bank(url, os.environ["DISPUTES_TOKEN"]) as disputes, customer as ada:
+        for line in run(bank, disputes, ada):
             print(line, flush=True)
         Path("wallet.journal").write_text(bank.export("hledger"), encoding="utf-8")
 

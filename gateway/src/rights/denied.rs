@@ -20,6 +20,12 @@ pub enum Denied {
     /// An account that the request does not name is outside the token's scopes.
     #[error("this request would move money in an account that your token has no access to")]
     Foreign,
+    /// The account is not among the token's payees, whether or not it exists.
+    #[error("your token may not pay account {0}: it is restricted to other payees")]
+    Payee(Account),
+    /// The same for an account that the request does not name.
+    #[error("this request would pay an account that is not among your token's payees")]
+    UnnamedPayee,
     /// Too much for one payment.
     #[error("{0} exceeds your token's limit per request: use a token with a higher limit, or a four-eyes hold")]
     Limit(Money),
@@ -63,9 +69,13 @@ impl Denied {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Role(_) | Self::Spend(_) | Self::Unblinded(_) | Self::Never(_) => "not_permitted",
-            Self::Account(_) | Self::Prefix(_) | Self::Foreign | Self::HiddenSources | Self::Restricted => {
-                "account_not_permitted"
-            }
+            Self::Account(_)
+            | Self::Payee(_)
+            | Self::UnnamedPayee
+            | Self::Prefix(_)
+            | Self::Foreign
+            | Self::HiddenSources
+            | Self::Restricted => "account_not_permitted",
             Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::StepsLimit(_) | Self::Sweep => "above_limit",
             Self::Id(_) => "id_not_permitted",
             Self::Revoked => "unauthorized",

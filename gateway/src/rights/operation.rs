@@ -1,10 +1,11 @@
 //! The rules for each kind of step, and for the operations that are not made of steps.
 //!
-//! Only whose money moves matters. So a post, a void and a refund are judged by the payment that they refer to.
+//! What matters is whose money moves, and to whom. So a post, a void and a refund are judged by the payment that they
+//! refer to.
 
 use raftbank_client::ledger::{Account, Day, Money, Operation, Pending, Prefix};
 
-use super::{Denied, Rights, Role, limit};
+use super::{Denied, Rights, Role, Scope, limit};
 
 /// A hold that a token wants to post, adjust or void.
 #[derive(Clone, Debug)]
@@ -73,7 +74,12 @@ impl Rights {
     /// # Errors
     /// The reason for the denial.
     pub fn check_payment(&self, from: &Account, to: &Account) -> Result<(), Denied> {
-        self.check_leg(from, to, if self.has(Role::Spend) { Role::Spend } else { Role::Pay })
+        self.check_payer(from, to)?;
+        // A withdrawal names plain `world`, whatever its asset. `check_steps` knows the asset, and checks again.
+        if to.as_str() == Account::WORLD && self.payees.iter().any(Scope::is_world_of_asset) {
+            return Ok(());
+        }
+        self.check_payee(to)
     }
 
     /// Checks that it may submit an operation that is not made of steps.
@@ -124,7 +130,7 @@ impl Rights {
                 true => self.check_payment(&pending.from, &pending.to),
                 false => Err(Denied::Spend("can post only a hold that it created")),
             },
-            allowed => allowed,
+            allowed => allowed.and_then(|()| self.check_payee(&pending.to)),
         }
     }
 
@@ -141,10 +147,11 @@ impl Rights {
         }
         self.check_void(hold)?;
         let Pending { from, to, not_by, .. } = &hold.pending;
-        if not_by.is_some() { Ok(()) } else { self.check_payment(from, to) }
+        if not_by.is_some() { self.check_payee(to) } else { self.check_payment(from, to) }
     }
 
     /// Checks that it may void a hold. Whoever created it may withdraw it, and with `spend` the payee may waive it.
+    /// A void pays nobody, so the token's payees do not matter.
     ///
     /// # Errors
     /// The reason for the denial.
@@ -152,10 +159,21 @@ impl Rights {
         let spends = self.has(Role::Spend);
         match self.check_end(pending) {
             Err(_) if spends && !pending.to.is_world() && self.covers(&pending.to) => Ok(()),
-            Err(_) if *is_own => self.check_payment(&pending.from, &pending.to),
+            Err(_) if *is_own => self.check_payer(&pending.from, &pending.to),
             Err(_) if spends => Err(Denied::Spend("can void only a hold that it created or that pays it")),
             allowed => allowed,
         }
+    }
+
+    /// Checks that this account is among its payees.
+    pub(super) fn check_payee(&self, to: &Account) -> Result<(), Denied> {
+        let is_payee = self.payees.is_empty() || self.payees.iter().any(|scope| scope.covers_payee(to));
+        if is_payee { Ok(()) } else { Err(Denied::Payee(to.clone())) }
+    }
+
+    /// Checks a payment against its roles and accounts only.
+    fn check_payer(&self, from: &Account, to: &Account) -> Result<(), Denied> {
+        self.check_leg(from, to, if self.has(Role::Spend) { Role::Spend } else { Role::Pay })
     }
 
     /// Checks that it may end this hold, whoever created it. A four-eyes hold takes an approver.

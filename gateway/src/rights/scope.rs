@@ -16,6 +16,16 @@ impl Scope {
         }
     }
 
+    /// As a payee, `world` stands for the `world` account of every asset.
+    pub(super) fn covers_payee(&self, payee: &Account) -> bool {
+        self.covers(payee.as_str()) || (payee.is_world() && self.0 == Account::WORLD)
+    }
+
+    /// Whether it covers only `world` accounts of assets, as `world:EUR` does.
+    pub(super) fn is_world_of_asset(&self) -> bool {
+        self.0.strip_prefix(Account::WORLD).is_some_and(|rest| rest.starts_with(':'))
+    }
+
     /// Whether it covers every name that could have this prefix, not just the accounts that exist today.
     pub(super) fn covers_prefix(&self, prefix: &Prefix) -> bool {
         self.0.ends_with('*') && self.covers(prefix.as_str())

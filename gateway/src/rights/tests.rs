@@ -20,6 +20,7 @@ fn rights(roles: &[Role], accounts: &[&str], up_to: Option<&str>) -> Rights {
     Rights {
         roles: roles.to_vec(),
         accounts: accounts.iter().map(|name| Scope::try_from((*name).to_owned()).unwrap()).collect(),
+        payees: Vec::new(),
         up_to: up_to
             .iter()
             .flat_map(|all| all.split(','))

@@ -37,6 +37,7 @@ impl Rights {
             check.step(step).map_err(|denied| match denied {
                 // Guessing an id does not reveal whose payment it is.
                 Denied::Account(_) if is_by_id(step) => (number, Denied::Foreign),
+                Denied::Payee(_) if is_by_id(step) => (number, Denied::UnnamedPayee),
                 denied => (number, denied),
             })
         })
@@ -55,7 +56,10 @@ impl<'a> Check<'a> {
             rights.need(Role::Force)?;
         }
         match step {
-            Step::Transfer(leg) | Step::ForcedTransfer(leg) => rights.check_payment(&leg.from, &leg.to),
+            Step::Transfer(leg) | Step::ForcedTransfer(leg) => {
+                rights.check_payment(&leg.from, &leg.to)?;
+                if leg.to.is_world() { rights.check_payee(&Account::world(leg.amount.asset)) } else { Ok(()) }
+            }
             Step::Draw { from, to, amount, .. } => {
                 from.iter().try_for_each(|source| rights.check_payment(source, to))?;
                 if amount.is_none() && rights.is_limited() { Err(Denied::Sweep) } else { Ok(()) }

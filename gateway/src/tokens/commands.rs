@@ -5,6 +5,7 @@ use std::path::Path;
 use nix::unistd::User;
 use raftbank_client::ledger::{Author, Hash, RequestId};
 use raftbank_client::text::visible;
+use raftbank_os::file::read_text;
 use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 
@@ -13,6 +14,8 @@ use super::storage::{self, LOAD_BYTES_MAX, WRITE_BYTES_MAX};
 use super::{Expiry, Token, Tokens, secret};
 use crate::args::AddArgs;
 use crate::rights::{Limit, Rights, Role, Scope};
+
+const SECRET_BYTES_MAX: u64 = 1_024;
 
 /// A new secret.
 #[derive(Debug)]
@@ -30,6 +33,7 @@ pub struct Issued {
 /// # Errors
 /// The name or the ids are taken, an argument is invalid, or the file is full or cannot be written.
 pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
+    let secret_file = args.dev_secret_file.clone();
     let mut token = token_of(args)?;
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
@@ -51,17 +55,31 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
     }
     // Under the lock, so that it is later than the revocation of the name's last holder.
     token.created_ms = token.rights.has(Role::Spend).then(now_ms);
-    let mut issued = issue(path, &document, &mut token)?;
-    if !token.rights.up_to.is_empty() && !token.rights.may_pay() && !token.rights.has(Role::Approve) {
-        issued.warnings.push("--up-to limits payments, and this token can make none".to_owned());
+    let secret = secret_file.map_or_else(secret::generate, |file| chosen_secret(&file, &document))?;
+    let mut issued = issue(path, &document, &mut token, secret);
+    let rights = &token.rights;
+    for (flag, is_given) in [("--payee", !rights.payees.is_empty()), ("--up-to", !rights.up_to.is_empty())] {
+        if is_given && !rights.may_pay() && !rights.has(Role::Approve) {
+            issued.warnings.push(format!("{flag} limits payments, and this token can make none"));
+        }
     }
     document.push(token);
     write_grown(path, &document)?;
     Ok(issued)
 }
 
+fn chosen_secret(file: &Path, document: &Document) -> Result<String, Failure> {
+    let text = read_text(file, SECRET_BYTES_MAX).map_err(Failure::io(format!("cannot read {}", file.display())))?;
+    let secret = text.map(|text| text.trim().to_owned()).filter(|secret| !secret.is_empty());
+    let secret = secret.ok_or_else(|| bad_argument("--dev-secret-file", "the file is empty or too long"))?;
+    match Tokens::of(document).find(&secret) {
+        Some(other) => Err(Failure::Usage(format!("token {} already has this secret; choose another", other.name))),
+        None => Ok(secret),
+    }
+}
+
 fn token_of(args: AddArgs) -> Result<Token, Failure> {
-    let AddArgs { name, roles, accounts, up_to, ids, expires } = args;
+    let AddArgs { name, roles, accounts, payees, up_to, ids, expires, dev_secret_file: _ } = args;
     let name = Author::parse(&name).map_err(|error| bad_argument("name", error))?;
     if !name.is_known() {
         return Err(bad_argument("name", format!("{name} looks like a numeric user id; choose another name")));
@@ -70,11 +88,14 @@ fn token_of(args: AddArgs) -> Result<Token, Failure> {
     let up_to = up_to.into_iter().map(Limit::try_from).collect::<Result<_, _>>();
     let (accounts, up_to) =
         (accounts.map_err(|why| bad_argument("--account", why))?, up_to.map_err(|why| bad_argument("--up-to", why))?);
+    let payees = payees.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
+    let payees = payees.map_err(|why| bad_argument("--payee", why))?;
     let ids = ids.as_deref().map(RequestId::parse).transpose().map_err(|why| bad_argument("--ids", why))?;
-    let (expires, rights) = (expiry(expires.as_deref())?, Rights { roles, accounts, up_to });
+    let (expires, rights) = (expiry(expires.as_deref())?, Rights { roles, accounts, payees, up_to });
     rights.validate(["--role", "--account", "--up-to"]).map_err(Failure::Usage)?;
-    if rights.is_metrics_only() && (!rights.accounts.is_empty() || !rights.up_to.is_empty() || ids.is_some()) {
-        let why = "cannot be combined with --account, --up-to or --ids: it only reads /metrics";
+    let is_restricted = !rights.accounts.is_empty() || !rights.payees.is_empty() || !rights.up_to.is_empty();
+    if rights.is_metrics_only() && (is_restricted || ids.is_some()) {
+        let why = "cannot be combined with --account, --payee, --up-to or --ids: it only reads /metrics";
         return Err(bad_argument("--role metrics", why));
     }
     let only_reads = rights.roles.iter().all(|role| matches!(role, Role::Audit | Role::Read | Role::Metrics));
@@ -106,7 +127,7 @@ pub fn renew(path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, F
     }
     (token.old_sha256, token.old_expires) = (Some(token.sha256), token.expires);
     token.expires = expires.or(token.expires);
-    let issued = issue(path, &document, &mut token)?;
+    let issued = issue(path, &document, &mut token, secret::generate()?);
     document.entries[at].set(token);
     write_grown(path, &document)?;
     Ok(issued)
@@ -157,19 +178,22 @@ pub fn revoke(path: &Path, name: &str) -> Result<Vec<String>, Failure> {
 /// The file cannot be loaded.
 pub fn list(path: &Path) -> Result<(String, Tokens), Failure> {
     let document = Document::load(path)?;
-    let head = ["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS", "EXPIRES"].map(str::to_owned);
-    let rows: Vec<[String; 6]> = std::iter::once(head).chain(document.entries.iter().map(row)).collect();
+    let head = ["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS", "EXPIRES", "PAYEES"].map(str::to_owned);
+    let rows: Vec<[String; 7]> = std::iter::once(head).chain(document.entries.iter().map(row)).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
     // A width is at most 65,535, and a token may list thousands of accounts.
-    let widths = [0, 1, 2, 3, 4, 5].map(|column| width(column).min(200));
-    let line = |row: &[String; 6]| {
-        let cells = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}"));
+    let widths = [0, 1, 2, 3, 4, 5, 6].map(|column| width(column).min(200));
+    // Scripts read the expiry from the end of the line, so the last column appears only when it is needed.
+    let has_payees = document.entries.iter().filter_map(TokenTable::token).any(|token| !token.rights.payees.is_empty());
+    let columns = widths.len() - usize::from(!has_payees);
+    let line = |row: &[String; 7]| {
+        let cells = row.iter().zip(widths).take(columns).map(|(cell, width)| format!("{cell:<width$}"));
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
     };
     Ok((rows.iter().map(line).collect(), Tokens::of(&document)))
 }
 
-fn row(entry: &TokenTable) -> [String; 6] {
+fn row(entry: &TokenTable) -> [String; 7] {
     let joined = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(",") };
     let name = visible(entry.name().unwrap_or("?")).to_string();
     let ids = entry.ids().map_or_else(|| "-".to_owned(), |ids| format!("{ids}..."));
@@ -177,7 +201,7 @@ fn row(entry: &TokenTable) -> [String; 6] {
         ParseResult::Valid(token) => &**token,
         ParseResult::Disabled { problem, .. } => {
             let state = if problem.is_some() { "(invalid)" } else { "(disabled)" };
-            return [&name, state, "-", "-", &ids, "-"].map(str::to_owned);
+            return [&name, state, "-", "-", &ids, "-", "-"].map(str::to_owned);
         }
     };
     [
@@ -194,6 +218,7 @@ fn row(entry: &TokenTable) -> [String; 6] {
             Some(expires) if expires.has_passed() => format!("{expires} (expired)"),
             Some(expires) => expires.to_string(),
         },
+        joined(rights.payees.iter().cloned().map(String::from).collect(), "-"),
     ]
 }
 
@@ -211,8 +236,9 @@ fn find(path: &Path, document: &Document, name: &str) -> Result<(usize, Token), 
     Err(storage::invalid(path, why))
 }
 
-fn issue(path: &Path, document: &Document, token: &mut Token) -> Result<Issued, Failure> {
-    Ok(Issued { secret: secret::issue(token)?, expires: token.expires, warnings: warnings(path, document) })
+fn issue(path: &Path, document: &Document, token: &mut Token, secret: String) -> Issued {
+    secret::assign(token, &secret);
+    Issued { secret, expires: token.expires, warnings: warnings(path, document) }
 }
 
 fn warnings(path: &Path, document: &Document) -> Vec<String> {

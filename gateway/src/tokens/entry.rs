@@ -6,6 +6,7 @@
 //! - Rights unknown to 0.3.0 go into a `[token.rights]` table. The keys that older versions read then hold a
 //!   placeholder: an expired metrics token. They still reserve its name and ids and can revoke it, but even a secret
 //!   that their `token renew` issues for it reaches no account.
+//! - 0.4.0 disables an entry with an unknown key, such as `payees`, and keeps its text.
 
 use raftbank_client::ledger::{Author, Hash, RequestId};
 use serde::{Deserialize, Serialize};
@@ -48,6 +49,7 @@ struct Extended {
     old_expires: Option<Expiry>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     accounts: Vec<Scope>,
+    payees: Option<Vec<Scope>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     up_to: Vec<Limit>,
     /// Required and last, so that a truncated copy of the table is invalid.
@@ -74,7 +76,9 @@ impl From<Hex> for String {
 
 /// Whether these rights need the `[token.rights]` table.
 pub fn is_extended(rights: &Rights) -> bool {
-    !rights.roles.iter().all(|role| role.is_known_to_0_3()) || rights.up_to.iter().any(Limit::is_per_asset)
+    !rights.roles.iter().all(|role| role.is_known_to_0_3())
+        || rights.up_to.iter().any(Limit::is_per_asset)
+        || !rights.payees.is_empty()
 }
 
 fn metrics_scope() -> Vec<Scope> {
@@ -92,7 +96,7 @@ impl Section {
             self.token;
         let is_metrics = roles.is_empty() && accounts == metrics_scope();
         let is_placeholder = is_metrics && up_to == placeholder_limit();
-        let Extended { created_ms, expires, old_expires, accounts, up_to, roles } = match rights {
+        let Extended { created_ms, expires, old_expires, accounts, payees, up_to, roles } = match rights {
             Some(extended) if is_placeholder && expires == Some(Expiry::EPOCH) => extended,
             Some(_) => {
                 return Err("`roles`, `accounts`, `up_to` and `expires` above [token.rights] are placeholders for \
@@ -102,10 +106,14 @@ impl Section {
             None if is_placeholder => return Ok(None),
             None => {
                 let (roles, accounts) = if is_metrics { (vec![Role::Metrics], Vec::new()) } else { (roles, accounts) };
-                Extended { created_ms: None, expires, old_expires, accounts, up_to: Vec::from_iter(up_to), roles }
+                let up_to = Vec::from_iter(up_to);
+                Extended { created_ms: None, expires, old_expires, accounts, payees: None, up_to, roles }
             }
         };
-        let rights = Rights { roles, accounts, up_to };
+        if payees.as_ref().is_some_and(Vec::is_empty) {
+            return Err("`payees` is empty; list at least one, or \"*\" for any".to_owned());
+        }
+        let rights = Rights { roles, accounts, payees: payees.unwrap_or_default(), up_to };
         rights.validate(["`roles`", "`accounts`", "`up_to`"])?;
         let (sha256, old_sha256) = (sha256.0, old_sha256.map(|hex| hex.0));
         Ok(Some(Token { name, sha256, old_sha256, expires, old_expires, ids, created_ms, rights }))
@@ -116,7 +124,7 @@ impl Section {
 pub fn render(token: &Token) -> String {
     let Token { name, sha256, old_sha256, expires, old_expires, ids, created_ms, rights } = token.clone();
     let (is_extended, is_metrics) = (is_extended(&rights), rights.is_metrics_only());
-    let Rights { mut roles, accounts, mut up_to } = rights;
+    let Rights { mut roles, accounts, payees, mut up_to } = rights;
     // Every other role includes it.
     roles.retain(|role| *role != Role::Metrics);
     let placeholder = Stored {
@@ -134,7 +142,9 @@ pub fn render(token: &Token) -> String {
     let stored = if is_metrics {
         Stored { expires, old_expires, up_to: None, ..placeholder }
     } else if is_extended {
-        Stored { rights: Some(Extended { created_ms, expires, old_expires, accounts, up_to, roles }), ..placeholder }
+        let payees = (!payees.is_empty()).then_some(payees);
+        let rights = Some(Extended { created_ms, expires, old_expires, accounts, payees, up_to, roles });
+        Stored { rights, ..placeholder }
     } else {
         Stored { expires, old_expires, roles, accounts, up_to: up_to.pop(), ..placeholder }
     };

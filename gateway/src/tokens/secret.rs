@@ -29,16 +29,19 @@ pub enum Scheme {
     Expiring,
     /// For a token with a `[token.rights]` table. Known since 0.4.0.
     Extended,
+    /// For a token with payees. Known since 0.5.0.
+    Payees,
 }
 
 impl Scheme {
-    pub const ALL: [Self; 3] = [Self::Plain, Self::Expiring, Self::Extended];
+    pub const ALL: [Self; 4] = [Self::Plain, Self::Expiring, Self::Extended, Self::Payees];
 
     pub fn hash(self, secret: &str) -> Hash {
         let salt: &[u8] = match self {
             Self::Plain => b"",
             Self::Expiring => b"\xff",
             Self::Extended => b"\xfe",
+            Self::Payees => b"\xfd",
         };
         Hash::of(&[salt, secret.as_bytes()])
     }
@@ -49,18 +52,22 @@ impl Scheme {
             Self::Plain => true,
             Self::Expiring => token.expires.is_some(),
             Self::Extended => is_extended(&token.rights),
+            Self::Payees => !token.rights.payees.is_empty(),
         }
     }
 }
 
-/// Gives the token a new secret, and returns it.
-pub fn issue(token: &mut Token) -> Result<String, Failure> {
+/// A random secret.
+pub fn generate() -> Result<String, Failure> {
     let mut random = [0; RANDOM_BYTES];
     SysRng
         .try_fill_bytes(&mut random)
         .map_err(|error| Failure::io("cannot generate a secret")(io::Error::other(error)))?;
-    let secret = format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(random));
+    Ok(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(random)))
+}
+
+/// Gives the token this secret.
+pub fn assign(token: &mut Token, secret: &str) {
     let newest = Scheme::ALL.into_iter().rfind(|scheme| scheme.suits(token)).unwrap_or(Scheme::Plain);
-    token.sha256 = newest.hash(&secret);
-    Ok(secret)
+    token.sha256 = newest.hash(secret);
 }

@@ -45,6 +45,8 @@ fn args(name: &str, ids: Option<&str>) -> AddArgs {
         up_to: vec!["10.5".to_owned()],
         ids: ids.map(str::to_owned),
         expires: None,
+        payees: Vec::new(),
+        dev_secret_file: None,
     }
 }
 
@@ -266,7 +268,7 @@ fn revoke_removes_every_entry_with_the_name() {
 }
 
 #[test]
-fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_a_limit_per_asset() {
+fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_restriction() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     let spend = AddArgs { roles: vec![Role::Spend], expires: Some("1h".to_owned()), ..args("new", Some("new:")) };
@@ -274,7 +276,8 @@ fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_a_limit_per_asset
     for roles in [vec![Role::Force], vec![Role::Spend, Role::Force]] {
         assert!(add(&path, AddArgs { roles, ..force.clone() }).unwrap_err().to_string().contains("force"));
     }
-    for new in [spend, force, AddArgs { up_to: vec!["5:EUR".to_owned()], ..args("new", Some("new:")) }] {
+    let payee = AddArgs { payees: vec!["shop".to_owned()], ..args("new", Some("new:")) };
+    for new in [spend, force, payee, AddArgs { up_to: vec!["5:EUR".to_owned()], ..args("new", Some("new:")) }] {
         let old_secret = add(&path, new.clone()).unwrap();
         let secret = renew(&path, "new", false, None).unwrap().unwrap();
         assert!(works(&path, &secret) && works(&path, &old_secret));
@@ -317,4 +320,38 @@ fn spend_token_owns_its_name_and_only_what_was_written_since_its_creation() {
     add(&path, args("shop", None)).unwrap();
     fs::write(&path, fs::read_to_string(&path).unwrap().replace("\"shop\"", "\"ada\"")).unwrap();
     assert!(!works(&path, &secret) && problems(&path).contains("same name"));
+}
+
+#[test]
+fn payees_survive_renewal_and_losing_them_ends_the_token() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("tokens.toml");
+    let spend = |payee: &str| AddArgs { roles: vec![Role::Spend], payees: vec![payee.to_owned()], ..args("ada", None) };
+    for payee in ["", "a,b", "*:shop"] {
+        assert!(add(&path, spend(payee)).unwrap_err().to_string().contains("--payee"), "{payee}");
+    }
+    add(&path, spend("merchant:*")).unwrap();
+    let secret = renew(&path, "ada", false, None).unwrap().unwrap();
+    renew(&path, "ada", true, None).unwrap();
+    assert!(works(&path, &secret) && list(&path).unwrap().ends_with("  merchant:*\n"));
+
+    let text = fs::read_to_string(&path).unwrap();
+    assert!(!text.contains(&Scheme::Extended.hash(&secret).to_string()), "what 0.4.0 looks up");
+    for (edit, problem) in [("#", ""), ("payee =", "`payee`"), ("payees = [] #", "`payees` is empty")] {
+        fs::write(&path, text.replace("payees =", edit)).unwrap();
+        assert!(!works(&path, &secret) && problems(&path).contains(problem), "{edit}");
+    }
+}
+
+#[test]
+fn chosen_secret_is_neither_empty_nor_that_of_another_token() {
+    let directory = tempfile::tempdir().unwrap();
+    let [path, file] = ["tokens.toml", "secret"].map(|name| directory.path().join(name));
+    let taken = add(&path, args("shop", None)).unwrap();
+    for (secret, is_accepted) in [("\n", false), (taken.as_str(), false), ("test", true)] {
+        fs::write(&file, secret).unwrap();
+        let added = add(&path, AddArgs { dev_secret_file: Some(file.clone()), ..args("dev", None) });
+        assert_eq!(added.is_ok(), is_accepted, "{secret}");
+    }
+    assert!(works(&path, "test"));
 }
