@@ -43,6 +43,8 @@ pub struct Http {
     pub certificate: PathBuf,
     /// The certificate's private key, in PEM.
     pub key: PathBuf,
+    /// Serves other machines even without TLS. For development clusters only.
+    pub insecure_plaintext: bool,
     /// All requests come through a reverse proxy, even those that do not look like it.
     pub behind_proxy: bool,
     /// The file with the tokens, which `raftbank-httpd token` writes.
@@ -108,6 +110,7 @@ impl Default for Http {
             listen: SocketAddr::from(([127, 0, 0, 1], 8645)),
             certificate: PathBuf::new(),
             key: PathBuf::new(),
+            insecure_plaintext: false,
             behind_proxy: false,
             tokens: PathBuf::from("/var/lib/raftbank-httpd/tokens.toml"),
             token_requests_per_second: 0,
@@ -184,6 +187,11 @@ impl Http {
     pub fn tls(&self) -> Option<(&Path, &Path)> {
         (!self.certificate.as_os_str().is_empty()).then_some((&self.certificate, &self.key))
     }
+
+    /// Whether it listens beyond loopback without TLS.
+    pub fn is_exposed(&self) -> bool {
+        self.tls().is_none() && !self.listen.ip().is_loopback()
+    }
 }
 
 impl Settings for Config {
@@ -194,7 +202,7 @@ impl Settings for Config {
         if certificate.as_os_str().is_empty() != key.as_os_str().is_empty() {
             return Err("http.certificate and http.key must be set together".to_owned());
         }
-        if self.http.tls().is_none() && !listen.ip().is_loopback() {
+        if self.http.is_exposed() && !self.http.insecure_plaintext {
             return Err(format!(
                 "http.listen = \"{listen}\" is reachable from other machines and requires TLS: set \
                  http.certificate and http.key, or listen on 127.0.0.1"
@@ -236,6 +244,7 @@ mod tests {
         let variables = [("RAFTBANK_HTTPD_HTTP__LISTEN", "[::1]:80"), ("RAFTBANK_HTTPD_BANK__NODES", "/a,/b")];
         let config = read("", &variables).unwrap();
         assert_eq!((config.http.listen.port(), config.bank.nodes.len()), (80, 2));
+        assert!(read("[http]\nlisten = \"0.0.0.0:80\"\ninsecure_plaintext = true", &[]).unwrap().http.is_exposed());
     }
 
     #[test]

@@ -24,6 +24,7 @@ use crate::witness::{self, Setup};
 
 /// Name and version.
 pub const SOFTWARE: &str = concat!("raftbank-httpd/", env!("CARGO_PKG_VERSION"));
+const EXPOSED: &str = "http.insecure_plaintext serves other machines without TLS; this is not for production";
 /// The capacity of the signal queue.
 const SIGNALS_MAX: usize = 16;
 /// How often the tokens file is polled. The streams of a revoked token end within this time.
@@ -69,6 +70,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if let Err(error) = tokens.check(&config.http.tokens) {
         tracing::error!("the tokens file has mistakes; its other tokens work: {error}");
     }
+    if config.http.is_exposed() {
+        tracing::warn!("{EXPOSED}");
+    }
     // There is no better certificate to keep, and a wrong clock at boot must not leave the gateway down.
     if let Err(error) = dates {
         tracing::error!("clients will refuse to connect: {error}");
@@ -98,10 +102,11 @@ fn summary(config: &Config, tokens: &Tokens, witnesses: Option<&Setup>) -> Strin
     let list = |paths: &[std::path::PathBuf]| {
         paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
     };
-    let tls = config
-        .http
-        .tls()
-        .map_or("none: only this machine is served".to_owned(), |(certificate, _)| certificate.display().to_string());
+    let tls = match config.http.tls() {
+        Some((certificate, _)) => certificate.display().to_string(),
+        None if config.http.is_exposed() => format!("none: {EXPOSED}"),
+        None => "none: only this machine is served".to_owned(),
+    };
     let lines = [
         ("listen", config.http.listen.to_string()),
         ("certificate", tls),

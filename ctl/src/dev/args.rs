@@ -1,5 +1,6 @@
 //! The subcommands and flags of `bankctl dev`.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,10 +11,15 @@ use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
 use super::events::Pair;
 use super::genesis::Accounts;
 use crate::args::{asset_definition, duration, number};
+use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
 
 /// Limit on `--accounts`.
 const ACCOUNTS_MAX: usize = 1_000;
+/// Limit on the length of `--token`.
+const SECRET_BYTES_MAX: usize = 512;
+/// The default of `--token`. Not `RAFTBANK_TOKEN`, in which applications keep real secrets.
+const TOKEN_VARIABLE: &str = "BANKCTL_DEV_TOKEN";
 
 /// The subcommands of `dev`.
 #[derive(Clone, Debug, Subcommand)]
@@ -24,6 +30,7 @@ Examples:
   bankctl dev up
   bankctl dev up --accounts alice:100,bob:100
   bankctl dev up --asset EUR --asset USD --accounts alice:12.50,kim:100:USD
+  bankctl dev up --listen 127.0.0.1:8645 --token test
   bankctl dev up -n 5 --dir bank             # then: bankctl --socket bank/n1.sock status")]
     Up {
         /// Number of nodes, 1 to 7. Default for a new cluster: 3.
@@ -48,8 +55,16 @@ Examples:
         /// Initial feature level of a new cluster. Default: the latest. Use 1 to try `upgrade finalize`.
         #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, { LEVEL_MAX as _ }>)]
         level: Option<u8>,
+        /// The gateway's address; port 0 takes any free one. It has no TLS. Default: 127.0.0.1, on the previous port
+        /// if that is free.
+        #[arg(long, value_name = "ADDRESS:PORT", value_parser = address, overrides_with = "listen")]
+        listen: Option<SocketAddr>,
+        /// The secret of the gateway's token, which gets every right. Default: $BANKCTL_DEV_TOKEN, or else the
+        /// previous token, or else a random one without the role force.
+        #[arg(long, value_name = "SECRET", allow_hyphen_values = true, value_parser = secret)]
+        token: Option<String>,
         /// Do not start the gateway (HTTP API and web UI).
-        #[arg(long)]
+        #[arg(long, conflicts_with_all = ["listen", "token"])]
         no_http: bool,
         /// Do not restart processes that exit.
         #[arg(long)]
@@ -60,6 +75,13 @@ Examples:
         /// Migrate a cluster of format 3 first. Its data is kept in DIR/format3.
         #[arg(long)]
         migrate: bool,
+    },
+    /// Exit with 0 if the gateway reaches a leader that has a quorum, and otherwise with 1
+    #[command(after_help = "Example:\n  bankctl dev health --timeout 3s")]
+    Health {
+        /// The directory of the running `dev up`.
+        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+        dir: PathBuf,
     },
     /// Add a node and wait until it is a voter
     #[command(after_help = "Example:\n  bankctl dev add n4 --dir bank")]
@@ -109,6 +131,31 @@ Examples:
     },
 }
 
+/// The default of `--token`. If clap read the variable, it would conflict with `--no-http`.
+pub fn token_from_environment() -> Result<Option<String>, Failure> {
+    let parsed = std::env::var_os(TOKEN_VARIABLE).map(|value| secret(&value.to_string_lossy()));
+    parsed.transpose().map_err(|why| Failure::usage("bad_argument", format!("{TOKEN_VARIABLE}: {why}")))
+}
+
+/// Parses `--token`. The secret must fit into an `Authorization` header and the web UI's cookie.
+fn secret(text: &str) -> Result<String, String> {
+    let text = text.trim();
+    if text.is_empty() || text.starts_with("--") {
+        return Err("the secret is missing".to_owned());
+    }
+    if text.len() > SECRET_BYTES_MAX || !text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b';') {
+        return Err(format!("a secret has up to {SECRET_BYTES_MAX} ASCII characters, without spaces or semicolons"));
+    }
+    Ok(text.to_owned())
+}
+
+/// Parses `--listen`.
+fn address(text: &str) -> Result<SocketAddr, String> {
+    let text = text.strip_prefix("localhost:").map_or_else(|| text.to_owned(), |port| format!("127.0.0.1:{port}"));
+    let expected = "expected an IP address and a port, such as 127.0.0.1:8645, 0.0.0.0:8645 or [::1]:8645";
+    text.parse().map_err(|_| expected.to_owned())
+}
+
 /// Parses `--accounts`.
 fn accounts(text: &str) -> Result<Accounts, String> {
     let mut accounts = Accounts::new();
@@ -148,7 +195,7 @@ fn pair(text: &str) -> Result<Pair, String> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use super::{accounts, pair};
+    use super::{accounts, address, pair, secret};
     use crate::args::asset_definition as asset;
 
     #[test]
@@ -173,6 +220,20 @@ mod tests {
         ] {
             let message = accounts(text).unwrap_err();
             assert!(message.contains(why), "{text:.40}: {message}");
+        }
+    }
+
+    #[test]
+    fn simple_secrets_and_addresses_are_accepted() {
+        for text in ["x", "dev", "p@ss:w0rd!", "-a_b", "c2VjcmV0+/==", "test\r\n"] {
+            assert_eq!(secret(text).unwrap(), text.trim());
+        }
+        for text in ["", " ", "--slow", "a b", "a;b", "a\nb", "é", &"x".repeat(513)] {
+            assert!(secret(text).is_err(), "{text}");
+        }
+        assert_eq!(address("localhost:80").unwrap(), address("127.0.0.1:80").unwrap());
+        for text in ["8645", ":8645", "127.0.0.1", "127.0.0.1:65536", "http://127.0.0.1:80"] {
+            assert!(address(text).is_err(), "{text}");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Starts and stops a development cluster. Used by `dev up` and `demo`.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
-use super::gateway::Gateway;
+use super::gateway::{self, Gateway};
 use super::genesis::{self, Accounts};
 use super::layout::{HTTP, Layout};
 use super::supervisor::Supervisor;
@@ -20,6 +21,8 @@ use crate::local::paths::CONTROL_SOCKET;
 
 /// How long a slow process may delay readiness once there is a leader.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for the gateway, which an application calls as soon as the cluster is ready.
+const GATEWAY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long each request may take while members join a migrated cluster.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -40,6 +43,10 @@ pub struct Options {
     pub level: Option<u32>,
     /// Run the gateway (HTTP API and web UI).
     pub http: bool,
+    /// The gateway's address. Default: loopback, on the previous port if that is free.
+    pub listen: Option<SocketAddr>,
+    /// The secret of the gateway's token. Default: the previous one, or else a random one.
+    pub token: Option<String>,
     /// Restart a process that dies, as systemd would.
     pub restart: bool,
     /// Use timers that tolerate message delays of several seconds.
@@ -68,6 +75,8 @@ impl Cluster {
         layout.check_genesis(options.engine, options.level, &options.assets, &options.accounts)?;
         let is_migration_due = migrate::is_due(&layout, options.migrate)?;
         process::stop_orphans(&layout).await;
+        // After the orphans have released the port, and before a cluster is created.
+        options.listen.map(gateway::available).transpose()?;
         layout.write_configs(options.slow)?;
         if is_migration_due {
             migrate::run(&daemon, &layout).await?;
@@ -78,7 +87,11 @@ impl Cluster {
             let (engine, level) = (options.engine.unwrap_or_default(), options.level.unwrap_or(LEVEL_MAX));
             genesis::init(&daemon, &layout, engine, level, &options.assets, &options.accounts).await?;
         }
-        let http = if options.http { Gateway::prepare(&layout).await? } else { None };
+        let http = if options.http {
+            Gateway::prepare(&layout, options.listen, options.token.as_deref()).await?
+        } else {
+            None
+        };
         Self::launch(layout, &daemon, &relay, http, options.restart)
     }
 
@@ -157,11 +170,16 @@ impl Cluster {
                     sleep(POLL_INTERVAL).await;
                 }
             }
-            if let Some(http) = self.http() {
-                http.wait_until_listening().await;
-            }
         };
         let _ = timeout(STRAGGLER_TIMEOUT, all).await; // a straggler must not block readiness
+        let listening = async {
+            while let Some(http) = self.http()
+                && !http.is_listening().await
+            {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        let _ = timeout(GATEWAY_TIMEOUT, listening).await; // the nodes are usable without it
     }
 
     /// Stops every process.

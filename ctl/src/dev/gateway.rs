@@ -1,24 +1,26 @@
-//! The gateway of a development cluster: the HTTP API and web UI on loopback, with a token that has every role.
+//! The gateway of a development cluster: the HTTP API and web UI without TLS, and a token for all accounts.
 
-use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::time::Duration;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
-use tokio::time::sleep;
 
 use super::layout::{self, HTTP, Layout};
 use super::process;
 use crate::failure::Failure;
-use crate::local::command::find_own;
+use crate::local::command::{binary, find_own};
 use crate::local::files::table;
 use crate::output::note;
 
+const PROGRAM: &str = "raftbank-httpd";
+const TOKENS_FILE: &str = "http-tokens.toml";
 /// The token's name, recorded as the author of its requests.
 const TOKEN: &str = "dev";
+/// A token with a chosen secret also has `force`.
 const ROLES: &str = "read,pay,cash,approve,audit,operate";
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The gateway's executable, address and credentials.
 #[derive(Clone, Debug)]
@@ -26,40 +28,40 @@ pub struct Gateway {
     pub program: PathBuf,
     /// The token's secret.
     pub token: String,
+    /// Where this machine reaches it.
     address: SocketAddr,
 }
 
 impl Gateway {
-    /// Writes the configuration and creates the token if necessary. Returns `None` if the gateway is not installed; the
-    /// cluster works without it.
-    pub async fn prepare(layout: &Layout) -> Result<Option<Self>, Failure> {
-        let Some(program) = find_own("raftbank-httpd") else {
+    /// Writes the configuration and creates the token if necessary. Returns `None` if the gateway is not installed and
+    /// neither an address nor a secret was chosen; the cluster works without it.
+    pub async fn prepare(
+        layout: &Layout,
+        listen: Option<SocketAddr>,
+        secret: Option<&str>,
+    ) -> Result<Option<Self>, Failure> {
+        if listen.is_none() && secret.is_none() && find_own(PROGRAM).is_none() {
             note("the web UI and HTTP API are disabled: cannot find raftbank-httpd next to bankctl or in PATH");
             return Ok(None);
-        };
-        let config = layout.config(HTTP);
-        let previous_port = table(&config).ok().and_then(|table| {
-            let listen = table.get("http")?.get("listen")?.as_str()?;
-            listen.parse().ok().map(|address: SocketAddr| address.port())
-        });
-        // Reuse the previous port, so that open browser tabs keep working.
-        let address = SocketAddr::from(([127, 0, 0, 1], layout::free_port(previous_port.unwrap_or(0))?));
-        let (tokens, secret) = (layout.dir.join("http-tokens.toml"), layout.dir.join("http.token"));
+        }
+        let program = binary(PROGRAM)?;
+        let listen = listen.map_or_else(|| default_address(layout), available)?;
         let sockets = |names: &[String]| names.iter().map(|name| layout.socket(name)).collect::<Vec<_>>();
-        let settings = json!({
-            "http": { "listen": address, "tokens": tokens },
+        let mut settings = json!({
+            "http": { "listen": listen, "tokens": layout.dir.join(TOKENS_FILE) },
             "bank": { "nodes": sockets(&layout.nodes), "relays": sockets(&layout.relays()) },
             "page": { "switchboard": true },
         });
-        layout::write_toml(&config, &settings)?;
-        if !tokens.exists() || !secret.exists() {
-            let run = async |arguments: &[&str]| process::run(&program, layout, HTTP, arguments).await;
-            let _ = run(&["token", "revoke", TOKEN]).await; // fails if the token does not exist yet
-            layout::write_private(&secret, &run(&["token", "add", TOKEN, "--role", ROLES]).await?)?;
+        if !listen.ip().is_loopback() {
+            settings["http"]["insecure_plaintext"] = json!(true);
+            note(&format!(
+                "warning: other machines can reach {listen}, and it has no TLS. This cluster is for development and \
+                 tests, not for production."
+            ));
         }
-        let token = std::fs::read_to_string(&secret)
-            .map_err(|error| Failure::internal(format!("{}: {error}", secret.display())))?;
-        Ok(Some(Self { program, token, address }))
+        layout::write_toml(&layout.config(HTTP), &settings)?;
+        let token = prepare_token(&program, layout, secret).await?;
+        Ok(Some(Self { program, token, address: reachable(listen) }))
     }
 
     pub fn url(&self) -> String {
@@ -71,10 +73,59 @@ impl Gateway {
         json!({ "pid": pid, "url": self.url(), "token": self.token })
     }
 
-    /// Waits until the gateway accepts connections.
-    pub async fn wait_until_listening(&self) {
-        while TcpStream::connect(self.address).await.is_err() {
-            sleep(POLL_INTERVAL).await;
+    pub async fn is_listening(&self) -> bool {
+        TcpStream::connect(self.address).await.is_ok()
+    }
+}
+
+/// Checks that the gateway could listen on this address, and replaces port 0 with a free one.
+pub fn available(address: SocketAddr) -> Result<SocketAddr, Failure> {
+    TcpListener::bind(address).and_then(|listener| listener.local_addr()).map_err(|error| {
+        let (code, hint) = match error.kind() {
+            ErrorKind::AddrInUse => ("in_use", "stop the program that uses the port, or choose another with --listen"),
+            _ => ("bad_argument", "give --listen an address of this machine, and a port above 1023"),
+        };
+        Failure::usage(code, format!("cannot listen on {address}: {error}")).hint(hint)
+    })
+}
+
+/// The previous port, so that open browser tabs keep working. Always loopback: only `--listen` exposes a cluster.
+fn default_address(layout: &Layout) -> Result<SocketAddr, Failure> {
+    let previous_port = table(&layout.config(HTTP)).ok().and_then(|table| {
+        let listen = table.get("http")?.get("listen")?.as_str()?;
+        listen.parse().ok().map(|address: SocketAddr| address.port())
+    });
+    Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, layout::free_port(previous_port.unwrap_or(0))?)))
+}
+
+/// Replaces a wildcard address, which browsers refuse, with loopback.
+fn reachable(listen: SocketAddr) -> SocketAddr {
+    match listen.ip() {
+        ip if !ip.is_unspecified() => listen,
+        IpAddr::V4(_) => (Ipv4Addr::LOCALHOST, listen.port()).into(),
+        IpAddr::V6(_) => (Ipv6Addr::LOCALHOST, listen.port()).into(),
+    }
+}
+
+/// Returns the token's secret: the `chosen` one, or else the previous one, or else a new one. Other tokens stay.
+async fn prepare_token(program: &Path, layout: &Layout, chosen: Option<&str>) -> Result<String, Failure> {
+    let [file, staged] = ["http.token", "http.token.new"].map(|name| layout.dir.join(name));
+    let io_failure = |error: io::Error| Failure::internal(format!("{}: {error}", file.display()));
+    if chosen.is_some() || !file.exists() || !layout.dir.join(TOKENS_FILE).exists() {
+        // Removed first and written last, so that a kill never leaves it with a secret that does not work.
+        if file.exists() {
+            fs::remove_file(&file).map_err(io_failure)?;
+        }
+        let run = async |arguments: &[&str]| process::run(program, layout, HTTP, arguments).await;
+        let _ = run(&["token", "revoke", TOKEN]).await; // fails if the token does not exist yet
+        if let Some(secret) = chosen {
+            layout::write_private(&staged, secret)?;
+            let path = staged.display().to_string();
+            run(&["token", "add", TOKEN, "--role", ROLES, "--role", "force", "--dev-secret-file", &path]).await?;
+            fs::rename(&staged, &file).map_err(io_failure)?;
+        } else {
+            layout::write_private(&file, &run(&["token", "add", TOKEN, "--role", ROLES]).await?)?;
         }
     }
+    fs::read_to_string(&file).map_err(io_failure)
 }

@@ -30,10 +30,19 @@ pub async fn init(
         }
         layout.write_genesis(&members, engine, level, assets, accounts)?;
     }
-    for node in layout.nodes.iter().filter(|node| !layout.data_dir(node).exists()) {
+    for node in layout.nodes.iter().filter(|node| needs_init(layout, node)) {
         run(daemon, layout, node, &["--init"]).await?;
     }
     Ok(())
+}
+
+/// Whether the data directory is missing, or the cluster's first start was killed while creating it. In a cluster that
+/// has run, an empty directory is a lost disk, which the node must report.
+fn needs_init(layout: &Layout, node: &str) -> bool {
+    let dir = layout.data_dir(node);
+    // The store writes `meta` last, and then removes `creating`.
+    let is_unfinished = !dir.join("meta").exists() || dir.join("creating").exists();
+    !dir.exists() || (is_unfinished && !layout.dir.join("cluster.json").exists())
 }
 
 impl Layout {

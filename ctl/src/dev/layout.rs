@@ -215,6 +215,11 @@ pub fn nodes_of(dir: &Path) -> BTreeMap<String, PathBuf> {
     nodes.iter().filter_map(node).collect()
 }
 
+/// The host and port of the gateway of the cluster running in `dir`, if it has one.
+pub fn gateway_of(dir: &Path) -> Option<String> {
+    cluster(dir)?["http"]["url"].as_str()?.strip_prefix("http://").map(str::to_owned)
+}
+
 /// The number of relays in the previous run.
 fn relays_of(dir: &Path) -> Option<usize> {
     cluster(dir)?["relays"].as_array().map(Vec::len).filter(|count| (1..=LISTED_MAX).contains(count))

@@ -7,6 +7,7 @@ mod control;
 mod events;
 mod gateway;
 mod genesis;
+mod health;
 mod layout;
 mod migrate;
 mod process;
@@ -30,11 +31,29 @@ use crate::output::{line, note};
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
     match action {
-        DevAction::Up { nodes, relays, dir, assets, accounts, engine, level, no_http, no_restart, slow, migrate } => {
+        DevAction::Up {
+            nodes,
+            relays,
+            dir,
+            assets,
+            accounts,
+            engine,
+            level,
+            listen,
+            token,
+            no_http,
+            no_restart,
+            slow,
+            migrate,
+        } => {
             let (accounts, http, restart) = (accounts.unwrap_or_default(), !no_http, !no_restart);
             let level = level.map(u32::from);
-            up(&dir, Options { nodes, relays, assets, accounts, engine, level, http, restart, slow, migrate }).await
+            let token = if token.is_none() && http { args::token_from_environment()? } else { token };
+            let options =
+                Options { nodes, relays, assets, accounts, engine, level, http, listen, token, restart, slow, migrate };
+            up(&dir, options).await
         }
+        DevAction::Health { dir } => health::run(context, &dir).await,
         DevAction::Add { node, dir } => add::run(&dir, &node, context.by.as_deref(), context.timeout).await,
         DevAction::Kill { node, dir } => {
             control::command(&dir, &format!("kill {node}"), context.timeout).await?;
@@ -57,6 +76,7 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
 /// `dev up`, until Ctrl-C.
 async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate()).map_err(|error| Failure::internal(error.to_string()))?;
+    let has_own_token = options.token.is_some();
     let cluster = Cluster::start(dir, options).await?;
     let layout = cluster.layout();
     note(&format!(
@@ -81,7 +101,8 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
                     line("ready");
                     note(&format!("try: bankctl {socket}status"));
                     if let Some(http) = cluster.http() {
-                        note(&format!("see: {}\n     log in with {}", http.url(), http.token));
+                        let token = if has_own_token { "your token" } else { http.token.as_str() };
+                        note(&format!("see: {}\n     log in with {token}", http.url()));
                     }
                 }
                 _ = tokio::signal::ctrl_c() => break,

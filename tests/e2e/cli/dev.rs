@@ -3,14 +3,14 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use raftbank_tests::binaries::program;
 use raftbank_tests::ctl::{Ctl, DevUp, eventually};
-use raftbank_tests::process::signal_to;
+use raftbank_tests::process::{free_address, signal_to};
 use serde_json::Value;
 
 fn cluster(dev: &DevUp) -> Value {
@@ -237,6 +237,58 @@ fn dev_up_stops_the_orphans_of_a_killed_predecessor() {
     again.stop().unwrap();
     let verified = json(&ctl, &["verify", "--data-dir", "n1"]);
     assert_eq!((verified["ok"].as_bool(), verified["height"].as_u64()), (Some(true), Some(1)), "{verified}");
+}
+
+#[test]
+fn address_and_token_can_be_fixed_and_changed() {
+    let dir = tempfile::tempdir().unwrap();
+    let bank = dir.path().join("bank");
+    let first = DevUp::start(&bank, &["-n", "1", "--relays", "1", "--accounts", "ada:0,shop:0"]).unwrap();
+    let (generated, ctl) = (cluster(&first)["http"]["token"].clone(), first.ctl("n1"));
+    first.stop().unwrap();
+    let fails = |code, words: &[&str]| ctl.fails(code, &[&["dev"], words, &["--dir", "."]].concat()).unwrap();
+    assert_eq!(fails(1, &["health"]), "unhealthy");
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    assert_eq!(fails(2, &["up", "--listen", &taken.local_addr().unwrap().to_string()]), "in_use");
+
+    let address = free_address().unwrap().to_string();
+    let force = |token: &str| {
+        let http = serde_json::json!({ "url": format!("http://{address}"), "token": token });
+        let body = r#"{"from":"ada","to":"shop","amount":"1","force":true}"#;
+        over_http(&http, "POST /v1/transfers", body).split(' ').nth(1).unwrap().to_owned()
+    };
+    let variables = [("BANKCTL_DEV_TOKEN", "from-env")];
+    let up = DevUp::start_with(&bank, &["--listen", &address, "--token", "test"], &variables).unwrap();
+    assert_eq!(["test", "from-env", generated.as_str().unwrap()].map(force), ["201", "401", "401"]);
+    assert_eq!(cluster(&up)["http"]["token"], "test");
+    assert!(!up.terminal().unwrap().contains("TLS"), "no warning on loopback");
+    up.stop().unwrap();
+
+    let up = DevUp::start_with(&bank, &["--listen", &address], &variables).unwrap();
+    assert_eq!(["test", "from-env"].map(force), ["401", "200"]);
+    assert!(!up.terminal().unwrap().contains("from-env"), "a chosen secret stays out of logs");
+    eventually("it is healthy", || dev(&up, &["health"]) == Some(0));
+    assert_eq!(dev(&up, &["kill", "n1"]), Some(0));
+    assert_eq!(fails(1, &["health"]), "unhealthy");
+}
+
+#[test]
+fn first_start_resumes_after_a_kill_while_creating_data_directories() {
+    let dir = tempfile::tempdir().unwrap();
+    let (bank, flags) = (dir.path().join("bank"), ["-n", "2", "--relays", "1", "--no-http"]);
+    // A dangling link ends the first start after the genesis file was written.
+    std::fs::create_dir(&bank).unwrap();
+    std::os::unix::fs::symlink("missing/n1", bank.join("n1")).unwrap();
+    assert!(DevUp::start(&bank, &flags).is_err() && bank.join("genesis.toml").exists());
+    std::fs::remove_file(bank.join("n1")).unwrap();
+    for node in ["n1", "n2"] {
+        std::fs::create_dir(bank.join(node)).unwrap();
+    }
+    for file in ["creating", "meta"] {
+        std::fs::write(bank.join("n2").join(file), "").unwrap();
+    }
+    let up = DevUp::start(&bank, &flags).unwrap();
+    eventually("it is healthy", || dev(&up, &["health"]) == Some(0));
 }
 
 #[test]
