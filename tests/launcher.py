@@ -59,6 +59,7 @@ class Process:
             self._child = subprocess.Popen(
                 command, cwd=cwd, env=variables, stdin=subprocess.DEVNULL, stdout=output, stderr=output
             )
+        self.pid = self._child.pid
 
     def output(self) -> str:
         """What this process has logged, without the earlier runs in the same log."""
