@@ -183,12 +183,20 @@ impl Caller {
         self.enforce(if sees { Ok(()) } else { Err(Denied::Role(Role::Audit)) })
     }
 
-    /// Checks that the token may get the receipt of a request that it can read.
+    /// Checks that the token may get the receipt of the whole of a request that it can read.
     ///
     /// # Errors
     /// Access is denied.
     pub fn see_receipt(&self, found: &Found) -> Result<(), Problem> {
-        self.enforce(self.token.rights.check_receipt(found, self.wrote(found)))
+        self.enforce(self.check_receipt(found))
+    }
+
+    /// As [`Caller::see_receipt`], without logging a denial.
+    ///
+    /// # Errors
+    /// Access is denied.
+    pub fn check_receipt(&self, found: &Found) -> Result<(), Denied> {
+        self.token.rights.check_receipt(found, self.wrote(found))
     }
 
     /// Checks that a balance proof at this block reveals nothing about other accounts.

@@ -146,7 +146,9 @@ impl Problem {
     /// Turns a failed lookup into a 404. It is no refusal, because nothing was recorded.
     #[must_use]
     pub fn of_lookup(self) -> Self {
-        if self.status == 422 && (self.code.starts_with("unknown_") || self.code == "not_reversible") {
+        if self.status == 422
+            && (self.code.starts_with("unknown_") || matches!(&*self.code, "not_reversible" | "no_movements"))
+        {
             return Self { status: 404, title: "Not Found", ..self };
         }
         self

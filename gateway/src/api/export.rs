@@ -1,4 +1,6 @@
-//! `/v1/export`: the journal for accounting programs, byte for byte as `bankctl export` writes it.
+//! `/v1/export`: the journal for accounting programs, or the chain, byte for byte as `bankctl export` writes them.
+
+mod chain;
 
 use std::sync::Arc;
 
@@ -14,11 +16,13 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use self::chain::ChainExport;
 use super::input::{Checked, span};
 use super::responses::Problems;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
+use crate::rights::Role;
 use crate::streaming::{Download, frame};
 
 /// The route of exports.
@@ -26,7 +30,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new().routes(routes!(export_journal))
 }
 
-/// The format of a journal.
+/// The format of an export.
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Format {
@@ -36,6 +40,8 @@ pub enum Format {
     Beancount,
     /// CSV with one row per movement.
     Csv,
+    /// The chain, one JSON object per block.
+    Chain,
 }
 
 impl Format {
@@ -45,6 +51,7 @@ impl Format {
             Self::Hledger => "journal",
             Self::Beancount => "beancount",
             Self::Csv => "csv",
+            Self::Chain => "jsonl",
         }
     }
 }
@@ -53,47 +60,49 @@ impl Format {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Export {
-    /// `hledger`, `beancount` or `csv`.
+    /// `hledger`, `beancount`, `csv` or `chain`.
     #[param(inline)]
     format: Format,
     /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a block height.
     from: Option<String>,
     /// End of the period, in the same formats. Default: now.
     to: Option<String>,
-    /// Add a first line `; raftbank begin NONCE` and, if the journal is complete, a last line `; raftbank end NONCE`.
+    /// Add a first line `; raftbank begin NONCE` and, if the export is complete, a last line `; raftbank end NONCE`.
     framed: Option<bool>,
 }
 
-/// Export the journal.
+/// Export the journal or the chain.
 ///
-/// The hledger and beancount formats start with the opening balances. A long journal is streamed; if it fails midway, the
-/// connection is aborted. Requires a token that can read all accounts.
+/// The hledger and beancount formats start with the opening balances. A long export is streamed; if it fails midway, the
+/// connection is aborted. Requires a token that can read all accounts. The chain can be verified offline, and
+/// requires the `audit` role, because it has the seeds that blind all proofs.
 #[utoipa::path(get, path = "/v1/export", tag = "reports", params(Export),
-    responses((status = 200, description = "The journal, as a file.", content((String = "text/plain"), (String = "text/csv"))), Problems))]
+    responses((status = 200, description = "The export, as a file.", content((String = "text/plain"), (String = "text/csv"))), Problems))]
 async fn export_journal(caller: Caller, Checked(Query(query)): Checked<Query<Export>>) -> Result<Response, Problem> {
     let span = span(query.from.as_deref(), query.to.as_deref())?;
-    let body = journal(caller, query.format, span, Audience::Program).await?;
+    let body = export_body(caller, query.format, span, Audience::Program).await?;
     let body = if query.framed == Some(true) { frame::framed(body) } else { body };
     let content_type = match query.format {
-        Format::Hledger | Format::Beancount => "text/plain; charset=utf-8",
+        Format::Hledger | Format::Beancount | Format::Chain => "text/plain; charset=utf-8",
         Format::Csv => "text/csv; charset=utf-8",
     };
     let disposition = format!("attachment; filename=\"raftbank.{}\"", query.format.extension());
     Ok(([(CONTENT_TYPE, content_type), (CONTENT_DISPOSITION, &disposition)], body).into_response())
 }
 
-/// The journal of a span as the body of a download. `audience` matters only for CSV.
+/// The export of a span as the body of a download. `audience` matters only for CSV.
 ///
 /// # Errors
-/// The caller may not read every account, too many downloads are in flight, or no node responds.
-pub async fn journal(caller: Caller, format: Format, span: Span, audience: Audience) -> Result<Response, Problem> {
+/// The caller has no access, too many downloads are in flight, or no node responds.
+pub async fn export_body(caller: Caller, format: Format, span: Span, audience: Audience) -> Result<Response, Problem> {
     caller.see_all()?;
-    let (client, download) = (caller.client(), Download::admit(caller)?);
     let format = match format {
         Format::Hledger => JournalFormat::Hledger,
         Format::Beancount => JournalFormat::Beancount,
         Format::Csv => JournalFormat::Csv,
+        Format::Chain => return chain_body(caller, span).await,
     };
+    let (client, download) = (caller.client(), Download::admit(caller)?);
     client.catch_up().await?;
     let journal = client.journal_stream(format, span, audience).await?;
     let pieces = stream::try_unfold(journal, |mut journal| async move {
@@ -101,4 +110,13 @@ pub async fn journal(caller: Caller, format: Format, span: Span, audience: Audie
     });
     let start = if (format, audience) == (JournalFormat::Csv, Audience::Spreadsheet) { BOM } else { "" };
     download.respond(start.into(), pieces).await
+}
+
+async fn chain_body(caller: Caller, span: Span) -> Result<Response, Problem> {
+    caller.need(Role::Audit)?;
+    let (client, download) = (caller.client(), Download::admit(caller)?);
+    let chain = ChainExport::open(client, span).await?;
+    let pieces =
+        stream::try_unfold(chain, |mut chain| async move { Ok(chain.next().await?.map(|piece| (piece, chain))) });
+    download.respond(Vec::new(), pieces).await
 }

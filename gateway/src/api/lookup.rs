@@ -2,7 +2,7 @@
 //!
 //! Anyone can guess an id, so nothing is said about a request until the caller is known to have access to it.
 
-use raftbank_client::ledger::{Pending, RequestId};
+use raftbank_client::ledger::{Pending, Request, RequestId};
 use raftbank_client::{ApiError, Found, Shown, request_id};
 
 use crate::caller::Caller;
@@ -14,29 +14,20 @@ use crate::rights::Denied;
 /// # Errors
 /// It does not exist, or the caller has no access to it.
 pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
-    let mut found = visible(caller, id).await?.ok_or_else(|| foreign(id))?;
+    let mut found = unredacted(caller, id).await?;
     caller.token.rights.redact_control(&mut found.entry.request);
     Ok(found)
 }
 
-/// A request whose receipt the caller may get, so no part of it is hidden.
+/// As [`found`], but with the parts that the caller may not see, from which receipts are made.
 ///
 /// # Errors
-/// As [`found`], or the caller may not get the receipt.
-pub async fn for_receipt(caller: &Caller, id: &str) -> Result<Found, Problem> {
-    let id = request_id(id)?;
-    let found = visible(caller, &id).await?.ok_or_else(|| foreign(&id))?;
-    caller.see_receipt(&found)?;
-    Ok(found)
-}
-
-/// Whether the caller may get the receipt of a request that it may see.
-///
-/// # Errors
-/// No node responds.
-pub async fn has_receipt(caller: &Caller, id: &RequestId) -> Result<bool, ApiError> {
-    let found = caller.look_up(id).await?;
-    Ok(caller.token.rights.check_receipt(&found, caller.wrote(&found)).is_ok())
+/// As [`found`].
+pub async fn unredacted(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
+    match unless_hidden(caller, id, caller.look_up(id).await)? {
+        Some(found) if has_access(caller, id, &found).await? => Ok(found),
+        _ => Err(foreign(id).into()),
+    }
 }
 
 /// As [`found`], with its hold and refunds.
@@ -71,17 +62,8 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
         rights.redact_control(&mut row.entry.request);
         return Ok(rights.sees_row(&row));
     }
-    let hold = match request.operation.ended_hold_of_single_verb() {
-        Some(hold) => any_hold(caller, hold).await?,
-        None => None,
-    };
+    let hold = ended_hold(caller, request).await?;
     Ok(caller.sees_entry(id, &found.entry, hold))
-}
-
-/// `None` if the caller has no access to it. It is not redacted.
-async fn visible(caller: &Caller, id: &RequestId) -> Result<Option<Found>, Problem> {
-    let Some(found) = unless_hidden(caller, id, caller.look_up(id).await)? else { return Ok(None) };
-    Ok(has_access(caller, id, &found).await?.then_some(found))
 }
 
 /// The result of a lookup; `None` if the id is unused and the caller may not learn that.
@@ -96,7 +78,9 @@ fn foreign(id: &RequestId) -> Denied {
     Denied::Id(format!("request {id} involves only accounts that your token has no access to"))
 }
 
-async fn any_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, Problem> {
+/// The hold that a single post or void names, whether or not the caller may see it.
+pub(super) async fn ended_hold(caller: &Caller, request: &Request) -> Result<Option<Pending>, Problem> {
+    let Some(id) = request.operation.ended_hold_of_single_verb() else { return Ok(None) };
     let client = caller.client();
     let look = async || Ok::<_, Problem>(client.held_by_id(vec![id.to_string()]).await?.rows.pop());
     let mut found = look().await?;

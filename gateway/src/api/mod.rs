@@ -17,8 +17,9 @@ mod json;
 pub mod lookup;
 pub mod paging;
 pub mod payments;
-mod proofs;
+pub mod proofs;
 pub mod query;
+pub mod receipts;
 mod responses;
 pub mod search;
 mod search_match;
@@ -50,6 +51,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .merge(export::routes())
         .merge(chain::routes())
         .merge(proofs::routes())
+        .merge(receipts::routes())
         .merge(events::routes().layer(proxy::unbuffered()))
 }
 

@@ -1,4 +1,4 @@
-//! Everything that can be verified offline: receipts, balance proofs, checkpoints, consistency proofs and keys.
+//! What can be verified offline besides receipts: balance proofs, checkpoints, consistency proofs and keys.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::{FromRequestParts, Query, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use raftbank_client::bodies::{BalanceProofBody, CheckpointBody, KeysBody, ReceiptBody};
+use raftbank_client::bodies::{BalanceProofBody, CheckpointBody, KeysBody};
 use raftbank_client::{account, keys_of};
 use raftbank_proofs::{Checkpoint, ConsistencyProof};
 use serde::{Deserialize, Serialize};
@@ -16,18 +16,17 @@ use utoipa_axum::routes;
 
 use super::chain::reach;
 use super::input::{Checked, Segment};
-use super::lookup::for_receipt;
 use super::query::{NoQuery, flag, only};
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
+use crate::witness::Witnessed;
 
 /// The routes of proofs.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new()
         .routes(routes!(proof))
-        .routes(routes!(receipt))
         .routes(routes!(checkpoint))
         .routes(routes!(consistency))
         .routes(routes!(keys))
@@ -67,8 +66,7 @@ impl<S: Send + Sync> FromRequestParts<S> for ProofAt {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
         let [at, witnessed] = only(parts, ["at", "witnessed"])?;
-        let bad = |at: &str| Problem::usage("bad_request", format!("at must be a block height, but is {at:?}"));
-        let at = at.map(|at| at.parse::<u64>().map_err(|_| bad(&at))).transpose()?;
+        let at = at.as_deref().map(proof_height).transpose()?;
         Ok(Self { at, witnessed: flag("witnessed", witnessed)? })
     }
 }
@@ -87,8 +85,29 @@ async fn proof(
     query: ProofAt,
     Segment(name): Segment,
 ) -> Result<Json<BalanceProofBody>, Problem> {
-    let ProofAt { at, witnessed } = query;
-    let (account, client, rights) = (account(&name)?, caller.client(), &caller.token.rights);
+    balance_proof(&app, &caller, &name, query.at, query.witnessed).await.map(Json)
+}
+
+/// Parses the height of a balance proof.
+///
+/// # Errors
+/// It is not a number.
+pub fn proof_height(at: &str) -> Result<u64, Problem> {
+    at.parse().map_err(|_| Problem::usage("bad_request", format!("at must be a block height, but is {at:?}")))
+}
+
+/// Issues a balance proof that discloses nothing that is hidden from the caller.
+///
+/// # Errors
+/// The caller has no access, there is no such block, or no node or too few witnesses respond.
+pub async fn balance_proof(
+    app: &App,
+    caller: &Caller,
+    name: &str,
+    at: Option<u64>,
+    witnessed: bool,
+) -> Result<BalanceProofBody, Problem> {
+    let (account, client, rights) = (account(name)?, caller.client(), &caller.token.rights);
     caller.see(&account)?;
     let _permit = caller.long_read().await?;
     if let Some(height) = at {
@@ -100,40 +119,14 @@ async fn proof(
     }
     let checkpoint = match (witnessed, at) {
         (false, _) => None,
-        (true, Some(height)) => Some(witnessed_checkpoint(&app, height).await?),
-        (true, None) => Some(witnessed_checkpoint(&app, client.newest_height().await?).await?),
+        (true, Some(height)) => Some(witnessed_checkpoint(app, height).await?.checkpoint),
+        (true, None) => Some(witnessed_checkpoint(app, client.newest_height().await?).await?.checkpoint),
     };
     let proof = client.balance_proof(account, at, checkpoint, |_, _| {}).await?;
     if at.is_none() && rights.is_confined() {
         caller.see_blinded(&client.block(proof.header.height).await?)?;
     }
-    Ok(Json(BalanceProofBody::from(&proof)))
-}
-
-/// Get a receipt.
-///
-/// A receipt never expires, and can be verified offline with only the cluster's public keys. A `spend` token gets 403
-/// if the block is not blinded, or if the request has parts that are hidden from it.
-#[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
-    params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`."), Anchor),
-    responses((status = 200, description = "Proof of the request and its outcome.", body = ReceiptBody), Lookups))]
-async fn receipt(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    anchor: Anchor,
-    Segment(id): Segment,
-) -> Result<Json<ReceiptBody>, Problem> {
-    let (found, client) = (for_receipt(&caller, &id).await?, caller.client());
-    let receipt = if anchor.witnessed {
-        let witnessed = app.witnesses.covering(found.block.header.height).await?;
-        reach(&client, witnessed.checkpoint.head.size - 1).await?;
-        let mut receipt = client.receipt(&found, Some(witnessed.checkpoint.clone())).await?;
-        witnessed.trim(&mut receipt);
-        receipt
-    } else {
-        client.receipt(&found, None).await?
-    };
-    Ok(Json(ReceiptBody::new(&found, &receipt)))
+    Ok(BalanceProofBody::from(&proof))
 }
 
 /// Get the latest checkpoint.
@@ -226,10 +219,10 @@ async fn keys(caller: Caller, _: NoQuery) -> Result<Json<KeysBody>, Problem> {
 }
 
 /// A witnessed checkpoint that covers this block, and whose blocks the node has.
-async fn witnessed_checkpoint(app: &App, height: u64) -> Result<Checkpoint, Problem> {
-    let checkpoint = app.witnesses.covering(height).await?.checkpoint;
-    reach(&app.client, checkpoint.head.size - 1).await?;
-    Ok(checkpoint)
+pub(super) async fn witnessed_checkpoint(app: &App, height: u64) -> Result<Witnessed, Problem> {
+    let witnessed = app.witnesses.covering(height).await?;
+    reach(&app.client, witnessed.checkpoint.head.size - 1).await?;
+    Ok(witnessed)
 }
 
 /// A checkpoint of at least `size_min` blocks, and whether it covers every write acknowledged before the call.

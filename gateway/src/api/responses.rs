@@ -75,6 +75,20 @@ impl IntoResponses for Lookups {
     }
 }
 
+/// The errors of a receipt.
+pub struct Receipts;
+
+impl IntoResponses for Receipts {
+    fn responses() -> BTreeMap<String, RefOr<Response>> {
+        let mut all = Problems::responses();
+        all.extend(problems(&[
+            (404, "The request does not exist, or `account` has no movements in it (`no_movements`)."),
+            (422, "The request was recorded below feature level 4, so omit `account` (`upgrade_required`)."),
+        ]));
+        all
+    }
+}
+
 /// The responses of a write.
 pub struct Writes;
 

@@ -1,4 +1,4 @@
-//! The page of one account: its balance and state, freezing it, and its statement.
+//! The page of one account: its balance and state, freezing it, its statement and its balance proof.
 
 use std::sync::Arc;
 
@@ -15,6 +15,7 @@ use super::amounts::{available, balance, grouped};
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{badge, guard, hidden, metadata, page, url};
+use super::proofs::balance_section;
 use super::session::{Submitted, Visitor};
 use super::statement::{self, StatementParams};
 use crate::api::write;
@@ -64,6 +65,7 @@ async fn show(visitor: Visitor, Query(params): Query<StatementParams>) -> Result
             }
         }
         (statement)
+        (balance_section(&account))
     };
     Ok(page(&visitor, "/accounts", &params.name, &body))
 }

@@ -7,7 +7,7 @@
 //! - `overview`, `chart`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
 //! - `payments`, `search`, `chain`: finding requests. `payment_summary`, `payment_state`: the amount and state of one.
 //! - `payment`, `movements`, `hold_history`, `timeline`: its page.
-//! - `receipts`, `check`: receipts and their verifier.
+//! - `receipts`, `proofs`, `check`: offering, issuing and verifying receipts and balance proofs.
 //! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
 //! - `pay`, `refund`, `review`, `holds`, `hold_actions`: moving money. `form_id`: the idempotency keys of forms.
 //! - `month_end`, `trial_balance`, `period`, `totals`: reports, closing the books, and attestations.
@@ -38,6 +38,7 @@ mod payment_state;
 mod payment_summary;
 mod payments;
 mod period;
+mod proofs;
 mod receipts;
 mod refund;
 mod review;
@@ -81,7 +82,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(payments::router())
         .merge(search::router())
         .merge(chain::router())
-        .merge(receipts::router())
+        .merge(proofs::router())
         .merge(payment::router())
         .merge(refund::router())
         .merge(month_end::router())

@@ -19,7 +19,7 @@ use super::month::{Month, date_field};
 use super::period;
 use super::session::Visitor;
 use super::trial_balance::{self, TrialBalanceParams};
-use crate::api::export::{Format, journal};
+use crate::api::export::{Format, export_body};
 use crate::app::App;
 
 #[derive(Deserialize)]
@@ -66,5 +66,5 @@ async fn export(visitor: Visitor, Query(Export { format, from, to }): Query<Expo
     let first = from.map(|from| format!("{from}-")).unwrap_or_default();
     let name = format!("journal-{first}to-{}.{}", to.unwrap_or_else(when::today), format.extension());
     let [from, to] = [from, to].map(|day| day.map(|day| When::Day(day.number())));
-    Ok(download(&name, journal(visitor.caller, format, Span { from, to }, Audience::Spreadsheet).await?))
+    Ok(download(&name, export_body(visitor.caller, format, Span { from, to }, Audience::Spreadsheet).await?))
 }

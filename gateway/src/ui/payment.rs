@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Query;
+use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
@@ -21,8 +21,8 @@ use super::movements::Movements;
 use super::payment_summary::PaymentSummary;
 use super::session::Visitor;
 use super::timeline::timeline;
-use super::{hold_actions, refund, totals};
-use crate::api::lookup::{has_receipt, shown};
+use super::{hold_actions, receipts, refund, totals};
+use crate::api::lookup::shown;
 use crate::app::App;
 use crate::rights::{Denied, Hold};
 
@@ -41,6 +41,7 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 async fn payment(
+    State(app): State<Arc<App>>,
     visitor: Visitor,
     Query(PaymentParams { id, refund }): Query<PaymentParams>,
 ) -> Result<Response, ErrorPage> {
@@ -72,7 +73,7 @@ async fn payment(
     parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
     let PaymentSummary { amounts, state, is_forced, .. } = PaymentSummary::read(&visitor, &moved, &lines).await?;
     let timeline = timeline(&visitor, &shown, &moved, &holds, &histories).await?;
-    let has_receipt = has_receipt(&visitor.caller, &own.id).await?;
+    let receipts = receipts::section(&app, &visitor, &own.id).await?;
     let is_committed = entry.outcome == Outcome::Committed;
     let mut actions = html! {};
     if is_committed && let [(id, hold)] = &holds[..] {
@@ -129,15 +130,7 @@ async fn payment(
                 (inherited_metadata(&visitor, &lines))
             }
         }
-        @if has_receipt { section.card {
-            h2 { "Receipt" }
-            p { "The receipt proves that this request is in the ledger. Anyone can verify it offline." }
-            div.row {
-                a.button href={ "/receipt?id=" (own.id) } { "Verify in this browser" }
-                a href={ "/receipt?file=receipt&id=" (own.id) } { "Download" }
-                a href={ "/receipt?file=request&id=" (own.id) } { "Download request (JSON)" }
-            }
-        } }
+        (receipts)
     };
     let title = format!("{} {id}", if is_step { "Hold" } else { kind(&own.operation) });
     Ok(page(&visitor, "/payments", &title, &body).into_response())

@@ -1,67 +1,76 @@
-//! Receipts as downloads or as links to the verifier, and the keys that verify them.
+//! The receipts that the page of a request offers.
 
-use std::sync::Arc;
+use maud::{Markup, html};
+use raftbank_client::Found;
+use raftbank_client::ledger::{Outcome, RequestId};
 
-use axum::Router;
-use axum::extract::Query;
-use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
-use maud::{DOCTYPE, html};
-use raftbank_client::bodies::{EntryBody, ReceiptBody};
-use raftbank_client::keys_of;
-use serde::Deserialize;
-
-use super::document::download;
 use super::error_page::ErrorPage;
+use super::layout::{hidden, url};
+use super::proofs::buttons;
 use super::session::Visitor;
-use crate::api::lookup::for_receipt;
+use crate::api::receipts::accounts_with_receipts;
 use crate::app::App;
 
-/// The maximum size of a request that a link carries beside its receipt.
-const LINK_BYTES_MAX: usize = 16 << 10;
-/// The maximum size of a `Location` header. By default, nginx responds with 502 if the headers exceed 4 KiB.
-const LOCATION_BYTES_MAX: usize = 3 << 10;
+/// The most accounts that get a row each. More are chosen from a list.
+const ROWS_MAX: usize = 6;
 
-#[derive(Deserialize)]
-struct ReceiptParams {
-    id: String,
-    /// `receipt` or `request` to download that; empty to verify the receipt.
-    #[serde(default)]
-    file: String,
+/// The section for a request that the visitor may see. If there is no receipt, it says why.
+pub async fn section(app: &App, visitor: &Visitor, id: &RequestId) -> Result<Markup, ErrorPage> {
+    let found = visitor.caller.look_up(id).await?;
+    let has_whole = visitor.caller.check_receipt(&found).is_ok();
+    let accounts = accounts_with_receipts(&visitor.caller, &found).await?;
+    let is_witnessed = app.witnesses.newest().is_some_and(|newest| newest.head.size > found.block.header.height);
+    let link =
+        |file: &str, account: &str| url("/receipt", &[("file", file), ("id", id.as_str()), ("account", account)]);
+    Ok(html! { section.card #receipts {
+        h2 { "Receipt" }
+        @if has_whole {
+            p { "The receipt proves that this request is in the ledger, and shows all of it. Anyone can verify it offline." }
+            div.row {
+                a.button href=(link("", "")) { "Verify in this browser" }
+                a href=(link("receipt", "")) { "Download" }
+                a href=(link("request", "")) { "Download request (JSON)" }
+            }
+        }
+        @if !accounts.is_empty() {
+            @if has_whole {
+                h2 { "Receipt for one account" }
+                p { "Give customers their own. Each proves all of that account's movements here, and shows no others." }
+            } @else {
+                p { "The receipt proves all of an account's movements in this request. Anyone can verify it offline." }
+            }
+            @if accounts.len() <= ROWS_MAX {
+                @for account in &accounts {
+                    p.name { strong { (account) } }
+                    div.row role="group" aria-label=(account) {
+                        a.button href=(link("", account.as_str())) { "Verify in this browser" }
+                        a href=(link("receipt", account.as_str())) { "Download" }
+                    }
+                }
+            } @else {
+                form.inline action="/receipt" {
+                    (hidden(&[("id", id.as_str())]))
+                    label { "Account" select name="account" { @for account in &accounts { option { (account) } } } }
+                    (buttons("receipt"))
+                }
+            }
+        }
+        @if !has_whole && accounts.is_empty() {
+            p { "No receipt is available to you. " (why_none(&found)) " The operator can issue one for the whole request." }
+        } @else if is_witnessed {
+            p.faint { "Cosigned by witnesses." }
+        } @else if app.witnesses.are_configured() {
+            p.faint { "Not cosigned by witnesses yet. They are asked when you get the receipt, which can take a few seconds." }
+        }
+    } })
 }
 
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/receipt", get(receipt)).route("/keys.txt", get(keys))
-}
-
-/// Downloads a receipt, or redirects to the verifier with the receipt in the fragment, which stays in the browser.
-async fn receipt(
-    visitor: Visitor,
-    Query(ReceiptParams { id, file }): Query<ReceiptParams>,
-) -> Result<Response, ErrorPage> {
-    let found = for_receipt(&visitor.caller, &id).await?;
-    let named = |kind: &str, text: String| download(&format!("{id}.{kind}"), text);
-    // Keys in the order in which they are hashed.
-    let request =
-        serde_json::to_value(EntryBody::from(&found.entry)).map(|value| format!("{value}\n")).unwrap_or_default();
-    if file == "request" {
-        return Ok(named("json", request));
+fn why_none(Found { block, entry, .. }: &Found) -> &'static str {
+    if block.header.blinding_hash.is_none() {
+        "The receipt of a request this old could reveal other people's payments."
+    } else if entry.outcome != Outcome::Committed {
+        "This request was declined, so your accounts have no movements to prove."
+    } else {
+        "It would show details that your token has no access to."
     }
-    let ReceiptBody { receipt, request_apart, .. } =
-        ReceiptBody::new(&found, &visitor.caller.client().receipt(&found, None).await?);
-    if file == "receipt" {
-        return Ok(named("txt", receipt));
-    }
-    let apart = request_apart && request.len() < LINK_BYTES_MAX;
-    let text = [("receipt", receipt), ("request", if apart { request } else { String::new() })];
-    let to = format!("/check#{}", serde_urlencoded::to_string(text).unwrap_or_default());
-    if to.len() > LOCATION_BYTES_MAX {
-        return Ok(html! { (DOCTYPE) meta http-equiv="refresh" content={ "0;url=" (to) }; }.into_response());
-    }
-    Ok(Redirect::to(&to).into_response())
-}
-
-async fn keys(visitor: Visitor) -> Result<Response, ErrorPage> {
-    let keys = keys_of(&visitor.caller.client().status().await?)?;
-    Ok(download("keys.txt", keys.to_string()))
 }

@@ -17,6 +17,7 @@ use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{guard, hidden, page, url};
 use super::month::date_field;
+use super::proofs::buttons;
 use super::session::{Submitted, Visitor};
 use crate::api::totals::read;
 use crate::api::write::Write;
@@ -57,6 +58,11 @@ pub fn attested(Attestation { prefix, as_of, totals }: &Attestation) -> Markup {
         h2 { "Attested totals of " (subject(prefix)) }
         (table(totals))
         p.faint { "As of block " (as_of) ". A balance proof at that height shows what was counted for an account." }
+        form.inline action="/proof" {
+            (hidden(&[("at", &as_of.to_string())]))
+            label { "Balance proof for" input name="account" value=(prefix) required maxlength="64" autocapitalize="none"; }
+            (buttons("proof"))
+        }
     } }
 }
 

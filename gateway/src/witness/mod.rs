@@ -3,7 +3,7 @@
 //! Witnesses know nothing of quorums, and would cosign a checkpoint that one member has signed. So they are given a
 //! single submission key, with which the gateway signs a checkpoint after it has verified the quorum's signatures.
 //!
-//! This runs beside the requests. Only a request with `witnessed=true` ever waits for it. Nothing is stored: a witness
+//! This runs beside the requests. Only a request for a witnessed proof ever waits for it. Nothing is stored: a witness
 //! reports the size that it has seen, so any number of gateways may submit, and restart.
 
 mod metrics;
@@ -17,8 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use raftbank_client::NodeClient;
-use raftbank_proofs::{Checkpoint, RECEIPT_BYTES_MAX, Receipt};
+use raftbank_client::{NodeClient, keys_of};
+use raftbank_proofs::{AnyReceipt, Checkpoint, Keys, RECEIPT_BYTES_MAX};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
@@ -77,6 +77,22 @@ impl Witnesses {
         }
     }
 
+    /// Whether there are any.
+    pub fn are_configured(&self) -> bool {
+        self.setup.borrow().is_some()
+    }
+
+    /// The configured keys file with the voter changes since, or without witnesses the current voters' keys.
+    ///
+    /// # Errors
+    /// No node responds, or the file belongs to another cluster.
+    pub async fn keys(&self, client: &NodeClient) -> Result<Keys, Problem> {
+        let configured = self.setup.borrow().as_ref().map(|setup| setup.keys.clone());
+        let Some(mut keys) = configured else { return Ok(keys_of(&client.status().await?)?) };
+        let followed = rounds::follow_voters(client, &mut keys).await;
+        followed.map(|()| keys).map_err(|why| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "not_witnessed", why))
+    }
+
     /// The newest witnessed checkpoint, if there is one.
     pub fn newest(&self) -> Option<Checkpoint> {
         self.newest.borrow().as_ref().map(|newest| newest.checkpoint.clone())
@@ -87,7 +103,7 @@ impl Witnesses {
     /// # Errors
     /// No witness is configured, or too few cosign in time.
     pub async fn covering(&self, height: u64) -> Result<Witnessed, Problem> {
-        if self.setup.borrow().is_none() {
+        if !self.are_configured() {
             let why = "this gateway has no witnesses; its operator can set them in [witness] (audit.md, Add witnesses)";
             return Err(Problem::usage("no_witnesses", why));
         }
@@ -112,12 +128,12 @@ impl Witnesses {
 
 impl Witnessed {
     /// Drops cosignatures that are not required, as long as a receipt for this checkpoint exceeds its size limit.
-    pub fn trim(&self, receipt: &mut Receipt) {
+    pub fn trim(&self, receipt: &mut AnyReceipt) {
         for _ in 0..self.surplus {
             if receipt.to_string().len() <= RECEIPT_BYTES_MAX {
                 break;
             }
-            receipt.log.checkpoint.signatures.pop();
+            receipt.log_mut().checkpoint.signatures.pop();
         }
     }
 }
@@ -125,7 +141,7 @@ impl Witnessed {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use raftbank_proofs::{KeyKind, SignerKey};
+    use raftbank_proofs::{KeyKind, Receipt, SignerKey};
 
     use super::*;
 
@@ -136,12 +152,12 @@ mod tests {
             long.log.checkpoint.sign(&SignerKey::new(&"w".repeat(128), KeyKind::Witness, &[number; 32]).unwrap(), 1);
         }
         let trimmed = |surplus| {
-            let mut receipt = long.clone();
+            let mut receipt = AnyReceipt::Request(Box::new(long.clone()));
             Witnessed { checkpoint: long.log.checkpoint.clone(), surplus }.trim(&mut receipt);
             receipt
         };
         assert!((RECEIPT_BYTES_MAX - 240..=RECEIPT_BYTES_MAX).contains(&trimmed(15).to_string().len()));
-        assert_eq!(trimmed(1).log.checkpoint.signatures.len(), long.log.checkpoint.signatures.len() - 1);
-        assert_eq!(trimmed(0), long);
+        assert_eq!(trimmed(1).log().checkpoint.signatures.len(), long.log.checkpoint.signatures.len() - 1);
+        assert_eq!(trimmed(0).to_string(), long.to_string());
     }
 }

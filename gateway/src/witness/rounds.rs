@@ -159,6 +159,16 @@ fn log(name: &str, Head { size, root, .. }: &Head, failure: Option<&NotCosigned>
 /// signed, so no single node can commit the witnesses to a history of its making.
 async fn verified_checkpoint(client: &NodeClient, keys: &mut Keys) -> Result<Checkpoint, String> {
     let (mut checkpoint, _) = client.current_checkpoint(0).await.map_err(|error| error.message)?;
+    follow_voters(client, keys).await?;
+    let signers = checkpoint.check(keys).map_err(|error| format!("it is not valid under witness.keys: {error}"))?;
+    // A line in a witness's name would make the cosigned checkpoint invalid.
+    let is_known = |line: &SignatureLine| signers.contains(&line.name.as_str());
+    checkpoint.signatures.retain(is_known);
+    Ok(checkpoint)
+}
+
+/// Adds the signed voter changes that `keys` lack.
+pub async fn follow_voters(client: &NodeClient, keys: &mut Keys) -> Result<(), String> {
     let voters = client.status().await.and_then(|status| keys_of(&status)).map_err(|error| error.message)?;
     if voters.cluster_id() != keys.cluster_id() {
         return Err(format!(
@@ -174,9 +184,5 @@ async fn verified_checkpoint(client: &NodeClient, keys: &mut Keys) -> Result<Che
             let _ = VotersProof::parse(&proof).and_then(|change| keys.follow(change));
         }
     }
-    let signers = checkpoint.check(keys).map_err(|error| format!("it is not valid under witness.keys: {error}"))?;
-    // A line in a witness's name would make the cosigned checkpoint invalid.
-    let is_known = |line: &SignatureLine| signers.contains(&line.name.as_str());
-    checkpoint.signatures.retain(is_known);
-    Ok(checkpoint)
+    Ok(())
 }

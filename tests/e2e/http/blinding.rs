@@ -21,7 +21,8 @@ async fn a_narrow_token_gets_proofs_once_they_disclose_nothing() {
     for (path, expected) in [
         ("/v1/requests/early/receipt".to_owned(), [403, 200, 200]),
         ("/v1/requests/late/receipt".to_owned(), [200; 3]),
-        ("/v1/requests/shared/receipt".to_owned(), [403, 200, 200]),
+        ("/v1/requests/shared/receipt".to_owned(), [200; 3]),
+        ("/v1/requests/early/receipt?account=a0".to_owned(), [403, 200, 200]),
         (format!("/v1/accounts/a0/proof?at={early}"), [403, 403, 200]),
         (format!("/v1/accounts/a0/proof?at={late}"), [200; 3]),
         ("/v1/accounts/a0/proof?at=999".to_owned(), [404; 3]),

@@ -56,7 +56,7 @@ fn leaks(text: &str) -> bool {
 
 /// The foreign accounts are `secret:*` and `other`. They hold USD, whereas `ada` holds EUR.
 async fn with_foreign_data() -> Api {
-    let api = Api::upgraded(Plan { assets: &["EUR", "USD"], accounts: 2, ..Plan::new(1) }).await;
+    let api = Api::start(Plan { assets: &["EUR", "USD"], accounts: 2, ..Plan::new(1) }).await;
     let officer = api.add_token("secret-officer --role operate");
     let control = |path: &str, id: &str, mut body: Value| {
         body["metadata"] = json!({ "case": "secret-zq" });
@@ -191,11 +191,12 @@ fn api_calls(description: &Value, id: &str, account: &str) -> Vec<(String, Optio
         let queries = match path.as_str() {
             // It does not end, so it is read separately.
             "/v1/events" => vec![],
-            "/v1/export" => vec!["?format=csv".to_owned()],
+            "/v1/export" => vec!["?format=csv".to_owned(), "?format=chain".to_owned()],
             "/v1/search" => vec![String::new(), format!("?q={id}"), format!("?account={account}")],
             "/v1/holds" => vec![String::new(), format!("?account={account}")],
             "/v1/accounts" => vec![String::new(), "?at=9".to_owned(), format!("?prefix={account}")],
             "/v1/totals" => vec![String::new(), format!("?prefix={account}"), "?prefix=s&at=9".to_owned()],
+            _ if path.ends_with("receipt") => vec![String::new(), format!("?account={account}")],
             _ if path.ends_with("history") => vec![String::new(), "?order=desc".to_owned()],
             _ => vec![String::new()],
         };
@@ -310,7 +311,7 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn foreign_lines_inherit_nothing_from_their_holds() {
-    let api = Api::upgraded(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
+    let api = Api::start(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
     for account in ["shop", "fees"] {
         api.commit("/v1/accounts", account, &json!({ "account": account, "asset": "EUR" }));
     }
@@ -348,7 +349,7 @@ async fn spend_token_sees_only_its_own_steps() {
     let part = json!({ "step": 1, "from": "a0", "to": "ada", "amount": "20.00", "refunded": "2.00", "asset": "EUR" });
     assert_eq!(mixed["refundable"], json!([part]));
     for path in
-        ["/v1/requests/mixed/receipt", "/v1/requests/freeze/receipt", "/v1/requests/other-hold", "/v1/requests/unused"]
+        ["/v1/requests/failed/receipt", "/v1/requests/freeze/receipt", "/v1/requests/other-hold", "/v1/requests/unused"]
     {
         assert_eq!(api.get_as(&ada, path).status, 403, "{path}");
     }
@@ -385,7 +386,7 @@ async fn spend_token_sees_only_its_own_steps() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn a_draw_hides_its_other_sources() {
-    let api = Api::upgraded(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
+    let api = Api::start(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
     for account in ["promo", "secret:cash", "secret:empty", "shop"] {
         api.commit("/v1/accounts", account, &json!({ "account": account }));
     }
@@ -423,8 +424,11 @@ async fn a_draw_hides_its_other_sources() {
         let swept = api.get_as(&token, "/v1/requests/swept").json;
         let (step, effect) = (&swept["steps"][0], &swept["effects"][0]);
         assert_eq!(json!([step["sources"], step["amount"], effect["part"]]), json!([["promo"], "50.00", 0]));
-        let receipt = |id: &str| api.get_as(&token, &format!("/v1/requests/{id}/receipt")).status;
-        assert_eq!(["swept", "swept-back", "whole"].map(receipt), [403, 403, 200]);
+        let is_whole = |id: &str| {
+            let body = api.get_as(&token, &format!("/v1/requests/{id}/receipt")).json;
+            body["receipt"].as_str().unwrap().starts_with("raftbank receipt v1\n")
+        };
+        assert_eq!(["swept", "swept-back", "whole"].map(is_whole), [false, false, true]);
     }
     let owner = api.add_token("owner --role spend --account promo --account secret:*");
     assert_eq!(api.get_as(&owner, "/v1/requests/order").json["effects"], api.get("/v1/requests/order").json["effects"]);

@@ -1,6 +1,7 @@
 //! The HTTP API ignores no input, explains refusals, is safe to retry, and streams events without gaps.
 
 mod blinding;
+mod chain_export;
 mod controls;
 mod deployment;
 mod description;
@@ -10,6 +11,8 @@ mod gateway;
 mod input;
 mod limits;
 mod mistakes;
+mod payees;
+mod receipts;
 mod refusals;
 mod reports;
 mod retries;

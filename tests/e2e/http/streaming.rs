@@ -158,6 +158,29 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
+async fn a_stalled_chain_export_blocks_no_payment_and_fails_when_cut_off() {
+    let api = Api::start(Plan::new(1)).await;
+    // 16 MB, in more blocks than a connection to a node buffers.
+    for block in 0..200 {
+        let row = |row| with_long_metadata(with(transfer("a0", "a1", "1"), "id", &format!("{block}-{row}")));
+        let batch = json!({ "transfers": Vec::from_iter((0..10).map(row)) });
+        assert_eq!(api.post("/v1/transfers/batch", "-", &batch).status, 200);
+    }
+    let (auditor, chain) = (api.add_token("auditor --role audit"), api.cluster.ctl(0).text(&["export"]).unwrap());
+    let [whole, mut cut] =
+        ["1.1", "1.0"].map(|version| Response::open(&api, &auditor, "/v1/export?format=chain", version));
+    api.commit("/v1/transfers", "meanwhile", &transfer("a0", "a1", "1"));
+    assert!(whole.read().unwrap() == chain.as_bytes());
+
+    api.gateway.token(&["revoke", "auditor"]).unwrap();
+    eventually("the token is revoked", || api.get_as(&auditor, "/v1/status").status == 401);
+    let mut received = Vec::new();
+    assert_eq!(cut.body.read_to_end(&mut received).unwrap_err().kind(), ErrorKind::ConnectionReset);
+    assert!(!received.ends_with(b"\n"), "whole lines would verify as a chain");
+}
+
+#[tokio::test]
 async fn pages_join_to_the_whole_statement() {
     avoid_midnight();
     let api = Api::upgraded(Plan::new(1)).await;

@@ -1,6 +1,7 @@
 //! The web UI as a console for support and accounting, checked in the HTML that the gateway serves.
 
 mod payments;
+mod proofs;
 mod reviews;
 mod wallets;
 

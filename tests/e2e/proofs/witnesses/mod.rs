@@ -83,6 +83,19 @@ impl Fixture {
         self.get_as(&self.token, path)
     }
 
+    fn browse(&self, path: &str) -> Answer {
+        self.gateway.ask("", &format!("GET {path}"), &[("cookie", &format!("raftbank={}", self.token))], None).unwrap()
+    }
+
+    /// Saves a download of the web UI.
+    fn download(&self, path: &str, file: &str) {
+        eventually(path, || {
+            let response = self.browse(path);
+            fs::write(self.cluster.file(file), response.text).unwrap();
+            response.status == 200
+        });
+    }
+
     /// Retries as a client would, and saves a field of the response in a file of that name.
     fn save(&self, path: &str, field: &str) -> Value {
         let mut response = self.get(path);
@@ -121,7 +134,7 @@ impl Fixture {
 
 #[tokio::test]
 async fn witnessed_proofs_verify_across_a_member_change() {
-    let mut fixture = Fixture::start(Plan { level: 3, ..Plan::stable(1) }).await;
+    let mut fixture = Fixture::start(Plan::stable(1)).await;
     let (ctl, first) = (fixture.cluster.ctl(0), fixture.pay("first"));
     assert_eq!(fixture.get("/v1/checkpoint?witnessed=true").code(), "no_witnesses");
     for (count, complaint) in [(1, "requires 2 witnesses"), (3, "raftbank-httpd submission-key")] {
@@ -151,12 +164,25 @@ async fn witnessed_proofs_verify_across_a_member_change() {
         assert!(response[field].as_str().unwrap().len() <= 4_096);
     }
 
+    let legs = ["a1", "a2"].map(|to| json!({ "from": "a0", "to": to, "amount": "1" }));
+    fixture.gateway.write(&fixture.token, "/v1/transfers/linked", "cart", &json!({ "transfers": legs })).unwrap();
+    let own = fixture.save("/v1/requests/cart/receipt?account=a1&witnessed=true", "receipt");
+    assert!(fixture.verifies("receipt", "keys.txt") && own["receipt"].as_str().unwrap().contains("\naccount a1\n"));
+    assert!(fixture.browse("/request?id=cart").text.contains("Cosigned by witnesses"));
+    for path in
+        ["/receipt?file=receipt&id=cart", "/receipt?file=receipt&id=cart&account=a1", "/proof?file=proof&account=a1"]
+    {
+        fixture.download(path, "download");
+        assert!(fixture.verifies("download", "keys.txt"), "{path}");
+    }
+
     fixture.cluster.add_member(0).await.unwrap();
     fixture.pay("third");
     fixture.save("/v1/requests/third/receipt?witnessed=true", "receipt");
     let followed = ctl.save("new-keys.txt", &["keys", "--since", "keys.txt"]).unwrap();
     assert!(followed.contains("\nwitnesses 2\n") && followed.contains("\nchange "), "{followed}");
     assert!(fixture.verifies("receipt", "new-keys.txt"));
+    assert_eq!(fixture.browse("/keys.txt").text, followed);
     assert_eq!(fixture.save(&format!("/v1/consistency?old={old}&witnessed=true"), "proof")["old_size"], old);
     ctl.text(&["verify-consistency", "note", "proof", "--keys", "new-keys.txt"]).unwrap();
 
@@ -215,11 +241,20 @@ async fn a_faulty_witness_is_reported_and_stops_no_payment() {
         let receipt = scope.spawn(|| {
             fixture.gateway.ask(&fixture.token, "GET /v1/requests/unwitnessed/receipt?witnessed=true", &[], None)
         });
+        for what in ["GET /receipt?id=unwitnessed", "GET /proof?account=a1"] {
+            let (gateway, cookie) = (&fixture.gateway, format!("raftbank={}", fixture.token));
+            scope.spawn(move || {
+                let page = gateway.ask("", what, &[("cookie", &cookie)], None).unwrap();
+                assert!(page.status == 503 && page.text.contains("Not witnessed yet"), "{}", page.text);
+            });
+        }
         let checkpoint = fixture.get("/v1/checkpoint?witnessed=true").json;
         (receipt.join().unwrap().unwrap(), checkpoint)
     });
     assert_eq!((receipt.status, receipt.code()), (503, "not_witnessed"));
     assert_eq!((&checkpoint["stale"], &checkpoint["size"]), (&json!(true), &json!(height)));
+    assert!(fixture.browse("/request?id=unwitnessed").text.contains("Not cosigned by witnesses yet"));
+    fixture.download("/receipt?file=receipt&id=unwitnessed&witnessed=false", "download");
     fixture.save("/v1/requests/Silent/receipt?witnessed=true", "receipt");
 
     fixture.witnesses.iter().for_each(|witness| witness.behave(Behaviour::Honest));
