@@ -18,6 +18,8 @@ pub(crate) struct ChainTracker {
     pub tip: Option<Tip>,
     /// Whether any of them changed the membership.
     pub members_changed: bool,
+    /// Whether any of them has a movement root.
+    pub has_movements: bool,
     /// Known only if they began with block 0.
     origin: Option<Origin>,
 }
@@ -60,6 +62,7 @@ impl ChainTracker {
                 let (difficulty, cluster_id) = known.unwrap_or((header.difficulty, header.cluster_id));
                 block.check_static(difficulty, cluster_id)?;
                 self.follow_members(block)?;
+                self.has_movements |= block.movement_root().is_some();
             }
         }
         self.tip = Some(Tip { height: header.height, hash: block.hash() });

@@ -23,6 +23,9 @@ pub(crate) const FILE_BYTES_MAX: u64 = 64 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
+    /// From the first line: 2 if a block of the increment has a movement root, or else 1.
+    #[serde(skip)]
+    pub(crate) version: u32,
     /// The cluster's identity.
     #[serde(with = "hex")]
     pub cluster: Hash,
@@ -77,7 +80,7 @@ impl FileEntry {
 
 impl Manifest {
     pub(crate) fn encode(&self) -> String {
-        let body = format!("{VERSION_PREFIX}1\n{}", toml::to_string(self).expect("numbers and strings"));
+        let body = format!("{VERSION_PREFIX}{}\n{}", self.version, toml::to_string(self).expect("numbers and strings"));
         format!("{body}{CHECKSUM_PREFIX}{}\n", Hash::of(&[body.as_bytes()]))
     }
 
@@ -89,11 +92,12 @@ impl Manifest {
         if text[body.len()..] != format!("{CHECKSUM_PREFIX}{checksum}\n") {
             return Err(Error::corrupt(path, "it does not match the checksum in its last line"));
         }
-        match body.lines().next().and_then(|line| line.strip_prefix(VERSION_PREFIX)?.parse::<u32>().ok()) {
-            Some(1) => {}
-            Some(2..) => return Err(Error::Newer(path.to_owned())),
+        let version = match body.lines().next().and_then(|line| line.strip_prefix(VERSION_PREFIX)?.parse::<u32>().ok())
+        {
+            Some(version @ (1 | 2)) => version,
+            Some(3..) => return Err(Error::Newer(path.to_owned())),
             _ => return Err(Error::corrupt(path, "it is not a backup manifest")),
-        }
+        };
         let manifest: Self = toml::from_str(body).map_err(|error| Error::corrupt(path, error.message()))?;
         // Names are joined to the increment's path, so they must not be able to leave it.
         if !manifest.files.iter().all(|file| file.name != MANIFEST && is_increment_file(&file.name)) {
@@ -102,7 +106,7 @@ impl Manifest {
         if manifest.file(KEYS).is_none() || !manifest.local && manifest.file(CHECKPOINT).is_none() {
             return Err(Error::corrupt(path, "it lists no keys file or no checkpoint"));
         }
-        Ok((manifest, checksum))
+        Ok((Self { version, ..manifest }, checksum))
     }
 
     pub(crate) fn file(&self, name: &str) -> Option<&FileEntry> {

@@ -172,7 +172,9 @@ impl Writer {
         let Tip { height, hash: head } = self.chain.tip.expect("a backup has a block");
         let previous = self.previous().map_or(Hash::ZERO, |previous| previous.checksum);
         let files = std::mem::take(&mut self.files);
-        let manifest = Manifest { cluster: self.cluster, previous, created_ms, local, height, head, files };
+        // 0.4.0 would take a movement root for corruption.
+        let version = if self.chain.has_movements { 2 } else { 1 };
+        let manifest = Manifest { version, cluster: self.cluster, previous, created_ms, local, height, head, files };
         self.partial.write(MANIFEST, manifest.encode().as_bytes())?;
         let (manifest, checksum) = Manifest::read(&self.partial.path().join(MANIFEST))?;
         let name = increment_name(self.earlier.map_or(0, |earlier| earlier.increments().len()) + 1);

@@ -1,11 +1,23 @@
 //! The format versions of a data directory.
 
+use raftbank_ledger::{LEVEL_BLINDED, LEVEL_MOVEMENTS};
+
 /// The newest format of a data directory. Raised with any change that an older program would misread.
 ///
 /// Formats 7 and 8 keep the whole log in one sled database. Format 9 adds sealed ranges and the index.
-/// Format 10 has the same files, but its log may hold feature level 3.
-pub const FORMAT: u32 = 10;
-/// The format of a directory until its log reaches feature level 3, so that a node can be rolled back in place.
+/// Formats 10 and 11 have the same files, but their logs may hold feature levels 3 and 4.
+pub const FORMAT: u32 = 11;
+/// The format of a directory until its log reaches feature level 3.
 pub const FORMAT_UNBLINDED: u32 = 9;
 /// The oldest format that this build opens.
 pub const FORMAT_MIN: u32 = 7;
+
+/// The oldest format whose log may hold this feature level. A directory has no newer one, so that a node can be rolled
+/// back in place until the upgrade is finalized.
+pub fn format_for(level: u32) -> u32 {
+    match level {
+        LEVEL_MOVEMENTS.. => FORMAT,
+        LEVEL_BLINDED => 10,
+        _ => FORMAT_UNBLINDED,
+    }
+}

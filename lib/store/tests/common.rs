@@ -14,6 +14,10 @@ pub fn rounds(default: u64, long: u64) -> u64 {
 }
 
 pub fn genesis() -> Block {
+    genesis_at(1)
+}
+
+pub fn genesis_at(level: u32) -> Block {
     let text = r#"{"name":"test","salt":"store tests","difficulty":0,"time_ms":1000,
         "members":{"n1":"KEY1","n2":"KEY2","n3":"KEY3"},
         "accounts":[{"name":"alice","balance":1000000},{"name":"bob"}],"transfers":[]}"#;
@@ -21,7 +25,7 @@ pub fn genesis() -> Block {
         .into_iter()
         .fold(text.to_owned(), |text, (key, byte)| text.replace(key, &byte.repeat(32)));
     let genesis: Genesis = serde_json::from_str(&text).unwrap();
-    genesis.block().unwrap()
+    Genesis { level, ..genesis }.block().unwrap()
 }
 
 pub fn node() -> NodeName {

@@ -2,8 +2,8 @@
 
 use crate::common::{self, ModelLog};
 use raftbank_consensus::{HardState, NodeId, Write};
-use raftbank_ledger::{Hash, NodeName, Request, RequestId};
-use raftbank_store::{Batch, Expected, Reader, SledStore, Store, StoreError};
+use raftbank_ledger::{Hash, LEVEL_MAX, NodeName, Request, RequestId};
+use raftbank_store::{Batch, Expected, Meta, Reader, SledStore, Store, StoreError};
 use std::{fs, path::Path};
 
 fn create(dir: &Path) {
@@ -23,8 +23,17 @@ fn format_of(dir: &Path) -> u8 {
 }
 
 #[test]
+fn new_directory_has_the_format_of_its_first_level() {
+    for (level, format) in [(2, 9), (3, 10), (4, 11)] {
+        let (base, genesis) = (tempfile::tempdir().unwrap(), common::genesis_at(level));
+        SledStore::create(base.path(), &Meta { cluster_id: genesis.hash(), ..common::meta() }, &genesis).unwrap();
+        assert_eq!(format_of(base.path()), format);
+    }
+}
+
+#[test]
 fn unknown_feature_level_is_reported_as_newer() {
-    for (level, format) in [(2, 9), (3, 10), (4, 10)] {
+    for (level, format) in [(2, 9), (3, 10), (4, 11), (LEVEL_MAX + 1, 11)] {
         let base = tempfile::tempdir().unwrap();
         create(base.path());
         let (mut store, reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();
@@ -41,11 +50,11 @@ fn unknown_feature_level_is_reported_as_newer() {
         store.close().unwrap();
         drop(reader);
         SledStore::renumber(base.path(), 5).unwrap();
-        assert_eq!(format_of(base.path()), format, "0.3.0 is locked out from level 3 on, and no earlier");
+        assert_eq!(format_of(base.path()), format, "a release is locked out only by a level that it lacks");
         match SledStore::open(base.path(), &common::expected()) {
-            Ok((_, _, opened)) => assert!(opened.state.level() == level && level < 4),
+            Ok((_, _, opened)) => assert!(opened.state.level() == level && level <= LEVEL_MAX),
             Err(error) => {
-                assert_eq!((error.exit_code(), level), (2, 4), "{error}");
+                assert_eq!((error.exit_code(), level), (2, LEVEL_MAX + 1), "{error}");
                 assert!(error.to_string().contains("written by a newer version"), "{error}");
             }
         }

@@ -63,6 +63,8 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     let first = run(&ctl, "backup backup");
     assert_eq!((&first["new_blocks"], &first["local"]), (&json!(first["height"].as_u64().unwrap() + 1), &json!(false)));
     assert_eq!(run(&ctl, "backup backup")["increment"], first["increment"], "nothing is new");
+    let manifest = fs::read_to_string(ctl.file("backup/000001/manifest.toml")).unwrap();
+    assert!(manifest.starts_with("# raftbank backup v2\n"), "0.4.0 would take the refund's block for corruption");
 
     // The voters change twice, and enough follows for the restore to evict the first ids.
     cluster.add_member(0).await.unwrap();
@@ -89,7 +91,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     let output = ctl.command(&words(&line)).unwrap().env("RAFTBANKD_STORAGE__FLUSH_REQUESTS", "64").output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let restored: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!([&restored["head"], &restored["level"], &restored["dropped"]], [&second["head"], &json!(3), &json!(0)]);
+    assert_eq!([&restored["head"], &restored["level"], &restored["dropped"]], [&second["head"], &json!(4), &json!(0)]);
     assert!(restored["cluster"] != second["cluster"] && restored["previous_cluster"] == second["cluster"]);
     assert!(fails(&ctl, 2, &restore(&cluster, "backup")).1.contains("never overwritten"));
 
@@ -169,7 +171,7 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     ] {
         let _ = fs::remove_dir_all(cluster.data(0));
         let restored = run(&ctl, &restore(&cluster, &format!("backup --to {to}")));
-        assert_eq!((&restored["dropped_ids"], &restored["level"]), (&ids, &json!(3)), "{to}");
+        assert_eq!((&restored["dropped_ids"], &restored["level"]), (&ids, &json!(4)), "{to}");
         let listed = fs::read_to_string(restored["dropped_file"].as_str().unwrap()).unwrap();
         let id = |line| serde_json::from_str::<Value>(line).unwrap()["request"]["id"].take();
         assert_eq!(listed.lines().map(id).collect::<Value>(), ids);

@@ -225,12 +225,13 @@ fn manifest_with_foreign_paths_or_a_newer_version_is_rejected() {
     let (dir, _) = two_increments();
     let path = dir.path().join("000002").join(MANIFEST);
     let (mut manifest, _) = Manifest::read(&path).unwrap();
+    assert_eq!(manifest.version, 1, "0.4.0 can read a backup without movement roots");
     let keys = fs::read(dir.path().join("000001/keys.txt")).unwrap();
     manifest.files.push(FileEntry::of("../000001/keys.txt".to_owned(), &keys));
     fs::write(&path, manifest.encode()).unwrap();
     assert_eq!(corrupt_path(Backup::open(dir.path()).unwrap_err()), path);
 
-    let body = "# raftbank backup v2\nanything\n";
+    let body = "# raftbank backup v3\nanything\n";
     fs::write(&path, format!("{body}# sha256 {}\n", Hash::of(&[body.as_bytes()]))).unwrap();
     assert!(matches!(Backup::open(dir.path()), Err(Error::Newer(_))));
 }

@@ -11,12 +11,12 @@ use crate::{
 };
 use raftbank_consensus::{Entry, HardState, Record};
 use raftbank_ledger::Block;
-use raftbank_log::{Meta, StoreError, summary::Incarnations};
+use raftbank_log::{Meta, StoreError, format_for, summary::Incarnations};
 use std::{fs, io::ErrorKind, path::Path};
 
 pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
-    meta.check_genesis(dir, genesis)?;
+    let level = meta.check_genesis(dir, genesis)?;
     match layout.state()? {
         DirState::Complete | DirState::Foreign => return Err(StoreError::AlreadyThere { dir: dir.to_owned() }),
         DirState::Unfinished => clear(&layout)?,
@@ -50,7 +50,7 @@ pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), Sto
         closed: true,
     };
     WatermarkFile::create(&layout.watermark(), watermark)?;
-    meta::write(&layout.meta(), meta, crate::FORMAT_UNBLINDED)?;
+    meta::write(&layout.meta(), meta, format_for(level))?;
     remove_file(&layout.creating())?;
     crashsafe::sync_dir(dir)
 }

@@ -324,7 +324,7 @@ fn build_store(
         recent: active.recent,
         watermark_needs_sync: false,
         failed: false,
-        is_format_raised: false,
+        format_min: FORMAT_UNBLINDED,
         reader: reader.clone(),
     };
     // Everything recovered is durable by now, so the watermark may cover it.

@@ -7,7 +7,7 @@ use raftbank_consensus::{HardState, Index, Record, Write};
 use raftbank_index::Worker;
 use raftbank_ledger::{Header, LEVEL_BLINDED, level_raised_by};
 use raftbank_log::summary::{Incarnations, LogSummary, check_hard};
-use raftbank_log::{Batch, Meta, Reader, Store, StoreError};
+use raftbank_log::{Batch, FORMAT, Meta, Reader, Store, StoreError, format_for};
 
 use super::derived::{self, of_index};
 use super::layout::{Layout, identify};
@@ -37,8 +37,8 @@ pub struct SledStore {
     /// A term, vote or incarnation has been written that the synced watermark does not cover yet.
     pub(super) watermark_needs_sync: bool,
     pub(super) failed: bool,
-    /// `meta` is known to have the newest format.
-    pub(super) is_format_raised: bool,
+    /// `meta` is known to have at least this format.
+    pub(super) format_min: u32,
     /// Last, so that the directory stays locked until everything else is closed.
     pub(super) reader: SledReader,
 }
@@ -111,17 +111,23 @@ impl SledStore {
         if batch.state.is_empty() { Ok(()) } else { self.seal_if_full() }
     }
 
-    /// Locks older programs out before the log gets a block of feature level 3, which they would take for corruption.
+    /// Locks older programs out before the log reaches a feature level whose blocks they would take for corruption.
     fn raise_format(&mut self, records: &[Record]) -> Result<(), StoreError> {
-        let is_level_3 = |block: &[u8]| {
-            level_raised_by(block) >= Some(LEVEL_BLINDED)
-                || Header::of_block(block).is_ok_and(|header| header.blinding_hash.is_some())
+        if self.format_min == FORMAT {
+            return Ok(());
+        }
+        let level_of = |block: &[u8]| {
+            // 0.4.0 created format 9 even for a chain that starts at level 3.
+            let is_blinded = Header::of_block(block).is_ok_and(|header| header.blinding_hash.is_some());
+            level_raised_by(block).or(is_blinded.then_some(LEVEL_BLINDED))
         };
-        if !self.is_format_raised && records.iter().filter_map(|record| record.entry.as_deref()).any(is_level_3) {
-            if identify(&self.layout, None)?.1 < crate::FORMAT {
-                meta::write(&self.layout.meta(), &self.meta, crate::FORMAT)?;
+        let level = records.iter().filter_map(|record| level_of(record.entry.as_deref()?)).max();
+        if let Some(needed) = level.map(format_for).filter(|needed| *needed > self.format_min) {
+            let (_, found) = identify(&self.layout, None)?;
+            if found < needed {
+                meta::write(&self.layout.meta(), &self.meta, needed)?;
             }
-            self.is_format_raised = true;
+            self.format_min = found.max(needed);
         }
         Ok(())
     }
