@@ -32,7 +32,8 @@ enum Action {
     /// Succeeds only if every member, including learners, is reachable and supports the new level. Run it as root or as
     /// the node's user. It is safe to run again.
     Finalize {
-        /// Finalize even if old gateways or clients are connected. They will fail on blocks that use new features.
+        /// Finalize even if old gateways or clients are connected. Those of 0.4.0 keep working, but cannot take backups
+        /// or handle movement receipts. Older ones fail on new blocks.
         #[arg(long)]
         force: bool,
     },

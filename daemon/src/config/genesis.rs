@@ -196,7 +196,7 @@ balance = 100
             (GOOD.replace("difficulty = 8", "difficulty = 25"), "difficulty"),
             (GOOD.replace("0303", "0101"), "n3"),
             (GOOD.replace("difficulty = 8", "level = 0"), "level 0"),
-            (GOOD.replace("difficulty = 8", "level = 4\nnovelty = 1"), "written by a newer version"),
+            (GOOD.replace("difficulty = 8", "level = 99\nnovelty = 1"), "written by a newer version"),
             ("name =".to_owned(), "genesis.toml"),
         ] {
             let message = load(&text).expect_err("must be refused");

@@ -139,7 +139,7 @@ mod tests {
         let finalized = join.to_string();
         assert_eq!(finalized, text.replace("join v1\n", "join v2\nlevel 2\n"));
         assert_eq!(Join::parse(&finalized).unwrap(), join);
-        assert!(Join::parse(&finalized.replace("level 2", "level 4")).unwrap_err().is_newer());
+        assert!(Join::parse(&finalized.replace("level 2", "level 99")).unwrap_err().is_newer());
         assert!(!Join::parse(&finalized.replace("level 2", "level 1")).unwrap_err().is_newer());
     }
 }

@@ -139,7 +139,7 @@ fn follow_0_2_0(arguments: &[&str], released: &mut Value) {
         if object.get("verb") == Some(&json!("post")) && object.get("amount") == Some(&json!("0")) {
             object.remove("amount");
         }
-        // A new cluster starts at feature level 3, whose blocks have header version 2.
+        // The blocks of a new cluster have header version 2.
         if object.contains_key("nonce") {
             object.remove("version");
         }

@@ -146,5 +146,5 @@ fn finalize_refusal(status: &UpgradeReply, level: u32, force: bool) -> Option<Ap
     if old.is_empty() {
         return None;
     }
-    refused(OLD_CLIENTS, format!("connected clients cannot read what feature level {level} adds: {}", old.join("; ")))
+    refused(OLD_CLIENTS, format!("connected clients lack support for feature level {level}: {}", old.join("; ")))
 }

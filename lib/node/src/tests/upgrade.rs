@@ -1,7 +1,7 @@
 //! Clusters of mixed levels, and finalizing.
 
 use raftbank_api::{Many, OldClient, UpgradeReply};
-use raftbank_ledger::{MemberChange, MemberKey, Request, RequestId};
+use raftbank_ledger::{LEVEL_MAX, MemberChange, MemberKey, Request, RequestId};
 
 use super::cluster::{request, signer};
 use super::*;
@@ -50,13 +50,13 @@ fn finalize_waits_for_the_last_member_and_happens_once() {
     cluster.run_ms(600);
     let status = upgrade(&mut cluster, follower);
     assert_eq!((status.level, status.supported, status.members[old].supported), (1, 1, Some(1)));
-    assert_eq!(status.members[leader].supported, Some(3));
+    assert_eq!(status.members[leader].supported, Some(LEVEL_MAX));
     assert_refused(finalize(&mut cluster, follower, true), "upgrade_required", &format!("{} runs", name(old as u8)));
     assert_eq!(finalize(&mut cluster, old, true).unwrap_err().code, "unsupported");
 
     cluster.restart(old, |_| ());
     cluster.run_ms(600);
-    assert_eq!((upgrade(&mut cluster, follower).supported, levels(&cluster)), (3, vec![1; 3]));
+    assert_eq!((upgrade(&mut cluster, follower).supported, levels(&cluster)), (LEVEL_MAX, vec![1; 3]));
     finalize(&mut cluster, follower, false).unwrap();
     assert_eq!(levels(&cluster), [2; 3]);
     let height = cluster.node(leader).state().tip().height;
