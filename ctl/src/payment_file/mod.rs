@@ -45,6 +45,7 @@ pub use self::pricing::Priced;
 use self::records::Records;
 pub use self::row::Row;
 use self::row::Source;
+use self::split::Split;
 use self::survey::Conventions;
 use self::text::Text;
 use crate::failure::Failure;
@@ -164,21 +165,28 @@ impl PaymentFile {
         ids.sort_unstable();
         let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
         if let Some((line, first)) = pairs().min().filter(|_| !self.format.args.allows(Allow::RepeatedIds)) {
-            let row = self.rows()?.flatten().find(|row| row.line == line);
-            let id = row.and_then(|row| row.id);
-            let id = id.as_ref().map_or("", RequestId::as_str);
-            let message = format!("the id {id} is already used on line {first}, and an id is executed only once");
-            // Cents repeat, and ids do not.
-            let fix = match self.format.layout.syntax.delimiter == ',' && id.len() <= 3 && amount::is_digits(id) {
-                true => "quote an amount that is split at its comma, or give each payment its own id",
-                false => "give each payment its own id",
-            };
-            let hint = format!("{fix}; to execute only the first row with an id: --allow repeated-ids");
-            return Err(at_line(line, Failure::usage("bad_id", message).hint(hint)));
+            return Err(at_line(line, self.repeated_id(line, first)?));
         }
         self.repeats = pairs().map(|(line, _)| line).collect();
         self.repeats.sort_unstable();
         Ok(())
+    }
+
+    /// The refusal of a row whose id is that of the line `first`.
+    fn repeated_id(&mut self, line: u64, first: u64) -> Result<Failure, Failure> {
+        let Self { text, format, conventions, .. } = self;
+        let (format, conventions) = (&*format, &*conventions);
+        let record = format.records(text)?.flatten().find(|record| record.line == line);
+        let split = record.as_ref().and_then(|record| Split::of(record, format));
+        // Cents repeat, and ids do not.
+        if let Some(split) = split.filter(|split| split.id_may_be_cents(conventions)) {
+            return Ok(split.refused(&format!("as an id, its second part would repeat line {first}")));
+        }
+        let id = record.as_ref().and_then(|record| Source { record, format, conventions }.row().ok()?.id);
+        let id = id.as_ref().map_or("", RequestId::as_str);
+        let message = format!("the id {id} is already used on line {first}, and an id is executed only once");
+        let hint = "give each payment its own id; to execute only the first row with an id: --allow repeated-ids";
+        Ok(Failure::usage("bad_id", message).hint(hint))
     }
 }
 

@@ -76,6 +76,11 @@ impl<'a> Split<'a> {
         self.value(DecimalMark::Point).is_some() || (significant <= decimals && !is_round_id)
     }
 
+    /// The second cell is the row's id, but could be cents or thousands, and no other row shows that ids are so short.
+    pub fn id_may_be_cents(&self, file: &Conventions) -> bool {
+        self.column == Column::Id && is_digits(self.tail.text) && self.fits(2) && !file.next_column.has_short_ids()
+    }
+
     pub fn refused(&self, reason: &str) -> Failure {
         let joined = quoted(&self.with_further_groups().unwrap_or_else(|| self.text()));
         let hint = if self.format.layout.check_width(self.record).is_ok() { HINT } else { "put the amount in quotes" };

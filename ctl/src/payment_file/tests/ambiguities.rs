@@ -38,7 +38,7 @@ fn split_is_refused_if_there_is_other_evidence() {
         refused(format!("from,to,amount,id,memo\n{rows}\n"), &["split at its comma", evidence, ALLOW]);
     }
     needs_flag("from,to,amount,id,memo\na,b,9.50,i-1\na,c,1,250,i-2\n", 3, ALLOW, "i-1 a b 9.50; 250 a c 1.00 [i-2]");
-    refused("from,to,amount,id\na,b,3,75\na,c,7,75\n", &["already used on line 2", "split at its comma"]);
+    refused("from,to,amount,id\na,b,3,75\na,c,7,75\n", &["looks like one amount", "would repeat line 2", ALLOW]);
     refused("from,to,amount,id\na,b,3.50,7\na,b,3,8\na,b,4,8\n", &["already used on line 3"]);
 }
 
