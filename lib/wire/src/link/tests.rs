@@ -2,14 +2,18 @@
 
 use std::time::Duration;
 
+use raftbank_api::relay_problem::RelayProblem;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::Receiver;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
+use super::backoff::Backoff;
+use super::connection::RelayMembers;
 use super::*;
-use crate::admission;
-use crate::frame::read_tagged;
+use crate::admission::{self, Answer};
+use crate::control::Seal;
+use crate::frame::{FrameError, ReadTimeouts, read_tagged};
 
 const LIMIT: Duration = Duration::from_secs(20);
 const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: Some(LIMIT), frame: LIMIT };
