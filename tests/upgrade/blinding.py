@@ -1,6 +1,6 @@
-"""A rolling upgrade from 0.3.0 to feature level 3 under load, with open and finished holds.
+"""A rolling upgrade from 0.3.0 under load, which ends with the blinding of accounts and of open and finished holds.
 
-Usage: blinding.py OLD_PROGRAMS NEW_PROGRAMS ENGINE
+Usage: blinding.py OLD_PROGRAMS NEW_PROGRAMS
 """
 
 import json
@@ -8,7 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from checks import expect, expect_error, passed
+from checks import FORMAT, expect, expect_error, expect_newer, passed
 from client_checks import NEEDS_NEWER_THAN_0_3_0, use_bankctl, use_gateway
 from cluster import GATEWAY, Cluster, succeeded, wait_for
 from load import Load
@@ -18,7 +18,7 @@ from storage import Payment, data_format, with_small_limits
 CUSTOMERS = "".join(f'  {{ name = "customer:{number}" }},\n' for number in range(3_000))
 GENESIS = """name = "upgrade"
 salt = "upgrade"
-engine = "{engine}"
+engine = "paxos"
 level = 2
 time_ms = 1767225600000
 accounts = [
@@ -27,15 +27,6 @@ accounts = [
   {{ name = "shop" }},
 {customers}]
 """
-
-
-def replace(cluster: Cluster, load: Load, name: str, programs: Path) -> None:
-    """Restarts one process with another build."""
-    cluster.stop(name)
-    cluster.start(name, programs)
-    for node in cluster.nodes:
-        cluster.wait_until_serving(node)
-    load.progress()
 
 
 def blinding(cluster: Cluster, at: str) -> str:
@@ -77,25 +68,23 @@ def release_says_newer(cluster: Cluster, old: Path) -> None:
         "export",
         "backup new-backup",
     ):
-        result = cluster.bankctl(*command.split(), programs=old)
-        expect((result.returncode, "newer version" in result.stderr), (2, True), f"{command}: {result.stderr}")
+        expect_newer(cluster.bankctl(*command.split(), programs=old))
     passed('the released bankctl pays and reads reports, and says "newer version" where it needs a blinded block')
 
     cluster.stop("n2")
-    expect(data_format(cluster.dir / "n2.data"), 10, "the data format at level 3")
-    refusal = cluster.run("raftbankd", "--config", "n2.toml", programs=old)
-    expect((refusal.returncode, "newer version" in refusal.stderr), (2, True), f"the released node: {refusal.stderr}")
+    expect(data_format(cluster.dir / "n2.data"), FORMAT, "the data format after finalize")
+    expect_newer(cluster.run("raftbankd", "--config", "n2.toml", programs=old))
     cluster.start_nodes(["n2"])
     passed("the released raftbankd refuses the data directory, which the new one still opens")
 
 
-def main(old: Path, new: Path, engine: str) -> None:
+def main(old: Path, new: Path) -> None:
     """The steps, in the order in which an operator meets them."""
     with tempfile.TemporaryDirectory(prefix="rb") as directory, Cluster(Path(directory), old) as cluster:
         # Both builds evict, so that the backfill meets holds that are no longer in memory.
         old, new = with_small_limits(old, cluster.dir / "old"), with_small_limits(new, cluster.dir / "new")
         cluster.programs = old
-        cluster.create(GENESIS.format(engine=engine, customers=CUSTOMERS))
+        cluster.create(GENESIS.format(customers=CUSTOMERS))
         cluster.configure_gateway()
         token = cluster.token("add", "app", "--role", "read,pay,cash,audit")
         cluster.start(GATEWAY)
@@ -109,12 +98,12 @@ def main(old: Path, new: Path, engine: str) -> None:
         use_bankctl(cluster, new, "early-ctl", NEEDS_NEWER_THAN_0_3_0)
         passed("the new bankctl works against released nodes, and reports ask for an upgrade")
         for name, programs in (("n1", new), ("n1", old), ("n1", new), ("relay", new), ("n2", new)):
-            replace(cluster, load, name, programs)
+            load.restart(name, programs)
         expect_error(cluster.bankctl("-o", "json", "upgrade", "finalize", "--force", at="n1"), 3, "upgrade_required")
-        replace(cluster, load, "n3", new)
+        load.restart("n3", new)
         use_bankctl(cluster, old, "old-ctl")
         use_gateway(cluster, GATEWAY, token, "old-http")
-        replace(cluster, load, GATEWAY, new)
+        load.restart(GATEWAY, new)
         expect(blinding(cluster, "n1"), "warning", "the finding at level 2")
         passed("every process is upgraded, a node went back in place, and the released clients work until finalize")
 
@@ -135,4 +124,4 @@ def main(old: Path, new: Path, engine: str) -> None:
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3])
+    main(Path(sys.argv[1]), Path(sys.argv[2]))

@@ -6,6 +6,10 @@ from typing import Any
 
 from cluster import Failure
 
+# The highest feature level of this checkout, and the data format that comes with it.
+LEVEL = 4
+FORMAT = 11
+
 
 def passed(what: str) -> None:
     """Reports a step that has held."""
@@ -23,3 +27,9 @@ def expect_error(result: subprocess.CompletedProcess[str], exit_code: int, code:
     error = json.loads(result.stdout).get("error", {})
     expect((result.returncode, error.get("code")), (exit_code, code), f"{' '.join(result.args)}: {result.stdout}")
     return error
+
+
+def expect_newer(result: subprocess.CompletedProcess[str]) -> None:
+    """Fails unless a released program blamed a newer version, rather than a forgery or corruption."""
+    said = result.stdout + result.stderr
+    expect((result.returncode, "newer version" in said), (2, True), f"{' '.join(result.args)}: {said}")

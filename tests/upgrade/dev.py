@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from checks import expect, passed
+from checks import LEVEL, expect, passed
 from cluster import Cluster, DevCluster, succeeded, wait_for
 from raftbank import Bank
 
@@ -33,10 +33,10 @@ def fields(value: Any, path: str = "") -> set[str]:
 
 def finalize(cluster: Cluster) -> None:
     """With only new programs connected, the gateway among them, nothing stands in the way."""
-    wait_for("every member to support level 3", lambda: cluster.ctl("upgrade")["supported"] == 3)
+    wait_for("every member to support the new level", lambda: cluster.ctl("upgrade")["supported"] == LEVEL)
     expect(cluster.ctl("upgrade")["level"], 1, "the level before finalize")
     cluster.ctl("upgrade", "finalize")
-    wait_for("level 3", lambda: cluster.ctl("upgrade")["level"] == 3)
+    wait_for("the new level", lambda: cluster.ctl("upgrade")["level"] == LEVEL)
 
 
 def released_directory(old: Path, new: Path, directory: Path) -> None:
@@ -53,7 +53,7 @@ def released_directory(old: Path, new: Path, directory: Path) -> None:
             bank.transfer("alice", "bob", 1)
     with dev_up(new, directory) as cluster:
         expect(cluster.ctl("balance", "bob")["balance"], "31", "the balance of bob")
-        expect(cluster.ctl("upgrade")["level"], 3, "the level after a restart")
+        expect(cluster.ctl("upgrade")["level"], LEVEL, "the level after a restart")
     passed("a released dev cluster carries on at level 1, and finalizes without --force")
 
 

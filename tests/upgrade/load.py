@@ -4,6 +4,7 @@ import itertools
 import json
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from checks import expect
@@ -17,8 +18,8 @@ TRANSFERS_PER_STEP = 5
 class Load:
     """Each client sends a transfer once. Only the retries built into the released client may save it."""
 
-    def __init__(self, cluster: Cluster, old: Path, token: str) -> None:
-        self.cluster = cluster
+    def __init__(self, cluster: Cluster, old: Path, token: str, pause_s: float = 0.01) -> None:
+        self.cluster, self.pause_s = cluster, pause_s
         self.failures: list[str] = []
         self.stopping = threading.Event()
         bank = Bank(f"http://{cluster.addresses[GATEWAY]}", token)
@@ -40,7 +41,7 @@ class Load:
     def pay(self, client: str, transfer: Callable[[str], None]) -> None:
         """The loop of one client. The pause keeps the chain short enough to verify quickly."""
         for number in itertools.count():
-            if self.stopping.wait(0.01):
+            if self.stopping.wait(self.pause_s):
                 return
             try:
                 transfer(f"{client}-{number}")
@@ -57,6 +58,14 @@ class Load:
             lambda: bool(self.failures) or all(len(self.acknowledged[client]) >= goals[client] for client in goals),
         )
         expect(self.failures, [], "failed transfers")
+
+    def restart(self, name: str, programs: Path) -> None:
+        """Restarts one process with another build, and waits until the clients are served again."""
+        self.cluster.stop(name)
+        self.cluster.start(name, programs)
+        for node in self.cluster.nodes:
+            self.cluster.wait_until_serving(node)
+        self.progress()
 
     def finish(self) -> int:
         """Stops the clients and checks that each transfer was executed exactly once. Returns their number."""
@@ -85,9 +94,13 @@ class Listener:
 
     def listen(self) -> None:
         """Ends with the stream; `expect_whole_chain` then finds events missing."""
-        while chunk := self.stream.readline():
-            if chunk.startswith(b"data: "):
-                self.heard.append(json.loads(chunk.removeprefix(b"data: "))["id"])
+        with suppress(ConnectionError):
+            while chunk := self.stream.readline():
+                if chunk.startswith(b"data: "):
+                    # A transaction has an event for each step.
+                    request, _, step = json.loads(chunk.removeprefix(b"data: "))["id"].partition("/")
+                    if step in ("", "0"):
+                        self.heard.append(request)
 
     def expect_whole_chain(self) -> None:
         """Fails unless it has heard of every request so far, once and in order."""

@@ -10,9 +10,9 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from checks import expect, expect_error, passed
+from checks import LEVEL, expect, expect_error, passed
 from client_checks import NEEDS_NEWER_THAN_0_2_0, run_example, use_bankctl, use_gateway
-from cluster import GATEWAY, Cluster, Failure, Process, wait_for
+from cluster import GATEWAY, Cluster, Failure, Process, succeeded, wait_for
 from load import Listener, Load, chain_ids
 from raftbank import Bank
 from storage import Payment, data_format, expect_refused, set_aside, wait_for_sealed_files, with_small_limits
@@ -91,7 +91,7 @@ class Upgrade:
         self.replace(GATEWAY, self.new)
         self.wait_for_levels()
 
-        # The others have now seen n2 support level 3, and must not rely on that.
+        # The others have now seen n2 support the new level, and must not rely on that.
         # Whichever of them leads, the released n2 has to catch up from sealed ranges.
         for node in ("n1", "n3"):
             wait_for_sealed_files(self.cluster, node)
@@ -156,7 +156,7 @@ class Upgrade:
 
         self.cluster.ctl("upgrade", "finalize", "--force", at="n1")
         for node in self.cluster.nodes:
-            self.wait_for_level_3(node)
+            self.wait_until_finalized(node)
         self.cluster.ctl("upgrade", "finalize", at="n2")
         expect(self.cluster.processes["watch"].poll(), None, "the exit code of the released `watch`")
         self.cluster.kill("watch")
@@ -178,7 +178,7 @@ class Upgrade:
         expect(refusal.returncode, 2, f"the released raftbankd with a new join file: {refusal.stderr}")
         self.cluster.output("raftbankd", *join)
         self.cluster.start_nodes(["n5"])
-        self.wait_for_level_3("n5")
+        self.wait_until_finalized("n5")
         self.load.progress()
         passed("the released raftbankd cannot join, and the new one can")
 
@@ -192,11 +192,7 @@ class Upgrade:
 
     def replace(self, name: str, programs: Path) -> None:
         """Restarts one process with another build, as a package upgrade does."""
-        self.cluster.stop(name)
-        self.cluster.start(name, programs)
-        for node in self.cluster.nodes:
-            self.cluster.wait_until_serving(node)
-        self.load.progress()
+        self.load.restart(name, programs)
         passed(f"{name} is {'upgraded' if programs == self.new else 'rolled back'}")
 
     def roll_back(self, node: str) -> None:
@@ -242,7 +238,7 @@ class Upgrade:
 
     def wait_for_levels(self, *released: str) -> None:
         """Waits until `bankctl upgrade` shows level 1 for exactly these members."""
-        expected = {node: (True, 1 if node in released else 3) for node in self.cluster.nodes}
+        expected = {node: (True, 1 if node in released else LEVEL) for node in self.cluster.nodes}
 
         def seen() -> dict[str, tuple[bool, int]]:
             return {node: (member["reachable"], member["supported"]) for node, member in self.members().items()}
@@ -252,7 +248,7 @@ class Upgrade:
         except Failure as failure:
             raise Failure(f"expected (reachable, supported) {expected}, got {seen()}") from failure
         report = self.cluster.ctl("upgrade", at="n1")
-        expect((report["level"], report["supported"]), (1, 1 if released else 3), "the level and the supported level")
+        expect((report["level"], report["supported"]), (1, 1 if released else LEVEL), "(level, supported)")
         for member in report["members"]:
             programs = self.old if member["id"] in released else self.new
             version = self.cluster.output("raftbankd", "--version", programs=programs).split()[1]
@@ -272,15 +268,17 @@ class Upgrade:
             result = self.cluster.bankctl("-o", "json", "upgrade", "finalize", *flags, at=at)
             expect_error(result, 3, "upgrade_required")
 
-    def wait_for_level_3(self, node: str) -> None:
+    def wait_until_finalized(self, node: str) -> None:
         """Waits until the node has applied the block that raises the level."""
 
         def has_level() -> bool:
             result = self.cluster.bankctl("upgrade", "-o", "json", at=node)
             # It times out while a new member's index catches up, which takes hundreds of flushes with the small limits.
-            return result.returncode == 0 and json.loads(result.stdout)["level"] == 3
+            if json.loads(result.stdout).get("error", {}).get("code") == "timeout":
+                return False
+            return json.loads(succeeded(result))["level"] == LEVEL
 
-        wait_for(f"level 3 on {node}", has_level)
+        wait_for(f"level {LEVEL} on {node}", has_level)
 
 
 def main(old: Path, new: Path, engine: str) -> None:

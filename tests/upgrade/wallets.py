@@ -1,4 +1,4 @@
-"""A rolling upgrade from 0.4.0, in which both versions' gateways and bankctl pay at both versions' nodes.
+"""A rolling upgrade from 0.4.0 to level 4 under load. Both versions' gateways and bankctl pay at both versions' nodes.
 
 Every request is retried through the other version at each later stage, and must be a duplicate with the same amounts.
 
@@ -10,15 +10,22 @@ import sys
 import tempfile
 from pathlib import Path
 
-from checks import expect, passed
-from cluster import Cluster
-from storage import with_small_limits
+from checks import LEVEL, expect, expect_error, passed
+from cluster import GATEWAY, Cluster, wait_for
+from level_4 import Comparison
+from load import Listener, Load
+from storage import data_format, with_small_limits
 from wallet_clients import Bankctl, Client, Gateway
 from wallet_payments import Json, Payment, Wallet
 
-GENESIS = 'name = "upgrade"\nsalt = "upgrade"\nlevel = 3\ntime_ms = 1767225600000\n'
-# The node to restart, whether with this build, and the leader afterwards. Clients use n1 and n2.
-STAGES = [("n1", True, "n2"), ("n1", False, "n1"), ("n1", True, "n1"), ("n3", True, "n3"), ("n2", True, "n2")]
+GENESIS = """name = "upgrade"
+salt = "upgrade"
+level = {level}
+time_ms = 1767225600000
+accounts = [{{ name = "source", balance = 1000000 }}, {{ name = "sink" }}, {{ name = "shop" }}]
+"""
+# The nodes to restart, whether with this build, and the leader afterwards. Clients use n1 and n2.
+STAGES = [(["n1"], True, "n2"), (["n1"], False, "n1"), (["n1", "n3"], True, "n1")]
 
 
 def check(client: Client, payment: Payment, answer: Json) -> None:
@@ -35,14 +42,16 @@ def check(client: Client, payment: Payment, answer: Json) -> None:
 class Upgrade:
     """A cluster, its clients, and all that they have written."""
 
-    def __init__(self, cluster: Cluster, builds: dict[bool, Path]) -> None:
+    def __init__(self, cluster: Cluster, builds: dict[bool, Path], token: str) -> None:
         self.cluster, self.builds = cluster, builds
-        cluster.configure_gateway()
-        token = cluster.token("add", "app", "--role", "read,pay,cash,audit")
-        places = [(is_new, programs, node) for is_new, programs in builds.items() for node in ("n1", "n2")]
+        self.wallets = (Wallet(f"w{number}") for number in itertools.count())
+        # n1 is upgraded first and n2 last, so the first two mostly meet a node of the other version.
+        places = [(is_new, builds[is_new], node) for is_new, node in ((False, "n1"), (True, "n2"), (True, "n1"))]
         self.gateways: list[Client] = [Gateway(cluster, *place, token) for place in places]
-        self.clients = self.gateways + [Bankctl(cluster, *place) for place in places]
+        self.clients = self.gateways + [Bankctl(cluster, *place) for place in places[:2]]
         self.written: list[tuple[Client, Payment, Json]] = []
+        self.listener = Listener(cluster, GATEWAY, token)
+        self.load = Load(cluster, builds[False], token, pause_s=0.2)
 
     def pay(self, client: Client, wallet: Wallet) -> None:
         """Sends each of a new wallet's payments as a dry run and as a write, and reads them back."""
@@ -70,33 +79,79 @@ class Upgrade:
             found = [answer.get(field) for field in ("duplicate", "height", "index")]
             expect(found, [True, original["height"], original["index"]], f"the retry of {payment.id} through {client}")
 
-    def run(self) -> None:
-        """Pays and retries before the upgrade and after each restart."""
-        cluster, wallets = self.cluster, (Wallet(f"w{number}") for number in itertools.count())
+    def pay_and_retry(self, stage: int, what: str) -> None:
+        """Every client pays, and all requests so far are repeated."""
+        first_recent = len(self.written)
+        for client in self.clients:
+            self.pay(client, next(self.wallets))
+        self.retry(stage, first_recent)
+        passed(f"{what}: {len(self.written)} retries")
+
+    def roll(self) -> None:
+        """Each version leads a mixed cluster, and n1 goes back once, on its own data."""
+        cluster = self.cluster
         for client in self.clients:
             if not client.is_new:
-                self.pay(client, next(wallets))
-        for stage, (node, is_new, leader) in enumerate(STAGES):
-            cluster.stop(node)
-            cluster.start_nodes([node], self.builds[is_new])
-            cluster.ctl("lead", leader)
-            first_recent = len(self.written)
-            for client in self.clients:
-                self.pay(client, next(wallets))
-            self.retry(stage, first_recent)
-            passed(f"{node} runs {'this build' if is_new else '0.4.0'}, {leader} leads: {len(self.written)} retries")
-        cluster.converge()
-        expect(len({cluster.ctl("verify", at=node)["head"] for node in cluster.nodes}), 1, "different heads")
-        passed("every node verifies")
+                self.pay(client, next(self.wallets))
+        for stage, (nodes, is_new, leader) in enumerate(STAGES):
+            for node in nodes:
+                self.load.restart(node, self.builds[is_new])
+            # Leadership transfer fails while the target lags, which under load it may.
+            wait_for(f"{leader} to lead", lambda leader=leader: cluster.bankctl("lead", leader).returncode == 0)
+            self.pay_and_retry(stage, f"{', '.join(nodes)} on {'this build' if is_new else '0.4.0'}, {leader} leads")
+        expect_error(cluster.bankctl("-o", "json", "upgrade", "finalize", "--force", at="n1"), 3, "upgrade_required")
+        self.load.restart("n2", self.builds[True])
+        expect({data_format(cluster.dir / f"{node}.data") for node in cluster.nodes}, {10}, "the formats at level 3")
+
+    def finalize(self) -> None:
+        """The relay and two gateways stay on 0.4.0."""
+        cluster = self.cluster
+        wait_for("the members' levels", lambda: cluster.ctl("upgrade", at="n1")["supported"] == LEVEL)
+        expect_error(cluster.bankctl("-o", "json", "upgrade", "finalize", at="n1"), 3, "old_clients")
+        expect(cluster.ctl("upgrade", "finalize", "--force", at="n1")["level"], LEVEL, "the level")
+        self.pay_and_retry(len(STAGES), "finalized")
+
+    def audit(self) -> None:
+        """Stops the load and checks the books."""
+        self.load.progress()
+        transfers = self.load.finish()
+        self.listener.expect_whole_chain()
+        expect(len({self.cluster.ctl("verify", at=node)["head"] for node in self.cluster.nodes}), 1, "different heads")
+        passed(f"{transfers} transfers: none failed, 0.4.0 streamed every event, and every node verifies")
+
+
+def upgraded_cluster(cluster: Cluster, old: Path, new: Path) -> None:
+    """Both builds evict, so that retries and refunds also meet requests that are no longer in memory."""
+    builds = {False: with_small_limits(old, cluster.dir / "old"), True: with_small_limits(new, cluster.dir / "new")}
+    cluster.programs = builds[False]
+    cluster.create(GENESIS.format(level=3))
+    comparison = Comparison(cluster, old, new)
+    comparison.pay("released")
+    upgrade = Upgrade(cluster, builds, comparison.token)
+    cluster.programs = builds[True]
+    upgrade.roll()
+    comparison.nothing_has_changed()
+    upgrade.finalize()
+    upgrade.audit()
+    comparison.receipts_are_as_released("released")
+    comparison.at_level_4()
+
+
+def new_cluster(cluster: Cluster, old: Path, new: Path) -> None:
+    """Here even block 0 names a level that 0.4.0 does not know."""
+    cluster.create(GENESIS.format(level=LEVEL), nodes=["n1"])
+    cluster.stop("relay")
+    cluster.start("relay", old)
+    cluster.wait_until_serving("n1")
+    passed("a new cluster starts at level 4")
+    Comparison(cluster, old, new).at_level_4()
 
 
 def main(old: Path, new: Path) -> None:
-    """Both builds evict, so that retries and refunds also meet requests that are no longer in memory."""
-    with tempfile.TemporaryDirectory(prefix="rb") as directory, Cluster(Path(directory), old) as cluster:
-        old, new = with_small_limits(old, cluster.dir / "old"), with_small_limits(new, cluster.dir / "new")
-        cluster.programs = old
-        cluster.create(GENESIS)
-        Upgrade(cluster, {False: old, True: new}).run()
+    """Each test has a cluster of its own."""
+    for test in (upgraded_cluster, new_cluster):
+        with tempfile.TemporaryDirectory(prefix="rb") as directory, Cluster(Path(directory), new) as cluster:
+            test(cluster, old, new)
 
 
 if __name__ == "__main__":
