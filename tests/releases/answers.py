@@ -99,6 +99,16 @@ verify-receipt receipt-cosigned.txt --keys keys-one-of-two.txt
 verify-receipt receipt-order-1.txt --keys keys-one-of-two.txt
 receipt draw-1 --checkpoint checkpoint.txt
 balance alice --proof --at 5 --checkpoint checkpoint.txt
+receipt post-1 --checkpoint checkpoint.txt
+receipt bike-paid --checkpoint checkpoint.txt
+receipt purchase --account buyer --checkpoint checkpoint.txt
+receipt purchase --account alice
+receipt capture-17 --account buyer
+verify-receipt receipt-post-1.txt --keys keys.txt
+verify-receipt receipt-bike-paid.txt --keys keys.txt
+verify-receipt receipt-purchase-shop.txt --keys keys.txt
+verify-receipt receipt-chargeback-cash-bo.txt --keys keys.txt
+holds buyer
 ~upgrade
 ~checkpoint
 ~status
@@ -141,6 +151,10 @@ GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2 admin
 GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2&after=NEXT admin
 GET /v1/search?q=order:20+15.00 admin
 GET /v1/checkpoint?witnessed=true admin
+GET /v1/export?format=chain admin
+GET /v1/export?format=chain shopper
+GET /v1/requests/purchase/receipt?account=shop shopper
+~GET /v1/requests/purchase/receipt?account=buyer shopper
 ~GET /v1/events?from=60&follow=false customer
 ~GET /v1/consistency?old=5 admin
 ~GET /v1/accounts/alice/proof?at=5 admin
@@ -192,6 +206,9 @@ POST /v1/transactions admin new-29 {"metadata":{"order":"18"},"steps":[{"op":"po
 {"op":"transfer","from":"seller","to":"fees","amount":"1"}]}
 POST /v1/requests/capture-17/reverse admin new-30 {"step":1,"amount":"1"}
 reverse capture-17 --id new-31
+POST /v1/transfers shopper payee-1 {"from":"buyer","to":"shop","amount":"1"}
+POST /v1/transfers shopper payee-2 {"from":"buyer","to":"promo:ada","amount":"1"}
+POST /v1/transfers shopper payee-3 {"from":"buyer","to":"cash:ada","amount":"1"}
 POST /v1/accounts/buyer/freeze admin new-32 {}
 POST /v1/accounts/carol/overdraft admin new-33 {"overdraft":"5"}
 POST /v1/accounts/carol/close admin new-34 {}
@@ -272,7 +289,7 @@ def ask_gateway(cluster: Cluster, secrets: dict[str, str], question: str) -> dic
         "answer": {
             "status": response.status,
             "content_type": content_type,
-            "body": json.loads(text) if "json" in content_type else text,
+            "body": json.loads(text) if re.search(r"[/+]json\b", content_type) else text,
         },
     }
 

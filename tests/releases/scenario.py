@@ -42,9 +42,9 @@ class Bank:
 # The one bank that is asked every question; the answers of the others would repeat it.
 MAIN_BANK = "raft"
 BANKS = [
-    # Finalized midway, as an upgraded cluster is, so that it has blocks and proofs from before and after blinding.
-    Bank(MAIN_BANK, "raft", level=2, has_assets=True, clock_runs=False),
-    Bank("paxos", "paxos", level=3, has_assets=True, clock_runs=False),
+    # Finalized midway, as an upgraded cluster is, so that it has blocks and proofs from before and after level 4.
+    Bank(MAIN_BANK, "raft", level=3, has_assets=True, clock_runs=False),
+    Bank("paxos", "paxos", level=4, has_assets=True, clock_runs=False),
     Bank("no-assets", None, level=1, has_assets=False, clock_runs=True),
 ]
 
@@ -133,9 +133,26 @@ sweep promo:ada,cash:bo fees --id sweep-1
 sweep promo:ada fees --id sweep-empty
 attest cash: --meta audit=2100 --id owed-1
 """
-# The requests of levels 2 and 3 whose receipts are saved.
+# Level 4 has no new verb. These are the requests whose receipts it changes.
+LEVEL_4 = """
+transaction purchase.json --date 2020-03-05 --id purchase
+reverse purchase 10 --step 0 --memo chipped --id refund-purchase
+hold buyer shop 12 --expires-in 30d --id bike
+post bike --id bike-paid
+hold buyer shop 2 --expires-in 30d --id helmet
+void helmet --id helmet-voided
+transaction reserve.json --id reserve
+"""
+# The requests for which an account's receipt is saved: at least one for each kind of movement.
+ACCOUNT_RECEIPTS = {
+    "buyer": ["purchase", "refund-purchase", "bike-paid", "helmet-voided", "reserve"],
+    "shop": ["purchase"],
+    "cash:ada": ["draw-1", "stay-longer", "minibar", "refund-minibar"],
+    "cash:bo": ["chargeback"],
+}
+# The requests of levels 2 to 4 whose receipts are saved.
 LATER_RECEIPTS = """
-capture-17 mixed freeze-2 onboard kyc-1 draw-1 stay-longer refund-stay minibar chargeback sweep-1 owed-1
+capture-17 mixed freeze-2 onboard kyc-1 draw-1 stay-longer refund-stay minibar chargeback sweep-1 owed-1 bike-paid
 """
 TRANSACTIONS = {
     "capture.json": [
@@ -154,6 +171,11 @@ TRANSACTIONS = {
         {"op": "open", "account": "cash:bo", "asset": "EUR", "overdraft": "5"},
         {"op": "transfer", "from": "fees", "to": "promo:ada", "amount": "10"},
     ],
+    "purchase.json": [
+        {"op": "transfer", "from": "buyer", "to": "shop", "amount": "30", "memo": "théière"},
+        {"op": "transfer", "from": "shop", "to": "fees", "amount": "0.90", "memo": "fee"},
+    ],
+    "reserve.json": [{"op": "hold", "id": "table", "from": "buyer", "to": "shop", "amount": "6", "expires_in_s": 60}],
 }
 AFTER_CRASH = """
 transfer alice bob 7 --id after-crash-1
@@ -184,8 +206,7 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
             (cluster.dir / name).write_text(json.dumps({"steps": steps}))
         write(cluster, bank, LEVEL_2)
         cluster.ctl("upgrade", "finalize")
-        wait_for("every leaf to be blinded", lambda: is_blinded(cluster))
-        write(cluster, bank, LEVEL_3)
+        write(cluster, bank, LEVEL_3 + LEVEL_4)
         back_up(cluster, bank, rotate="now")
     pay_over_http(cluster)
     save(cluster, "keys.txt", "keys", "--since", "keys-first.txt")
@@ -200,6 +221,10 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     if bank.has_assets:
         attested = str(cluster.ctl("attest", "cash:", "--meta", "audit=2100", "--id", "owed-1", at="n1")["as_of"])
         save(cluster, "balance-attested.txt", "balance", "cash:bo", "--proof", "--at", attested)
+        for account, requests in ACCOUNT_RECEIPTS.items():
+            for request in requests:
+                name = f"receipt-{request}-{account.replace(':', '-')}.txt"
+                save(cluster, name, "receipt", request, "--account", account, "--checkpoint", "checkpoint.txt")
     back_up(cluster, bank, rotate="30d")
     cluster.ctl("backup", "verify", "backup", "--record", at="n1")
     for proof in [*cluster.dir.glob("*.txt"), *cluster.dir.glob("request-*.json"), cluster.dir / "export.jsonl"]:
@@ -242,12 +267,6 @@ def back_up(cluster: Cluster, bank: Bank, rotate: str) -> None:
         cluster.ctl("backup", "backups", "--rotate", rotate, "--keep", "all", "--state", "backups.state", at="n1")
 
 
-def is_blinded(cluster: Cluster) -> bool:
-    """Whether the leaves from before level 3 have all been rewritten."""
-    findings = json.loads(cluster.bankctl("doctor", "-o", "json", at="n1").stdout)["findings"]
-    return any(finding["check"] == "proofs.blinded" and finding["level"] == "ok" for finding in findings)
-
-
 def add_witnesses(cluster: Cluster) -> None:
     """Makes two witnesses, of which one cosigns, and the files of a gateway that submits to that one."""
     cluster.ctl("checkpoint", "--min-height", str(cluster.converge()), at="n1")
@@ -280,6 +299,9 @@ def pay_over_http(cluster: Cluster) -> None:
         "metrics": cluster.token("add", "prometheus", "--role", "metrics"),
         "customer": cluster.token(
             "add", "ada", "--role", "spend", "--account", "cash:ada", "--account", "promo:ada", "--up-to", "20:EUR"
+        ),
+        "shopper": cluster.token(
+            "add", "shopper", "--role", "spend", "--account", "buyer", "--payee", "shop", "--payee", "promo:*"
         ),
         "renewed": cluster.token("renew", "till"),
     }

@@ -27,6 +27,7 @@ block 0
 verify
 keys --since keys-first.txt
 receipt order-1
+receipt purchase --account buyer
 consistency checkpoint-first.txt checkpoint.txt
 show capture-17
 find --meta order=17
@@ -40,9 +41,10 @@ transfer buyer shop 1 --dry-run --id socket-0
 transfer --batch batch.csv
 transfer alice bob 1 --id socket-1
 reverse minibar --id socket-2
+post table --id socket-3
 """
-# `Status`, `Diagnose`, `Checkpoint` and `Queue`: their replies differ from run to run.
-VOLATILE_REQUESTS = {8, 9, 15, 23}
+# `Status`, `Diagnose`, `Checkpoint`, `Queue` and `Relays`: their replies differ from run to run.
+VOLATILE_REQUESTS = {8, 9, 15, 23, 63}
 # `Block`. The reply differs too if the command has just made that block, whose header names the leader.
 BLOCK_REQUEST = 12
 # A frame after the handshake starts with an 8-byte id and one byte for its kind.

@@ -1,4 +1,4 @@
-//! Released data directories, genesis files, join files, bundles and exports still open, and mean what they meant.
+//! Released data directories, genesis files, join files, relay lists, bundles and exports keep their meaning.
 
 use std::fs;
 use std::path::Path;
@@ -8,10 +8,11 @@ use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::ctl::Ctl;
 use raftbank_wire::client::NodeConnection;
+use serde_json::Value;
 
 use super::backups;
 use super::cluster::{NODES, Restored, succeed};
-use super::fixtures::{CLUSTERS, each_release, is_since_0_4};
+use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5, text};
 
 #[test]
 fn released_raft_cluster_resumes() -> Result<()> {
@@ -112,22 +113,47 @@ fn wallets_carry_on(cluster: &Restored) -> Result<()> {
 
 #[test]
 fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     each_release(|release| {
         for fixture in CLUSTERS {
             let mut cluster = Restored::unpack(&release.join(fixture))?;
             fs::remove_dir_all(cluster.file("n1.data"))?;
             succeed(cluster.daemon("raftbankd", "n1")?.arg("--init"))?;
             cluster.start_relay()?;
-            cluster.start_node("n1")?;
-            cluster.wait_for("n1 to answer", |cluster| cluster.ctl("n1").json(&["block", "0"]).ok())?;
-            let reply = runtime.block_on(async {
-                let node = NodeConnection::connect(cluster.file("n1.sock"), TIMEOUT).await?;
-                anyhow::Ok(node.call(&NodeRequest::Block { height: 0 }, TIMEOUT).await?)
-            })?;
+            let reply = start_and_ask(&mut cluster, &NodeRequest::Block { height: 0 })?;
             assert_eq!(reply, NodeReply::Block { bytes: fs::read(cluster.file("block0.bin"))? }, "{fixture}");
         }
         Ok(())
+    })
+}
+
+#[test]
+fn a_relay_list_is_read() -> Result<()> {
+    each_release(|release| {
+        if !is_since_0_5(release) {
+            return Ok(());
+        }
+        let mut cluster = Restored::unpack(&release.join("raft"))?;
+        let with_checksum = |json: &str| format!("{json}\n{:08x}\n", crc32fast::hash(json.as_bytes()));
+        let file = fs::read_to_string(release.join("relays"))?;
+        let json = file.lines().next().context("a first line")?;
+        assert_eq!(file, with_checksum(json));
+        // The recorded port may belong to another program by now.
+        let recorded: Value = json.parse()?;
+        let json = json.replace(text(&recorded["list"]["relays"][0]["address"])?, &cluster.start_relay()?.to_string());
+        fs::write(cluster.file("n1.data/relays"), with_checksum(&json))?;
+        let reply = serde_json::to_value(start_and_ask(&mut cluster, &NodeRequest::Relays)?)?;
+        assert_eq!(reply["Relays"]["list"]["version"], recorded["list"]["version"], "{reply}");
+        Ok(())
+    })
+}
+
+/// Starts only n1, and sends it a request.
+fn start_and_ask(cluster: &mut Restored, request: &NodeRequest) -> Result<NodeReply> {
+    cluster.start_node("n1")?;
+    cluster.wait_for("n1 to answer", |cluster| cluster.ctl("n1").json(&["block", "0"]).ok())?;
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let node = NodeConnection::connect(cluster.file("n1.sock"), TIMEOUT).await?;
+        Ok(node.call(request, TIMEOUT).await?)
     })
 }
 

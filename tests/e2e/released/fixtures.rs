@@ -24,6 +24,11 @@ pub fn is_since_0_4(fixture: &Path) -> bool {
     !fixture.ancestors().take(2).any(|dir| dir.ends_with("0.2.0") || dir.ends_with("0.3.0"))
 }
 
+/// Whether it is 0.5.0 or later, and so has feature level 4 and a relay list.
+pub fn is_since_0_5(fixture: &Path) -> bool {
+    is_since_0_4(fixture) && !fixture.ancestors().take(2).any(|dir| dir.ends_with("0.4.0"))
+}
+
 /// The objects of a JSON Lines file, which must not be empty.
 pub fn json_lines(path: &Path) -> Result<Vec<Value>> {
     let lines = parse_lines(&fs::read_to_string(path).with_context(|| path.display().to_string())?)?;

@@ -8,7 +8,7 @@ use raftbank_tests::binaries::workspace;
 use raftbank_tests::ctl::Ctl;
 
 use super::cluster::succeed;
-use super::fixtures::{CLUSTERS, each_release, is_since_0_4};
+use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5};
 
 #[test]
 fn bankctl_accepts_released_proofs() -> Result<()> {
@@ -62,6 +62,12 @@ fn python_verifier_accepts_released_proofs() -> Result<()> {
                 assert!(fs::read_to_string(fixture.join(file))?.contains("\nsalt "), "{file} is not blinded");
                 let printed = String::from_utf8(verify(&[kind, file], keys)?.stdout)?;
                 assert!(printed.contains(fact), "{file}: {printed}");
+            }
+        }
+        if is_since_0_5(fixture) && fixture.ends_with("raft") {
+            for (file, amount) in [("receipt-purchase-buyer.txt", "30.00"), ("receipt-bike-paid.txt", "12.00")] {
+                let printed = String::from_utf8(verify(&["receipt", file], "keys.txt")?.stdout)?;
+                assert!(printed.contains(amount), "{file}: {printed}");
             }
         }
         accepts(&["receipt", "receipt-refund-1.txt"])?;
