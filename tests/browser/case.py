@@ -10,13 +10,14 @@ PHONE, DESKTOP = 390, 1280
 
 
 class Case(unittest.TestCase):
-    bank: DevCluster
+    bank: DevCluster | None
     browser: Browser
     pictures: Path | None = None
 
     def setUp(self) -> None:
         self.browser.size(DESKTOP)
-        self.log_in(self.bank.token)
+        if self.bank:
+            self.log_in(self.bank.token)
 
     def tearDown(self) -> None:
         # The browser also logs the status of every refusal.

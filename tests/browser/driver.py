@@ -110,6 +110,10 @@ class Browser:
             self.ask("POST", f"{field}/clear")
             self.ask("POST", f"{field}/value", text=text)
 
+    def keys(self, selector: str, text: str) -> None:
+        """Types into a field. For a file input, the text is the path to choose."""
+        self.ask("POST", f"{self.find(selector)}/value", text=text)
+
     def size(self, width, height=800, dark=False):
         screen = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
         self.devtools("Emulation.setDeviceMetricsOverride", **screen)

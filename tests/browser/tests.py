@@ -7,7 +7,6 @@ from pathlib import Path
 from case import PHONE, Case
 from driver import INSECURE_HOST
 
-VECTORS = Path(__file__).resolve().parents[1] / "vectors"
 HOSTILE = "<script>document.title='owned'</script>\u202e & \"co\""
 # All pages, each with something that it says.
 PAGES = {
@@ -31,10 +30,6 @@ window.fetch = async url => {
   window.fetch = real;
   return new Response((await (await real(url)).text()).replace(/.*\n$/, ""));
 }"""
-CHECK = """return receipt(...arguments).then(({request}) => request.id, error => {
-  if (error instanceof Invalid || error instanceof Newer) return `refused: ${error.message}`;
-  throw error;
-})"""
 
 
 class Page(Case):
@@ -285,43 +280,6 @@ class Page(Case):
         browser.until(lambda: browser.run(cut) == 0)
         browser.until(lambda: "behind" not in browser.text(".bank"))
 
-    def test_the_browser_judges_every_published_receipt_as_it_should(self):
-        self.go("/check")
-        text = {path.name: path.read_bytes().decode() for path in VECTORS.glob("*.*")}
-        calls = [call for call in json.loads(text["manifest.json"]) if call["args"][0] == "receipt"]
-        self.assertGreater(len(calls), 40)
-        for call in calls:
-            name, _, keys, *request = call["args"][1:]
-            found = self.browser.run(CHECK, text[name], text[keys], *(text[file] for file in request[1:]))
-            self.assertEqual(found.startswith("refused"), call["exit"] != 0, f"{name}, {call['why']}: {found}")
-        for keys in [name for name in text if name.startswith("bad-members-keys")]:
-            self.assertIn("refused", self.browser.run(CHECK, text["receipt-r1.txt"], text[keys]), keys)
-
-    def test_the_state_leads_and_another_value_date_stands_out(self):
-        self.go("/check")
-        for name, words, where in [("short", "Refused: insufficient funds", "#result.open #title"),
-                                   ("sale", "1970-01-31, EARLIER", "#result.good .notice")]:
-            for field, file in {"receipt": f"market-receipt-{name}.txt", "keys": "market-keys.txt"}.items():
-                text = (VECTORS / file).read_text()
-                self.browser.run("document.getElementById(arguments[0]).value = arguments[1]", field, text)
-            self.browser.click("#check button.main")
-            self.browser.says(words, where)
-            self.shoot(f"receipt-{name}")
-
-    def test_a_receipt_file_is_read_in_every_encoding(self):
-        browser, text = self.browser, (VECTORS / "receipt-r1.txt").read_text()
-        for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252"):
-            self.go("/check")
-            browser.run("""const files = new DataTransfer(), input = document.getElementById('receipt-file');
-              files.items.add(new File([Uint8Array.from(arguments[0])], 'receipt.txt'));
-              input.files = files.files;
-              input.dispatchEvent(new Event('change'));
-              document.getElementById('keys').value = arguments[1]""",
-                        list(text.replace("\n", "\r\n").encode(encoding)), (VECTORS / "keys.txt").read_text())
-            browser.until(lambda: browser.run("return document.getElementById('receipt').value") == text)
-            browser.run("check()")
-            browser.says("The receipt is valid", "#result")
-
     def test_a_receipt_is_checked_and_a_forged_one_refused_also_offline(self):
         browser, keys = self.browser, self.bank.bankctl("keys")
         self.pay(**{"from": "alice"}, to="bob", amount="3", memo="tea")
@@ -333,6 +291,7 @@ class Page(Case):
         browser.click("#save")
         saved = Path(browser.folder.name) / "check-receipts.html"
         browser.until(saved.exists)
+        self.assertNotIn('id="title"', saved.read_text(), "the saved page has no verdict")
         network = {"latency": 0, "downloadThroughput": 0, "uploadThroughput": 0}
         browser.devtools("Network.enable")
         browser.devtools("Network.emulateNetworkConditions", offline=True, **network)

@@ -1,6 +1,6 @@
 // The request in a receipt: from its JSON object to the bytes that are hashed, as docs/reference/formats.md says.
-// A part of the receipt checker: see receipt.js.
-"use strict";
+import { CODE, I63, NAME, NODE, base64, hex, joined, number, same, sized, textOf, utf8 } from "./bytes.mjs";
+import { Invalid, Older, need, positionIn, shown } from "./errors.mjs";
 
 const OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account_exists", "same_account",
   "balance_overflow", "unknown_pending", "already_posted", "already_voided", "pending_expired", "exceeds_pending",
@@ -8,12 +8,12 @@ const OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account
   "nothing_to_sign", "reserved_key", "asset_mismatch", "unknown_asset", "asset_exists", "no_assets", "too_many_assets",
   "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author", "date_ahead",
   "account_frozen", "period_closed", "period_not_past", "hold_id_taken", "four_eyes_hold", "exceeds_limit"];
-const DATED = ["transfer", "credit", "debit", "linked", "post", "reverse", "draw"];
+export const DATED = ["transfer", "credit", "debit", "linked", "post", "reverse", "draw"];
 const REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"];
 const STEPS_MAX = 128, SOURCES_MAX = 8, NO_STEP = 255, HAS_METADATA = 0x80;
 
 /** An object whose members are taken one after the other. None may be left. */
-class Members {
+export class Members {
   constructor(source) {
     need(source !== null && typeof source === "object" && !Array.isArray(source), "expected a JSON object");
     Object.assign(this, { source, left: new Set(Object.keys(source)) });
@@ -114,11 +114,11 @@ class Members {
     return joined([asset, number(8, units)]);
   }
   end() {
-    need(!this.left.size, `the request has unexpected fields: ${shown([...this.left].join(" "))}`);
+    need(!this.left.size, `unexpected fields: ${shown([...this.left].join(" "))}`);
   }
 }
 
-const transfer = of => [of.name("from"), of.name("to"), of.amount(), of.memo()];
+export const transfer = of => [of.name("from"), of.name("to"), of.amount(), of.memo()];
 const cash = of => [of.name("account"), of.amount(), of.memo()];
 const terms = of => [of.name("account"), of.terms()];
 const hold = of => [...transfer(of), of.timeout(), of.flag("four_eyes")];
@@ -269,7 +269,7 @@ function limit(of) {
 }
 
 /** The keys of an object in the order of their UTF-8 bytes, which is not JavaScript's order of strings. */
-const sortedKeys = object =>
+export const sortedKeys = object =>
   Object.keys(object).map(key => [hex(utf8(key)), key]).sort(([a], [b]) => a < b ? -1 : 1).map(([, key]) => key);
 
 function metadata(of) {
@@ -290,7 +290,7 @@ function spelling(value) {
   return `{${sortedKeys(value).map(key => `${JSON.stringify(key)}:${spelling(value[key])}`).join(",")}}`;
 }
 
-function allOf(members, read) {
+export function allOf(members, read) {
   const bytes = read(members);
   members.end();
   return bytes;
@@ -305,17 +305,23 @@ function operation(of) {
   return of.has("metadata") ? [[code | HAS_METADATA], date, ...metadata(of), ...body] : [[code], date, ...body];
 }
 
-/** The entry that a JSON object says, in a block with this header. Each entry has one spelling. */
-function requestOf(text, header) {
+/** Reads a JSON object, which has only one spelling. */
+export function canonicalObject(text, what) {
   let source, spelled;
   try {
     source = JSON.parse(text);
     spelled = spelling(source);
   } catch {
-    throw new Invalid("the request is not JSON");
+    throw new Invalid(`${what} is not JSON`);
   }
-  need(spelled === text, "the request is not in canonical form");
-  const of = new Members(source), id = of.name("id");
+  need(spelled === text, `${what} is not in canonical form`);
+  return new Members(source);
+}
+
+/** The entry that a JSON object says, in a block with this header. */
+export function requestOf(text, header) {
+  const of = canonicalObject(text, "the request"), { source } = of, id = of.name("id");
+  // Format 3 has no author field, not even a misspelled one.
   if (!of.has("by") && !Object.keys(source).some(key => key.length === 2 && !["id", "to"].includes(key))) {
     need(!header.isBlinded, "a request of format 3 cannot be in a blinded block");
     throw new Older();

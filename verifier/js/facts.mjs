@@ -1,6 +1,8 @@
-// What a receipt proves, in words for a customer. `bankctl verify-receipt` and verify.py print the same rows.
-// A part of the receipt checker: see receipt.js.
-"use strict";
+// What a proof shows, row by row. `bankctl verify-receipt` and verify.py print the same rows.
+import { U64, base64, hex, textOf } from "./bytes.mjs";
+import { money } from "./money.mjs";
+import { endsOf, paymentsOf, stillHeld } from "./movements.mjs";
+import { DATED, sortedKeys } from "./request.mjs";
 
 /** The refusals whose code is not plain English once its underscores are spaces. */
 const REASONS = {
@@ -18,12 +20,23 @@ const REASONS = {
   exceeds_limit: "more than the request's limit",
 };
 const FORCED = "committed: FORCED, regardless of funds and freezes";
+export const ONLY_HELD = "a hold, not yet a payment";
+const LATER_REFUNDS = "whether it was refunded later";
+const LATER_CHANGES = "whether a hold was later adjusted, captured, voided or expired";
+const MOVEMENT_LABELS = { transfer: "paid", hold: "held", capture: "captured", void: "released", refund: "refunded",
+  draw: "drawn", partial_capture: "captured", adjust: "now held" };
 /** The end of the year 9999. */
 const TIME_MAX = 253_402_300_799_999n;
 const INVISIBLE = /[\p{Cc}\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/gu;
 
+/** The rows [label, text] for a valid proof. The state comes first. */
+export function factsOf(proven) {
+  if (proven.kind === "balance") return balanceFacts(proven);
+  return proven.account ? accountFacts(proven) : entryFacts(proven);
+}
+
 /** Shows control and direction characters as escapes, so that a text cannot disguise itself. */
-const visible = text => text.replace(INVISIBLE, found => `\\u{${found.codePointAt(0).toString(16)}}`);
+export const visible = text => text.replace(INVISIBLE, found => `\\u{${found.codePointAt(0).toString(16)}}`);
 const quoted = text => `"${visible(text.replace(/["\\]/g, "\\$&"))}"`;
 
 function quotedBytes(encoded) {
@@ -35,14 +48,12 @@ function quotedBytes(encoded) {
   }
 }
 
-const utcDay = time => new Date(Number(time < TIME_MAX ? time : TIME_MAX)).toISOString().slice(0, 10);
+export const isoTime = time => new Date(Number(time < TIME_MAX ? time : TIME_MAX)).toISOString();
+export const utcDay = time => isoTime(time).slice(0, 10);
 const utcTime = time => time > TIME_MAX ? `${time} ms after 1970`
   : new Date(Number(time)).toISOString().replace("T", " ").replace("Z", " UTC");
-const money = of => of.asset ? `${of.amount} ${of.asset}` : of.amount;
 const movement = (amount, from, to) => `${money(amount)} from ${from} to ${to}`;
-const world = of => of.asset ? `world:${of.asset}` : "world";
 const account = of => of.asset ? `account ${of.account} in ${of.asset}` : `account ${of.account}`;
-const endsOf = of => ({ credit: [world(of), of.account], debit: [of.account, world(of)] })[of.verb] ?? [of.from, of.to];
 
 const MEMBER_ACTIONS = {
   add: of => `add member ${of.member} as a ${of.votes ? "voter" : "learner"} with key ${of.key}`,
@@ -151,10 +162,12 @@ function originalRows(id, of) {
   return rows.map(([label, text]) => ["original", `${id}, ${label}: ${text}`]);
 }
 
-function stateOf({ outcome, verb, steps }) {
-  if (outcome !== "committed") return `refused: ${REASONS[outcome] ?? outcome.replaceAll("_", " ")}`;
-  if (steps?.some(step => step.force)) return FORCED;
-  return verb === "pending" ? "committed: a hold, not yet a payment" : "committed";
+export const reasonOf = outcome => REASONS[outcome] ?? outcome.replaceAll("_", " ");
+
+function stateOf({ outcome }, movements) {
+  if (outcome !== "committed") return `refused: ${reasonOf(outcome)}`;
+  if (movements.some(each => each.force)) return FORCED;
+  return stillHeld(movements).length && !paymentsOf(movements).length ? `committed: ${ONLY_HELD}` : "committed";
 }
 
 function valueDate(date, time) {
@@ -164,36 +177,69 @@ function valueDate(date, time) {
 }
 
 /** What a reader might take as proven, and is not. */
-function notShown(request, kinds, originals) {
+function notShown(request, movements, kinds, originals) {
   const has = (...some) => some.some(kind => kinds.includes(kind)), isCommitted = request.outcome === "committed";
   const where = `see the receipts that created and changed hold ${request.pending}`;
   const leavesHold = has("pending", "hold", "adjust") || request.steps?.some(step => step.final === false);
   return [
-    request.pending && `${request.amount ? "the accounts" : "the amount and the accounts"}: ${where}`,
-    isCommitted && has("transfer", "credit", "debit", "linked", "post", "draw") && "whether it was refunded later",
-    isCommitted && leavesHold && "whether a hold was later adjusted, captured, voided or expired",
+    request.pending && !movements.length
+      && `${request.amount ? "the accounts" : "the amount and the accounts"}: ${where}`,
+    isCommitted && has("transfer", "credit", "debit", "linked", "post", "draw") && LATER_REFUNDS,
+    isCommitted && leavesHold && LATER_CHANGES,
     has("attest") && "accounts under other names, and whether reserves back these balances",
     has("attest") && "totals by value date: a payment counts from when it is recorded",
     !isCommitted && originals.length && "whether the original is in the ledger as quoted",
   ].filter(Boolean);
 }
 
-/** The rows [label, text] for what `receipt` has returned. The state comes first. */
-function factsOf({ request, time }) {
+function entryFacts({ request, movements, header: { time } }) {
   const { failure } = request, kinds = request.steps?.map(step => step.op) ?? [request.verb];
   const originals = request.original ? [{ ...request.original, id: request.reverses }] : request.originals ?? [];
   const how = request.outcome === "committed" ? { prefix: "", time } : { prefix: "not executed: " };
   const cause = failure && `step ${failure.step}${failure.account ? `, account ${failure.account}` : ""}`;
   return [
-    ["state", stateOf(request)],
+    ["state", stateOf(request, movements)],
     ...cause ? [["refused at", cause]] : [],
     ...kinds.some(kind => DATED.includes(kind)) ? [["value date", valueDate(request.date, time)]] : [],
     ...operationRows(request, how),
+    ...request.verb === "post" ? movements.map(each => ["captured", movement(each, each.from, each.to)]) : [],
     ...request.limit ? [limitRow(request.limit)] : [],
     ...originals.flatMap(original => originalRows(original.id, original)),
     ["request id", request.id],
     ["author", request.by || "not recorded"],
     ["recorded", utcTime(time)],
-    ...notShown(request, kinds, originals).map(text => ["not shown", text]),
+    ...notShown(request, movements, kinds, originals).map(text => ["not shown", text]),
+  ];
+}
+
+function movementRows(of) {
+  const text = (of.force ? "FORCED " : "") + movement(of, of.from, of.to) + (of.refunds ? ` for ${of.refunds}` : "")
+    + (of.hold ? ` (hold ${of.hold}${of.kind === "partial_capture" ? " stays open" : ""})` : "");
+  return [[MOVEMENT_LABELS[of.kind], text], ...of.memo ? [["memo", quoted(of.memo)]] : []];
+}
+
+function accountFacts({ account, request, movements, header: { time } }) {
+  const has = (...kinds) => movements.some(each => kinds.includes(each.kind));
+  return [
+    ["state", stateOf(request, movements)],
+    ...paymentsOf(movements).length || request.date ? [["value date", valueDate(request.date, time)]] : [],
+    ["account", `${account}: these are all of its movements in the request`],
+    ...movements.flatMap(movementRows),
+    ["request id", request.id],
+    ["recorded", utcTime(time)],
+    ["not shown", "what the request moved between other accounts, its author and its metadata"],
+    ...has("transfer", "draw", "capture", "partial_capture") ? [["not shown", LATER_REFUNDS]] : [],
+    ...has("hold", "adjust", "partial_capture") ? [["not shown", LATER_CHANGES]] : [],
+  ];
+}
+
+function balanceFacts({ account, state, header: { time } }) {
+  const named = ["account", account], asOf = ["as of", utcTime(time)];
+  if (!state) return [["state", "no such account"], named, asOf];
+  if (state.overdraft === "closed") return [["state", "closed"], named, ["balance", money(state)], asOf];
+  return [
+    ["state", "open"], named, ["balance", money(state)], ["overdraft", state.overdraft], asOf,
+    ["not shown", "holds and freezes, which reduce what can be spent"],
+    ["not shown", "the balance by value date: a payment counts from when it is recorded"],
   ];
 }

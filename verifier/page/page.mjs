@@ -1,0 +1,135 @@
+// The page's form. A verdict is shown only while the inputs are those that it was reached for.
+import { need } from "../js/errors.mjs";
+import { visible } from "../js/facts.mjs";
+import { INPUT_MAX, textOfFile } from "../js/text.mjs";
+import { standsOut, unverified, verdictOf } from "./verdict.mjs";
+
+const FIELDS = ["receipt", "keys", "attestation", "request"], PINNED = "raftbank keys";
+/** Only the web UI remembers keys. Pages on disk can share their storage, so another file could plant keys there. */
+const IS_WEB_UI = location.protocol.startsWith("http") && location.pathname === "/check";
+const byId = id => document.getElementById(id);
+/** Rises with every change, which outdates a running verification. */
+let revision = 0;
+/** For each field, the reading of the file that is to fill it. */
+const loading = new Map();
+
+function pinned(keys) {
+  if (!IS_WEB_UI) return "";
+  try {
+    return keys === undefined ? localStorage.getItem(PINNED) ?? "" : localStorage.setItem(PINNED, keys);
+  } catch {
+    return ""; // the user has blocked storage
+  }
+}
+
+const element = (tag, text, properties) =>
+  Object.assign(document.createElement(tag), { textContent: visible(text) }, properties);
+
+function table({ heading, rows }) {
+  const list = document.createElement("dl");
+  for (const [label, text] of rows) {
+    list.append(element("dt", label), element("dd", text, standsOut(label, text) ? { className: "notice" } : {}));
+  }
+  return [element("h3", heading), list];
+}
+
+function show({ tone, title, notes, tables = [] }) {
+  const result = Object.assign(byId("result"), { className: `says ${tone}`, hidden: false });
+  const paragraphs = notes.map(note => element("p", note));
+  result.replaceChildren(element("h2", title, { id: "title" }), ...paragraphs, ...tables.flatMap(table));
+  // On a phone, the button is a screen below the verdict.
+  result.focus({ preventScroll: true });
+  result.scrollIntoView();
+}
+
+const blank = result => Object.assign(result, { className: "", hidden: true, textContent: "" });
+const unfold = id => byId(id).closest("details")?.setAttribute("open", "");
+
+function clearVerdict() {
+  revision++;
+  blank(byId("result"));
+}
+
+function changed(id) {
+  loading.delete(id);
+  clearVerdict();
+}
+
+function fill(id, text) {
+  byId(id).value = text;
+  if (text) unfold(id);
+  changed(id);
+}
+
+async function check() {
+  await Promise.allSettled(loading.values());
+  clearVerdict();
+  const started = revision, inputs = Object.fromEntries(FIELDS.map(id => [id, byId(id).value]));
+  const verdict = await verdictOf(inputs);
+  if (revision !== started) return;
+  for (const id of FIELDS) if (inputs[id] || id === verdict.wants) unfold(id);
+  if (verdict.tables) pinned(inputs.keys);
+  show(verdict);
+}
+
+async function readOne(files) {
+  need(files.length === 1, "drop one file at a time, each on its own field");
+  need(files[0].size <= INPUT_MAX, "the file is too long");
+  return textOfFile(new Uint8Array(await files[0].arrayBuffer()));
+}
+
+async function load(id, files) {
+  fill(id, "");
+  const reading = readOne(files);
+  loading.set(id, reading);
+  try {
+    const text = await reading;
+    if (loading.get(id) === reading) fill(id, text);
+  } catch (error) {
+    if (loading.get(id) === reading) show(unverified(error.message));
+  }
+}
+
+/** Keys never come from the link, which would then decide whom to believe. */
+function followLink() {
+  const given = new URLSearchParams(location.hash.slice(1));
+  for (const id of FIELDS) if (id !== "keys") fill(id, given.get(id) ?? "");
+  if (byId("receipt").value) check();
+}
+
+/** Downloads this page with the keys, and without any proof or verdict. */
+function save() {
+  const copy = document.documentElement.cloneNode(true);
+  copy.querySelector("#keys").textContent = byId("keys").value;
+  blank(copy.querySelector("#result"));
+  const href = URL.createObjectURL(new Blob([`<!doctype html>\n${copy.outerHTML}`], { type: "text/html" }));
+  element("a", "", { href, download: "check-receipts.html" }).click();
+  URL.revokeObjectURL(href);
+}
+
+for (const id of FIELDS) {
+  byId(id).addEventListener("input", () => changed(id));
+  byId(`${id}-file`).addEventListener("change", ({ target }) => {
+    if (target.files.length) load(id, [...target.files]);
+    // Otherwise choosing the same file again would go unnoticed, even if it was edited since.
+    target.value = "";
+  });
+}
+addEventListener("dragover", event => {
+  if (event.dataTransfer.types.includes("Files")) event.preventDefault();
+});
+addEventListener("drop", event => {
+  if (!event.dataTransfer.files.length) return;
+  event.preventDefault();
+  const id = event.target.closest(".given, details")?.querySelector("textarea").id ?? "receipt";
+  load(id, [...event.dataTransfer.files]);
+});
+addEventListener("hashchange", followLink);
+byId("check").addEventListener("submit", event => {
+  event.preventDefault();
+  check();
+});
+byId("save").addEventListener("click", save);
+byId("home").hidden = byId("remembered").hidden = !IS_WEB_UI;
+byId("keys").value ||= pinned();
+followLink();
