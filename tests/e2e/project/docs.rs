@@ -16,7 +16,7 @@ fn files(dir: &Path, suffixes: &[&str], found: &mut Vec<PathBuf>) -> Result<()> 
     for entry in fs::read_dir(dir).with_context(|| dir.display().to_string())? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if path.is_dir() && !["target", ".git"].contains(&name.as_str()) {
+        if path.is_dir() && !["target", ".git", "node_modules"].contains(&name.as_str()) {
             files(&path, suffixes, found)?;
         } else if path.is_file() && suffixes.iter().any(|end| name.ends_with(end)) {
             found.push(path);
