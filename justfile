@@ -35,6 +35,10 @@ verifier:
 python:
     cd clients/python && python3 -m unittest discover -s tests
 
+# Install the TypeScript and Python packages, and test them against faults in a real cluster
+clients:
+    tests/clients/run
+
 # Test the web UI in a browser (needs chromium and chromium-driver)
 browser *arguments:
     tests/browser/run {{arguments}}
