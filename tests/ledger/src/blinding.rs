@@ -1,6 +1,8 @@
 //! Feature level 3: what a proof discloses, the backfill, and finished holds.
 
 use super::archive::{fetch, refund, restored};
+use super::movement_tree::{chain, proof};
+use super::transactions::pay;
 use super::*;
 
 fn raise(level: u32) -> Vec<Request> {
@@ -69,6 +71,30 @@ fn guessing_a_neighbour_succeeds_at_level_2_and_fails_at_level_3() {
         salts.extend(payroll.seed().map(|seed| seed.entry_salts(1)[0]).into_iter().chain(own_salt(&state)));
         assert_eq!((guess_balance(&state, &salts), guess_wage(&payroll, &salts)), (balance, wage), "level {level}");
     }
+}
+
+#[test]
+fn guessing_a_fee_from_a_movement_receipt_takes_the_salt_of_its_leaf() {
+    let mut chain = chain();
+    chain.steps([pay("alice", "shop", 30)]);
+    let ((_, without_fee), (_, earlier)) = (proof(&chain, "alice"), proof(&chain, "shop"));
+    chain.steps([pay("alice", "shop", 30), pay("shop", "bob", 7)]);
+    let ((_, own), (mut guess, hidden)) = (proof(&chain, "alice"), proof(&chain, "bob"));
+    // She knows all about the neighbouring leaf but its amount.
+    let mut guess_fee = |salts: &[Salt]| {
+        (1..100).find(|fee| {
+            guess.movements[0].leg.amount = amount(*fee);
+            salts.iter().any(|salt| own.siblings.contains(&MovementPath::new(*salt, Vec::new()).root(&guess)))
+        })
+    };
+    // Her own salts, that position's in another block, and those that receipts of other entries would give her.
+    let mut known = vec![own.salt, without_fee.salt, earlier.salt, Salt([0; 16])];
+    known.extend(chain.blocks.last().unwrap().seed().unwrap().entry_salts(4));
+    assert_eq!((guess_fee(&known), guess_fee(&[hidden.salt])), (None, Some(7)));
+
+    // Neither the length of the path nor a recognisable padding shows that there is a fee.
+    assert_eq!(own.siblings.len(), without_fee.siblings.len());
+    assert!(own.siblings.iter().all(|hash| !without_fee.siblings.contains(hash)));
 }
 
 #[test]

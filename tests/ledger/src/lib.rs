@@ -23,6 +23,7 @@ mod limits;
 mod members;
 mod model;
 mod money;
+mod movement_tree;
 mod onboarding;
 mod properties;
 mod resolving;

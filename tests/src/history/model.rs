@@ -170,7 +170,7 @@ impl Model {
             Operation::Member(_) => unreachable!("member changes are not modelled"),
             Operation::Put { key, value } => {
                 // Nodes ensure that a level record is the first request of its block.
-                let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2' | b'3']);
+                let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2'..=b'4']);
                 let raises = is_level
                     && self.values.get(key).and_then(|versions| versions.last()).is_none_or(|(_, level)| level < value);
                 if self.height > 0 && key.starts_with(b"raftbank/") && !raises {

@@ -33,6 +33,7 @@ crate::kernel::counts! {
     above_limit: "wallets: requests refused for their limit",
     wallets_too_early: "wallets: requests refused before the finalize",
     wallets_after_finalize: "wallets: requests recorded after a finalize",
+    movements_proven: "movement receipts",
     duplicates: "duplicates",
     not_executed: "commands not executed",
     unknown: "commands with unknown outcome",

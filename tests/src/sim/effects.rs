@@ -48,6 +48,11 @@ impl Effects {
         self.entries.insert(position, (entry.clone(), effects));
     }
 
+    /// The effects of the entry at this height and index.
+    pub fn of(&self, position: (u64, u32)) -> &[Effect] {
+        self.entries.get(&position).map_or(&[], |(_, effects)| effects)
+    }
+
     fn follow_hold(&mut self, step: &Step) -> Option<()> {
         match step {
             Step::Hold { id, leg, .. } => _ = self.held.insert(id.clone(), effect(&leg.from, &leg.to, leg.amount)),

@@ -35,6 +35,7 @@ mod level3;
 mod liar;
 pub(crate) mod machine;
 mod many;
+mod movements;
 mod observe;
 mod operator;
 pub(crate) mod pipeline;

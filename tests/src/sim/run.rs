@@ -195,6 +195,7 @@ fn check_final_state(world: &mut World) -> Result<(), Violation> {
         world.only_what_was_asked(block)?;
         world.count_outcomes(block);
     }
+    world.counts.movements_proven += super::movements::check(&blocks, &world.blocks.effects)?;
     world.check_queries(&blocks)?;
     world.kernel.trace.mix(&[summary.blocks, summary.requests, summary.committed, summary.unknown_found]);
     Ok(())

@@ -72,7 +72,7 @@ pub(super) fn draw(engine: Engine, seed: u64) -> (Bounds, Option<Directed>) {
         bytes: rng.pick(&[700, 2_000, BYTES_IN_FLIGHT_MAX, BYTES_IN_FLIGHT_MAX]),
     };
     let directed = is_directed.then(|| Directed {
-        level: rng.pick(&[LEVEL_MIN, LEVEL_PIPELINED - 1, LEVEL_MAX, LEVEL_MAX, LEVEL_MAX]),
+        level: rng.pick(&[LEVEL_MIN, LEVEL_PIPELINED - 1, LEVEL_PIPELINED, LEVEL_MAX, LEVEL_MAX]),
         delay_us: rng.pick(&[6_000, 12_000, 20_000]),
         jitter_us: rng.pick(&[0, 300, 8_000]),
         is_calm: rng.chance(600),
