@@ -42,8 +42,18 @@ impl NodeClient {
         // After a membership change, it may have too few signatures for the current keys file.
         let status = self.status().await?;
         let voters = status.members.iter().filter(|member| member.part == MemberPart::Voter).count();
-        let is_enough = 2 * checkpoint.signatures.len() > voters;
-        if is_enough { Ok(checkpoint) } else { self.newest_checkpoint(status.height + 1).await }
+        let is_enough = |checkpoint: &Checkpoint| 2 * checkpoint.signatures.len() > voters;
+        let checkpoint =
+            if is_enough(&checkpoint) { checkpoint } else { self.newest_checkpoint(status.height + 1).await? };
+        if is_enough(&checkpoint) {
+            return Ok(checkpoint);
+        }
+        // The head is the change itself, which the previous voters sign. The block that records their signatures follows.
+        match self.newest_checkpoint(checkpoint.head.size + 1).await {
+            // Without a quorum it may not. The previous keys file still verifies this one.
+            Err(error) if error.kind == FailKind::NotExecuted => Ok(checkpoint),
+            newer => newer,
+        }
     }
 
     /// The inclusion proof from a block to a checkpoint that covers it: this one, or else the node's latest.
