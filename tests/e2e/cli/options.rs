@@ -86,7 +86,9 @@ bankctl partition set n1/n2: for
 bankctl link cut n1 n2: one-way for
 bankctl link delay 1s: for
 bankctl link loss 1: for
-bankctl dev up: nodes relays dir asset accounts engine level no-http no-restart slow migrate
+bankctl dev up: nodes relays dir asset accounts engine level listen token no-http no-restart slow migrate
+bankctl dev up --no-http: nodes relays dir asset accounts engine level no-restart slow migrate
+bankctl dev health: dir
 bankctl dev add n4: dir
 bankctl dev kill n1: dir
 bankctl dev start n1: dir
@@ -111,7 +113,7 @@ raftbank-relayd --check-config:
 raftbank-relayd --new-secret:
 raftbank-httpd: check-config
 raftbank-httpd submission-key:
-raftbank-httpd token add till --role pay: account up-to ids expires
+raftbank-httpd token add till --role pay: account payee up-to ids expires
 raftbank-httpd token renew till: end-old expires
 raftbank-httpd token renew till --end-old:
 raftbank-httpd token revoke till:
@@ -150,6 +152,7 @@ fn typed(option: &str, takes_value: bool) -> String {
         "pending" | "expires" | "expires-in" => "2h",
         "rotate" => "30d",
         "step" => "0",
+        "listen" => "127.0.0.1:0",
         "columns" => "from,to,amount",
         "delimiter" => ";",
         "decimal-mark" => "comma",
