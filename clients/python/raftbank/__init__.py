@@ -1,4 +1,4 @@
-"""Client for the raftbank HTTP API, with idempotent retries. Start with `Bank`."""
+"""Client for the raftbank HTTP API, with idempotent retries. Start with `Bank` or `AsyncBank`."""
 from .answers import (
     Account,
     Balance,
@@ -20,13 +20,18 @@ from .answers import (
     Total,
     TrialBalance,
 )
+from .async_bank import AsyncBank
 from .bank import Bank
+from .blocking import Events
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
+from .events import AsyncEvents
 from .inputs import Adjust, Amount, Draw, NewHold, Open, Post, Refund, Step, Sweep, Transfer, Void
+from .proofs import InvalidProof, ProvenMovement, Verdict, verify
 
 __all__ = [
-    "Account", "Adjust", "Amount", "Balance", "Bank", "BankError", "Committed", "Draw", "Effect", "Event", "Hold",
-    "HoldChange", "IdReused", "Match", "Movement", "NewHold", "NotExecuted", "Open", "Page", "Post", "Posting",
-    "RecordedStep", "Refund", "Refundable", "Refused", "Request", "Statement", "StatementPage", "Status", "Step",
-    "Sweep", "Total", "Transfer", "TrialBalance", "Unknown", "Void", "WrongUsage",
+    "Account", "Adjust", "Amount", "AsyncBank", "AsyncEvents", "Balance", "Bank", "BankError", "Committed", "Draw",
+    "Effect", "Event", "Events", "Hold", "HoldChange", "IdReused", "InvalidProof", "Match", "Movement", "NewHold",
+    "NotExecuted", "Open", "Page", "Post", "Posting", "ProvenMovement", "RecordedStep", "Refund", "Refundable",
+    "Refused", "Request", "Statement", "StatementPage", "Status", "Step", "Sweep", "Total", "Transfer", "TrialBalance",
+    "Unknown", "Verdict", "Void", "WrongUsage", "verify",
 ]

@@ -25,6 +25,8 @@ class Effect:
     amount: Decimal
     asset: Optional[str] = None
     forced: bool = False
+    # Of a refund: the step or leg that it refunds. Not compared, so that it equals an Effect built without one.
+    part: int = field(default=0, compare=False)
 
 
 @dataclass(frozen=True)

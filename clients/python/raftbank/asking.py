@@ -2,7 +2,7 @@
 import random
 import re
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Optional, Union, cast
 
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
@@ -16,46 +16,52 @@ PAUSE_S, PAUSE_MAX_S = 0.05, 2.0
 Json = dict[str, Any]
 
 
-def ask(gateways: Gateways, timeout: float, method: str, path: str, body: Optional[Json] = None,
-        id: Optional[str] = None, *, dry_run: bool = False, is_file: bool = False) -> Json:
+async def ask(gateways: Gateways, timeout: float, method: str, path: str, body: Optional[Json] = None,
+              id: Optional[str] = None, *, dry_run: bool = False, is_file: bool = False) -> Json:
     """What the gateway answers, within `timeout` seconds. A payment has an `id`, a question has none."""
     # HTTP strips blanks and the gateway strips quotes: it would pay under another id than the caller keeps.
     if id is not None and not re.fullmatch(r"[A-Za-z0-9._:-]{1,64}", id):
         raise WrongUsage(f"invalid id {id[:80]!r}: use 1 to 64 characters from a-z A-Z 0-9 . _ : -", "bad_id", id)
     asked = _Asked(id, dry_run)
     headers = {} if id is None else {"Idempotency-Key": id}
-    # A file takes as long as it is large, and a second attempt would be no quicker.
-    for left in _attempts(timeout, [asked], timeout if is_file else _share(gateways, timeout)):
+
+    async def attempt(left: float) -> None:
         try:
-            answer = gateways.ask(method, path, body, headers, left, is_file=is_file)
+            answer = await gateways.ask(method, path, body, headers, left, is_file=is_file)
         except (NotSent, NoAnswer) as error:
             asked.lost(error)
         else:
             asked.heard(answer.status, answer.body)
             asked.wait = _retry_after(answer)
+
+    # A file takes as long as it is large, and a second attempt would be no quicker.
+    await _retry(gateways, timeout, [asked], timeout if is_file else _share(gateways, timeout), attempt)
     if isinstance(asked.outcome, BankError):
         raise asked.outcome
     return asked.outcome
 
 
-def ask_many(gateways: Gateways, timeout: float, path: str, rows: Sequence[Json], *,
-             dry_run: bool = False) -> list[Union[Json, Refused]]:
+async def ask_many(gateways: Gateways, timeout: float, path: str, rows: Sequence[Json], *,
+                   dry_run: bool = False) -> list[Union[Json, Refused]]:
     """The same for payments that travel together: what the bank decided for each of them, in their order."""
     all = [_Asked(row["id"], dry_run) for row in rows]
-    for left in _attempts(timeout, all, _share(gateways, timeout)):
+
+    async def attempt(left: float) -> None:
         waiting = [(asked, row) for asked, row in zip(all, rows) if not asked.is_settled]
         try:
-            answer = gateways.ask("POST", path, {"transfers": [row for _, row in waiting]}, {}, left)
+            answer = await gateways.ask("POST", path, {"transfers": [row for _, row in waiting]}, {}, left)
         except (NotSent, NoAnswer) as error:
             for asked, _ in waiting:
                 asked.lost(error)
-            continue
+            return
         results = answer.body.get("results", [])
         for at, (asked, _) in enumerate(waiting):
             # What is said of the whole batch is said of each row.
             result = results[at] if at < len(results) else answer.body
             asked.heard(result.get("status", answer.status), result)
             asked.wait = _retry_after(answer)
+
+    await _retry(gateways, timeout, all, _share(gateways, timeout), attempt)
     outcomes = [asked.outcome for asked in all]
     errors = [outcome for outcome in outcomes if isinstance(outcome, (Unknown, WrongUsage, NotExecuted))]
     if errors:
@@ -93,6 +99,8 @@ class _Asked:
             self.is_settled, self.outcome = True, body
             if self._is_unsure and "duplicate" in body:
                 body["duplicate"] = False  # what an earlier attempt of this call did is no repeat
+        elif code == "upgrade_required" and self.id is None:  # of a receipt: its payment was not declined
+            self._wrong(code, message)
         elif code and status == 422:
             self._end(Refused, code, message)
         elif code and status == 409:
@@ -131,22 +139,24 @@ def _share(gateways: Gateways, timeout: float) -> float:
     return min(ATTEMPT_S, timeout / len(gateways))
 
 
-def _attempts(timeout: float, all: Sequence[_Asked], attempt_s: float) -> Iterator[float]:
-    """The seconds that each attempt may take, as long as something is open and there is time. Pauses between them."""
+async def _retry(gateways: Gateways, timeout: float, all: Sequence[_Asked], attempt_s: float,
+                 attempt: Callable[[float], Awaitable[None]]) -> None:
+    """Calls `attempt` with the seconds that it may take, as long as something is open and there is time."""
     until = time.monotonic() + timeout
     # One that begins shortly before the end would only make unknown what was not executed.
     last = until - min(timeout / 4, 1.0)
     pause = PAUSE_S
-    while True:
-        yield min(until - time.monotonic(), attempt_s)
-        waits = [asked.wait for asked in all if not asked.is_settled]
-        wait = max([pause * random.uniform(0.5, 1), *waits])
-        if not waits or time.monotonic() + wait >= last:
-            return
-        time.sleep(wait)
-        pause = min(2 * pause, PAUSE_MAX_S)
+    async with gateways.transport.turn(last - time.monotonic()) as is_admitted:
+        while is_admitted:
+            await attempt(min(until - time.monotonic(), attempt_s))
+            waits = [asked.wait for asked in all if not asked.is_settled]
+            wait = max([pause * random.uniform(0.5, 1), *waits])
+            if not waits or time.monotonic() + wait >= last:
+                return
+            await gateways.transport.sleep(wait)
+            pause = min(2 * pause, PAUSE_MAX_S)
 
 
 def _retry_after(answer: Answer) -> float:
-    text = answer.headers.get("Retry-After", "")
+    text = answer.headers.get("retry-after", "")
     return float(text) if text.isascii() and text.isdigit() and len(text) < 10 else 0.0

@@ -1,46 +1,71 @@
 """The connection that reads and writes share."""
 import secrets
 import ssl
-from collections.abc import Mapping, Sequence
+import weakref
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Optional, TypeVar, Union
 from urllib.parse import quote, urlencode
 
 from .answers import Committed, read
 from .asking import ask
 from .errors import Unknown
+from .events import AsyncEvents
 from .gateways import Gateways
 from .inputs import Day, Metadata, checked_id, metadata_json, present, when_text
+from .transport import Transport
 
+T = TypeVar("T")
 Self = TypeVar("Self", bound="Client")
+# Converting more rows than this would hold up an event loop.
+INLINE_ROWS_MAX = 100
 
 
 class Client:
     """Sends requests to the gateways, and retries them."""
 
     def __init__(self, url: Union[str, Sequence[str]], token: str, *, timeout: float = 30.0,
-                 tls: Optional[ssl.SSLContext] = None) -> None:
-        self._gateways = Gateways([url] if isinstance(url, str) else url, token, tls)
+                 tls: Optional[ssl.SSLContext] = None, insecure_plaintext: bool = False) -> None:
+        self._transport = self._new_transport(tls)
+        self._gateways = Gateways([url] if isinstance(url, str) else url, token, self._transport, insecure_plaintext)
         self._timeout = timeout
+        self._streams: set[weakref.ref[AsyncEvents]] = set()
 
-    def close(self) -> None:
-        """Closes the connections. A later call reconnects."""
+    async def close(self) -> None:
+        """Closes the connections, and ends every `events()` that follows the ledger.
+
+        Other calls in progress run to their end. A later call reconnects.
+        """
+        for reference in self._streams.copy():
+            if stream := reference():
+                stream.close()
         self._gateways.close()
+        for _ in range(2):  # an event loop stops a connection in one round, and releases its socket in the next
+            await self._transport.sleep(0)
 
-    def __enter__(self: Self) -> Self:
+    async def __aenter__(self: Self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
 
-    def _ask(self, path: str, query: Optional[Mapping[str, Any]] = None, *, is_file: bool = False) -> dict[str, Any]:
-        return ask(self._gateways, self._timeout, "GET", target(path, query or {}), is_file=is_file)
+    def _new_transport(self, tls: Optional[ssl.SSLContext]) -> Transport:
+        from .asyncio_transport import AsyncioTransport  # needs the extra `async`
 
-    def _write(self, path: str, body: Mapping[str, Any], id: Optional[str], metadata: Optional[Metadata],
-               dry_run: bool, date: Optional[Day] = None) -> Committed:
+        return AsyncioTransport(tls)
+
+    async def _convert(self, rows: int, work: Callable[[], T]) -> T:
+        return work() if rows <= INLINE_ROWS_MAX else await self._transport.compute(work)
+
+    async def _ask(self, path: str, query: Optional[Mapping[str, Any]] = None, *,
+                   is_file: bool = False) -> dict[str, Any]:
+        return await ask(self._gateways, self._timeout, "GET", target(path, query or {}), is_file=is_file)
+
+    async def _write(self, path: str, body: Mapping[str, Any], id: Optional[str], metadata: Optional[Metadata],
+                     dry_run: bool, date: Optional[Day] = None) -> Committed:
         id = secrets.token_hex(16) if id is None else checked_id(id)
         body = present({**body, "date": when_text(date), "metadata": metadata_json(metadata)})
-        answer = ask(self._gateways, self._timeout, "POST", write_target(path, dry_run), guarded(body, dry_run), id,
-                     dry_run=dry_run)
+        answer = await ask(self._gateways, self._timeout, "POST", write_target(path, dry_run), guarded(body, dry_run),
+                           id, dry_run=dry_run)
         # A 0.4.0 gateway omits the amounts that it fails to read, which would pass for a sweep of nothing.
         if "effects" not in answer and any(step["op"] == "draw" for step in body.get("steps", ())):
             raise Unknown("the response lacks the amounts that moved; retry with the same id", "outcome_unknown", id)

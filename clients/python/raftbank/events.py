@@ -1,99 +1,184 @@
 """The event stream, resumed across reconnects."""
-import http.client
 import json
 import logging
 import random
 import re
 import time
-from collections.abc import Iterator
-from contextlib import closing
+from collections import deque
+from collections.abc import AsyncIterator, Mapping
+from http.client import HTTPException
 from typing import Any, Optional
 
+from .answers import Event, read
 from .asking import PAUSE_MAX_S, PAUSE_S
 from .errors import NotExecuted, WrongUsage
 from .gateways import Gateways
-from .link import CHUNK_BYTES, NoAnswer, NotSent, Untrusted, read_object
+from .link import NoAnswer, NotSent, Untrusted, read_object
+from .transport import Connection, Interrupt, Interrupted
 
 EVENT_BYTES_MAX = 16 << 20
 log = logging.getLogger("raftbank")
 
 
-def follow(gateways: Gateways, path: str, after: Optional[str], silence: float,
-           timeout: Optional[float] = None) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Events with their ids, until the gateway sends `caught_up`.
+class AsyncEvents(AsyncIterator[Event]):
+    """The iterator that `AsyncBank.events` returns. As a context manager, it closes itself.
 
-    A connection that says nothing for `silence` seconds is given up. Reconnecting is given up after `timeout` seconds
-    without an event.
+    Cancelling a wait loses nothing: the next one resumes after the last event that was returned.
     """
-    pause, without_hash, attempt = PAUSE_S, None, 0
-    failing_since: Optional[float] = None
-    while True:
-        cursor, without_hash = without_hash or after, None
+
+    def __init__(self, gateways: Gateways, path: str, after: Optional[str], silence: float,
+                 timeout: Optional[float]) -> None:
+        """A connection is given up after `silence` seconds, and reconnecting after `timeout` without an event."""
+        self._gateways, self._path, self._after, self._silence, self._timeout = gateways, path, after, silence, timeout
+        self._connection: Optional[Connection] = None
+        self._parser = _Parser()
+        self._attempt = 0
+        self._closed = Interrupt()
+        self._is_waiting = False
+
+    async def __anext__(self) -> Event:
+        if self._is_waiting:
+            raise ValueError("another thread or task is already waiting for this stream")
+        self._is_waiting = True
         try:
-            headers = {"Accept": "text/event-stream", "Event-Stream-Version": "2"}
-            if cursor:
-                headers["Last-Event-ID"] = cursor
-            with closing(gateways.stream(attempt, path, headers, silence)) as response:
-                _check(response)
-                why = "the gateway closed the stream"
-                for name, id, data in _events(response):
-                    after = id or after
-                    if name == "unavailable":
-                        why = str(data.get("detail"))
-                    elif name == "caught_up":
-                        return
-                    elif name == "message":
-                        pause, failing_since = PAUSE_S, None
-                        yield id, data
+            await self._gateways.transport.sleep(0)  # a backlog must not starve other tasks
+            return await self._next()
+        except Interrupted:
+            raise StopAsyncIteration from None
+        except BaseException:
+            self._disconnect()
+            raise
+        finally:
+            self._is_waiting = False
+            if self._closed.is_set:
+                self._disconnect()
+
+    def close(self) -> None:
+        """Ends the iteration, also from another task."""
+        self._closed.set()
+        if not self._is_waiting:
+            self._disconnect()
+
+    async def aclose(self) -> None:
+        """As `close`."""
+        self.close()
+
+    async def __aenter__(self) -> "AsyncEvents":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def __del__(self) -> None:
+        self._disconnect()  # after a `break`
+
+    async def _next(self) -> Event:
+        pause, failing_since = PAUSE_S, None
+        while not self._closed.is_set:
+            try:
+                return await self._receive(self._connection or await self._resume())
+            except Untrusted as error:
+                raise WrongUsage(str(error), "untrusted_certificate") from error
+            except (NotSent, NoAnswer, OSError, HTTPException) as error:
+                why = str(error) or type(error).__name__
+            self._disconnect()
+            if self._closed.is_set:
+                break
+            failing_since = failing_since or time.monotonic()
+            if self._timeout is not None and time.monotonic() - failing_since >= self._timeout:
+                raise NotExecuted(f"the event stream did not catch up: {why}", "unreachable")
+            self._attempt += 1
+            log.info("reconnecting the event stream: %s", why)
+            await self._gateways.transport.sleep(pause * random.uniform(0.5, 1), self._closed)
+            pause = min(2 * pause, PAUSE_MAX_S)
+        raise StopAsyncIteration
+
+    async def _receive(self, connection: Connection) -> Event:
+        why = "the gateway closed the stream"
+        while True:
+            while message := self._parser.next():
+                name, id, data = message
+                event = read(Event, {"date": _day(data), **data, "cursor": id}) if name == "message" else None
+                self._after = id or self._after
+                if event is not None:
+                    return event
+                if name == "unavailable":
+                    why = str(data.get("detail"))
+                elif name == "caught_up":
+                    self.close()
+                    raise StopAsyncIteration
+            with self._closed.calling(connection.abort):
+                chunk = await connection.read(time.monotonic() + self._silence)
+            if not chunk:
+                raise NoAnswer(why)
+            self._parser.feed(chunk)
+
+    async def _resume(self) -> Connection:
+        try:
+            return await self._connect(self._after)
         except WrongUsage as error:
             # Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
-            hashed = re.fullmatch(r"(\d+-\d+)-[0-9a-f]{64}", cursor or "")
+            hashed = re.fullmatch(r"(\d+-\d+)-[0-9a-f]{64}", self._after or "")
             if error.code != "bad_cursor" or not hashed:
                 raise
-            log.warning("the gateway is too old to check the cursor's block hash: resuming by height alone")
-            without_hash = hashed[1]
-            continue
-        except Untrusted as error:
-            raise WrongUsage(str(error), "untrusted_certificate") from error
-        except (NotSent, NoAnswer, OSError, http.client.HTTPException) as error:
-            why = str(error) or type(error).__name__
-        failing_since = failing_since or time.monotonic()
-        if timeout is not None and time.monotonic() - failing_since >= timeout:
-            raise NotExecuted(f"the event stream did not catch up: {why}", "unreachable")
-        attempt += 1
-        log.info("reconnecting the event stream: %s", why)
-        time.sleep(pause * random.uniform(0.5, 1))
-        pause = min(2 * pause, PAUSE_MAX_S)
+        log.warning("the gateway is too old to check the cursor's block hash: resuming by height alone")
+        self._disconnect()
+        return await self._connect(hashed[1])
+
+    async def _connect(self, cursor: Optional[str]) -> Connection:
+        headers = {"Accept": "text/event-stream", "Event-Stream-Version": "2"}
+        if cursor:
+            headers["Last-Event-ID"] = cursor
+        head, connection = await self._gateways.stream(self._attempt, self._path, headers, self._silence, self._closed)
+        self._connection, self._parser = connection, _Parser()
+        if head.status == 200 and head.content_type == "text/event-stream":
+            return connection
+        with self._closed.calling(connection.abort):
+            problem = await read_object(self._gateways.transport, connection, time.monotonic() + self._silence)
+        message = str(problem.get("detail", f"expected an event stream, got HTTP {head.status}"))
+        # Whatever may pass is a lost connection; the rest is for the caller.
+        if head.status in (408, 429) or head.status >= 500:
+            raise NoAnswer(message)
+        raise WrongUsage(message, str(problem.get("code", f"http_{head.status}")))
+
+    def _disconnect(self) -> None:
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            connection.close()
 
 
-def _check(response: http.client.HTTPResponse) -> None:
-    """Whatever may pass is a lost connection; the rest is for the caller."""
-    if response.status == 200 and response.headers.get_content_type() == "text/event-stream":
-        return
-    problem = read_object(response)
-    message = str(problem.get("detail", f"expected an event stream, got HTTP {response.status}"))
-    if response.status in (408, 429) or response.status >= 500:
-        raise NoAnswer(message)
-    raise WrongUsage(message, str(problem.get("code", f"http_{response.status}")))
+class _Parser:
+    """Server-sent events. An empty line ends an event; one that is cut off is none."""
 
+    def __init__(self) -> None:
+        self._lines: deque[bytes] = deque()
+        self._name, self._id, self._data, self._rest = "message", "", b"", b""
 
-def _events(response: http.client.HTTPResponse) -> Iterator[tuple[str, str, dict[str, Any]]]:
-    """Reads name, id and data of each event. An empty line ends an event; one that is cut off is none."""
-    name, id, data, rest = "message", "", b"", b""
-    while chunk := response.read1(CHUNK_BYTES):
-        *lines, rest = (rest + chunk).split(b"\n")
-        for line in lines:
-            field, _, value = line.rstrip(b"\r").partition(b":")
-            value = value[1:] if value.startswith(b" ") else value
+    def feed(self, chunk: bytes) -> None:
+        if len(self._rest) + len(self._data) > EVENT_BYTES_MAX:
+            raise HTTPException("an event is too long")
+        *lines, self._rest = (self._rest + chunk).split(b"\n")
+        self._lines += lines
+
+    def next(self) -> Optional[tuple[str, str, dict[str, Any]]]:
+        """The name, id and data of the next event, if all of it has arrived."""
+        while self._lines:
+            line = self._lines.popleft().rstrip(b"\r")
+            field, _, value = line.partition(b":")
+            value = value.removeprefix(b" ")
             if field == b"id":
-                id = value.decode("latin-1")
+                self._id = value.decode("latin-1")
             elif field == b"event":
-                name = value.decode("latin-1")
+                self._name = value.decode("latin-1")
             elif field == b"data":
-                data += value
-            elif not line.rstrip(b"\r"):
+                self._data += value
+            elif not line:
+                name, data, self._name, self._data = self._name, self._data, "message", b""
                 if data:
-                    yield name, id, json.loads(data)
-                name, data = "message", b""
-        if len(rest) + len(data) > EVENT_BYTES_MAX:
-            raise http.client.HTTPException("an event is too long")
+                    return name, self._id, json.loads(data)
+        return None
+
+
+def _day(event: Mapping[str, Any]) -> str:
+    """The value date of a request that states none: the day of its block, in UTC."""
+    return time.strftime("%Y-%m-%d", time.gmtime(event.get("time_ms", 0) // 1000))

@@ -1,13 +1,13 @@
-"""The reads of `Bank`: balances, histories, searches, exports and the chain."""
-import time
-from collections.abc import Callable, Iterator, Mapping
+"""The reads of both clients: balances, histories, searches, exports and the chain."""
+import json
+import weakref
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from decimal import Context, Decimal
 from typing import Any, Literal, Optional, TypeVar, overload
 
 from .answers import (
     Account,
     Balance,
-    Event,
     Hold,
     Match,
     Page,
@@ -22,7 +22,7 @@ from .answers import (
 )
 from .client import Client, segment, target
 from .errors import WrongUsage
-from .events import follow as stream_events
+from .events import AsyncEvents
 from .inputs import Amount, Metadata, When, amount_text, metadata_json, when_text
 
 T = TypeVar("T")
@@ -39,76 +39,74 @@ class Reports(Client):
     # Accounts
 
     @overload
-    def balance(self, account: str) -> Balance: ...
+    async def balance(self, account: str) -> Balance: ...
 
     @overload
-    def balance(self, account: str, *, at: When) -> Account: ...
+    async def balance(self, account: str, *, at: When) -> Account: ...
 
-    def balance(self, account: str, *, at: Optional[When] = None) -> Account:
+    async def balance(self, account: str, *, at: Optional[When] = None) -> Account:
         """Returns an account's balance, reflecting every write acknowledged before the call, or as it was `at`."""
         if at is None:
-            return read(Balance, self._ask(f"accounts/{segment(account)}"))
-        answer = self._ask(f"accounts/{segment(account)}", {"at": when_text(at)})
+            return read(Balance, await self._ask(f"accounts/{segment(account)}"))
+        answer = await self._ask(f"accounts/{segment(account)}", {"at": when_text(at)})
         if "available" in answer:  # a 0.2.0 gateway ignores `at`, and answers with the current balance
             raise WrongUsage("this gateway is too old to report past balances", "unsupported")
         return read(Account, answer)
 
-    def accounts(self, *, prefix: Optional[str] = None, at: Optional[When] = None) -> Iterator[Account]:
+    def accounts(self, *, prefix: Optional[str] = None, at: Optional[When] = None) -> AsyncIterator[Account]:
         """Iterates over all accounts, or those whose names start with `prefix`, ordered by name."""
         query = {"prefix": prefix, "at": when_text(at), "limit": PAGE_MAX}
         return _items(lambda after: self._page(Account, "accounts", "accounts", {"after": after, **query}))
 
-    def trial_balance(self, at: Optional[When] = None) -> TrialBalance:
+    async def trial_balance(self, at: Optional[When] = None) -> TrialBalance:
         """Returns all accounts as of one point, with the sum of each asset."""
-        height = self._ask("accounts", {"at": when_text(at), "limit": 1})["height"]
+        height = (await self._ask("accounts", {"at": when_text(at), "limit": 1}))["height"]
         # Pages of the present could come from different blocks, and would not add up.
-        accounts = list(self.accounts(at=height if at is None else at))
-        sums: dict[Optional[str], Decimal] = {}
-        for each in accounts:
-            sums[each.asset] = _EXACT.add(sums.get(each.asset, Decimal(0)), each.balance)
-        return TrialBalance(height, accounts, sums)
+        accounts = [each async for each in self.accounts(at=height if at is None else at)]
+        return TrialBalance(height, accounts, await self._convert(len(accounts), lambda: _sums(accounts)))
 
-    def totals(self, prefix: str, *, at: Optional[When] = None) -> list[Total]:
+    async def totals(self, prefix: str, *, at: Optional[When] = None) -> list[Total]:
         """Sums the positive and the negative balances of the accounts whose names start with `prefix`, by asset."""
-        return [read(Total, each) for each in self._ask("totals", {"prefix": prefix, "at": when_text(at)})["totals"]]
+        answer = await self._ask("totals", {"prefix": prefix, "at": when_text(at)})
+        return [read(Total, each) for each in answer["totals"]]
 
-    def assets(self) -> dict[str, int]:
+    async def assets(self) -> dict[str, int]:
         """Returns the number of decimals of each asset. Empty if the ledger counts whole units."""
-        return {each["asset"]: each["decimals"] for each in self._ask("assets")["assets"]}
+        return {each["asset"]: each["decimals"] for each in (await self._ask("assets"))["assets"]}
 
-    def holds(self, account: Optional[str] = None) -> Iterator[Hold]:
+    def holds(self, account: Optional[str] = None) -> AsyncIterator[Hold]:
         """Iterates over the open holds, or those from or to an account, earliest expiry first. They have no memos."""
         return _items(lambda after: self._page(Hold, "holds", "pending", {"account": account, "after": after}))
 
     # Reports
 
-    def history(self, account: str, *, newest_first: bool = False) -> Iterator[Posting]:
+    def history(self, account: str, *, newest_first: bool = False) -> AsyncIterator[Posting]:
         """Iterates over an account's history, oldest first by default, including refused requests."""
         return _items(lambda after: self.history_page(account, after=after, limit=PAGE_MAX, newest_first=newest_first))
 
-    def history_page(self, account: str, *, after: Optional[str] = None, limit: int = 100,
-                     newest_first: bool = False) -> Page[Posting]:
+    async def history_page(self, account: str, *, after: Optional[str] = None, limit: int = 100,
+                           newest_first: bool = False) -> Page[Posting]:
         """Returns one page of `history`. It ends with a whole request, so it can exceed `limit`."""
         query = {"after": after, "limit": limit, "order": "desc" if newest_first else None}
-        return self._page(Posting, f"accounts/{segment(account)}/history", "postings", query)
+        return await self._page(Posting, f"accounts/{segment(account)}/history", "postings", query)
 
-    def statement(self, account: str, from_: Optional[When] = None, to: Optional[When] = None) -> Statement:
+    async def statement(self, account: str, from_: Optional[When] = None, to: Optional[When] = None) -> Statement:
         """Returns a whole account statement. `from_` and `to` are inclusive dates such as "2026-11-30".
 
         For more than about 200,000 postings, use `statement_pages`.
         """
         query = {"from": when_text(from_), "to": when_text(to)}
-        return read(Statement, self._ask(f"accounts/{segment(account)}/statement", query))
+        return await self._statement(Statement, account, query)
 
-    def statement_pages(self, account: str, from_: Optional[When] = None, to: Optional[When] = None, *,
-                        after: Optional[str] = None, limit: int = PAGE_MAX) -> Iterator[StatementPage]:
+    async def statement_pages(self, account: str, from_: Optional[When] = None, to: Optional[When] = None, *,
+                              after: Optional[str] = None, limit: int = PAGE_MAX) -> AsyncIterator[StatementPage]:
         """Iterates over a statement of any length, one page of about `limit` postings at a time.
 
         There is at least one page. To resume later, pass the `next` of the last page you processed as `after`.
         """
         query = {"from": when_text(from_), "to": when_text(to), "limit": limit}
         while True:
-            page = read(StatementPage, self._ask(f"accounts/{segment(account)}/statement", {**query, "after": after}))
+            page = await self._statement(StatementPage, account, {**query, "after": after})
             yield page
             after = page.next
             if after is None:
@@ -116,7 +114,7 @@ class Reports(Client):
 
     def search(self, text: Optional[str] = None, *, account: Optional[str] = None, amount: Optional[Amount] = None,
                by: Optional[str] = None, metadata: Optional[Metadata] = None, from_: Optional[When] = None,
-               to: Optional[When] = None) -> Iterator[Match]:
+               to: Optional[When] = None) -> AsyncIterator[Match]:
         """Iterates over the requests that match every criterion, newest first, including refused ones.
 
         `text` is part of an id, account, memo or metadata value, in any letter case. `metadata` and `account` are found
@@ -125,9 +123,10 @@ class Reports(Client):
         return _items(lambda after: self.search_page(text, account=account, amount=amount, by=by, metadata=metadata,
                                                      from_=from_, to=to, after=after))
 
-    def search_page(self, text: Optional[str] = None, *, account: Optional[str] = None, amount: Optional[Amount] = None,
-                    by: Optional[str] = None, metadata: Optional[Metadata] = None, from_: Optional[When] = None,
-                    to: Optional[When] = None, after: Optional[str] = None, limit: int = 100) -> Page[Match]:
+    async def search_page(self, text: Optional[str] = None, *, account: Optional[str] = None,
+                          amount: Optional[Amount] = None, by: Optional[str] = None,
+                          metadata: Optional[Metadata] = None, from_: Optional[When] = None, to: Optional[When] = None,
+                          after: Optional[str] = None, limit: int = 100) -> Page[Match]:
         """Returns one page of `search`. Its work is bounded, so a page can be empty and still have a `next`."""
         pairs = metadata_json(metadata) or {}
         if any(":" in key for key in pairs):
@@ -135,51 +134,67 @@ class Reports(Client):
         query = {"q": text, "account": account, "amount": amount_text(amount), "by": by, "from": when_text(from_),
                  "to": when_text(to), "meta": [f"{key}:{value}" for key, value in pairs.items()], "after": after,
                  "limit": limit}
-        return self._page(Match, "search", "requests", query)
+        return await self._page(Match, "search", "requests", query)
 
-    def export(self, format: Literal["hledger", "beancount", "csv"], from_: Optional[When] = None,
-               to: Optional[When] = None) -> str:
-        """Returns the journal, exactly as `bankctl export` writes it."""
+    async def export(self, format: Literal["hledger", "beancount", "csv", "chain"], from_: Optional[When] = None,
+                     to: Optional[When] = None) -> str:
+        """Returns the journal, exactly as `bankctl export` writes it.
+
+        "chain" is the input of a full audit. It needs the role `audit`, and a token that sees all accounts.
+        """
         query = {"format": format, "from": when_text(from_), "to": when_text(to)}
-        return str(self._ask("export", query, is_file=True)["text"])
+        return str((await self._ask("export", query, is_file=True))["text"])
 
-    def period(self) -> Optional[str]:
+    async def period(self) -> Optional[str]:
         """Returns the last closed day, such as "2026-11-30", or None if no day is closed."""
-        day: Optional[str] = self._ask("period")["closed_through"]
+        day: Optional[str] = (await self._ask("period"))["closed_through"]
         return day
 
     # The chain
 
-    def request(self, id: str) -> Request:
+    async def request(self, id: str) -> Request:
         """Looks up a request and its outcome. To resolve an `Unknown`, retry the payment with the same id instead."""
-        return read(Request, self._ask(f"requests/{segment(id)}"))
+        return read(Request, await self._ask(f"requests/{segment(id)}"))
 
-    def receipt(self, id: str, *, witnessed: bool = False) -> str:
+    async def receipt(self, id: str, *, witnessed: bool = False, account: Optional[str] = None) -> str:
         """Returns the text of a receipt: proof that the request is in the chain, verifiable offline.
 
+        With `account`, it proves all of that account's movements in the request, and discloses no others.
         With `witnessed`, here and in the other proofs, its checkpoint is cosigned by the gateway's witnesses.
         """
-        return self._proof(f"requests/{segment(id)}/receipt", "receipt", {}, witnessed)
+        text = await self._proof(f"requests/{segment(id)}/receipt", "receipt", {"account": account}, witnessed)
+        if account is not None and _has_steps(text):  # a gateway up to 0.3.0 ignores `account`
+            raise WrongUsage("this gateway is too old to issue an account's receipt", "unsupported")
+        return text
 
-    def proof(self, account: str, *, at: Optional[int] = None, witnessed: bool = False) -> str:
+    async def receipt_request(self, id: str) -> str:
+        """Returns the `request` that `verify` needs if a receipt has only the hash of a long request."""
+        request = (await self._ask(f"requests/{segment(id)}/receipt"))["request"]
+        return json.dumps(request, ensure_ascii=False, sort_keys=True, separators=(",", ":")) + "\n"
+
+    async def keys(self) -> str:
+        """Returns the members' public keys for `verify`. Confirm them over a channel that you trust, and store them."""
+        return str((await self._ask("keys"))["keys"])
+
+    async def proof(self, account: str, *, at: Optional[int] = None, witnessed: bool = False) -> str:
         """Returns the text of a proof of an account's balance, now or after the block `at`, verifiable offline."""
-        return self._proof(f"accounts/{segment(account)}/proof", "proof", {"at": at}, witnessed)
+        return await self._proof(f"accounts/{segment(account)}/proof", "proof", {"at": at}, witnessed)
 
-    def checkpoint(self, *, witnessed: bool = False) -> str:
+    async def checkpoint(self, *, witnessed: bool = False) -> str:
         """Returns the text of the latest checkpoint. Its second line is its size."""
-        return self._proof("checkpoint", "note", {}, witnessed)
+        return await self._proof("checkpoint", "note", {}, witnessed)
 
-    def consistency(self, old_size: int, *, witnessed: bool = False) -> str:
+    async def consistency(self, old_size: int, *, witnessed: bool = False) -> str:
         """Returns the text of a proof that the latest checkpoint extends the one of size `old_size`."""
-        return self._proof("consistency", "proof", {"old": old_size}, witnessed)
+        return await self._proof("consistency", "proof", {"old": old_size}, witnessed)
 
-    def status(self) -> Status:
+    async def status(self) -> Status:
         """Returns the status of the responding node, including its current leader."""
-        return read(Status, self._ask("status"))
+        return read(Status, await self._ask("status"))
 
     def events(self, after: Optional[str] = None, *, from_: int = 0, silence: float = 30.0,
-               account: Optional[str] = None, follow: bool = True) -> Iterator[Event]:
-        """Streams events indefinitely, each once and in chain order, reconnecting as needed.
+               account: Optional[str] = None, follow: bool = True) -> AsyncEvents:
+        """Streams events, each once and in chain order, reconnecting until the stream or the client is closed.
 
         `after` is the `cursor` of the last event you processed. If it is None, the stream starts at block `from_`. A
         connection that is idle for `silence` seconds is replaced; the gateway sends a keep-alive every 10 seconds.
@@ -194,18 +209,24 @@ class Reports(Client):
         if after == "":  # what a file has that was cut off: all events once more would be a bad surprise
             raise ValueError("`after` is empty: pass a cursor, or None to start at block `from_`")
         path = target("events", {"from": from_, "account": account, "follow": None if follow else "false"})
-        events = stream_events(self._gateways, path, after, silence, None if follow else self._timeout)
-        return (read(Event, {"date": _day(body), **body, "cursor": cursor}) for cursor, body in events)
+        events = AsyncEvents(self._gateways, path, after, silence, None if follow else self._timeout)
+        if follow:  # the end of the other kind must mean that it has caught up
+            self._streams.add(weakref.ref(events, self._streams.discard))
+        return events
 
-    def _proof(self, path: str, field: str, query: Mapping[str, Any], witnessed: bool) -> str:
-        text = str(self._ask(path, {**query, "witnessed": "true" if witnessed else None})[field])
+    async def _statement(self, kind: type[T], account: str, query: Mapping[str, Any]) -> T:
+        answer = await self._ask(f"accounts/{segment(account)}/statement", query)
+        return await self._convert(len(answer.get("postings", ())), lambda: read(kind, answer))
+
+    async def _proof(self, path: str, field: str, query: Mapping[str, Any], witnessed: bool) -> str:
+        text = str((await self._ask(path, {**query, "witnessed": "true" if witnessed else None}))[field])
         if witnessed and not _is_cosigned(text):  # a gateway up to 0.3.0 ignores the parameter
             raise WrongUsage("this gateway is too old to issue witnessed proofs", "unsupported")
         return text
 
-    def _page(self, kind: type[T], path: str, rows: str, query: Mapping[str, Any]) -> Page[T]:
-        page = self._ask(path, query)
-        return Page([read(kind, row) for row in page[rows]], page["next"])
+    async def _page(self, kind: type[T], path: str, rows: str, query: Mapping[str, Any]) -> Page[T]:
+        page = await self._ask(path, query)
+        return Page(await self._convert(len(page[rows]), lambda: [read(kind, row) for row in page[rows]]), page["next"])
 
 
 def _is_cosigned(proof: str) -> bool:
@@ -213,16 +234,24 @@ def _is_cosigned(proof: str) -> bool:
     return len(proof.rstrip("\n").rpartition(" ")[2]) == _COSIGNATURE_CHARS
 
 
-def _day(event: Mapping[str, Any]) -> str:
-    """The value date of a request that states none: the day of its block, in UTC."""
-    return time.strftime("%Y-%m-%d", time.gmtime(event.get("time_ms", 0) // 1000))
+def _has_steps(receipt: str) -> bool:
+    """Whether a receipt spells out a whole transaction, or linked transfers."""
+    return '"verb":"transaction"' in receipt or '"verb":"linked"' in receipt
 
 
-def _items(fetch: Callable[[Optional[str]], Page[T]]) -> Iterator[T]:
+def _sums(accounts: list[Account]) -> dict[Optional[str], Decimal]:
+    sums: dict[Optional[str], Decimal] = {}
+    for each in accounts:
+        sums[each.asset] = _EXACT.add(sums.get(each.asset, Decimal(0)), each.balance)
+    return sums
+
+
+async def _items(fetch: Callable[[Optional[str]], Awaitable[Page[T]]]) -> AsyncIterator[T]:
     after = None
     while True:
-        page = fetch(after)
-        yield from page.items
+        page = await fetch(after)
+        for item in page.items:
+            yield item
         after = page.next
         if after is None:
             return

@@ -6,12 +6,12 @@ import json
 import os
 import pathlib
 import sys
-import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests"))
 from launcher import TIMEOUT_S, DevCluster, Process, succeeded, wait_for
+from raftbank.testing import Ledger
 
 PROGRAMS = pathlib.Path(os.environ.get("RAFTBANK_BIN", ROOT / "target/release")).resolve()
 NEEDED = ("bankctl", "raftbankd", "raftbank-relayd", "raftbank-httpd")
@@ -23,26 +23,17 @@ if MISSING:
 needs_programs = unittest.skipIf(MISSING, WHY)
 
 
-class Cluster(DevCluster):
+class Cluster(Ledger):
     """Three nodes, two relays and a gateway, until it is closed."""
 
     def __init__(self, *flags):
-        self._folder = tempfile.TemporaryDirectory(prefix="raftbank-")
-        super().__init__(PROGRAMS, pathlib.Path(self._folder.name, "raftbank-dev"), *flags)
-        self.start()
+        super().__init__(*(flags if "-n" in flags else ("-n", "3", "--relays", "2", *flags)), programs=PROGRAMS)
+        self._tools = DevCluster(PROGRAMS, self.dir)
+        self.bankctl, self.httpd = self._tools.bankctl, self._tools.httpd
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
-
-    def close(self):
-        """Stops all of it and removes the folder."""
-        self.stop()
-        self._folder.cleanup()
-
-    file = property(DevCluster.description)
+    @property
+    def file(self):
+        return self._tools.description()
 
     def kill_leader(self):
         """Kills the leader, and returns its name."""

@@ -34,6 +34,10 @@ def done(id, duplicate=False):
     return answer(200 if duplicate else 201, body)
 
 
+class _Listener(ThreadingHTTPServer):
+    request_queue_size = 1024
+
+
 class Server:
     """Answers each request with the next step, and the last step for ever. `seen` has all requests."""
 
@@ -59,7 +63,7 @@ class Server:
             def log_message(self, *_):
                 pass
 
-        self._http = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._http = _Listener(("127.0.0.1", 0), Handler)
         self._http.daemon_threads = True
         self._thread = threading.Thread(target=self._http.serve_forever, args=(0.01,))
         self.url = f"http://127.0.0.1:{self._http.server_address[1]}"

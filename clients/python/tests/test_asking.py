@@ -124,6 +124,7 @@ class Connections(unittest.TestCase):
         for url in ["http://bank.example", "ftp://localhost", "localhost:8645", "https://me@bank.example", "https://"]:
             with self.subTest(url=url), self.assertRaises(ValueError):
                 Bank(url, "secret")
+        Bank("http://bank.example", "secret", insecure_plaintext=True)
         for token in ["", "a\r\nHost: b", "é"]:
             with self.subTest(token=token), self.assertRaises(ValueError):
                 Bank("http://localhost", token)

@@ -36,7 +36,7 @@ class Marketplace(unittest.TestCase):
 
             token_of_ada = cluster.add_token("ada", "--role", "spend", "--account", "buyer:ada", "--ids", "ada:")
             with Bank(cluster.url, token_of_ada, timeout=60) as ada:
-                self.assertIn("".join(f"    {line}\n" for line in buyer.visit(ada)) + "\n", GUIDE)
+                self.assertIn("".join(f"    {line}\n" for line in buyer.visit(ada)) + "\n", GUIDE + "\n")
 
             environment = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python"), "APPROVER_TOKEN": token}
             again = subprocess.check_output([sys.executable, marketplace.__file__], cwd=cluster.dir.parent,

@@ -64,7 +64,8 @@ ABILITIES = [
     ("attest", "POST /attestations", "attest", f"{WRITE}, - prefix prefix"),
     ("asset list", "GET /assets", "assets", ""),
     ("show", "GET /requests/{id}", "request", "- id id"),
-    ("receipt", "GET /requests/{id}/receipt", "receipt", f"- id id, {WITNESSED}"),
+    ("receipt", "GET /requests/{id}/receipt", "receipt", f"- id id, account account account, {WITNESSED}"),
+    ("receipt", "GET /requests/{id}/receipt", "receipt_request", "- id id"),
     ("checkpoint", "GET /checkpoint", "checkpoint", f"min-height - -, {WITNESSED}"),
     ("consistency", "GET /consistency", "consistency", f"- old old_size, keys - -, {WITNESSED}"),
     # HTTP pages through a history with a cursor; for a range of dates, it has the statement and the search.
@@ -88,7 +89,7 @@ OTHER_COMMANDS = set("""
     cluster verify-receipt verify-consistency witness partition link dev demo bench help
 """.split()) | {"asset add"}
 OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
-OTHER_METHODS = {"close", "reverse"}  # the connections; an alias of refund
+OTHER_METHODS = {"close", "reverse", "keys"}  # the connections; an alias of refund; see OTHER_ROUTES
 # Options of the medium: local files and the local node; cursors and the event stream's protocol.
 OTHER_OPTIONS = (
     set("""socket relay-socket output excel by timeout help local checkpoint request-out id-prefix columns delimiter

@@ -11,6 +11,7 @@ import unittest
 from typing import Any
 
 import raftbank
+from raftbank.testing import Ledger
 
 RELEASED = sorted((pathlib.Path(__file__).parent / "released").glob("*.json"))
 
@@ -28,13 +29,14 @@ def interface() -> dict[str, dict[str, list[str]]]:
     """The exported names, with the constructors, exported base classes and public members of the classes."""
     found: dict[str, dict[str, list[str]]] = {name: {} for name in raftbank.__all__}
     classes = {name: kind for name in raftbank.__all__ if inspect.isclass(kind := getattr(raftbank, name))}
+    classes["testing.Ledger"] = Ledger
     for name, kind in classes.items():
         bases = [other for other, base in classes.items() if base in kind.__mro__[1:]]
         found[name] = parameters(kind.__init__) | {"bases": bases}
         for member, value in inspect.getmembers(kind):
             if not member.startswith("_") and (inspect.isfunction(value) or isinstance(value, property)):
                 found[f"{name}.{member}"] = parameters(value) if inspect.isfunction(value) else {}
-    return found
+    return found | {"verify": parameters(raftbank.verify)}
 
 
 class Released(unittest.TestCase):

@@ -1,0 +1,157 @@
+"""The transport of `Bank`, on `http.client`. Its coroutines block and never suspend."""
+import functools
+import http.client
+import io
+import os
+import queue
+import socket
+import ssl
+import threading
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from contextlib import AbstractAsyncContextManager, suppress
+from typing import Any, Optional, TypeVar, cast
+
+from .transport import CHUNK_BYTES, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
+
+T = TypeVar("T")
+
+
+class BlockingTransport:
+    """See `Transport`."""
+
+    def __init__(self, tls: Optional[ssl.SSLContext]) -> None:
+        self._tls = tls
+
+    async def connect(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> Connection:
+        if endpoint.is_tls and self._tls is None:
+            self._tls = ssl.create_default_context()
+        connect = functools.partial(_Connection, endpoint, self._tls, timeout)
+        return connect() if interrupt is None else _connect_in_thread(connect, interrupt)
+
+    async def sleep(self, seconds: float, interrupt: Optional[Interrupt] = None) -> None:
+        if interrupt is not None:
+            woken: queue.SimpleQueue[None] = queue.SimpleQueue()  # unlike an Event, it is safe in a signal handler
+            with interrupt.calling(lambda: woken.put(None)), suppress(queue.Empty):
+                woken.get(timeout=seconds)
+        elif seconds:
+            time.sleep(seconds)
+
+    async def compute(self, work: Callable[[], T]) -> T:
+        return work()
+
+    def turn(self, timeout: float) -> AbstractAsyncContextManager[bool]:
+        return _Admitted()
+
+
+class _Admitted:
+    """The caller's threads are the limit."""
+
+    async def __aenter__(self) -> bool:
+        return True
+
+    async def __aexit__(self, *_: object) -> None:
+        pass
+
+
+def _connect_in_thread(connect: Callable[[], Connection], interrupt: Interrupt) -> Connection:
+    """A name lookup cannot be interrupted, so the caller leaves it behind."""
+    result: Future[Connection] = Future()
+    finished: queue.SimpleQueue[bool] = queue.SimpleQueue()
+
+    def run() -> None:
+        try:
+            result.set_result(connect())
+        except Exception as error:
+            result.set_exception(error)
+        finished.put(True)
+
+    try:
+        with interrupt.calling(lambda: finished.put(False)):
+            threading.Thread(target=run, name="raftbank-connect", daemon=True).start()
+            if not finished.get():
+                raise Interrupted
+    except BaseException:
+        result.add_done_callback(lambda late: None if late.exception() else late.result().close())
+        raise
+    return result.result()
+
+
+class _Connection:
+    def __init__(self, endpoint: Endpoint, tls: Optional[ssl.SSLContext], timeout: float) -> None:
+        host, port, is_tls = endpoint
+        self._http = (http.client.HTTPSConnection(host, port, timeout=timeout, context=tls) if is_tls
+                      else http.client.HTTPConnection(host, port, timeout=timeout))
+        try:
+            self._http.connect()
+        except BaseException:
+            self._http.close()
+            raise
+        self._sock: socket.socket = self._http.sock
+        self._response: Optional[_Response] = None
+        # After a fork both processes have the same socket, and would read each other's answers.
+        self._owner = os.getpid()
+
+    async def send(self, method: str, target: str, headers: Mapping[str, str], data: Optional[bytes],
+                   until: float) -> Head:
+        self._sock.settimeout(max(until - time.monotonic(), 0.001))
+        self._http.response_class = cast("type[http.client.HTTPResponse]", functools.partial(_Response, until=until))
+        # A gateway that turns a request away may close before it has read all of it. Its answer tells why.
+        with suppress(ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError):
+            self._http.request(method, target, data, headers)
+        self._response = response = cast(_Response, self._http.getresponse())
+        return Head(response.status, {name.lower(): value for name, value in response.getheaders()})
+
+    async def read(self, until: float) -> bytes:
+        response = self._response
+        assert response is not None
+        response.timed.until = until
+        if chunk := response.read1(CHUNK_BYTES):
+            return chunk
+        if response.length:
+            raise http.client.IncompleteRead(b"", response.length)
+        response.close()
+        return b""
+
+    def is_reusable(self) -> bool:
+        return self._owner == os.getpid() and self._http.sock is not None and not is_readable(self._sock)
+
+    def abort(self) -> None:
+        if self._owner == os.getpid():
+            with suppress(OSError):  # it has ended already
+                # The method of SSLSocket would take the TLS state away from the thread that reads.
+                socket.socket.shutdown(self._sock, socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        if self._response is not None:
+            self._response.close()
+        self._http.close()
+
+
+class _Response(http.client.HTTPResponse):
+    """A response with a deadline, which a server cannot extend by sending it byte by byte."""
+
+    def __init__(self, sock: socket.socket, method: Optional[str] = None, *, until: float) -> None:
+        super().__init__(sock, method=method)
+        self.timed = _Timed(self.fp.detach(), sock, until)
+        self.fp = io.BufferedReader(self.timed)
+
+
+class _Timed(io.RawIOBase):
+    def __init__(self, raw: io.RawIOBase, sock: socket.socket, until: float) -> None:
+        self._raw, self._sock, self.until = raw, sock, until
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> Optional[int]:
+        left = self.until - time.monotonic()
+        if left <= 0:
+            raise TimeoutError("timed out")
+        self._sock.settimeout(left)
+        return self._raw.readinto(buffer)
+
+    def close(self) -> None:
+        self._raw.close()
+        super().close()

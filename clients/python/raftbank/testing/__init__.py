@@ -1,0 +1,4 @@
+"""A throwaway ledger for tests."""
+from .ledger import Ledger
+
+__all__ = ["Ledger"]

@@ -1,0 +1,41 @@
+"""Receipts and balance proofs, from the gateway to a verdict."""
+import unittest
+from decimal import Decimal
+
+from cluster import Cluster, needs_programs
+from raftbank import Bank, InvalidProof, ProvenMovement, Refused, Transfer, WrongUsage, verify
+from server import Server, answer, problem
+
+
+class Proofs(unittest.TestCase):
+    @needs_programs
+    def test_a_purchase_with_a_fee(self) -> None:
+        with Cluster("-n", "1", "--asset", "EUR", "--accounts", "ada:100,shop:0,fees:0") as cluster:
+            bank = cluster.bank
+            bank.transaction([Transfer("ada", "shop", 30), Transfer("shop", "fees", 1)], id="sale",
+                             metadata={"note": 'ü"\n\x7f\u2028' * 60})
+            self.assertRaises(Refused, bank.transfer, "ada", "shop", 500, id="declined")
+            keys, own, whole = bank.keys(), bank.receipt("sale", account="ada"), bank.receipt("sale")
+            request, declined, balance = bank.receipt_request("sale"), bank.receipt("declined"), bank.proof("ada")
+            self.assertEqual(bank.export("chain"), cluster.bankctl("export"))
+        verdict = verify(own, keys)
+        self.assertEqual((verdict.id, verdict.outcome, verdict.account), ("sale", "committed", "ada"))
+        self.assertEqual(verdict.movements, [ProvenMovement("transfer", "ada", "shop", Decimal(30), "EUR")])
+        self.assertIn("30.00 EUR paid from ada to shop", verdict.summary)
+        self.assertEqual(len(verify(whole, keys, request).movements), 2)
+        self.assertEqual(verify(balance.encode(), keys).balance, 70)
+        verdict = verify(declined, keys)
+        self.assertEqual((verdict.outcome, verdict.movements), ("insufficient_funds", []))
+        for proof in [own.replace("30.00", "90.00"), balance.replace("70.00", "90.00"), ""]:
+            self.assertRaises(InvalidProof, verify, proof, keys)
+        for proof, given, code in [(whole, None, "request_needed"), (balance, request, "bad_argument"),
+                                   (own.replace(" v2", " v9", 1), None, "unsupported")]:
+            with self.assertRaises(WrongUsage) as caught:
+                verify(proof, keys, given)
+            self.assertEqual(caught.exception.code, code)
+
+    def test_an_old_ledger_neither_discloses_the_fee_nor_seems_to_decline(self) -> None:
+        whole = answer(200, {"receipt": 'raftbank receipt v1\nrequest {"verb":"transaction"}\n'})
+        for step in [whole, problem(422, "upgrade_required")]:
+            with Server(step) as server, Bank(server.url, "secret") as bank:
+                self.assertRaises(WrongUsage, bank.receipt, "sale", account="ada")
