@@ -9,10 +9,10 @@ from decimal import Decimal
 
 from cluster import ROOT, TIMEOUT_S, Cluster, Process, needs_programs, succeeded
 from postgres import needs_postgres, postgres
-from raftbank import Bank, Draw, NewHold, Post, Refused, Transfer
+from raftbank import Bank, Draw, NewHold, Post, Refund, Refused, Transfer
 
 GUIDE = (ROOT / "docs/guide/postgresql.md").read_text()
-BALANCES, *OTHER_QUERIES = re.findall(r"```sql\n(.*?)```", GUIDE, re.DOTALL)
+BALANCES, ORDERS = re.findall(r"```sql\n(.*?)```", GUIDE, re.DOTALL)
 # Does not divide the mirror's batch size, so a batch that ended at a count of events would split a transaction.
 STEPS = 120
 ODD = "NUL \0, quote ', backslash \\u0000, %s, \N{BANK}"
@@ -105,5 +105,39 @@ class Mirror(unittest.TestCase):
         self.assertEqual([copy.poll() for copy in copies], [None, None], [copy.output() for copy in copies])
         self.assertEqual(self.bulk_rows(), [STEPS] * 23)
         self.assert_same_balances()
-        for sql in OTHER_QUERIES:
-            self.assertTrue(self.query(sql), sql)
+        for copy in copies:
+            copy.kill()
+        self.check_links()
+
+    def check_links(self) -> None:
+        """Captures and refunds name their hold, payment and order, also in a table that predates those columns."""
+        bank = self.bank
+        bank.transfer("alice", "shop", 100, id="paid", metadata={"order": "2"})
+        bank.refund("paid", 30, id="x1", date="2025-11-06")
+        bank.refund("paid", force=True, id="x2", metadata={"why": "fraud"})
+        for order in "3456":
+            bank.hold("alice", "shop", 50, 3600, id=f"h{order}", metadata={"order": order})
+        bank.post("h3", 10, final=False, id="x3", metadata={"parcel": "1"})
+        bank.post("h3", 20, id="x4", metadata={"parcel": "2"})
+        bank.transaction([Refund("x3", 1), Refund("x4", 2), Refund("h3", 3)], id="x5")
+        bank.transaction([Post("h4"), Post("h5"), Transfer("shop", "alice", 1)], id="x6")
+        bank.refund("x6", id="x7")
+        bank.post("h6", id="x8", metadata={"order": "own"})
+        bank.refund("x8", 5, id="x9")
+        first, second = ({"order": "3", "parcel": parcel} for parcel in "12")
+        expected = [
+            ("x1", None, "paid", {"order": "2"}), ("x2", None, "paid", {"order": "2", "why": "fraud"}),
+            ("x3", "h3", None, first), ("x4", "h3", None, second),
+            ("x5", "h3", "x3", first), ("x5", "h3", "x4", second), ("x5", "h3", "h3", {"order": "3"}),
+            ("x6", "h4", None, {"order": "4"}), ("x6", "h5", None, {"order": "5"}), ("x6", None, None, {}),
+            ("x7", None, "x6", {}), ("x7", "h5", "x6", {"order": "5"}), ("x7", "h4", "x6", {"order": "4"}),
+            ("x8", "h6", None, {"order": "own"}), ("x9", "h6", "h6", {"order": "own"}),
+        ]
+        links = "SELECT request, hold, refunds, metadata FROM movements WHERE request ~ '^x' ORDER BY 1, step, leg"
+        self.catch_up()
+        self.assertEqual(self.query(links), expected)
+        self.database.execute("ALTER TABLE movements DROP hold, DROP refunds;"
+                              "UPDATE movements SET metadata = '{}' WHERE request ~ '^x'")
+        self.catch_up()
+        self.assertEqual(self.query(links), expected)
+        self.assertEqual(dict(self.query(ORDERS)), {"17": 20, "2": 0, "3": 24, "4": 0, "5": 0, "own": 45})
