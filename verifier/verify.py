@@ -2390,6 +2390,8 @@ def movements_summary(movements: list[Movement], account: str | None, when: str)
         pairs.setdefault(frozenset([each.source, each.target]), []).append(each)
     if len(pairs) > MAX_LISTED:
         clauses = [bulk_clause(payments, account)]
+        if any(each.source != pair[0].source for pair in pairs.values() for each in pair):
+            notes = ["; money was TAKEN BACK in the same request"]
     elif pairs:
         payers, payees, clauses = map(list, zip(*map(pair_clause, pairs.values())))
         notes = [f"; net change for {each}: {'+' * (change.units > 0)}{change}"

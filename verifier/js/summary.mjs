@@ -116,7 +116,11 @@ function holdClause(holds, word) {
 
 function paymentClauses(payments, account) {
   const groups = grouped(payments, ({ from, to }) => [from, to].sort().join(" "));
-  if (groups.size > LISTED_MAX) return { clauses: [bulkClause(payments, account)], notes: [] };
+  if (groups.size > LISTED_MAX) {
+    const isTakenBack = [...groups.values()].some(pair => pair.some(each => each.from !== pair[0].from));
+    const notes = isTakenBack ? ["; money was TAKEN BACK in the same request"] : [];
+    return { clauses: [bulkClause(payments, account)], notes };
+  }
   const pairs = [...groups.values()].map(pairClause), changes = netChanges(payments);
   const notes = onBothSides(pairs).map(name => changes.find(each => each.account === name))
     .map(change => `; net change for ${change.account}: ${unitsOf(change) > 0n ? "+" : ""}${money(change)}`);

@@ -112,7 +112,7 @@ fn payment_clauses(payments: &[Flow<'_>], account: Option<&Account>) -> (Vec<Str
         match pairs.iter().position(|pair| both_ways.contains(&(pair[0].from, pair[0].to))) {
             Some(known) => pairs[known].push(*each),
             None if pairs.len() < LISTED_MAX => pairs.push(vec![*each]),
-            None => return (vec![bulk_clause(payments, account)], String::new()),
+            None => return (vec![bulk_clause(payments, account)], bulk_note(payments).to_owned()),
         }
     }
     let (nets, clauses): (Vec<_>, Vec<_>) = pairs.iter().map(|pair| pair_clause(pair)).unzip();
@@ -156,6 +156,16 @@ fn bulk_clause(payments: &[Flow<'_>], account: Option<&Account>) -> String {
         .map(|sign| parties(changes.iter().filter(|(_, (_, units))| units.signum() == sign).map(|(name, _)| *name)));
     let word = if is_net { "net paid" } else { paid_word(payments) };
     format!("{total} {word} from {from} to {to} in {count} movements")
+}
+
+/// A net total would hide that one payee kept less than its payment says.
+fn bulk_note(payments: &[Flow<'_>]) -> &'static str {
+    let ways = BTreeSet::from_iter(payments.iter().map(|each| (each.from, each.to)));
+    if ways.iter().any(|(from, to)| ways.contains(&(*to, *from))) {
+        "; money was TAKEN BACK in the same request"
+    } else {
+        ""
+    }
 }
 
 fn hold_clause(holds: &[Flow<'_>], word: &str) -> Option<String> {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::python;
 
-const ACCOUNTS: &[(&str, u64)] = &[("cash:ada", 5_000), ("shop", 0), ("fees:card", 0)];
+const ACCOUNTS: &[(&str, u64)] = &[("cash:ada", 5_000), ("shop", 0), ("fees:card", 0), ("bob", 0), ("eve", 0)];
 
 #[tokio::test]
 async fn customers_prove_their_own_payments() -> Result<()> {
@@ -31,6 +31,13 @@ async fn customers_prove_their_own_payments() -> Result<()> {
     purchase_hides_its_fee(&ctl)?;
     transaction(&ctl, "undone", json!([pay("cash:ada", "shop", "500"), pay("shop", "cash:ada", "499")]))?;
     proven(&ctl, "undone --account cash:ada", "1 net paid from cash:ada to shop (500 less 499 TAKEN BACK*")?;
+    let spread = ["shop", "fees:card", "bob", "eve"].map(|payee| pay("cash:ada", payee, "100"));
+    transaction(&ctl, "buried", spread.into_iter().chain([pay("shop", "cash:ada", "99")]).collect())?;
+    proven(
+        &ctl,
+        "buried --account cash:ada",
+        "301 net paid from cash:ada *; money was TAKEN BACK in the same request",
+    )?;
     ctl.text(&words("transfer cash:ada shop 7 --id plain"))?;
     proven(&ctl, "plain --account shop", "7 paid from cash:ada to shop on *")?;
     errors(&ctl)?;
