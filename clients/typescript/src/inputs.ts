@@ -31,7 +31,7 @@ export const STEP_FIELDS: Record<keyof Steps, Fields> = {
 
 const API_OPS: Record<string, string> = { sweep: "draw", postAll: "post", refund: "reverse", refundAll: "reverse" };
 /** Leaving one of these out changes what is paid, or how often, so `undefined` does not count as left out. */
-const NEVER_UNDEFINED = ["amount", "step", "id"];
+const NEVER_UNDEFINED = ["amount", "step", "id", "final"];
 /** Node fires a longer timer at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -52,7 +52,7 @@ export function values(input: unknown, fields: Fields, neverUndefined: readonly 
   for (const [name, isRequired] of Object.entries(fields)) {
     const value = input[name];
     if (value === undefined && !isRequired && !(neverUndefined.includes(name) && name in input)) continue;
-    copy[name] = checked(name, value, isRequired);
+    copy[name] = checked(name, value, isRequired || neverUndefined.includes(name));
   }
   return copy;
 }

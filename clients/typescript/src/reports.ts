@@ -98,6 +98,8 @@ export class Reports {
 
   /** Proof of a request or, with `account`, of all of that account's movements in it. Pass it to `verify`. */
   async receipt(id: string, options?: Query<"receipt">): Promise<Schemas["ReceiptBody"]> {
+    // An `undefined` account would disclose the whole request.
+    values(options ?? {}, { ...QUERIES.receipt, ...CALL_FIELDS }, ["account"]);
     return this.#proof(`requests/${segment("id", id)}/receipt`, "receipt", options, QUERIES.receipt);
   }
 

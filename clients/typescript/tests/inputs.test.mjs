@@ -73,6 +73,10 @@ test("other mistakes that would change a payment", async (t) => {
   await assert.rejects(bank.transfers([PAYMENT], { dryRun: true }), TypeError);
   await assert.rejects(bank.transaction({ steps: [{ op: "reverse", request: "p" }] }), TypeError);
   await assert.rejects(bank.transfer({ ...PAYMENT, memo: "x".repeat(1 << 20) }), { code: "bad_body" });
+  for (const absent of [undefined, null]) {
+    await assert.rejects(bank.post({ hold: "h", amount: "1", final: absent }), TypeError);
+    await assert.rejects(bank.receipt("p", { account: absent }), TypeError);
+  }
   await assert.rejects(bank.balance(undefined), TypeError);
   assert.throws(() => bank.events({ after: "" }), TypeError);
   assert.deepEqual(seen, []);
