@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-const IGNORED: [&str; 3] = [".git", "raftbank-dev", "target"];
+const IGNORED: [&str; 4] = [".git", "node_modules", "raftbank-dev", "target"];
 
 /// Makes `to` a copy of the sources in `from`, with the `patched` files replaced. A file that is already right keeps
 /// its modification time, so that Cargo rebuilds only what has changed.
