@@ -26,7 +26,8 @@ pub struct ReceiptArgs {
     /// The request id.
     #[arg(allow_hyphen_values = true)]
     id: String,
-    /// Prove all of this account's movements in the request, and disclose no others.
+    /// Prove all of this account's movements in the request, and disclose no others. A single transfer or hold is
+    /// proven whole, with its author and metadata.
     #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
     account: Option<String>,
     /// Also write the request to this file, as one line of JSON.
