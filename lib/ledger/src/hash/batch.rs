@@ -1,10 +1,10 @@
-//! Hashes many short messages at once. The rounds of one SHA-256 depend on each other, so a single message leaves most
+//! Hashes many messages at once. The rounds of one SHA-256 depend on each other, so a single message leaves most
 //! of the CPU idle.
 
 use sha2::block_api::compress256;
 
 use super::Hash;
-use super::padded::{BLOCK_BYTES, INITIAL, Padded};
+use super::padded::{BLOCK_BYTES, Blocks, INITIAL, Padded, longest, padded_copy};
 use crate::counts;
 
 /// The number of messages in a full group.
@@ -34,16 +34,17 @@ impl Hash {
             full = [Padded::EMPTY; LANES];
             &mut full
         };
-        let mut waiting = 0;
+        let (mut waiting, mut long) = (0, Vec::new());
         for parts in messages {
             let length = parts.iter().map(|part| part.len()).sum();
             counts::hashed(length);
             if length > Padded::BYTES_MAX {
-                hash_group(&INITIAL, &group[..std::mem::take(&mut waiting)], hashes);
-                hashes.push(Self::of_long(&parts));
-                continue;
+                // An idle lane keeps its place, so that it does not split a group of short messages.
+                long.push((length, hashes.len() + waiting, parts));
+                group[waiting] = Padded::EMPTY;
+            } else {
+                group[waiting].set(&parts, 0);
             }
-            group[waiting].set(&parts, 0);
             waiting += 1;
             if waiting == group.len() {
                 hash_group(&INITIAL, group, hashes);
@@ -51,32 +52,68 @@ impl Hash {
             }
         }
         hash_group(&INITIAL, &group[..waiting], hashes);
+        if !long.is_empty() {
+            hash_long(long.iter().map(|(length, place, parts)| (*length, *place, &parts[..])).collect(), hashes);
+        }
+    }
+}
+
+/// Hashes long messages, each given with its length and its place in `hashes`.
+fn hash_long(mut messages: Vec<(usize, usize, &[&[u8]])>, hashes: &mut [Hash]) {
+    // A group takes as long as its longest message.
+    messages.sort_unstable_by_key(|(length, ..)| *length);
+    for group in messages.rchunks(LANES) {
+        let busy = group.iter().map(|(length, ..)| length).sum::<usize>() / group[group.len() - 1].0;
+        let Some(kernel) = vector_kernel(busy) else {
+            group.iter().for_each(|(_, place, parts)| hashes[*place] = Hash::of_long(parts));
+            continue;
+        };
+        let (padded, mut found) = (Vec::from_iter(group.iter().map(|(.., parts)| padded_copy(parts))), Vec::new());
+        kernel(&INITIAL, &Vec::from_iter(padded.iter().map(|bytes| bytes.as_chunks().0)), &mut found);
+        group.iter().zip(found).for_each(|((_, place, _), hash)| hashes[*place] = hash);
     }
 }
 
 /// Appends the hashes of up to [`LANES`] messages, each continued from the state `start`.
 fn hash_group(start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
-    #[cfg(target_arch = "x86_64")]
-    if group.len() >= AVX512_MIN
-        && let Some(simd) = fearless_simd::Level::new().as_avx512()
-    {
-        return super::vector::hash_group(simd, start, group, hashes);
+    let mut lanes: [&Blocks; LANES] = [&[]; LANES];
+    lanes.iter_mut().zip(group).for_each(|(lane, message)| *lane = message.blocks());
+    let lanes = &lanes[..group.len()];
+    match vector_kernel(lanes.iter().filter(|lane| !lane.is_empty()).count()) {
+        Some(kernel) => kernel(start, lanes, hashes),
+        None => lanes.chunks(INTERLEAVED).for_each(|lanes| hash_interleaved(start, lanes, hashes)),
     }
-    #[cfg(target_arch = "x86_64")]
-    if group.len() >= AVX2_MIN
-        && !is_x86_feature_detected!("sha")
-        && let Some(simd) = fearless_simd::Level::new().as_avx2()
-    {
-        return super::vector::hash_group(simd, start, group, hashes);
-    }
-    group.chunks(INTERLEAVED).for_each(|group| hash_interleaved(start, group, hashes));
 }
 
-fn hash_interleaved(start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
+/// Does what [`hash_group`] does.
+type Kernel = fn(&[u32; 8], &[&Blocks], &mut Vec<Hash>);
+
+/// The vector code that pays on this CPU if so many lanes are busy.
+#[cfg(target_arch = "x86_64")]
+fn vector_kernel(busy: usize) -> Option<Kernel> {
+    use fearless_simd::Level;
+
+    use super::vector::hash_group;
+
+    if busy >= AVX512_MIN && Level::new().as_avx512().is_some() {
+        Some(|start, lanes, hashes| hash_group(Level::new().as_avx512().expect("detected"), start, lanes, hashes))
+    } else if busy >= AVX2_MIN && !is_x86_feature_detected!("sha") && Level::new().as_avx2().is_some() {
+        Some(|start, lanes, hashes| hash_group(Level::new().as_avx2().expect("detected"), start, lanes, hashes))
+    } else {
+        None
+    }
+}
+
+#[cfg(not(target_arch = "x86_64"))]
+fn vector_kernel(_: usize) -> Option<Kernel> {
+    None
+}
+
+fn hash_interleaved(start: &[u32; 8], group: &[&Blocks], hashes: &mut Vec<Hash>) {
     let mut states = [*start; INTERLEAVED];
-    for at in 0..Padded::longest(group) {
+    for at in 0..longest(group) {
         for (state, message) in states.iter_mut().zip(group) {
-            if let Some(block) = message.blocks().get(at..=at) {
+            if let Some(block) = message.get(at..=at) {
                 compress256(state, block);
             }
         }
@@ -149,7 +186,7 @@ mod tests {
     use proptest::prelude::*;
     use sha2::{Digest, Sha256};
 
-    use super::{Hash, INITIAL, INTERLEAVED, LANES, Midstate, Padded, hash_group, hash_interleaved};
+    use super::{Hash, INITIAL, INTERLEAVED, LANES, Midstate, Padded, hash_group, hash_interleaved, padded_copy};
 
     /// No two messages share a byte at any position.
     fn message(number: usize, length: usize) -> Vec<u8> {
@@ -162,7 +199,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn batch_hashing_matches_sha2(lengths in prop::collection::vec(0..Padded::BYTES_MAX + 10, 0..70)) {
+        fn batch_hashing_matches_sha2(lengths in prop::collection::vec(0..2 * Padded::BYTES_MAX, 0..70)) {
             let all: Vec<Vec<u8>> = (0..).zip(&lengths).map(|(number, length)| message(number, *length)).collect();
             let mut hashes = vec![Hash::ZERO];
             Hash::of_each(all.iter().map(|bytes| [&bytes[..bytes.len() / 3], &bytes[bytes.len() / 3..]]), &mut hashes);
@@ -178,10 +215,22 @@ mod tests {
             group.iter_mut().zip(&all).for_each(|(padded, bytes)| padded.set(&[bytes], 0));
             let (mut fastest, mut portable) = (Vec::new(), Vec::new());
             hash_group(&INITIAL, &group, &mut fastest);
-            group.chunks(INTERLEAVED).for_each(|group| hash_interleaved(&INITIAL, group, &mut portable));
+            let lanes = group.each_ref().map(Padded::blocks);
+            lanes.chunks(INTERLEAVED).for_each(|lanes| hash_interleaved(&INITIAL, lanes, &mut portable));
             assert_eq!(fastest, all.map(|bytes| expected(&bytes)));
             assert_eq!(portable, fastest);
         }
+    }
+
+    #[test]
+    fn long_messages_match_sha2_on_the_fastest_and_the_portable_path() {
+        let lengths = (Padded::BYTES_MAX..Padded::BYTES_MAX + 200).chain([70_000, 3]).chain(9_000..9_040);
+        let all = Vec::from_iter(lengths.enumerate().map(|(number, length)| message(number, length)));
+        let (mut fastest, mut portable) = (Vec::new(), Vec::new());
+        Hash::of_each(all.iter().map(|bytes| [&bytes[..]]), &mut fastest);
+        all.iter().for_each(|bytes| hash_interleaved(&INITIAL, &[padded_copy(&[bytes]).as_chunks().0], &mut portable));
+        assert_eq!(fastest, Vec::from_iter(all.iter().map(|bytes| expected(bytes))));
+        assert_eq!(portable, fastest);
     }
 
     #[test]

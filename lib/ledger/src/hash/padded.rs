@@ -9,6 +9,9 @@ const BLOCKS_MAX: usize = 4;
 /// The byte 0x80 and the eight-byte length.
 const PADDING_BYTES_MIN: usize = 9;
 
+/// The blocks of a padded message.
+pub type Blocks = [[u8; BLOCK_BYTES]];
+
 /// A padded message.
 #[derive(Clone, Copy)]
 pub struct Padded {
@@ -44,13 +47,25 @@ impl Padded {
     }
 
     #[inline]
-    pub fn blocks(&self) -> &[[u8; BLOCK_BYTES]] {
+    pub fn blocks(&self) -> &Blocks {
         &self.blocks[..self.used]
     }
+}
 
-    /// The number of blocks of the longest message.
-    #[inline]
-    pub fn longest(group: &[Self]) -> usize {
-        group.iter().map(|message| message.used).max().unwrap_or(0)
-    }
+/// The number of blocks of the longest message.
+#[inline]
+pub fn longest(group: &[&Blocks]) -> usize {
+    group.iter().map(|message| message.len()).max().unwrap_or(0)
+}
+
+/// Pads a message of any length.
+pub fn padded_copy(parts: &[&[u8]]) -> Vec<u8> {
+    let length: usize = parts.iter().map(|part| part.len()).sum();
+    let end = (length + PADDING_BYTES_MIN).next_multiple_of(BLOCK_BYTES);
+    let mut bytes = Vec::with_capacity(end);
+    parts.iter().for_each(|part| bytes.extend_from_slice(part));
+    bytes.push(0x80);
+    bytes.resize(end - 8, 0);
+    bytes.extend_from_slice(&(8 * length as u64).to_be_bytes());
+    bytes
 }

@@ -10,7 +10,7 @@ use fearless_simd::{u8x64, u32x16};
 
 use super::Hash;
 use super::batch::LANES;
-use super::padded::{BLOCK_BYTES, Padded};
+use super::padded::{BLOCK_BYTES, Blocks, longest};
 
 /// The same word of each message or state.
 type Words<S> = u32x16<S>;
@@ -35,7 +35,7 @@ macro_rules! unrolled {
 }
 
 /// Appends the hashes of up to [`LANES`] messages, each continued from the state `start`.
-pub fn hash_group<S: Simd>(simd: S, start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
+pub fn hash_group<S: Simd>(simd: S, start: &[u32; 8], group: &[&Blocks], hashes: &mut Vec<Hash>) {
     simd.vectorize(
         #[inline(always)]
         || hash(simd, start, group, hashes),
@@ -43,15 +43,15 @@ pub fn hash_group<S: Simd>(simd: S, start: &[u32; 8], group: &[Padded], hashes: 
 }
 
 #[inline(always)]
-fn hash<S: Simd>(simd: S, start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
+fn hash<S: Simd>(simd: S, start: &[u32; 8], group: &[&Blocks], hashes: &mut Vec<Hash>) {
     let zero = Words::splat(simd, 0);
     let mut state = [zero; 8];
     unrolled!(at => state[at] = Words::splat(simd, start[at]); 0 1 2 3 4 5 6 7);
-    for position in 0..Padded::longest(group) {
+    for position in 0..longest(group) {
         // A lane whose message has ended hashes zeros, and masks out the result.
         let (mut block, mut mask) = ([zero; LANES], [0; LANES]);
         unrolled!(lane => {
-            let bytes = group.get(lane).and_then(|message| message.blocks().get(position));
+            let bytes = group.get(lane).and_then(|message| message.get(position));
             mask[lane] = if bytes.is_some() { u32::MAX } else { 0 };
             block[lane] = Words::from_bytes(u8x64::from_slice(simd, bytes.unwrap_or(&[0; BLOCK_BYTES]))).swap_bytes();
         });
@@ -113,8 +113,8 @@ mod tests {
     use sha2::block_api::compress256;
     use sha2::{Digest, Sha256};
 
-    use super::{BLOCK_BYTES, Hash, LANES, Padded, hash_group};
-    use crate::hash::padded::INITIAL;
+    use super::{BLOCK_BYTES, Hash, LANES, hash_group};
+    use crate::hash::padded::{INITIAL, Padded};
 
     /// Every instruction set of this CPU, down to the one that all CPUs of its architecture have.
     fn levels() -> Vec<Level> {
@@ -137,6 +137,7 @@ mod tests {
             padded.set(&[&bytes], prefix.len());
             wanted.push(Hash(Sha256::digest([prefix.as_flattened(), &bytes].concat()).into()));
         }
+        let group = Vec::from_iter(group.iter().map(Padded::blocks));
         for level in levels() {
             let mut hashes = vec![Hash::ZERO];
             dispatch!(level, simd => hash_group(simd, &start, &group, &mut hashes));
