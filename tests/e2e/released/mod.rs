@@ -27,3 +27,7 @@ mod pay_0_3_0;
 #[expect(dead_code, reason = "compiling it is the test")]
 #[path = "../../releases/0.4.0/pay.rs"]
 mod pay_0_4_0;
+
+#[expect(dead_code, reason = "compiling it is the test")]
+#[path = "../../releases/0.5.0/pay.rs"]
+mod pay_0_5_0;
