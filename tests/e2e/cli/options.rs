@@ -76,7 +76,7 @@ bankctl restore copy --config node.toml: to keys dry-run
 bankctl import chain --config node.toml:
 bankctl keys: since out
 bankctl checkpoint: min-height
-bankctl receipt paid: request-out checkpoint
+bankctl receipt paid: account request-out checkpoint
 bankctl verify-receipt receipt: keys request
 bankctl consistency old: keys
 bankctl verify-consistency old proof: keys
