@@ -92,7 +92,7 @@ pub enum LinkEvent {
     Disconnected,
     /// The relay refused this node, for this reason. The link retries later.
     Refused(String),
-    /// The link has diagnosed a [`RelayProblem`]. `None`: the last problem or refusal no longer applies.
+    /// The link has diagnosed a problem. `None`: the last problem or refusal no longer applies.
     Problem(Option<String>),
     /// The member with this number is connected to the relay.
     PeerUp(u16),
