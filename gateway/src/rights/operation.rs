@@ -151,7 +151,7 @@ impl Rights {
     }
 
     /// Checks that it may void a hold. Whoever created it may withdraw it, and with `spend` the payee may waive it.
-    /// A void pays nobody, so the token's payees do not matter.
+    /// A void moves no money, so the token's payees do not matter.
     ///
     /// # Errors
     /// The reason for the denial.

@@ -8,7 +8,7 @@ use raftbank_client::ledger::{Block, Hash};
 use raftbank_client::{ApiError, NodeClient, Span, when};
 use raftbank_proofs::block_json;
 
-/// Fewer than a connection buffers for a stream, so that a page that nobody reads blocks nothing.
+/// Fewer than a connection buffers for a stream, so that an unread page blocks no other request.
 const PAGE_BLOCKS_MAX: usize = 32;
 /// A page ends with the block that brings it to this size.
 const PAGE_BYTES: usize = 256 << 10;

@@ -88,7 +88,7 @@ fn hash_group(start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
 /// Does what [`hash_group`] does.
 type Kernel = fn(&[u32; 8], &[&Blocks], &mut Vec<Hash>);
 
-/// The vector code that pays on this CPU if so many lanes are busy.
+/// The SIMD kernel for this CPU, if it beats scalar code with `busy` lanes in use.
 #[cfg(target_arch = "x86_64")]
 fn vector_kernel(busy: usize) -> Option<Kernel> {
     use fearless_simd::Level;
