@@ -6,10 +6,11 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use raftbank_api::fencing::{FenceCause, FencedNode};
 use raftbank_api::software::{LEVEL_MAX, Software};
 use raftbank_api::{ApiError, FailKind, RelayRequest};
 use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
@@ -26,7 +27,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use crate::admin;
 use crate::admission::Refusal;
-use crate::hub::{Hub, SOFTWARE, Session, already_connected};
+use crate::hub::{Hub, SOFTWARE, Session};
 
 /// Maximum number of concurrent handshakes.
 const HANDSHAKES_MAX: usize = 64;
@@ -109,12 +110,21 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
 
 /// Serves an authenticated connection until it closes.
 async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applicant) {
+    let address = peer.ip().to_canonical();
+    if let Some(cause) = FenceCause::announced(&applicant.hello.software) {
+        let checked = hub.check(&applicant.hello, &applicant.key);
+        if checked.is_ok() {
+            tracing::warn!(%address, "a copy of {:?} is fenced: {}", applicant.hello.node, cause.code());
+            hub.report_fenced(FencedNode { member: applicant.hello.number, address: address.to_string(), cause });
+        }
+        return close_with(stream, applicant, checked.map_or_else(Answer::from, |_| Answer::KnownBy(None))).await;
+    }
     if applicant.hello.incarnation == NO_INCARNATION {
         let answer = hub.inquire(&applicant.hello, &applicant.key).map_or_else(Answer::from, Answer::KnownBy);
         tracing::info!(%peer, "answered an inquiry about node {:?}: {answer:?}", applicant.hello.node);
         return close_with(stream, applicant, answer).await;
     }
-    let session = match admit(hub, &applicant).await {
+    let session = match admit(hub, &applicant, address).await {
         Ok(session) => session,
         Err(refusal) => {
             tracing::warn!(%peer, "refused node {:?}: {}", applicant.hello.node, refusal.message);
@@ -131,17 +141,21 @@ async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applic
 }
 
 /// Admits a node. If it is already connected, the old connection is pinged, and replaced only if it does not answer.
-async fn admit(hub: &Hub, Applicant { hello, key, .. }: &Applicant) -> Result<Session, Refusal> {
+async fn admit(hub: &Hub, Applicant { hello, key, .. }: &Applicant, address: IpAddr) -> Result<Session, Refusal> {
     let existing = hub.check(hello, key)?;
     if existing.is_none() {
-        return hub.connect(hello, key, None);
+        return hub.connect(hello, key, address, None);
     }
     if timeout(PROBE_TIMEOUT, hub.probe(hello.number)).await.is_err() {
         tracing::warn!("replacing the unresponsive connection of {} with its new one", hello.node);
-        return hub.connect(hello, key, existing);
+        return hub.connect(hello, key, address, existing);
     }
     // The old connection answered, or was found closed meanwhile, as after a crash and a quick restart.
-    if hub.check(hello, key)?.is_some() { Err(already_connected(&hello.node)) } else { hub.connect(hello, key, None) }
+    if hub.check(hello, key)?.is_some() {
+        Err(hub.refuse_second_connection(hello))
+    } else {
+        hub.connect(hello, key, address, None)
+    }
 }
 
 async fn close_with(mut stream: TcpStream, applicant: Applicant, answer: Answer) {

@@ -1,11 +1,14 @@
 //! The state that all connections share: the router, admission, and the timer for delayed messages and expiring faults.
 
+mod copies;
 mod unconfirmed;
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use raftbank_api::fencing::Incumbent;
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayDiagnosis, RelayStatusReply};
 use raftbank_os::time::now_ms;
 use raftbank_service::watchdog::Watchdog;
@@ -18,6 +21,7 @@ use rand::RngExt;
 use rand::rngs::SysError;
 use tokio::sync::Notify;
 
+use self::copies::already_connected;
 use self::unconfirmed::{FaultCommand, Unconfirmed};
 use crate::admission::{Admission, Agreed, ClusterInfo, Refusal};
 use crate::config::{Config, Relay};
@@ -56,6 +60,8 @@ struct HubState {
     router: Router,
     admission: Admission,
     known: KnownMembers,
+    /// Per connected member: its process, while that is in service.
+    incumbents: BTreeMap<u16, Incumbent>,
     refusals: Refusals,
     unconfirmed: Unconfirmed,
     /// Per member: notified whenever its connection receives a frame.
@@ -73,6 +79,8 @@ pub struct Session {
     cluster_id: [u8; 32],
     /// The public key that it has proven.
     key: [u8; 32],
+    /// Where it connects from.
+    address: IpAddr,
     /// Distinguishes this connection from the member's other ones.
     pub number: u64,
     /// The outgoing frames.
@@ -98,6 +106,7 @@ impl Hub {
                 router,
                 admission: Admission::new(cluster),
                 known: KnownMembers::default(),
+                incumbents: BTreeMap::new(),
                 refusals: Refusals::default(),
                 unconfirmed: Unconfirmed::default(),
                 activity: BTreeMap::new(),
@@ -137,7 +146,13 @@ impl Hub {
     ///
     /// # Errors
     /// The node is no longer admitted, or has opened another session meanwhile.
-    pub fn connect(&self, hello: &Hello, key: &[u8; 32], replaced: Option<u64>) -> Result<Session, Refusal> {
+    pub fn connect(
+        &self,
+        hello: &Hello,
+        key: &[u8; 32],
+        address: IpAddr,
+        replaced: Option<u64>,
+    ) -> Result<Session, Refusal> {
         let mut state = self.lock();
         let entry = state.admission.check(hello, key)?;
         let (member, existing) = (entry.number, state.router.session(entry.number));
@@ -147,6 +162,7 @@ impl Hub {
         // The member list is unknown until a quorum has connected.
         state.router.add_member(&entry);
         state.refusals.forget(&entry.name);
+        state.incumbents.remove(&member);
         let (number, queue) = state.router.connect(member, hello.software.clone());
         let agreed = state.admission.report_hello(member, hello);
         // The welcome message tells the new member who else is connected.
@@ -161,7 +177,7 @@ impl Hub {
         }
         let activity = Arc::clone(state.activity.entry(member).or_default());
         self.reschedule.notify_one();
-        Ok(Session { member, cluster_id: hello.cluster_id, key: *key, number, queue, connected, activity })
+        Ok(Session { member, cluster_id: hello.cluster_id, key: *key, address, number, queue, connected, activity })
     }
 
     /// Applies the changes that a quorum has agreed on.
@@ -206,6 +222,10 @@ impl Hub {
                 known.report(session.cluster_id, router.name(session.member), &members);
                 return true;
             }
+            Control::Incumbent(process) => {
+                state.set_incumbent(session, process);
+                return true;
+            }
             // One pong per ping, within the queue's limit: a full queue already shows that the relay is alive.
             Control::Ping => {
                 let _ = session.queue.push(Control::Pong.frame());
@@ -215,6 +235,7 @@ impl Hub {
             Control::LinkUp(_)
             | Control::LinkDown(_)
             | Control::Software(_)
+            | Control::Fenced(_)
             | Control::Request(..)
             | Control::Reply(..) => return false,
         };
@@ -236,6 +257,7 @@ impl Hub {
         // A removed member has no session either, and its report no longer counts.
         if state.router.session(session.member).is_none() {
             state.admission.forget(session.member);
+            state.incumbents.remove(&session.member);
             state.other_relays.remove(&session.member);
         }
         drop(state);
@@ -461,12 +483,6 @@ impl HubState {
         let serves_nobody = self.admission.cluster().is_none() && self.router.connected().is_empty();
         serves_nobody || !self.unconfirmed.is_unpublished() && is_confirmed && self.behind().is_empty()
     }
-}
-
-/// Builds the refusal for a member's second connection.
-pub fn already_connected(node: &str) -> Refusal {
-    let message = format!("{node} already has a live connection: two processes must not run as the same node");
-    Refusal { code: "already_connected", message }
 }
 
 /// Tokio's timer is only the fallback, because it would turn a delay of 1 ms into 2 ms.

@@ -391,7 +391,7 @@ impl Router {
     }
 
     /// Sends a control frame to all connected members but `except`.
-    fn broadcast(&self, except: u16, message: &Control) {
+    pub(crate) fn broadcast(&self, except: u16, message: &Control) {
         for (_, member) in self.members.iter().filter(|(number, _)| **number != except) {
             let Some(link) = &member.link else { continue };
             if link.queue.len() >= QUEUE_MESSAGES_MAX + CONTROL_FRAMES_MAX {

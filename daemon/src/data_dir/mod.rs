@@ -1,9 +1,10 @@
 //! Creates a node's data directory, and owns the files that the daemon keeps in it beside the store's: `join` and
-//! `block0`, which stand in for a genesis file, and the [corruption flag](corruption_flag).
+//! `block0`, which stand in for a genesis file, the [corruption flag](corruption_flag) and the [fence](fence_flag).
 //!
 //! A data directory is only ever created on request (`--init`, `--rejoin` or an offline tool), and never overwritten.
 
 pub mod corruption_flag;
+pub mod fence_flag;
 
 use std::fs;
 use std::io::ErrorKind;

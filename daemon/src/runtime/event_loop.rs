@@ -130,6 +130,7 @@ impl EventLoop {
             let started = self.runtime.started;
             self.runtime.node.set_verbose(notices::logs_details());
             self.driver.step(&mut self.runtime.node, || now(started));
+            self.runtime.fencing.update(&self.runtime.node, &self.runtime.paths)?;
             if self.members_version != self.runtime.node.members_version() {
                 self.members_version = self.runtime.node.members_version();
                 self.runtime.paths.set_members(roster(self.runtime.node.members()));
@@ -282,7 +283,10 @@ impl EventLoop {
         Ok(())
     }
 
-    fn on_link_event(&mut self, (relay, event): (usize, LinkEvent)) {
+    fn on_link_event(&mut self, (relay, mut event): (usize, LinkEvent)) {
+        if let Some(event) = self.runtime.fencing.inspect(&mut event) {
+            self.driver.push(event);
+        }
         if !matches!(event, LinkEvent::Frame { .. }) {
             self.runtime.relays.link_changed(event == LinkEvent::Disconnected);
         }

@@ -12,6 +12,7 @@ pub mod diagnosis;
 pub mod disk;
 pub mod event_loop;
 mod faults;
+pub mod fencing;
 mod index_lag;
 mod last_backup;
 pub mod lookups;

@@ -18,6 +18,7 @@ use tokio::sync::{Semaphore, mpsc};
 use super::clients::Clients;
 use super::diagnosis::HostProbe;
 use super::disk::Disk;
+use super::fencing::Fencing;
 use super::lookups::Lookups;
 use super::miner::{self, Miner};
 use super::notices::Notices;
@@ -50,6 +51,8 @@ pub struct Runtime {
     pub window_deadline: Option<(u64, Instant)>,
     /// The cluster's relay list.
     pub relays: Relays,
+    /// Keeps this node out if it is a copy.
+    pub fencing: Fencing,
     /// The links to the relays.
     pub paths: Paths,
     /// Events from those links, with the relay's number.

@@ -30,6 +30,7 @@ use crate::runtime::clients::workers::{BLOCKING_THREADS_MAX, Workers};
 use crate::runtime::clients::{Clients, JoinSettings};
 use crate::runtime::diagnosis::{HostProbe, PROBES_MAX};
 use crate::runtime::disk::Disk;
+use crate::runtime::fencing::Fencing;
 use crate::runtime::lookups::Lookups;
 use crate::runtime::miner::Miner;
 use crate::runtime::notices::Notices;
@@ -78,7 +79,7 @@ pub async fn run_node(
     let disk = Disk::start(store).map_err(Failure::io("cannot start the store thread"))?;
     let Opened { meta, durable, applied, state, peers, .. } = opened;
     let now = clock::now(started);
-    let (node, opening) =
+    let (mut node, opening) =
         Node::open(node_config(&config, &meta, signers, joined)?, durable, applied, state, peers, now);
     let driver = Driver::new(&node, opening, random::seed()?, now);
 
@@ -94,6 +95,7 @@ pub async fn run_node(
     let link =
         LinkConfig { cache_dir: Some(config.node.data_dir.clone()), ..LinkConfig::new("", secret.clone(), Vec::new()) };
     let (paths, link_events) = Paths::spawn(Vec::new(), hello);
+    let fencing = Fencing::open(&config.node.data_dir, &mut node, &paths)?;
     let relays = Relays::open(NodeId(meta.number), relays, link, &config.node.data_dir);
 
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);
@@ -119,6 +121,7 @@ pub async fn run_node(
         window_deadline: None,
         relays,
         paths,
+        fencing,
         link_events,
         incoming,
         clients,

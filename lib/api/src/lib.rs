@@ -9,6 +9,7 @@
 mod account_page;
 mod diagnosis;
 mod execute;
+pub mod fencing;
 mod finding;
 mod held;
 mod history;

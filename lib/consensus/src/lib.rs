@@ -18,4 +18,4 @@ pub use api::{
 };
 pub use entry::Entry;
 pub use message::Message;
-pub use replica::{Replica, TERMS_MISSED_MAX};
+pub use replica::{Promise, Replica, TERMS_MISSED_MAX};

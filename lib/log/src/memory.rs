@@ -93,7 +93,11 @@ impl MemoryDisk {
         let (hard, incarnations) = (HardState::default(), Incarnations::default());
         let image = MemoryImage { meta: meta.clone(), hard, incarnations, records: vec![record] };
         let watermark = Watermark { hard, incarnations: 0, last_index: 0, committed: 0 };
-        Ok(MemoryDisk(Arc::new(Mutex::new(Inner {
+        Ok(Self::with(image, watermark))
+    }
+
+    fn with(image: MemoryImage, watermark: Watermark) -> MemoryDisk {
+        MemoryDisk(Arc::new(Mutex::new(Inner {
             synced: image.clone(),
             current: image,
             unsynced: Vec::new(),
@@ -104,7 +108,7 @@ impl MemoryDisk {
             fail_next_sync: false,
             watermark,
             synced_watermark: watermark,
-        }))))
+        })))
     }
 
     /// Opens the store.
@@ -144,6 +148,13 @@ impl MemoryDisk {
     #[must_use]
     pub fn image(&self) -> MemoryImage {
         self.lock().synced.clone()
+    }
+
+    /// Returns an independent disk with the synced contents and their watermark, like a virtual machine's snapshot.
+    #[must_use]
+    pub fn snapshot(&self) -> MemoryDisk {
+        let inner = self.lock();
+        Self::with(inner.synced.clone(), inner.synced_watermark)
     }
 
     /// Replaces the contents with an older image, and invalidates the open store.

@@ -272,6 +272,18 @@ mutants! {
     BackfillSkipsLeaf "backfill-skips-leaf"
         "The backfill moves its cursor past a leaf that it leaves unblinded."
 
+    // Fencing.
+    CopyNotFenced "copy-not-fenced"
+        "A node that lacks what its member has acknowledged is not fenced."
+    CopyVotesUnchecked "copy-votes-unchecked"
+        "A node votes and forwards requests before it has learned what its member has acknowledged."
+    FencedInService "fenced-in-service"
+        "The word of one peer or relay fences a node that works with a leader."
+    FencedAfterKill "fenced-after-kill"
+        "A restarted node takes its killed predecessor's connection for a running duplicate."
+    PromiseNotDurable "promise-not-durable"
+        "A node promises records that it has not synced, and is fenced after a power cut."
+
     // Attestations.
     AttestationNets "attestation-nets"
         "An attestation lets negative balances offset positive ones, and so understates what is owed."

@@ -11,7 +11,7 @@ use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 use crate::action::{ACTIONS_KEPT, Action, Notice};
 use crate::config::NodeConfig;
 use crate::event::Now;
-use crate::message::{Body, CallId, Envelope};
+use crate::message::{Body, CHECKS_PROMISES, CallId, Envelope, PROMISES_LEVEL};
 use crate::rules;
 
 pub(crate) const IS_STOPPING: &str = "this node is shutting down; use another node";
@@ -294,7 +294,10 @@ impl Context {
     }
 
     pub fn send_beacon(&mut self, to: NodeId, height: u64) {
-        let software = Software::announce(&self.config.software, self.config.level_max);
+        let mut software = Software::announce(&self.config.software, self.config.level_max);
+        if self.config.level_max >= PROMISES_LEVEL {
+            software.extend([" ", CHECKS_PROMISES]);
+        }
         let members = self.members.version();
         self.send(to, Body::Beacon { height, software, members });
     }

@@ -1,5 +1,6 @@
 //! The inputs of a [`Node`](crate::Node).
 
+use raftbank_api::fencing::{FencedNode, Incumbent};
 use raftbank_api::relay_list::RelayReport;
 use raftbank_api::route::Routed;
 use raftbank_api::{OldClient, RelayConnection};
@@ -50,6 +51,10 @@ pub enum Event {
     },
     /// Connectivity changed.
     Link(LinkChange),
+    /// A relay has refused this node, because another live process serves as its member.
+    Incumbent(Incumbent),
+    /// A relay reports a fenced copy of a member.
+    Fenced(FencedNode),
     /// A client request. The node responds with one or more `Action::Reply` that carry the same token.
     Request {
         /// Chosen by the runtime, and never reused.

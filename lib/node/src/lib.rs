@@ -22,6 +22,7 @@
 //! | `reads` | linearizable reads, queries by id and dry runs |
 //! | `archive` | lookups of the ids, holds and refunds that the ledger has evicted |
 //! | `peers` | accepting peer messages; liveness, clocks and divergence |
+//! | `fencing` | keeping old copies and duplicates of a member out |
 //! | `leadership` | role and term, leadership transfer, graceful shutdown |
 //! | `membership` | membership changes, key rotation, rolling upgrades |
 //! | `checkpoints` | signing and distributing checkpoints |
@@ -41,6 +42,7 @@ mod config;
 mod context;
 pub mod driver;
 mod event;
+mod fencing;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -67,6 +69,7 @@ pub use self::config::{
     NodeConfig,
 };
 pub use self::event::{Event, LinkChange, Now};
+pub use self::fencing::state::Fence;
 pub use self::membership::roster::roster;
 pub use self::node::{Node, protocol};
 

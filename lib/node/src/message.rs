@@ -8,11 +8,16 @@ use std::fmt;
 use raftbank_api::relay_list::RelayReport;
 use raftbank_api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use raftbank_codec::{CodecError, decode, encode};
-use raftbank_consensus::Message;
+use raftbank_consensus::{Message, Promise};
 use serde::{Deserialize, Serialize};
 
 /// The longest frame that a node accepts from a peer.
 pub const FRAME_BYTES_MAX: u64 = 8 << 20;
+
+/// The word in a beacon's announcement which says that its sender exchanges [`Body::Promises`].
+pub const CHECKS_PROMISES: &str = "promises";
+/// The feature level of the first binaries that do.
+pub(crate) const PROMISES_LEVEL: u32 = 4;
 
 /// One message between two nodes.
 #[derive(Debug, Serialize, Deserialize)]
@@ -155,6 +160,15 @@ pub enum Body {
     },
     /// The sender's relay list and routes. Sent only to peers of level 3; 0.4.0 skips it like any unknown variant.
     Relays(RelayReport),
+    /// What the two members can never lose. Not sent to peers whose beacon lacks the word [`CHECKS_PROMISES`].
+    Promises {
+        /// The receiver's incarnation, if the sender has met it. A recreated data directory is refused, not fenced.
+        incarnation: Option<u64>,
+        /// What the sender remembers of the receiver.
+        yours: Promise,
+        /// The sender's promise. `None` until it has checked itself against the receiver's memory, which it asks for.
+        own: Option<Promise>,
+    },
 }
 
 impl Body {
@@ -173,6 +187,7 @@ impl Body {
             Self::Forward { request, .. } => request.level(),
             Self::Survey { .. } | Self::Surveyed { .. } => 2,
             Self::Proposed { .. } | Self::Relays(_) => 3,
+            Self::Promises { .. } => PROMISES_LEVEL,
             Self::ConsensusAt { level, .. } => *level,
         }
     }
@@ -183,7 +198,7 @@ impl Body {
             Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.kind(),
             Self::Forward { .. } => "forward",
             Self::Answer { .. } => "answer",
-            Self::Beacon { .. } | Self::Relays(_) => "heartbeat",
+            Self::Beacon { .. } | Self::Relays(_) | Self::Promises { .. } => "heartbeat",
             Self::Members { .. } => "members",
             Self::SignHead { .. } => "sign-head",
             Self::HeadSigned { .. } => "head-signed",
@@ -213,6 +228,7 @@ impl fmt::Display for Body {
             Self::Answer { reply: None, .. } => write!(f, "returns a forwarded request: not the leader"),
             Self::Beacon { height, .. } => write!(f, "is alive, at height {height}"),
             Self::Relays(_) => write!(f, "reports its relays"),
+            Self::Promises { yours, .. } => write!(f, "remembers that it has stored record {}", yours.index),
             Self::Members { .. } => write!(f, "sends the latest member list"),
             Self::SignHead { size, .. } => write!(f, "requests a signature for the chain of {size} blocks"),
             Self::HeadSigned { size, .. } => write!(f, "signs the chain of {size} blocks"),

@@ -17,6 +17,7 @@ use crate::checkpoints::state::Checkpoints;
 use crate::config::NodeConfig;
 use crate::context::Context;
 use crate::event::Now;
+use crate::fencing::state::Fencing;
 use crate::health::findings::Health;
 use crate::health::watchers::Watchers;
 use crate::leadership::state::{LeaderTransfer, Leadership};
@@ -60,6 +61,7 @@ pub struct Node {
     pub(crate) peers: Peers,
     pub(crate) relay_reports: RelayReports,
     pub(crate) divergence: Divergence,
+    pub(crate) fencing: Fencing,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) survey: Survey,
     pub(crate) key_checks: Vec<KeyCheck>,
@@ -113,6 +115,7 @@ impl Node {
             peers: Peers::new(incarnations, &cx),
             relay_reports: RelayReports::default(),
             divergence: Divergence::default(),
+            fencing: Fencing::default(),
             survey: Survey::default(),
             key_checks: Vec::new(),
             watchers: Watchers::default(),

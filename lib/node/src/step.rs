@@ -37,6 +37,8 @@ impl Node {
             Event::Frame { from, payload } => self.receive(from, &payload),
             Event::CorruptFrame { from } => self.peers.record_drop(from, DropReason::Damaged, &self.cx),
             Event::Link(change) => self.link_changed(change),
+            Event::Incumbent(incumbent) => self.incumbent_found(incumbent),
+            Event::Fenced(copy) => self.fencing.record_copy(copy, &self.cx),
             Event::Request { token, request } => self.client_request(token, request),
             Event::ClientGone { token } => {
                 self.watchers.forget(token, &mut self.cx);
@@ -60,7 +62,9 @@ impl Node {
 
     fn tick(&mut self) {
         // Consensus goes first, so that peers learn the commit index before they are asked to sign that head.
-        self.inputs.push_back(Input::Tick);
+        if self.fence().is_none() {
+            self.inputs.push_back(Input::Tick);
+        }
         self.run_consensus();
         if self.cx.has_stopped() {
             return;
@@ -68,7 +72,10 @@ impl Node {
         self.build_empty_block();
         self.expire_requests();
         self.retry_requests();
-        self.peers.beacon(self.chain.height(), &mut self.cx);
+        if self.peers.beacon(self.chain.height(), &mut self.cx) {
+            self.cx.others().into_iter().for_each(|peer| self.send_promises(peer));
+        }
+        self.review_fencing();
         self.survey.tick(&self.peers, &mut self.cx);
         self.conclude_surveys();
         self.advance_key_checks();

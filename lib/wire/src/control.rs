@@ -3,6 +3,7 @@
 //! They are sealed with the handshake's keys. An attacker on the path can delay or drop them but not forge them, which
 //! matters because a false member list would lock the real members out.
 
+use raftbank_api::fencing::FencedNode;
 use raftbank_api::{ApiError, FailKind, RelayReply, RelayRequest};
 use raftbank_codec::{decode, encode};
 
@@ -43,6 +44,11 @@ pub enum Control {
     Request(u64, RelayRequest),
     /// The response to the `Request` with this id.
     Reply(u64, Box<RelayReply>),
+    /// Node to relay: the random number of its process while it is in service. The relay names it when it refuses
+    /// another connection of that member.
+    Incumbent(Option<u64>),
+    /// The relay to a node: a fenced node has just contacted it.
+    Fenced(FencedNode),
 }
 
 impl Control {
@@ -77,6 +83,8 @@ impl Control {
             Self::Known(members) => [&[8][..], &encode(members)].concat(),
             Self::Request(id, request) => [&[9][..], &encode(&(id, request))].concat(),
             Self::Reply(id, reply) => [&[10][..], &encode(&(id, reply))].concat(),
+            Self::Incumbent(process) => [&[11][..], &encode(process)].concat(),
+            Self::Fenced(node) => [&[12][..], &encode(node)].concat(),
         }
     }
 
@@ -100,19 +108,22 @@ impl Control {
                 let (id, reply) = decode(reply, ADMISSION_BYTES_MAX.into()).ok()?;
                 Self::Reply(id, reply)
             }
+            [11, ref process @ ..] => Self::Incumbent(decode(process, ADMISSION_BYTES_MAX.into()).ok()?),
+            [12, ref node @ ..] => Self::Fenced(decode(node, ADMISSION_BYTES_MAX.into()).ok()?),
             _ => return None,
         })
     }
 
     /// The payload is of a kind that a later version has added.
     pub fn is_newer(payload: &[u8]) -> bool {
-        payload.first().is_some_and(|kind| *kind > 10)
+        payload.first().is_some_and(|kind| *kind > 12)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use raftbank_api::PartitionReply;
+    use raftbank_api::fencing::{FenceCause, FencedNode};
 
     use super::{Control, Elsewhere, Faults, RelayReply, RelayRequest, Roster};
 
@@ -123,7 +134,8 @@ mod tests {
         let relays = Control::Elsewhere(vec![Elsewhere { address: "a".into(), version: None }]);
         let healed = PartitionReply { groups: Vec::new(), heals_in_ms: None, not_at: Vec::new() };
         let reply = [&[0, 0, 0, 32, 0, 0, 10, 7, 0, 0, 0, 0, 0, 0, 0, 3][..], &[0; 20]].concat();
-        let golden: [(Control, &[u8]); 11] = [
+        let fenced = Control::Fenced(FencedNode { member: 3, address: "a".into(), cause: FenceCause::Duplicate });
+        let golden: [(Control, &[u8]); 13] = [
             (Control::Ping, &[0, 0, 0, 3, 0, 0, 0]),
             (Control::Pong, &[0, 0, 0, 3, 0, 0, 1]),
             (Control::LinkUp(4), &[0, 0, 0, 5, 0, 0, 2, 0, 4]),
@@ -135,6 +147,8 @@ mod tests {
             (Control::Known(vec![260]), &[0, 0, 0, 13, 0, 0, 8, 1, 0, 0, 0, 0, 0, 0, 0, 4, 1]),
             (Control::Request(7, RelayRequest::Diagnose), &[0, 0, 0, 15, 0, 0, 9, 7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0]),
             (Control::Reply(7, Box::new(RelayReply::Partition(healed))), &reply),
+            (Control::Incumbent(Some(7)), &[0, 0, 0, 12, 0, 0, 11, 1, 7, 0, 0, 0, 0, 0, 0, 0]),
+            (fenced, &[0, 0, 0, 18, 0, 0, 12, 3, 0, 1, 0, 0, 0, 0, 0, 0, 0, b'a', 1, 0, 0, 0]),
         ];
         for (control, bytes) in golden {
             assert_eq!(control.frame().into_bytes(), bytes);

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use raftbank_api::fencing::{FenceCause, FencedNode};
 use raftbank_api::software::Software;
 use raftbank_os::time;
 use tokio::sync::mpsc;
@@ -24,6 +25,7 @@ use crate::admission::{Hello, Roster, Secret};
 use crate::control::{self, Control};
 use crate::faults::Faults;
 use crate::frame::{Frame, PEER_BYTES_MAX};
+use crate::inquiry::NO_INCARNATION;
 use crate::queue::Queue;
 
 /// The furthest that a relay's clock may be ahead.
@@ -100,6 +102,8 @@ pub enum LinkEvent {
     PeerDown(u16),
     /// An operator has injected these faults, at this relay or another.
     Faults(Faults),
+    /// A fenced node has contacted the relay.
+    Fenced(FencedNode),
     /// A frame from the member with this number.
     Frame {
         /// The sender's number.
@@ -147,12 +151,14 @@ pub struct Introduction {
     faults_at: Instant,
     /// The members that the node has met. They follow the hello, which cannot take new fields.
     known: Vec<u16>,
+    /// See [`Control::Incumbent`].
+    pub(crate) incumbent: Option<u64>,
 }
 
 impl Introduction {
     /// Starts with this hello.
     pub fn new(hello: Hello) -> Arc<Mutex<Self>> {
-        Arc::new(Mutex::new(Self { hello, faults_at: Instant::now(), known: Vec::new() }))
+        Arc::new(Mutex::new(Self { hello, faults_at: Instant::now(), known: Vec::new(), incumbent: None }))
     }
 
     /// Returns the hello, with its faults aged to the present.
@@ -168,6 +174,12 @@ impl Introduction {
     /// Updates the members that the node has met.
     pub fn set_known(&mut self, members: Vec<u16>) {
         self.known = members;
+    }
+
+    /// Turns the hello into an [inquiry](crate::inquiry), which takes no member's place at a relay.
+    pub(crate) fn fence(&mut self, cause: FenceCause) {
+        self.hello.incarnation = NO_INCARNATION;
+        self.hello.software += &cause.announce();
     }
 
     /// Adopts `faults` if they are newer, and returns whether they were.
@@ -208,6 +220,11 @@ impl LinkSender {
     pub(crate) fn stop(&self) {
         self.task.iter().for_each(AbortHandle::abort);
         self.queue().take().inspect(|queue| queue.discard());
+    }
+
+    /// Closes the current connection. The link makes a new one.
+    pub(crate) fn reconnect(&self) {
+        self.queue().iter().for_each(|queue| queue.discard());
     }
 
     /// Whether the address last led to this machine.

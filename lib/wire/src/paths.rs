@@ -17,6 +17,7 @@ use crate::copies::{Copies, HeldCopy};
 use crate::faults::{Elsewhere, Faults};
 use crate::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
 use raftbank_api::RelayConnection;
+use raftbank_api::fencing::FenceCause;
 
 /// The most undelivered events of all links. Then reading stops.
 const EVENTS_MAX: usize = 512;
@@ -200,6 +201,7 @@ impl Paths {
                 relay.connection.refused = problem;
                 PathEvent::Relays
             }
+            LinkEvent::Fenced(_) => return None,
             LinkEvent::PeerUp(member) => {
                 relay.members.insert(member);
                 PathEvent::Up(member)
@@ -292,9 +294,25 @@ impl Paths {
     /// Tells the relays which members this node has met. The others are told once they have announced their software.
     pub fn set_known(&self, members: Vec<u16>) {
         self.introduction().set_known(members.clone());
-        let known = Control::Known(members);
+        self.send_to_announced(&Control::Known(members));
+    }
+
+    /// Tells the relays whether this process is in service: see [`Control::Incumbent`].
+    pub fn set_incumbent(&self, process: Option<u64>) {
+        self.introduction().incumbent = process;
+        self.send_to_announced(&Control::Incumbent(process));
+    }
+
+    /// Leaves all relays to the genuine member. From now on the links only report the cause.
+    pub fn fence(&self, cause: FenceCause) {
+        self.introduction().fence(cause);
+        self.relays.values().for_each(|relay| relay.link.reconnect());
+    }
+
+    /// A relay that has announced its software skips a frame that it does not know.
+    fn send_to_announced(&self, control: &Control) {
         let links = self.relays.values().map(|relay| &relay.link);
-        links.filter(|link| link.software().is_some()).for_each(|link| link.send_control(&known));
+        links.filter(|link| link.software().is_some()).for_each(|link| link.send_control(control));
     }
 
     /// Passes one relay's faults on to the others, because they apply to every path.

@@ -1,5 +1,6 @@
 //! Consensus with real processes: kills, partitions, leadership, membership and upgrades.
 
+mod copies;
 mod hostile_clients;
 mod kills;
 mod leadership;

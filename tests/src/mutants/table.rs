@@ -51,6 +51,10 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         | Mutant::OrphanKept
         | Mutant::PipelinesTooEarly
         | Mutant::PipelinesAcrossChange => vec![ClusterSim],
+        Mutant::CopyNotFenced | Mutant::CopyVotesUnchecked => vec![Named("node", "tests::fencing"), ClusterSim],
+        Mutant::FencedInService | Mutant::FencedAfterKill | Mutant::PromiseNotDurable => {
+            vec![Named("node", "tests::fencing")]
+        }
         Mutant::ReplacedBlockKept => vec![Named("node", "lost_blocks_are_retried_although_the_new_log_is_shorter")],
         Mutant::RepeatInBlockTwice | Mutant::LinkedKeepsFirstLeg => {
             vec![Named("ledger", "refusal_names_its_leg_and_account_as_the_block_had_left_them")]

@@ -60,6 +60,7 @@ crate::kernel::counts! {
     times_refused: "blocks rejected for their time",
     disks_lost: "disks lost",
     rolled_back: "disks rolled back and refused",
+    copies_fenced: "old copies fenced",
     added: "members added",
     removed: "members removed",
     rekeyed: "members with new keys",

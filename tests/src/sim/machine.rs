@@ -182,6 +182,8 @@ pub struct Machine {
     pub tainted: bool,
     /// Whether its disk has lost acknowledged writes.
     pub rolled_back: bool,
+    /// Whether it runs from a snapshot of its whole disk.
+    pub is_copy: bool,
     /// The highest feature level that its binary supports.
     pub level_max: u32,
     /// Whether it has ever run the new binary.
@@ -212,6 +214,7 @@ impl Machine {
             healthy_sync_us: sync_us,
             refused: false,
             rolled_back: false,
+            is_copy: false,
             tainted: false,
             level_max: LEVEL_MAX,
             was_upgraded: true,

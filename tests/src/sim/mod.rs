@@ -25,6 +25,7 @@ mod block_time;
 mod blocks;
 mod checkpoints;
 mod client;
+mod copies;
 mod counts;
 mod dispatch;
 mod effects;

@@ -38,6 +38,7 @@ impl Simulation for World {
         }
         self.begin_faults();
         self.run_for(setup.range(500_000, 4_000_000).max(if is_directed { 2_000_000 } else { 0 }))?;
+        let snapshot = self.take_snapshot();
         self.heal_all();
         let recovered = recover(self);
         if self.betrayed {
@@ -47,6 +48,10 @@ impl Simulation for World {
             return self.survived();
         }
         recovered?;
+        if let Some((node, snapshot)) = snapshot {
+            self.boot_copy(node, snapshot)?;
+            recover(self)?;
+        }
         // Let requests in flight finish, and everything reach the disks.
         self.resting = true;
         self.run_for(300_000)?;

@@ -129,7 +129,10 @@ impl World {
     /// Checks a message that a node sends.
     fn check_message(&mut self, node: NodeId, to: NodeId, content: &[u8]) -> Result<(), Violation> {
         let envelope = Envelope::decode(content);
-        match envelope.map_err(|error| Violation(format!("{node:?} sends an undecodable message: {error}")))?.body {
+        let envelope =
+            envelope.map_err(|error| Violation(format!("{node:?} sends an undecodable message: {error}")))?;
+        self.check_sent_by_copy(node, &envelope.body)?;
+        match envelope.body {
             Body::Forward { call, request } => {
                 self.forwarded.entry((node, call)).or_insert_with(|| answers::writes(&request));
                 Ok(())
@@ -183,6 +186,7 @@ impl World {
             self.successors.insert((*to, term + 1));
         }
         if let Notice::Warning(text) = notice {
+            self.check_copy_warning(node, text)?;
             if text.starts_with("impossible: ") && self.counts.lies == 0 {
                 return Err(Violation(format!("{node:?}: {text}")));
             }

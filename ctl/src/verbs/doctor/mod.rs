@@ -77,6 +77,11 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     if view.why.as_ref().is_some_and(|why| why.code == restore::UNFINISHED) {
         return [cluster, installation, disk, clock].concat();
     }
+    // The remedies for a clone's relay and units would make a second ledger with production's identity.
+    let fenced = view.node_findings("node.copy");
+    if !fenced.is_empty() {
+        return [fenced, disk, clock].concat();
+    }
     // The node runs on this machine, so it has the same clock.
     let scrub = Vec::from_iter(scrub::check(&view, now_ms()));
     let backup = Vec::from_iter(backup::check(&view, now_ms()).into_iter().chain(verification));

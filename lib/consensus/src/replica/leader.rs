@@ -150,7 +150,7 @@ impl Replica {
         if !is_valid {
             return;
         }
-        peer.handle_reply(reply, self.now, &self.log);
+        peer.handle_reply(reply, leader.round, self.now, &self.log);
         self.advance_commit();
         self.confirm_reads();
         self.count_disputes();

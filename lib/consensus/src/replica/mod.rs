@@ -19,6 +19,7 @@ mod leader;
 mod members;
 mod paxos;
 mod progress;
+mod promises;
 mod reads;
 mod rules;
 #[cfg(test)]
@@ -34,6 +35,7 @@ use self::election::Election;
 use self::follower::{Disputed, Follower};
 use self::leader::Leader;
 use self::members::Configurations;
+pub use self::promises::Promise;
 use self::rules::VoteRequest;
 use crate::log::Log;
 use crate::message::Body;

@@ -25,6 +25,10 @@ const LOAD_HEARTBEATS_MAX: u32 = 100;
 pub(super) struct Progress {
     /// The match index: durable on the peer and equal to this leader's log. Never decreases.
     pub matched: Index,
+    /// The leader's round when `matched` last grew. Replies to later rounds were sent after that acknowledgement.
+    matched_round: u64,
+    /// It has since refused an append for lack of a record up to `matched`.
+    pub has_lost_records: bool,
     /// The next record to send.
     next: Index,
     /// Looking for the last common record.
@@ -57,6 +61,8 @@ impl Progress {
     pub fn new(next: Index, now: u64) -> Self {
         Self {
             matched: 0,
+            matched_round: 0,
+            has_lost_records: false,
             next,
             probing: true,
             is_probe_sent: false,
@@ -116,10 +122,16 @@ impl Progress {
             && self.inflight_bytes < chunk_bytes_max.saturating_mul(INFLIGHT_CHUNKS_MAX)
     }
 
-    pub fn handle_reply(&mut self, reply: &AppendReply, now: u64, log: &Log) {
+    pub fn handle_reply(&mut self, reply: &AppendReply, round: u64, now: u64, log: &Log) {
         self.heard = self.heard.max(now);
         if reply.disputed.is_some() || reply.round >= self.round {
             self.disputed = reply.disputed;
+        }
+        if reply.round > self.matched_round && reply.round >= self.round {
+            self.has_lost_records = match reply.conflict {
+                Some(conflict) => self.has_lost_records || conflict.refused <= self.matched,
+                None => false,
+            };
         }
         self.round = self.round.max(reply.round);
         match reply.conflict {
@@ -133,12 +145,16 @@ impl Progress {
                     self.probe(agree.max(self.matched) + 1);
                 }
             }
-            None => self.record_match(reply),
+            None => self.record_match(reply, round),
         }
     }
 
-    fn record_match(&mut self, reply: &AppendReply) {
-        self.matched = self.matched.max(reply.acknowledged);
+    fn record_match(&mut self, reply: &AppendReply, round: u64) {
+        if reply.acknowledged > self.matched {
+            self.matched = reply.acknowledged;
+            self.matched_round = round;
+            self.has_lost_records = false;
+        }
         while let Some((last, bytes)) = self.inflight.front().copied()
             && last <= self.matched
         {

@@ -40,6 +40,9 @@ impl Node {
         if !self.health.begin_check(self.chain.applied(), &self.cx) {
             return;
         }
+        if let Some(fenced) = self.fenced() {
+            return self.health.report(vec![fenced], 0, &mut self.cx);
+        }
         let engine = self.engine.status();
         let disputed = self.disputed(&engine);
         let commit_stalled = if disputed.is_none() { self.commit_stalled(&engine) } else { None };
@@ -49,6 +52,7 @@ impl Node {
         }
         let [other_cluster, stale_relay, wrong_secret] = RelayProblem::ALL.map(|problem| self.relay_problem(problem));
         let found = [
+            self.copies(),
             self.disputes_committed(),
             disputed,
             commit_stalled,

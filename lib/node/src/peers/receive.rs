@@ -14,8 +14,14 @@ use crate::peers::table::Inbound;
 
 impl Node {
     pub(crate) fn receive(&mut self, from: NodeId, payload: &[u8]) {
+        if self.fence().is_some() {
+            return;
+        }
         match self.peers.open(from, payload, &mut self.cx) {
-            Some(Inbound::Message(body)) => self.dispatch(from, body),
+            Some(Inbound::Message(body)) => {
+                self.dispatch(from, body);
+                self.request_promises(from);
+            }
             Some(Inbound::NewIncarnation { incarnation }) => {
                 let batch = Batch { peers: vec![(from, incarnation)], ..Batch::default() };
                 self.writer.write(batch, SyncWaiter::Peer { peer: from, incarnation }, &mut self.cx);
@@ -66,6 +72,11 @@ impl Node {
                 }
             }
             Body::Relays(report) => self.relay_reports.receive(from, report, cx),
+            Body::Promises { incarnation, yours, own } => {
+                if incarnation.is_none_or(|met| met == cx.config().incarnation) {
+                    self.check_promises(from, yours, own);
+                }
+            }
             Body::Members { list } => {
                 if cx.learn_members(from, &list) {
                     cx.set_members(self.chain.state().members(), self.chain.members_ahead());
@@ -89,6 +100,9 @@ impl Node {
 
     /// Passes a message to consensus if its records are plausible. Otherwise it is counted and treated as lost.
     fn receive_consensus(&mut self, from: NodeId, message: Message) {
+        if !self.peers.works_with(from) {
+            return;
+        }
         // Consensus rejects an older term without looking at the records.
         let is_accepted = message.term() < self.leadership.term() || self.is_plausible(from, &message);
         if is_accepted {
@@ -140,6 +154,7 @@ impl Node {
             }
             LinkChange::Up(peer) if self.peers.get(peer).is_some() => {
                 self.cx.send_beacon(peer, height);
+                self.send_promises(peer);
                 self.relay_reports.link_reset(peer);
                 self.checkpoints.send_latest(peer, &mut self.cx);
                 self.inputs.push_back(Input::LinkReset(peer));

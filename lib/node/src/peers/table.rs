@@ -7,7 +7,8 @@ use raftbank_api::software::Software;
 use raftbank_consensus::NodeId;
 
 use crate::context::Context;
-use crate::message::{Body, CallId, DropReason, Envelope};
+use crate::fencing::state::PromiseCheck;
+use crate::message::{Body, CHECKS_PROMISES, CallId, DropReason, Envelope, PROMISES_LEVEL};
 use crate::rules;
 
 #[derive(Debug, Default)]
@@ -34,6 +35,16 @@ pub(crate) struct Peer {
     notified_ms: Option<u64>,
     /// Why it drops this node's messages, and when it said so.
     pub refuses_us: Option<(DropReason, u64)>,
+    /// The exchange that exposes an old copy.
+    pub promises: PromiseCheck,
+}
+
+impl Peer {
+    fn disconnected(&mut self) {
+        self.heard_ms = None;
+        // A machine that is reverted together with its memory notices nothing but its broken connections.
+        self.promises.has_passed = false;
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -62,11 +73,14 @@ pub(crate) struct Peers {
     relays: Vec<RelayConnection>,
     /// The height in the last round of beacons, and its time.
     announced: (u64, u64),
+    /// This node is fenced, or suspects that it is a duplicate.
+    pub is_suspended: bool,
 }
 
 impl Peers {
     pub fn new(incarnations: BTreeMap<NodeId, u64>, cx: &Context) -> Self {
-        let mut peers = Self { all: BTreeMap::new(), incarnations, relays: Vec::new(), announced: (0, 0) };
+        let mut peers =
+            Self { all: BTreeMap::new(), incarnations, relays: Vec::new(), announced: (0, 0), is_suspended: false };
         peers.members_changed(cx);
         peers
     }
@@ -78,6 +92,16 @@ impl Peers {
 
     pub fn get(&self, id: NodeId) -> Option<&Peer> {
         self.all.get(&id)
+    }
+
+    pub fn promises_mut(&mut self, id: NodeId) -> Option<&mut PromiseCheck> {
+        self.all.get_mut(&id).map(|peer| &mut peer.promises)
+    }
+
+    /// Returns whether this node may take a peer's consensus messages, and forward requests to it.
+    pub fn works_with(&self, id: NodeId) -> bool {
+        let is_cleared = |peer: &Peer| rules::is_cleared_by(peer.promises.is_supported, peer.promises.has_passed);
+        !self.is_suspended && self.get(id).is_some_and(is_cleared)
     }
 
     pub fn all(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
@@ -177,6 +201,8 @@ impl Peers {
         if let Body::Beacon { height, software, .. } = &body {
             peer.height = *height;
             peer.software = Some(Software::parse(software));
+            let is_announced = software.split(' ').any(|word| word == CHECKS_PROMISES);
+            peer.promises.is_supported = Some(is_announced && cx.config().level_max >= PROMISES_LEVEL);
         }
         Some(Inbound::Message(body))
     }
@@ -195,7 +221,7 @@ impl Peers {
         let count = |relays: &[RelayConnection]| relays.iter().filter(|relay| relay.connected).count();
         let before = count(&std::mem::replace(&mut self.relays, relays));
         if !self.is_linked() {
-            self.all.values_mut().for_each(|peer| peer.heard_ms = None);
+            self.all.values_mut().for_each(Peer::disconnected);
         }
         count(&self.relays) > before
     }
@@ -203,16 +229,18 @@ impl Peers {
     /// Records that a peer no longer shares a relay with this node.
     pub fn disconnected(&mut self, id: NodeId) {
         if let Some(peer) = self.all.get_mut(&id) {
-            peer.heard_ms = None;
+            peer.disconnected();
         }
     }
 
-    /// Sends beacons every ten heartbeats, and within one heartbeat of a change in height.
-    pub fn beacon(&mut self, height: u64, cx: &mut Context) {
+    /// Sends beacons every ten heartbeats, and within one heartbeat of a change in height. Returns whether it did.
+    pub fn beacon(&mut self, height: u64, cx: &mut Context) -> bool {
         let heartbeats = if self.has_announced(height) { 10 } else { 1 };
-        if self.is_linked() && cx.since_ms(self.announced.1) >= heartbeats * cx.heartbeat_ms() {
+        let is_due = self.is_linked() && cx.since_ms(self.announced.1) >= heartbeats * cx.heartbeat_ms();
+        if is_due {
             self.announce_height(height, cx);
         }
+        is_due
     }
 
     pub fn announce_height(&mut self, height: u64, cx: &mut Context) {

@@ -7,6 +7,7 @@ use raftbank_ledger::{Executed, RequestId};
 
 use crate::archive::lookups::IdQuery;
 use crate::context::{IS_STOPPING, failed};
+use crate::fencing::state::{FENCED, IS_FENCED};
 use crate::membership::survey::Requester;
 use crate::message::CallId;
 use crate::node::Node;
@@ -68,7 +69,7 @@ impl Node {
         if self.tracker.has_origin(&origin) {
             return; // a retry of a request that is still in progress
         }
-        if !self.leadership.is_leader() || self.leadership.is_stopping() {
+        if !self.leadership.is_leader() || self.leadership.is_stopping() || self.engine.has_lost_records(peer) {
             return self.cx.respond_to_peer(peer, call, None);
         }
         match Routed::from(request).route {
@@ -96,6 +97,7 @@ impl Node {
         }
         let ticket = self.tracker.add(parsed, origin, self.chain.height(), &self.cx);
         let (code, message) = match () {
+            () if self.fence().is_some() => (FENCED, IS_FENCED),
             () if self.tracker.is_overloaded() => ("overloaded", IS_OVERLOADED),
             () if self.leadership.is_stopping() => (STOPPING, IS_STOPPING),
             () => return self.route(ticket),

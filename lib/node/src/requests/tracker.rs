@@ -152,7 +152,7 @@ impl RequestTracker {
         if !self.is_decided_by_peer(ticket) {
             self.reduce(ticket, None);
         }
-        let leader = leadership.leader().filter(|_| peers.is_linked() && !leadership.is_leader());
+        let leader = leadership.leader().filter(|leader| peers.is_linked() && peers.works_with(*leader));
         let tracked = self.all.get(&ticket)?;
         // Only the leader decodes a batch.
         if (leadership.is_leader() || matches!(tracked.kind, RequestKind::Write { .. }))

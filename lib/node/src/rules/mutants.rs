@@ -69,6 +69,20 @@ pub fn is_open_dispute(index: Index, committed: Index) -> bool {
     plain::is_open_dispute(index, committed) && !mutant!(DisputeNotTold)
 }
 
+// Fencing.
+
+pub fn is_cleared_by(is_supported: Option<bool>, has_passed: bool) -> bool {
+    plain::is_cleared_by(is_supported, has_passed) || mutant!(CopyVotesUnchecked)
+}
+
+pub fn may_be_fenced(is_in_service: bool) -> bool {
+    plain::may_be_fenced(is_in_service && !mutant!(FencedInService)) && !mutant!(CopyNotFenced)
+}
+
+pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
+    plain::is_duplicate(refused_for_ms, confirm_ms) || mutant!(FencedAfterKill)
+}
+
 // Upgrades.
 
 pub fn announces_level(level: u32) -> bool {

@@ -81,6 +81,24 @@ pub fn is_open_dispute(index: Index, committed: Index) -> bool {
     index > committed
 }
 
+// Fencing.
+
+/// A node works with a peer only after it has checked itself against that peer's memory, unless the peer is known to
+/// be too old to have any.
+pub fn is_cleared_by(is_supported: Option<bool>, has_passed: bool) -> bool {
+    has_passed || is_supported == Some(false)
+}
+
+/// A node that is in service is never fenced: its accuser may belong to a copy of the whole cluster.
+pub fn may_be_fenced(is_in_service: bool) -> bool {
+    !is_in_service
+}
+
+/// The last frames of a killed process can pass for a sign of life, but not for `confirm_ms`.
+pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
+    refused_for_ms >= confirm_ms
+}
+
 // Upgrades.
 
 /// Consensus messages above level 1 name their level, so that older binaries drop them.

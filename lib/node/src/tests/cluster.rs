@@ -20,7 +20,7 @@ const START_MS: u64 = 1_700_000_000_000;
 pub struct Cluster {
     pub genesis: Block,
     pub hosts: Vec<Host>,
-    disks: Vec<MemoryDisk>,
+    pub disks: Vec<MemoryDisk>,
     /// The unencrypted messages in flight: sender, receiver and payload.
     pub wire: VecDeque<(usize, usize, Vec<u8>)>,
     /// The one-way links that drop messages.

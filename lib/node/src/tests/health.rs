@@ -87,6 +87,8 @@ fn mutual_refusals_are_rate_limited() {
 fn refusal_from_any_incarnation_is_reported_and_not_answered() {
     let mut cluster = Cluster::new(3);
     cluster.leader();
+    // Until the followers know that the no-op has committed.
+    cluster.run_ms(100);
     let before = format!("{:?}", cluster.node(0).engine_status());
     for _ in 0..150 {
         cluster.inject_as(999, (1, 0), Body::Refused { incarnation: 100, why: DropReason::OtherIncarnation });

@@ -40,7 +40,7 @@ fn unannounced_height_keeps_a_node_awake() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.leader();
     cluster.run_ms(1_000);
-    cluster.execute(leader, "a", open("alice"));
+    cluster.write(leader, "a", open("alice"));
     let reported = (0..40).position(|_| {
         let quiet = quiet(&cluster);
         cluster.run_ms(TICK_MS);

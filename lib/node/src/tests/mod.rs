@@ -15,6 +15,7 @@ mod diagnosis;
 mod dry_runs;
 mod duplicates;
 mod evictions;
+mod fencing;
 mod group_commit;
 mod health;
 mod holds;

@@ -20,6 +20,9 @@ const READ_BYTES: usize = 64 << 10;
 /// Consecutive pings at which the relay's member list must be behind: during a member change it lags for a moment.
 const STALE_PINGS: u32 = 3;
 
+/// Only a fenced node sends inquiries through a link.
+const IS_FENCED: &str = "this node is fenced";
+
 /// How an attempt ended.
 pub(super) enum AttemptEnd {
     /// The receiver of the events is gone.
@@ -53,7 +56,7 @@ pub(super) async fn attempt(
     let (connected, seal) = match answer.inspect_err(|_| dialer.demote()) {
         Ok((Answer::Welcome { connected }, seal)) => (connected, seal),
         Ok((Answer::Refuse { message, .. }, _)) => return AttemptEnd::Refused(message),
-        Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Failed("protocol error: unexpected answer".to_owned()),
+        Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Refused(IS_FENCED.to_owned()),
         Err(AdmissionError::Stranger) => return AttemptEnd::Stranger,
         Err(error) => return AttemptEnd::Failed(format!("handshake: {error}")),
     };
@@ -63,6 +66,9 @@ pub(super) async fn attempt(
     {
         // Changes during the handshake had no connection to go to. Holding the lock orders newer ones after these.
         let now = introduction.lock().unwrap_or_else(PoisonError::into_inner);
+        if now.hello.incarnation != hello.incarnation {
+            return AttemptEnd::Refused(IS_FENCED.to_owned());
+        }
         if now.hello.roster != hello.roster {
             sender.send_control(&Control::Members(now.hello.roster.clone()));
         }
@@ -164,11 +170,13 @@ where
                 Some(Control::Software(announced)) => {
                     sender.set_software(Some(Software::parse(&announced)));
                     sender.operator().takes_requests = announced.split(' ').any(|word| word == control::TAKES_REQUESTS);
-                    let known = introduction.lock().unwrap_or_else(PoisonError::into_inner).known.clone();
+                    let introduction = introduction.lock().unwrap_or_else(PoisonError::into_inner);
                     // Within the queue's limit, because a faulty relay could repeat its announcement.
-                    let _ = queue.push(Control::Known(known).frame());
+                    let _ = queue.push(Control::Known(introduction.known.clone()).frame());
+                    let _ = queue.push(Control::Incumbent(introduction.incumbent).frame());
                     continue;
                 }
+                Some(Control::Fenced(node)) => LinkEvent::Fenced(node),
                 Some(Control::LinkUp(member)) => LinkEvent::PeerUp(member),
                 Some(Control::LinkDown(member)) => LinkEvent::PeerDown(member),
                 Some(Control::Faults(faults)) => {
@@ -183,7 +191,8 @@ where
                     members.version = Some(roster.version);
                     continue;
                 }
-                Some(Control::Elsewhere(_) | Control::Known(_) | Control::Request(..)) | None => continue,
+                Some(Control::Elsewhere(_) | Control::Known(_) | Control::Request(..) | Control::Incumbent(_))
+                | None => continue,
             }
         };
         if events.send(event).await.is_err() {

@@ -1,0 +1,93 @@
+//! The findings about copies: on the copy itself, and in its cluster.
+
+use raftbank_api::Finding;
+use raftbank_api::fencing::FenceCause;
+use raftbank_consensus::NodeId;
+
+use crate::node::Node;
+
+const RUNBOOK: &str = "(runbook.md, Old copy or clone)";
+const STOP_CLONE: &str = "run systemctl disable --now raftbankd on the clone, and make a staging copy with \
+                          bankctl restore instead";
+
+impl Node {
+    /// Reports that this node is fenced. Its other findings are mere consequences, and their advice would do harm.
+    pub(crate) fn fenced(&self) -> Option<Finding> {
+        let fence = self.fence()?;
+        let name = self.cx.name(self.cx.id());
+        let message = format!(
+            "this node {}, so it neither votes nor forwards requests: {}",
+            describe(fence.cause, name),
+            fence.evidence
+        );
+        let remedy = match fence.cause {
+            FenceCause::OldCopy => format!(
+                "if this machine is a clone, {STOP_CLONE}. If it is the real {name}, {}. If all machines were reverted \
+                 on purpose, stop all nodes, delete the file `fenced` in each data directory, and start them {RUNBOOK}",
+                rebuild(name)
+            ),
+            FenceCause::Duplicate => format!(
+                "{STOP_CLONE}. If the other machine is the clone, then delete the file `fenced` in this node's data \
+                 directory and restart the node {RUNBOOK}"
+            ),
+        };
+        Some(Finding::problem("node.copy", message, remedy))
+    }
+
+    /// Reports the copies of members that this node knows of.
+    pub(crate) fn copies(&self) -> Option<Finding> {
+        let mut lines = Vec::new();
+        // The members that only their copy stands in for.
+        let mut lost: Vec<NodeId> = Vec::new();
+        for ((member, address), (cause, _)) in &self.fencing.copies {
+            lines.push(format!("a node at {address} {} and stays out", describe(*cause, self.cx.name(*member))));
+            if *cause == FenceCause::OldCopy && !self.is_reachable(*member) {
+                lost.push(*member);
+            }
+        }
+        let fenced = lines.len();
+        for (id, peer) in self.peers.live(&self.cx) {
+            let name = self.cx.name(id);
+            // Its binary is too old to fence itself.
+            if self.engine.has_lost_records(id) {
+                lines.push(format!("{name} runs from an old copy: it lacks records that it has acknowledged"));
+                lost.push(id);
+            }
+            if peer.promises.failed_ms.is_some_and(|failed_ms| self.cx.is_recent(failed_ms)) {
+                lines.push(format!(
+                    "{name} is ignored, because it remembers more of this node than this node has: one of the two \
+                     belongs to a copy of the cluster"
+                ));
+            }
+        }
+        if let Some(incumbent) = self.fencing.confirmed_incumbent() {
+            lines.push(format!("a process at {} serves as this node too", incumbent.address));
+        }
+        if lines.is_empty() {
+            return None;
+        }
+        let remedy = match lost.first().map(|id| self.cx.name(*id)) {
+            Some(name) => {
+                format!("unless that is a clone and the real {name} will return, {} {RUNBOOK}", rebuild(name))
+            }
+            None => format!("{STOP_CLONE} {RUNBOOK}"),
+        };
+        let is_harmless = lost.is_empty() && lines.len() == fenced;
+        let finding = if is_harmless { Finding::warning } else { Finding::problem };
+        Some(finding("cluster.copy", lines.join("; "), remedy))
+    }
+}
+
+fn describe(cause: FenceCause, name: &str) -> String {
+    match cause {
+        FenceCause::OldCopy => format!("runs from an old copy of {name}"),
+        FenceCause::Duplicate => format!("is a duplicate of {name}"),
+    }
+}
+
+fn rebuild(name: &str) -> String {
+    format!(
+        "rebuild it: stop its node and move its data directory aside, run bankctl cluster add {name}=ADDRESS on another \
+         member, and bankctl cluster install {name}.bundle on its machine"
+    )
+}

@@ -1,0 +1,39 @@
+//! Copies of a member: telling a duplicate who has its place, and telling the cluster about a fenced node.
+
+use raftbank_api::fencing::{FencedNode, Incumbent};
+use raftbank_wire::admission::Hello;
+use raftbank_wire::control::{self, Control};
+
+use super::{Hub, HubState, Session};
+use crate::admission::Refusal;
+
+impl Hub {
+    /// Builds the refusal for a member whose existing connection has just answered a probe.
+    pub fn refuse_second_connection(&self, hello: &Hello) -> Refusal {
+        let mut refusal = already_connected(&hello.node);
+        refusal.message.extend(self.lock().incumbents.get(&hello.number).map(Incumbent::announce));
+        refusal
+    }
+
+    /// Tells all connected members about a fenced node.
+    pub fn report_fenced(&self, node: FencedNode) {
+        self.lock().router.broadcast(control::TAG, &Control::Fenced(node));
+    }
+}
+
+impl HubState {
+    pub(super) fn set_incumbent(&mut self, session: &Session, process: Option<u64>) {
+        match process {
+            Some(process) => {
+                self.incumbents.insert(session.member, Incumbent { process, address: session.address.to_string() })
+            }
+            None => self.incumbents.remove(&session.member),
+        };
+    }
+}
+
+/// Builds the refusal for a member's second connection.
+pub(super) fn already_connected(node: &str) -> Refusal {
+    let message = format!("{node} already has a live connection: two processes must not run as the same node");
+    Refusal { code: "already_connected", message }
+}
