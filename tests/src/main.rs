@@ -11,8 +11,11 @@ use raftbank_ledger::Engine;
 use raftbank_mutants::Mutant;
 use raftbank_tests::damage::{pool, run as damage};
 use raftbank_tests::http_load::{self, HttpLoad};
-use raftbank_tests::kernel::{Counts, Failure, Simulation, run_seed, run_seeds};
+use raftbank_tests::kernel::{Counts, Simulation, Summary, run_seed, run_seeds};
 use raftbank_tests::{consensus_sim, fill, mutants, powercut, proofs, sim, torture, vectors};
+
+/// The interval between a simulator's progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The long test suites of raftbank. Exit code 0 means that every invariant held.
 #[derive(Debug, Parser)]
@@ -140,7 +143,7 @@ struct SimArgs {
     /// The first seed
     #[arg(long, default_value_t = 0)]
     first: u64,
-    /// Print the trace of a failing seed; with a single seed, always
+    /// Print the trace of the first failing seed; with a single seed, always
     #[arg(long)]
     trace: bool,
     /// Simulate consensus alone, with finer faults and no ledger
@@ -239,25 +242,22 @@ fn simulate<S: Simulation>(SimArgs { engine, seeds, first, trace, .. }: SimArgs,
     // A failed assertion is reported with its seed; the default hook would print it without.
     std::panic::set_hook(Box::new(|_| {}));
     let begun = Instant::now();
-    let result = if seeds == 1 {
-        run_seed::<S>(engine, first, trace).map(|run| {
+    let Summary { counts, failures, .. } = run_with_progress::<S>(engine, first, seeds);
+    let traced = if seeds == 1 { Some(first) } else { failures.first().map(|failure| failure.seed) };
+    match traced.filter(|_| trace || seeds == 1).map(|seed| run_seed::<S>(engine, seed, trace)) {
+        Some(Ok(run)) => {
             run.trace.iter().for_each(|line| println!("{line}"));
             println!("seed {first}: trace hash {:016x}", run.trace_hash);
-            run.counts
-        })
-    } else {
-        run_seeds::<S>(engine, first, seeds)
-    };
-    let counts = match result {
-        Ok(counts) => counts,
-        Err(failure) => {
-            let again = if trace && seeds > 1 { run_seed::<S>(engine, failure.seed, true).err() } else { None };
-            let Failure { trace, .. } = again.as_ref().unwrap_or(&failure);
-            trace.iter().for_each(|line| println!("{line}"));
-            println!("FAILED {failure}");
-            return false;
         }
-    };
+        Some(Err(failure)) => failure.trace.iter().for_each(|line| println!("{line}")),
+        None => {}
+    }
+    if !failures.is_empty() {
+        failures.iter().for_each(|failure| println!("FAILED {failure}"));
+        let failed = Vec::from_iter(failures.iter().map(|failure| failure.seed.to_string()));
+        println!("FAILED: {} --engine {engine}: {} of {seeds} seeds: {}", S::NAME, failed.len(), failed.join(" "));
+        return false;
+    }
     for (name, count) in counts.all() {
         println!("{count:>12} {name}");
     }
@@ -269,6 +269,28 @@ fn simulate<S: Simulation>(SimArgs { engine, seeds, first, trace, .. }: SimArgs,
         return false;
     }
     true
+}
+
+/// Reports on standard error how far the run is, and each failing seed at once, in case the run is interrupted.
+fn run_with_progress<S: Simulation>(engine: Engine, first: u64, seeds: u64) -> Summary<S::Counts> {
+    let begun = Instant::now();
+    let mut reported = begun;
+    let mut failed = 0;
+    run_seeds::<S>(engine, first, seeds, |summary| {
+        for failure in &summary.failures[failed..] {
+            eprintln!("{} --engine {engine}: seed {} fails", S::NAME, failure.seed);
+        }
+        failed = summary.failures.len();
+        if reported.elapsed() >= PROGRESS_INTERVAL {
+            reported = Instant::now();
+            let seconds = begun.elapsed().as_secs();
+            eprintln!(
+                "{} --engine {engine}: {} of {seeds} seeds in {seconds} s, {failed} failed",
+                S::NAME,
+                summary.seeds
+            );
+        }
+    })
 }
 
 fn run_mutants(only: &[String], seeds: u64, list: bool) -> Result<bool> {

@@ -84,12 +84,9 @@ pub struct Failure {
 pub fn run_seed<S: Simulation>(engine: Engine, seed: u64, readable: bool) -> Result<Run<S::Counts>, Failure> {
     let fail = |violation, trace| Failure { name: S::NAME, engine, seed, violation, trace };
     let mut setup = Rng::new(seed ^ S::SETUP);
-    let mut world = S::begin(engine, seed, &mut setup, readable).map_err(|violation| fail(violation, Vec::new()))?;
-    let result = catch_unwind(AssertUnwindSafe(|| world.run_scenario(&mut setup))).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("?");
-        Err(Violation(format!("panicked: {text}")))
-    });
+    let begun = catch_panic(|| S::begin(engine, seed, &mut setup, readable));
+    let mut world = begun.map_err(|violation| fail(violation, Vec::new()))?;
+    let result = catch_panic(|| world.run_scenario(&mut setup));
     let trace = &world.kernel().trace;
     let (trace_hash, trace) = (trace.hash(), trace.lines().to_vec());
     match result {
@@ -98,27 +95,48 @@ pub fn run_seed<S: Simulation>(engine: Engine, seed: u64, readable: bool) -> Res
     }
 }
 
-/// Runs `count` seeds from `first` on all cores, and sums their counters. Fails with the lowest failing seed.
-pub fn run_seeds<S: Simulation>(engine: Engine, first: u64, count: u64) -> Result<S::Counts, Failure> {
-    let (next, end) = (AtomicU64::new(first), first.saturating_add(count));
-    let sum = Mutex::new(Ok::<_, Failure>(S::Counts::default()));
+fn catch_panic<T>(work: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("?");
+        Err(Violation(format!("panicked: {text}")))
+    })
+}
+
+/// The results of many seeds.
+#[derive(Debug, Default)]
+pub struct Summary<C> {
+    /// How many seeds have run.
+    pub seeds: u64,
+    /// The sum of the counters of those that passed.
+    pub counts: C,
+    /// The others. They are in the order of their seeds once all have run.
+    pub failures: Vec<Failure>,
+}
+
+/// Runs `count` seeds from `first` on all cores, whether or not some fail. Calls `progress` after each.
+pub fn run_seeds<S: Simulation>(
+    engine: Engine,
+    first: u64,
+    count: u64,
+    progress: impl FnMut(&Summary<S::Counts>) + Send,
+) -> Summary<S::Counts> {
+    let next = AtomicU64::new(0);
+    let shared = Mutex::new((Summary::<S::Counts>::default(), progress));
     let work = || {
         loop {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= end {
+            let offset = next.fetch_add(1, Ordering::Relaxed);
+            if offset >= count {
                 return;
             }
-            let result = run_seed::<S>(engine, seed, false);
-            let mut sum = sum.lock().unwrap_or_else(PoisonError::into_inner);
-            match (result, &mut *sum) {
-                (Ok(run), Ok(sum)) => *sum += run.counts,
-                (Ok(_), Err(_)) => {}
-                (Err(failure), Err(other)) if failure.seed > other.seed => {}
-                (Err(failure), known) => {
-                    next.store(end, Ordering::Relaxed);
-                    *known = Err(failure);
-                }
+            let result = run_seed::<S>(engine, first.wrapping_add(offset), false);
+            let (summary, progress) = &mut *shared.lock().unwrap_or_else(PoisonError::into_inner);
+            summary.seeds += 1;
+            match result {
+                Ok(run) => summary.counts += run.counts,
+                Err(failure) => summary.failures.push(failure),
             }
+            progress(summary);
         }
     };
     std::thread::scope(|scope| {
@@ -126,7 +144,9 @@ pub fn run_seeds<S: Simulation>(engine: Engine, first: u64, count: u64) -> Resul
             scope.spawn(work);
         }
     });
-    sum.into_inner().unwrap_or_else(PoisonError::into_inner)
+    let (mut summary, _) = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+    summary.failures.sort_by_key(|failure| failure.seed);
+    summary
 }
 
 #[cfg(test)]
@@ -139,7 +159,12 @@ const SEEDS_PER_TURN: u64 = 20;
 /// long form. By default a sixth of the seeds run, and both engines together must cover the required events.
 #[cfg(test)]
 pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str], is_required: impl Fn(&str) -> bool) {
-    let run = |engine, first, count| run_seeds::<S>(engine, first, count).unwrap_or_else(|failure| panic!("{failure}"));
+    let run = |engine, first, count| {
+        let summary = run_seeds::<S>(engine, first, count, |_| {});
+        let failures = Vec::from_iter(summary.failures.iter().map(Failure::to_string));
+        assert!(failures.is_empty(), "{}", failures.join("\n"));
+        summary.counts
+    };
     // A mutation run sets the number of seeds, and only a violation counts as killing the mutant.
     if let Ok(seeds) = std::env::var("SEEDS") {
         let end: u64 = seeds.parse().expect("SEEDS is a number");
@@ -172,4 +197,55 @@ pub(crate) fn assert_repeats<S: Simulation>() {
         assert_eq!((first.trace_hash, first.counts), (untraced.trace_hash, untraced.counts), "seed {seed}");
     }
     assert_ne!(run(Engine::Raft, 3, false).trace_hash, run(Engine::Raft, 4, false).trace_hash);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Engine, Kernel, Rng, Simulation, Violation, run_seeds};
+    use crate::sim::Counts;
+
+    /// Fails in a different way for each of the seeds 1, 3 and 5.
+    struct Faulty {
+        seed: u64,
+        kernel: Kernel<()>,
+    }
+
+    impl Simulation for Faulty {
+        type Event = ();
+        type Counts = Counts;
+        const NAME: &'static str = "faulty";
+        const SETUP: u64 = 0;
+
+        fn begin(_: Engine, seed: u64, _: &mut Rng, readable: bool) -> Result<Self, Violation> {
+            assert!(seed != 1, "at the start");
+            Ok(Self { seed, kernel: Kernel::new(Rng::new(seed), 1, readable) })
+        }
+
+        fn run_scenario(&mut self, _: &mut Rng) -> Result<(), Violation> {
+            assert!(self.seed != 3, "in the run");
+            if self.seed == 5 { Err(Violation("violated".to_owned())) } else { Ok(()) }
+        }
+
+        fn handle(&mut self, (): ()) -> Result<(), Violation> {
+            Ok(())
+        }
+
+        fn counts(&self) -> Counts {
+            Counts { events: 1, ..Counts::default() }
+        }
+
+        fn kernel(&mut self) -> &mut Kernel<()> {
+            &mut self.kernel
+        }
+    }
+
+    #[test]
+    fn run_continues_after_violations_and_panics_and_lists_them_all() {
+        let mut progress = Vec::new();
+        let summary = run_seeds::<Faulty>(Engine::Raft, 0, 8, |summary| progress.push(summary.seeds));
+        let failures = Vec::from_iter(summary.failures.iter().map(|failure| (failure.seed, &*failure.violation.0)));
+        assert_eq!(failures, [(1, "panicked: at the start"), (3, "panicked: in the run"), (5, "violated")]);
+        assert_eq!(summary.counts.events, 5);
+        assert_eq!(progress, Vec::from_iter(1..=8));
+    }
 }
