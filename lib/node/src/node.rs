@@ -243,6 +243,12 @@ impl Node {
         self.engine.status()
     }
 
+    /// Returns the applied records whose state is not written because the node has paused or exited, for simulations.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub fn unwritten_state(&self) -> &[raftbank_log::StateWrite] {
+        self.writer.unwritten_state()
+    }
+
     /// Corrupts a balance in memory, as a flipped bit would, for simulations.
     #[cfg(any(test, feature = "fuzzing"))]
     pub fn corrupt_balance_for_tests(&mut self, account: &ledger::Account, balance: ledger::Balance) {

@@ -46,6 +46,8 @@ mod relays;
 mod requests;
 mod run;
 #[cfg(test)]
+mod scenes;
+#[cfg(test)]
 mod tests;
 mod turn;
 mod upgrade;

@@ -15,6 +15,8 @@ use crate::rules::{Violation, violated};
 /// The bound on recovery once all faults have healed. An election takes at most 0.3 s, and clients wait up to 3 s for a
 /// lost reply. The rest covers split votes, rejoining machines and messages that were delayed earlier.
 const RECOVERY_US_MAX: u64 = 20_000_000;
+/// The bound on signing and distributing a checkpoint once it is due: an idle leader's sleep, and three messages.
+const SIGNING_US_MAX: u64 = 500_000;
 
 impl Simulation for World {
     type Event = Event;
@@ -127,8 +129,10 @@ fn check_nothing_waits(world: &mut World) -> Result<(), Violation> {
 }
 
 /// Waits until no more blocks appear. Each expiring hold adds one, which must reach every node.
-fn quiesce(world: &mut World) -> Result<(), Violation> {
-    // Proposals count too, because a hold may expire just before the second ends.
+pub(super) fn quiesce(world: &mut World) -> Result<(), Violation> {
+    // The last block may just have missed a checkpoint, and the next is not due for a whole interval.
+    let quiet_us = (world.spec.checkpoint_ms * 1_000 + SIGNING_US_MAX).max(1_000_000);
+    // Proposals count too, because a hold may expire just before that time ends.
     let progress = |world: &World| {
         let processes = world.member_machines().filter_map(|machine| machine.process.as_ref());
         let logs = processes.map(|process| (process.node.engine_status().last_index, process.node.blocks_in_flight()));
@@ -136,7 +140,7 @@ fn quiesce(world: &mut World) -> Result<(), Violation> {
     };
     for _ in 0..100 {
         let before = progress(world);
-        world.run_for(1_000_000)?;
+        world.run_for(quiet_us)?;
         if progress(world) == before {
             return Ok(());
         }
@@ -145,7 +149,7 @@ fn quiesce(world: &mut World) -> Result<(), Violation> {
 }
 
 /// Checks the machines' chains and states, and the clients' history.
-fn check_final_state(world: &mut World) -> Result<(), Violation> {
+pub(super) fn check_final_state(world: &mut World) -> Result<(), Violation> {
     world.close_open();
     let mut longest: Vec<Vec<u8>> = Vec::new();
     let last_applied = world.observer.last_applied();

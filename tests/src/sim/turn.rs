@@ -53,7 +53,12 @@ impl World {
         let epoch = self.machines[at].epoch;
         let Some(process) = self.machines[at].process.as_mut() else { return Ok(()) };
         let effects = std::mem::take(&mut process.outbox.effects);
-        for batch in Vec::from_iter(process.queued_writes().skip(earlier_writes).cloned()) {
+        // A node that pauses or exits in the middle of a step has responded from records whose state it has not
+        // written. They must pass the same checks as any other commit.
+        let unwritten = Batch { state: process.node.unwritten_state().to_vec(), ..Batch::default() };
+        for batch in
+            Vec::from_iter(process.queued_writes().skip(earlier_writes).cloned()).into_iter().chain([unwritten])
+        {
             let checked = self.check_write(node, &batch);
             self.unless_byzantine(checked)?;
         }
@@ -157,6 +162,7 @@ impl World {
         process.head = head.cloned();
         if let Some(head) = head {
             self.kernel.trace.mix(&[head.head.size]);
+            self.kernel.line(format_args!("{node:?} has a checkpoint of {} blocks", head.head.size));
             let adopted = self.observer.checkpoints.adopted(node, process.host.node.state().members(), head);
             self.counts.checkpoints += u64::from(*adopted.as_ref().unwrap_or(&false));
             self.unless_byzantine(adopted.map(|_| ()))?;

@@ -85,6 +85,11 @@ impl LogWriter {
         }
     }
 
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub fn unwritten_state(&self) -> &[StateWrite] {
+        &self.state
+    }
+
     pub fn synced(&mut self, group: u64) -> Option<SyncWaiter> {
         self.waiters.remove(&group)
     }
