@@ -27,7 +27,8 @@ pub struct AddArgs {
     /// The new member and its machine.
     #[arg(value_name = "NAME=ADDRESS")]
     member: Placement,
-    /// Proceed even if the cluster may lose quorum or a running member would be locked out.
+    /// Skip the leader's checks. The cluster may then stall, lock out a running member, or be unable to sign the
+    /// change, which breaks backups and new receipts.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -58,7 +59,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
     let path = PathBuf::from(format!("{name}.bundle"));
     // First, because a membership change cannot be undone.
     let file = NewFile::reserve(&path)?;
-    let status = node.status().await?;
+    let status = member::leader_status(node).await?;
     // Adding a name again already replaces its member.
     let old = old.filter(|old| old != name);
     let is_running = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str() && other.reachable);
@@ -79,7 +80,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
         Some(old) => {
             member::check_successor(&status, old, name, public, args.force)?;
             member::remove(node, old, args.force).await?;
-            note(&format!("{old} is unreachable, so it was removed first"));
+            note(&member::removed_first(&status, old));
         }
         None => {}
     }

@@ -2,6 +2,9 @@
 //!
 //! Every change can be repeated after an interruption: it reads the current state, and continues from there.
 
+mod signatures;
+mod view;
+
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -13,6 +16,9 @@ use raftbank_proofs::is_key;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+pub use self::signatures::require_signed;
+use self::signatures::{has_left, wait_until_signed};
+pub use self::view::{leader_status, removed_first};
 use super::submit::random_id;
 use crate::cluster::before_removal;
 use crate::context::Context;
@@ -21,8 +27,6 @@ use crate::output::{note, table};
 
 /// The interval for polling the node's status.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The time that a removed node gets to sign its own removal.
-const SIGNING_GRACE: Duration = Duration::from_secs(1);
 /// The interval between progress lines for a new member.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -96,7 +100,8 @@ struct NamedKey {
 /// Overrides the leader's safety checks.
 #[derive(Clone, Copy, Debug, Args)]
 struct Force {
-    /// Proceed even if the cluster may lose quorum or a running member would be locked out.
+    /// Skip the leader's checks. The cluster may then stall, lock out a running member, or be unable to sign the
+    /// change, which breaks backups and new receipts.
     #[arg(long)]
     force: bool,
 }
@@ -150,11 +155,13 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
 
 async fn rekey(context: &Context, name: &NodeName, key: MemberKey, force: bool) -> Result<(), Failure> {
     let node = &context.node;
-    if member(&node.status().await?, name).is_none_or(|member| member.key != key.0) {
-        change(node, MemberChange::Rekey { name: name.clone(), key }, force).await?;
-    }
+    let status = leader_status(node).await?;
+    let height = match member(&status, name).is_some_and(|member| member.key == key.0) {
+        true => status.height,
+        false => change(node, MemberChange::Rekey { name: name.clone(), key }, force).await?,
+    };
     // `keys --since` needs the signature. The key has changed either way, so this cannot fail the command.
-    if matches!(wait_until_signed(node, Instant::now() + node.timeout()).await, Ok(false)) {
+    if matches!(wait_until_signed(node, height, Instant::now() + node.timeout()).await, Ok(false)) {
         note(&format!("{NOT_SIGNED}; backups fail until it has. Run bankctl doctor for the repair"));
     }
     let advice = "anyone who verifies receipts or backups must update their keys file: bankctl keys --since OLD > NEW";
@@ -186,18 +193,19 @@ fn member<'a>(status: &'a StatusReply, name: &NodeName) -> Option<&'a MemberStat
 
 /// Adds a member, unless it was already added and has not joined yet.
 pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool, force: bool) -> Result<(), Failure> {
-    let status = node.status().await?;
+    let status = leader_status(node).await?;
+    // A leader that has restarted reports no height for a member that is down, so this node's memory counts too.
     let has_joined = |member: &&MemberDiagnosis| member.id == name.as_str() && member.incarnation.is_some();
     let has_joined = node.diagnose().await?.members.iter().any(|member| has_joined(&member));
     let is_awaited = |member: &MemberStatus| {
         let part = if votes { MemberPart::Joining } else { MemberPart::Learner };
-        member.key == key.0 && member.part == part && !has_joined
+        member.key == key.0 && member.part == part && !member.reachable && member.height == 0 && !has_joined
     };
     if member(&status, name).is_some_and(is_awaited) {
         note(&format!("{name} was already added but has not joined yet; printing its join file again"));
         return Ok(());
     }
-    change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await
+    change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await.map(drop)
 }
 
 /// Whether the member with this name is a voter.
@@ -224,7 +232,7 @@ async fn replace(
     key: MemberKey,
     force: bool,
 ) -> Result<(), Failure> {
-    let status = context.node.status().await?;
+    let status = leader_status(&context.node).await?;
     let has_key = |member: &&MemberStatus| member.key == key.0;
     if old == name {
         // Adding a name again replaces its member, so a removal would remove the new one.
@@ -240,10 +248,14 @@ async fn replace(
         Some(false) => {
             check_successor(&status, old, name, key, force)?;
             remove(&context.node, old, force).await?;
-            note(&format!("{old} is unreachable, so it was removed first"));
+            note(&removed_first(&status, old));
         }
         Some(true) => {}
-        None => note(&format!("{old} is not a member, so there is nothing to remove")),
+        None => {
+            // An earlier run may have ended before the removal was signed.
+            confirm_removal(&context.node, status.height).await?;
+            note(&format!("{old} is not a member, so there is nothing to remove"));
+        }
     }
     let has_joined = |member: &MemberStatus| member.part == MemberPart::Voter || member.reachable;
     if !member(&status, name).filter(has_key).is_some_and(has_joined) {
@@ -258,7 +270,7 @@ async fn replace(
     }
     let (deadline, mut reported) = (Instant::now() + context.node.timeout(), Instant::now());
     loop {
-        let status = context.node.status().await?;
+        let status = leader_status(&context.node).await?;
         let new = member(&status, name).filter(has_key);
         if new.is_some_and(|new| new.part == MemberPart::Voter) {
             break;
@@ -311,52 +323,52 @@ pub fn check_successor(
 /// Removes a member, and waits until the previous voters have signed the change, which may need its signature. Returns
 /// false if it was not a member.
 pub async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
-    let is_member = member(&node.status().await?, name).is_some();
-    if is_member {
-        change(node, MemberChange::Remove { name: name.clone() }, force).await?;
+    let mut status = node.status().await?;
+    // The leader judges a removal when it is submitted, so it is asked only before none is. A removed node cannot ask.
+    let is_own_removal = has_left(&status) && status.node == name.as_str();
+    if member(&status, name).is_none() && !is_own_removal {
+        status = leader_status(node).await?;
     }
-    if wait_until_signed(node, Instant::now() + node.timeout()).await? {
-        return Ok(is_member);
+    let is_member = member(&status, name).is_some();
+    let height = match is_member {
+        true => change(node, MemberChange::Remove { name: name.clone() }, force).await?,
+        false => status.height,
+    };
+    confirm_removal(node, height).await?;
+    Ok(is_member)
+}
+
+/// Succeeds only if a member that was removed up to this height is no longer needed.
+async fn confirm_removal(node: &NodeClient, height: u64) -> Result<(), Failure> {
+    if wait_until_signed(node, height, Instant::now() + node.timeout()).await? {
+        return Ok(());
     }
-    let hint = "keep all of them running and rerun this command later";
+    let hint = "keep all of them running, including the removed one, and rerun this command on a remaining member";
     Err(Failure::new(FailKind::Unknown, "change_not_signed", NOT_SIGNED.to_owned()).hint(hint))
 }
 
-/// Waits until the last change of the voters is signed. Returns false on timeout.
-async fn wait_until_signed(node: &NodeClient, deadline: Instant) -> Result<bool, Failure> {
-    loop {
-        let status = node.status().await?;
-        if !status.change_under_way {
-            return Ok(true);
-        }
-        if status.members.iter().all(|member| member.id != status.node) {
-            // This node was removed. It signs the change, but receives no further blocks.
-            sleep(SIGNING_GRACE).await;
-            return Ok(true);
-        }
-        if Instant::now() >= deadline {
-            return Ok(false);
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// Submits one change, once the previous one is signed.
-async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Result<(), Failure> {
+/// Submits one change, once the previous one is signed. Returns the height of its block.
+async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Result<u64, Failure> {
     let deadline = Instant::now() + node.timeout();
     loop {
         // A change that is submitted too early is refused, and the refusal is recorded in the chain.
-        wait_until_signed(node, deadline).await?;
+        wait_until_signed(node, 0, deadline).await?;
         let request = request(random_id(), None, Operation::Member(change.clone()))?;
         let written = node.change_members(&request, force).await.map_err(|error| {
             // Forcing a key on a running member that lacks it is never the remedy.
             let is_rekey = matches!(change, MemberChange::Rekey { .. });
-            let forced = error.code == "no_majority_left" || error.code == "member_running" && !is_rekey;
-            let failure = Failure::from(error);
-            if forced { failure.hint("to override this check, rerun with --force") } else { failure }
+            let hint = match error.code.as_str() {
+                "no_majority_left" => {
+                    "bring those members back first. --force skips this check, but if they never return, only \
+                     raftbankd --refound repairs the cluster"
+                }
+                "member_running" if !is_rekey => "to override this check, rerun with --force",
+                _ => return Failure::from(error),
+            };
+            Failure::from(error).hint(hint)
         })?;
         match written.outcome {
-            WriteOutcome::Committed => return Ok(()),
+            WriteOutcome::Committed => return Ok(written.height),
             WriteOutcome::Refused { code, .. } if code == "change_under_way" && Instant::now() < deadline => {}
             WriteOutcome::Refused { code, message } if code == "change_under_way" => {
                 return Err(

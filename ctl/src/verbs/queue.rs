@@ -95,6 +95,7 @@ fn describe_read(request: &NodeRequest) -> (&'static str, Option<(&'static str, 
         NodeRequest::Accounts { .. } => ("accounts", None),
         NodeRequest::Get { key, .. } => ("get", Some(("key", get::shown(key)))),
         NodeRequest::Keys { prefix, .. } => ("get --list", Some(("prefix", get::shown(prefix)))),
+        NodeRequest::Status => ("status", None),
         NodeRequest::Lead { node, .. } => ("lead", Some(("node", node.clone()))),
         _ => ("?", None),
     }

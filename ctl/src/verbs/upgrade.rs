@@ -6,6 +6,7 @@ use raftbank_ledger::LEVEL_BLINDED;
 use serde_json::{Value, json};
 
 use super::doctor::blinding::Blinded;
+use super::member::require_signed;
 use super::submit::random_id;
 use crate::context::Context;
 use crate::failure::Failure;
@@ -29,8 +30,8 @@ pub struct UpgradeArgs {
 enum Action {
     /// Raise the feature level; this cannot be undone
     ///
-    /// Succeeds only if every member, including learners, is reachable and supports the new level. Run it as root or as
-    /// the node's user. It is safe to run again.
+    /// Succeeds only if every member, including learners, is reachable and supports the new level, and the last
+    /// change of the voters is signed. Run it as root or as the node's user. It is safe to run again.
     Finalize {
         /// Finalize even if old gateways or clients are connected. Those of 0.4.0 keep working, but cannot take backups
         /// or handle movement receipts. Older ones fail on new blocks.
@@ -54,7 +55,11 @@ pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure
     };
     let target = newest(&status);
     let height = match target > status.level {
-        true => context.node.finalize(&random_id(), target, force).await?,
+        true => {
+            // The leader waits only briefly, and up to 0.5.0 not at all.
+            require_signed(&context.node).await?;
+            context.node.finalize(&random_id(), target, force).await?
+        }
         false => None,
     };
     (status.level, status.supported) = (target, target);

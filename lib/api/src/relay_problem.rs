@@ -12,6 +12,16 @@ pub const TWO_CLUSTERS: &str = "stop nothing until you know which cluster is pro
                                 recovery or a drill. Compare the cluster line of `bankctl status` on all nodes with the \
                                 keys file that is in use; then stop only the other cluster's nodes, and keep their data";
 
+/// How a relay begins to refuse a node that is missing from a member list at least as new as the node's own. Never
+/// changes: relays of other versions send these words.
+const DELISTED: &str = "this node's key is not in the member list";
+
+/// Whether a relay has dropped this node from its member list. A relay takes that list from a quorum, and a removed
+/// voter stays on it until the removal is signed. The node is then cut off, so this is how it learns of the signatures.
+pub fn is_delisted(relays: &[crate::RelayConnection]) -> bool {
+    relays.iter().filter_map(|relay| relay.refused.as_deref()).any(|why| why.starts_with(DELISTED))
+}
+
 /// Why a relay does not serve a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelayProblem {

@@ -451,4 +451,9 @@ pub enum NodeRequest {
         /// `host:port` of each.
         addresses: Vec<String>,
     },
+    /// The leader's status, once a quorum has confirmed its leadership. Response: `Status`.
+    LeaderStatus {
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+    },
 }

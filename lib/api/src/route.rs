@@ -65,6 +65,7 @@ pub enum StateRead {
     Accounts,
     Get(Vec<u8>),
     Keys { prefix: Vec<u8>, after: Option<Vec<u8>> },
+    Status,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -176,6 +177,7 @@ impl From<NodeRequest> for Routed {
             N::Accounts { local, timeout_ms } => read(StateRead::Accounts, local, timeout_ms),
             N::Get { key, local, timeout_ms } => read(StateRead::Get(key), local, timeout_ms),
             N::Keys { prefix, after, local, timeout_ms } => read(StateRead::Keys { prefix, after }, local, timeout_ms),
+            N::LeaderStatus { timeout_ms } => read(StateRead::Status, false, timeout_ms),
 
             N::Status => Local(L::Status),
             N::Diagnose => Local(L::Diagnose),

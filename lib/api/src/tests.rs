@@ -428,6 +428,7 @@ fn holds() {
 fn leaders_queues_and_keys() {
     let variant = Golden::variant;
     check(NodeRequest::Lead { node: "n2".into(), timeout_ms: 7 }, variant(22).text("n2").short(7));
+    check(NodeRequest::LeaderStatus { timeout_ms: 7 }, variant(66).short(7));
     check(NodeReply::Leads { node: "n2".into(), term: 7 }, variant(21).text("n2").long(7));
 
     check(NodeRequest::Queue, variant(23));

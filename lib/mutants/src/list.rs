@@ -250,6 +250,18 @@ mutants! {
     PipelinesAcrossChange "pipelines-across-change"
         "A membership change or a level record is in flight together with other blocks."
 
+    // Changes of the voters.
+    SignersNotAsked "signers-not-asked"
+        "A voter that was heard from recently is assumed to be able to sign a change."
+    PreviousQuorumIgnored "previous-quorum-ignored"
+        "A change is proposed if the resulting voters can commit it, although the previous ones cannot sign it."
+    OnlyNewestHeadSigned "only-newest-head-signed"
+        "The previous voters are asked to sign the leader's newest head, which a removed one may never get."
+    FinalizeWhileUnsigned "finalize-while-unsigned"
+        "The feature level is raised while a removed voter with an older binary has yet to sign."
+    StopWithoutProof "stop-without-proof"
+        "A removed node tells its operator to stop it while its signature is still needed."
+
     // Upgrades.
     FinalizeTooEarly "finalize-too-early"
         "The feature level is raised while a member still runs an older binary."

@@ -23,6 +23,7 @@ use crate::health::watchers::Watchers;
 use crate::leadership::state::{LeaderTransfer, Leadership};
 use crate::membership::key_check::KeyCheck;
 use crate::membership::roster::roster;
+use crate::membership::signer_check::SignerCheck;
 use crate::membership::survey::Survey;
 use crate::peers::divergence::Divergence;
 use crate::peers::relay_reports::RelayReports;
@@ -65,6 +66,7 @@ pub struct Node {
     pub(crate) checkpoints: Checkpoints,
     pub(crate) survey: Survey,
     pub(crate) key_checks: Vec<KeyCheck>,
+    pub(crate) signer_checks: Vec<SignerCheck>,
     pub(crate) watchers: Watchers,
     pub(crate) health: Health,
 }
@@ -118,6 +120,7 @@ impl Node {
             fencing: Fencing::default(),
             survey: Survey::default(),
             key_checks: Vec::new(),
+            signer_checks: Vec::new(),
             watchers: Watchers::default(),
             health: Health::default(),
             cx,
@@ -196,7 +199,9 @@ impl Node {
 
     /// Returns this node's X25519 private keys, starting with the one in the member list.
     pub fn decryption_keys(&self) -> Vec<[u8; 32]> {
-        let listed = self.cx.members().get(self.cx.id().0).map(|member| member.key.0);
+        // A removed voter connects with its last key until it has signed its removal.
+        let own = self.cx.members().get(self.cx.id().0).or(self.cx.contacts().get(&self.cx.id()));
+        let listed = own.map(|member| member.key.0);
         let mut keys: Vec<_> = self.cx.config().signers.iter().collect();
         keys.sort_by_key(|signer| Some(signer.verifier().public()) != listed);
         keys.into_iter().map(SignerKey::decryption_key).collect()

@@ -79,9 +79,11 @@ impl Node {
         self.survey.tick(&self.peers, &mut self.cx);
         self.conclude_surveys();
         self.advance_key_checks();
+        self.advance_signer_checks();
         self.checkpoints.expire(self.has_leader(), &mut self.cx);
         if self.leadership.is_leader() {
             self.checkpoints.collect_signatures(self.chain.state().members(), &mut self.cx);
+            self.checkpoints.collect_for_change(self.chain.state().members(), &self.peers, &mut self.cx);
             self.advance_membership();
         } else {
             self.checkpoints.stop_collecting();
@@ -221,9 +223,10 @@ impl Node {
         if was_deposed {
             // Queued requests go to the next leader. Blocks that were proposed wait until the log decides them.
             let transfers = self.transfer.take().map_or_else(Vec::new, |transfer| transfer.tickets);
-            let rekeys = self.key_checks.drain(..).map(|check| check.ticket).collect();
+            let rekeys = self.key_checks.drain(..).map(|check| check.ticket);
+            let changes = rekeys.chain(self.signer_checks.drain(..).map(|check| check.ticket)).collect();
             let tickets =
-                [self.batcher.abandon(&mut self.cx), self.reads.abandon(), self.survey.abandon(), transfers, rekeys];
+                [self.batcher.abandon(&mut self.cx), self.reads.abandon(), self.survey.abandon(), transfers, changes];
             tickets.concat().into_iter().for_each(|ticket| self.route(ticket));
         }
     }

@@ -1,6 +1,8 @@
 //! Membership changes, relay failures and unauthorized peers, all under load.
 
 mod key_rotation;
+mod leaders_view;
+mod signing;
 
 use std::fs;
 use std::process::Command;

@@ -134,6 +134,11 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         }
         Mutant::OutcastNotTold => vec![Named("node", "member_with_a_new_data_directory_reports_its_refusal_once")],
         Mutant::DisputeNotTold => vec![Named("node", "both_sides_report_a_dispute_until_a_quorum_decides")],
+        Mutant::SignersNotAsked => vec![Named("node", "promotion_waits_until_the_voters_can_sign")],
+        Mutant::PreviousQuorumIgnored => vec![Named("node", "voter_that_has_just_died_is_not_removed_if_it_must_sign")],
+        Mutant::OnlyNewestHeadSigned => vec![Named("node", "removed_voter_signs_although_it_gets_no_further_blocks")],
+        Mutant::FinalizeWhileUnsigned => vec![Named("node", "finalize_waits_for_a_removed_voter_to_sign")],
+        Mutant::StopWithoutProof => vec![Named("node", "removed_node_asks_to_be_stopped_only_on_proof")],
         Mutant::FinalizeTooEarly => vec![Named("node", "finalize_waits_for_the_last_member")],
         Mutant::LevelNotAnnounced => vec![Named("node", "binary_below_the_level_is_excluded_and_both_sides_report_it")],
         Mutant::ReplaySkipped | Mutant::SyncDoesNothing => {

@@ -1,7 +1,8 @@
 //! Rolling upgrades among the faults: machines get the new binary one by one, some are rolled back, and an operator tries
 //! to finalize at any moment. The old binary is today's node with its `level_max` lowered.
 //!
-//! - **No finalize too early**: a level record is never written while a member has yet to be upgraded.
+//! - **No finalize too early**: a level record is never written while a member has yet to be upgraded, or a removed
+//!   voter whose signature is outstanding.
 //! - **An old binary is sent nothing that it would misread**: no level record reaches its log.
 
 use raftbank_api::NodeRequest;
@@ -82,6 +83,11 @@ impl World {
         }
         if let Some(old) = self.member_machines().find(|machine| !machine.was_upgraded) {
             violated!("{node:?} stores a record of level {level}, and {:?} was never upgraded", old.id);
+        }
+        let members = &self.observer.members;
+        let signers = members.unsigned().map(|height| members.voters_before(height)).unwrap_or_default();
+        if let Some((_, old)) = signers.iter().find(|(number, _)| !self.machine(NodeId(*number)).was_upgraded) {
+            violated!("{node:?} stores a record of level {level}, and the old binary of {} has yet to sign", old.name);
         }
         Ok(())
     }

@@ -102,6 +102,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::Held { .. }
         | NodeRequest::HeldById { .. }
         | NodeRequest::Status
+        | NodeRequest::LeaderStatus { .. }
         | NodeRequest::Diagnose
         | NodeRequest::Watch(_)
         | NodeRequest::Find { .. }

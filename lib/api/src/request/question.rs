@@ -97,6 +97,7 @@ impl Question for NodeRequest {
             | Self::ResolveRefund { .. }
             | Self::Explain { .. }
             | Self::ExplainedDryRun { .. } => 3,
+            Self::LeaderStatus { .. } => 4,
         }
     }
 
@@ -121,6 +122,7 @@ impl Question for NodeRequest {
         | Self::HistoryPage { timeout_ms, .. }
         | Self::Keys { timeout_ms, .. }
         | Self::Lead { timeout_ms, .. }
+        | Self::LeaderStatus { timeout_ms }
         | Self::Finalize { timeout_ms, .. }
         | Self::Checkpoint { timeout_ms, .. } = self
         {

@@ -11,6 +11,7 @@
 //! - Signatures promise nothing to consensus. Checkpoints live in memory only, and are requested again if lost.
 
 mod broadcast;
+mod change;
 mod clients;
 mod signing;
 pub(crate) mod state;

@@ -1,9 +1,9 @@
-//! The state of checkpointing: this node's recent roots, the latest checkpoint and the signing round in progress.
+//! The state of checkpointing: this node's recent roots, the latest checkpoint and the signing rounds in progress.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Hash, LogTree};
+use raftbank_ledger::{Hash, LogTree, Member};
 use raftbank_proofs::{Checkpoint, Head};
 
 use crate::context::Context;
@@ -27,13 +27,14 @@ pub(super) enum RootAt {
 #[derive(Debug)]
 pub(super) struct SigningRound {
     pub head: Head,
+    /// Those of whom a quorum must sign, in the order of their numbers.
+    pub voters: Vec<(NodeId, Member)>,
     pub started_ms: u64,
-    /// Indexed by key, because a member signs with two during a rotation.
+    /// When the missing signatures were last requested.
+    pub requested_ms: u64,
     pub signatures: BTreeMap<Key, Vec<u8>>,
     /// The keys whose signature was invalid since the last request.
     pub invalid: BTreeSet<Key>,
-    /// Whether it has become a checkpoint, or is not meant to become one.
-    pub is_published: bool,
 }
 
 /// A client that waits for a checkpoint.
@@ -53,9 +54,9 @@ pub(crate) struct Checkpoints {
     /// A checkpoint that this node's chain has not reached yet.
     pub(super) ahead: Option<Checkpoint>,
     pub(super) round: Option<SigningRound>,
-    /// The height of the last change of the voters, and a head that the previous voters have signed.
-    pub(super) change: Option<(u64, Checkpoint)>,
-    /// When signatures were last requested.
+    /// The round for the last change of the voters, until its signatures are recorded.
+    pub(super) change: Option<SigningRound>,
+    /// When signatures were last requested for a checkpoint.
     pub(super) requested_ms: Option<u64>,
     /// When the latest checkpoint was last broadcast.
     pub(super) announced_ms: u64,
@@ -118,6 +119,6 @@ impl Checkpoints {
     }
 
     pub fn is_idle(&self) -> bool {
-        self.round.is_none() && self.waiters.is_empty()
+        self.round.is_none() && self.change.is_none() && self.waiters.is_empty()
     }
 }

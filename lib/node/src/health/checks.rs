@@ -81,14 +81,6 @@ impl Node {
         self.cx.election_ms().max(GRACE_MS_MIN)
     }
 
-    fn removed(&self) -> Option<Finding> {
-        let message = "this node is no longer a member of the cluster and receives no new blocks";
-        let remedy = "stop it with systemctl disable --now and its unit name, or re-add it by running bankctl member add on \
-             a member";
-        let is_member = self.cx.members().get(self.cx.id().0).is_some();
-        (!is_member).then(|| Finding::problem("cluster.removed", message, remedy))
-    }
-
     /// Reports a block that a follower and the leader disagree on, until a quorum has decided.
     fn disputed(&self, engine: &Status) -> Option<Finding> {
         let undecided = |index: Option<u64>| index.filter(|index| rules::is_open_dispute(*index, engine.committed));

@@ -1,17 +1,35 @@
 //! Health checks of the membership and the feature level.
 
 use raftbank_api::Finding;
+use raftbank_api::relay_problem::is_delisted;
 use raftbank_consensus::NodeId;
 
 use crate::node::Node;
 use crate::peers::table::Peer;
+use crate::rules;
 
-/// Signing a change takes a checkpoint interval and a few round trips. It has stalled after two intervals and this many
-/// election timeouts, but no sooner than [`SIGNING_MS_MIN`].
+/// Signing a change takes a few round trips. It has stalled after this many election timeouts, but no sooner than
+/// [`SIGNING_MS_MIN`]. Two checkpoint intervals are added, because a leader of 0.5.0 waits for the next checkpoint.
 const SIGNING_ELECTIONS: u64 = 10;
 const SIGNING_MS_MIN: u64 = 10_000;
 
 impl Node {
+    /// Reports that this node was removed, and whether it is still needed.
+    pub(crate) fn removed(&self) -> Option<Finding> {
+        if self.cx.members().get(self.cx.id().0).is_some() {
+            return None;
+        }
+        if !rules::may_stop(self.chain.state().members(), is_delisted(self.peers.relays())) {
+            let message = "this node is no longer a member of the cluster, but may still have to sign its removal";
+            let remedy = "keep it running until this advice changes, or bankctl member remove has succeeded";
+            return Some(Finding::problem("cluster.removed", message, remedy));
+        }
+        let message = "this node is no longer a member of the cluster and receives no new blocks";
+        let remedy = "stop it with systemctl disable --now and its unit name, or re-add it by running bankctl member \
+                      add on a member";
+        Some(Finding::problem("cluster.removed", message, remedy))
+    }
+
     /// Reports that the member list names a key for this node that its key file lacked at startup.
     pub(crate) fn lacks_listed_key(&self) -> Option<Finding> {
         let member = self.cx.members().get(self.cx.id().0).filter(|member| !self.cx.has_key(&member.key))?;

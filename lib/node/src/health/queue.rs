@@ -4,7 +4,7 @@ use raftbank_api::{NodeReply, NodeRequest, QUEUE_ROWS_MAX, QueuePlace, QueueRepl
 
 use crate::context::Context;
 use crate::node::Node;
-use crate::requests::kind::RequestKind;
+use crate::requests::kind::{Read, RequestKind};
 use crate::requests::tracked::{Origin, Stage, TrackedRequest};
 
 /// The most bytes of requests in one response, not counting the last request.
@@ -56,10 +56,11 @@ fn requests(tracked: &TrackedRequest, room: usize, cx: &Context) -> Vec<NodeRequ
             let write = |request: &[u8]| NodeRequest::Write { request: request.to_vec(), by: by.clone(), timeout_ms };
             requests.map(write).collect()
         }
-        // Clients of level 1 decode this response too, and do not know `Finalize`.
+        // Clients of level 1 decode this response too, and do not know `Finalize` or `LeaderStatus`.
         RequestKind::Write { request, .. } if request.raises_level().is_some() => {
             vec![NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms }]
         }
+        RequestKind::Read(Read::Status) => vec![NodeRequest::Status],
         kind => vec![kind.to_wire(timeout_ms)],
     }
 }

@@ -5,13 +5,14 @@
 
 use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Author, MemberChange, MemberRole, Metadata, Operation, Request, RequestId};
+use raftbank_ledger::{Author, Member, MemberChange, MemberRole, Members, Metadata, Operation, Request, RequestId};
 
 use crate::membership::roster::is_caught_up;
 use crate::node::Node;
 use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
 use crate::requests::tracked::{Origin, Ticket};
+use crate::rules;
 
 /// The timeout of the leader's own requests.
 const TIMEOUT_MS: u32 = 10_000;
@@ -26,7 +27,7 @@ impl Node {
         if !is_new {
             return;
         }
-        let name = |(_, member): (_, &raftbank_ledger::Member)| match member.role {
+        let name = |(_, member): (_, &Member)| match member.role {
             MemberRole::Voter => member.name.to_string(),
             MemberRole::Joining | MemberRole::Learner => format!("{} (learner)", member.name),
         };
@@ -41,9 +42,10 @@ impl Node {
         }
         let members = self.chain.state().members();
         let change = match members.unsigned() {
-            Some(height) => {
-                self.checkpoints.change_signed(height).map(|signed| MemberChange::Signed { note: signed.to_string() })
-            }
+            Some(height) => self
+                .checkpoints
+                .change_signed(height, &self.cx)
+                .map(|signed| MemberChange::Signed { note: signed.to_string() }),
             None => self.promotion(),
         };
         let Some(change) = change else { return };
@@ -74,13 +76,18 @@ impl Node {
         let mut joining = self.chain.state().members().iter().filter(|(_, member)| member.role == MemberRole::Joining);
         let (number, _) = joining.find(|(number, _)| has_caught_up(NodeId(*number)))?;
         let change = MemberChange::Promote { number };
-        self.loses_quorum(&change).is_none().then_some(change)
+        self.membership_refusal(&change).is_none().then_some(change)
     }
 
-    /// Returns the reason to refuse an operator's membership change in the cluster's current state.
-    pub(crate) fn membership_refusal(&self, ticket: Ticket) -> Option<ApiError> {
+    /// Returns a request's membership change, if the leader must check it. Recording signatures is always safe.
+    pub(crate) fn unforced_change(&self, ticket: Ticket) -> Option<&MemberChange> {
         let RequestKind::Write { request, force: false } = &self.tracker.get(ticket)?.kind else { return None };
         let Operation::Member(change) = &request.operation else { return None };
+        (!matches!(change, MemberChange::Signed { .. })).then_some(change)
+    }
+
+    /// Returns the reason to refuse a membership change that follows from which members are reachable.
+    pub(crate) fn membership_refusal(&self, change: &MemberChange) -> Option<ApiError> {
         if let MemberChange::Add { name, .. } = change
             && let Some((number, _)) = self.chain.state().members().named(name)
             && self.peers.is_reachable(NodeId(number), &self.cx)
@@ -91,24 +98,34 @@ impl Node {
             );
             return Some(ApiError::new(FailKind::Refused, "member_running", message));
         }
-        let message = self.loses_quorum(change)?;
-        Some(ApiError::new(FailKind::Refused, "no_majority_left", message))
+        self.quorum_refusal(change, |id| self.peers.is_reachable(id, &self.cx))
     }
 
-    /// Returns an error message if a change would leave no reachable quorum.
-    pub(crate) fn loses_quorum(&self, change: &MemberChange) -> Option<String> {
+    /// Refuses a change of the voters unless a quorum of the resulting ones is ready to commit it, and a quorum of the
+    /// current ones to sign it.
+    pub(crate) fn quorum_refusal(&self, change: &MemberChange, is_ready: impl Fn(NodeId) -> bool) -> Option<ApiError> {
         // The previous change's signature may commit first, and the ledger would then accept this one.
-        let members = self.chain.state().members();
-        let signed = members.with(&MemberChange::Signed { note: String::new() });
-        let members = signed.as_ref().unwrap_or(members).with(change).ok()?;
-        let voters = members.voters().count();
-        let is_reachable = |number: u16| self.peers.is_reachable(NodeId(number), &self.cx);
-        let reachable = members.voters().filter(|(number, _)| is_reachable(*number)).count();
-        (2 * reachable <= voters).then(|| {
-            format!(
-                "the cluster would stall: only {reachable} of the resulting {voters} voters are reachable. Start the \
-                 others first"
-            )
-        })
+        let before = self.chain.state().members();
+        let signed = before.with(&MemberChange::Signed { note: String::new() });
+        let after = signed.as_ref().unwrap_or(before).with(change).ok().filter(|after| after.unsigned().is_some())?;
+        let absent = |members: &Members| {
+            let absent = members.voters().filter(|(number, _)| !is_ready(NodeId(*number)));
+            Vec::from_iter(absent.map(|(_, member)| format!("{} is down, cut off or behind", member.name)))
+        };
+        let refused = |what: &str, causes: Vec<String>| {
+            let message = format!("{what}, but {}", causes.join(", and "));
+            Some(ApiError::new(FailKind::Refused, "no_majority_left", message))
+        };
+        let causes = absent(&after);
+        if 2 * causes.len() >= after.voters().count() {
+            return refused("the cluster would stall: it needs a quorum of the resulting voters", causes);
+        }
+        let mut causes = absent(before);
+        let keyless = before.get(self.cx.id().0).filter(|own| !self.cx.has_key(&own.key));
+        causes.extend(keyless.map(|own| format!("{} does not hold its listed key", own.name)));
+        if rules::is_signable(before.voters().count(), causes.len()) {
+            return None;
+        }
+        refused("the change would stay unsigned: a quorum of the current voters must sign it", causes)
     }
 }

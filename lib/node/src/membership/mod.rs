@@ -6,12 +6,15 @@
 //! # Invariants
 //!
 //! - The leader's refusals are not recorded. The request id stays free, and older binaries never see the request.
-//! - The voters do not change again until a quorum of the previous voters has signed the last change.
+//! - Unless forced, the voters change only if a quorum of them has just shown that it can sign the change.
+//! - Neither the voters nor the feature level change again until that quorum has signed.
 //! - The feature level rises only if every member has just confirmed that it supports the new one.
 
 mod changes;
 pub(crate) mod key_check;
 mod rekey;
 pub(crate) mod roster;
+pub(crate) mod signer_check;
+mod signers;
 pub(crate) mod survey;
 mod upgrade;

@@ -6,12 +6,11 @@
 
 use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Member, MemberChange, MemberKey, Operation};
+use raftbank_ledger::{Member, MemberChange, MemberKey};
 
 use crate::membership::key_check::{KeyCheck, key_check_timeout_ms};
 use crate::message::Body;
 use crate::node::Node;
-use crate::requests::kind::RequestKind;
 use crate::requests::tracked::Ticket;
 
 /// The most rotations that wait for a proof at a time.
@@ -22,8 +21,7 @@ const MISSES_MAX: u32 = 3;
 impl Node {
     /// Returns the check that a request needs, if it is an unforced rotation that the ledger could accept.
     pub(crate) fn key_check(&self, ticket: Ticket) -> Option<KeyCheck> {
-        let RequestKind::Write { request, force: false } = &self.tracker.get(ticket)?.kind else { return None };
-        let Operation::Member(MemberChange::Rekey { name, key }) = &request.operation else { return None };
+        let MemberChange::Rekey { name, key } = self.unforced_change(ticket)? else { return None };
         let members = self.chain.state().members();
         let (number, member) = members.named(name)?;
         members.iter().all(|(_, member)| member.key != *key).then(|| KeyCheck {
@@ -62,7 +60,7 @@ impl Node {
         self.advance_key_checks();
     }
 
-    /// Queues or refuses the rotations that are decided, and repeats the other challenges.
+    /// Passes on or refuses the rotations that are decided, and repeats the other challenges.
     pub(crate) fn advance_key_checks(&mut self) {
         for mut check in std::mem::take(&mut self.key_checks) {
             let Some(tracked) = self.tracker.get(check.ticket) else { continue };
@@ -70,7 +68,7 @@ impl Node {
             let timeout_ms =
                 key_check_timeout_ms(&self.cx).min(tracked.deadline_ms.saturating_sub(tracked.received_ms) * 2 / 3);
             match self.verdict(&check, timeout_ms) {
-                Some(Ok(())) => self.batcher.queue(check.ticket, &self.tracker),
+                Some(Ok(())) => self.begin_signer_check(check.ticket),
                 Some(Err(error)) => _ = self.tracker.finish(check.ticket, error.into(), &mut self.cx),
                 None => {
                     self.challenge(&mut check);
@@ -85,7 +83,7 @@ impl Node {
         let (name, key) = (&check.rekeyed.name, check.rekeyed.key);
         let refused = |code, message: String| Some(Err(ApiError::new(FailKind::Refused, code, message)));
         if check.is_proven {
-            return Some(self.membership_refusal(check.ticket).map_or(Ok(()), Err));
+            return Some(Ok(()));
         }
         if check.id == self.cx.id() || check.misses >= MISSES_MAX {
             let message = format!(
@@ -103,10 +101,10 @@ impl Node {
             return if waited_ms < timeout_ms { None } else { refused("member_running", message) };
         }
         // It may have lost its key, or may just be restarting with the new one.
-        match self.loses_quorum(&MemberChange::Rekey { name: name.clone(), key }) {
+        match self.membership_refusal(&MemberChange::Rekey { name: name.clone(), key }) {
             None => (waited_ms >= timeout_ms / 2).then_some(Ok(())),
             Some(_) if waited_ms < timeout_ms => None,
-            Some(message) => refused("no_majority_left", message),
+            Some(error) => Some(Err(error)),
         }
     }
 

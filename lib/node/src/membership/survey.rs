@@ -112,12 +112,14 @@ impl Survey {
         self.responses.get(&id).filter(|response| response.asked_ms >= since_ms).cloned()
     }
 
-    /// Takes the requesters for which every member has responded, is too old to respond, or has timed out.
+    /// Takes the requesters for which every member has responded, is too old to respond, or has timed out. A request
+    /// to finalize waits as long for the signatures of the last change.
     pub fn take_done(&mut self, peers: &Peers, cx: &Context) -> Vec<(Requester, u64)> {
-        let is_done = |(_, since_ms): &(Requester, u64)| {
+        let is_done = |(requester, since_ms): &(Requester, u64)| {
             let is_settled =
                 |id: NodeId| peers.level(id) == Some(LEVEL_MIN) || self.response_of(id, *since_ms, cx).is_some();
-            cx.members().iter().all(|(number, _)| is_settled(NodeId(number)))
+            let awaits_signatures = matches!(requester, Requester::Finalize(_)) && cx.members().unsigned().is_some();
+            !awaits_signatures && cx.members().iter().all(|(number, _)| is_settled(NodeId(number)))
                 || cx.since_ms(*since_ms) >= survey_timeout_ms(cx)
         };
         let (done, waiting) = self.waiting.iter().partition(|waiting| is_done(waiting));

@@ -10,7 +10,7 @@ use raftbank_ledger::LEVEL_MIN;
 use crate::membership::roster::member_part;
 use crate::membership::survey::Requester;
 use crate::node::Node;
-use crate::requests::kind::{LevelCheck, RequestKind, level_too_low};
+use crate::requests::kind::{LevelCheck, Read, RequestKind, level_too_low};
 use crate::requests::tracked::Ticket;
 use crate::rules;
 
@@ -21,6 +21,13 @@ impl Node {
     /// follower refuses only what its leader is too old to understand.
     pub(crate) fn check_level(&self, ticket: Ticket) -> LevelCheck {
         let Some(kind) = self.tracker.get(ticket).map(|tracked| &tracked.kind) else { return LevelCheck::Open };
+        // Later releases refuse a request that they do not know, but a leader of level 1 would not respond.
+        if matches!(kind, RequestKind::Read(Read::Status))
+            && let Some(leader) = self.leadership.leader().and_then(|leader| self.peers.get(leader))
+            && let Some(software) = leader.software.as_ref().filter(|software| software.level == LEVEL_MIN)
+        {
+            return LevelCheck::Refused(ApiError::unsupported(&software.name));
+        }
         let (needed, level) = (kind.level(), self.cx.level());
         if needed <= level {
             return LevelCheck::Open;
@@ -81,10 +88,19 @@ impl Node {
         else {
             return;
         };
-        match finalize_refusal(status, kind.level(), *force) {
+        match finalize_refusal(status, kind.level(), *force).or_else(|| self.unsigned_refusal()) {
             Some(error) => drop(self.tracker.finish(ticket, error.into(), &mut self.cx)),
             None => self.batcher.queue(ticket, &self.tracker),
         }
+    }
+
+    fn unsigned_refusal(&self) -> Option<ApiError> {
+        let height = rules::change_that_blocks_finalize(self.chain.state().members())?;
+        let message = format!(
+            "the previous voters have not signed the membership change in block {height}, and might be unable to at a \
+             higher feature level. Start them first, including one that was removed; `bankctl doctor` names them"
+        );
+        Some(ApiError::new(FailKind::Refused, "change_under_way", message))
     }
 
     fn upgrade_status(&self, since_ms: u64) -> UpgradeReply {

@@ -56,7 +56,8 @@ impl Node {
                     return self.outvoted(from);
                 }
                 self.key_proof_received(from, size, MemberKey(key), &signature);
-                self.checkpoints.add_signature(size, key, signature, self.chain.state().members(), &mut self.cx);
+                self.signer_responded(from, size, MemberKey(key), &signature);
+                self.checkpoints.add_signature(size, key, &signature, &mut self.cx);
             }
             Body::Head { note } => {
                 let claim = self.checkpoints.receive(from, &note, self.chain.state().members(), cx);

@@ -41,7 +41,8 @@ impl RequestTracker {
             Stage::Forwarded { at_ms, .. } => {
                 let elections = if matches!(tracked.kind, RequestKind::Batch(_)) { BATCH_RETRY_ELECTIONS } else { 1 };
                 // The leader may first wait for a silent member. A retry would turn its refusal into "unknown".
-                let survey_ms = tracked.kind.raises_level().map_or(0, |_| survey_timeout_ms(cx));
+                let asks_members = tracked.kind.raises_level().is_some() || tracked.kind.changes_members();
+                let survey_ms = if asks_members { survey_timeout_ms(cx) } else { 0 };
                 let proof_ms = if tracked.kind.is_rekey() { key_check_timeout_ms(cx) } else { 0 };
                 cx.since_ms(at_ms) >= elections * cx.election_ms() + survey_ms + proof_ms
             }

@@ -32,6 +32,8 @@ pub(crate) enum Read {
     Keys(Vec<u8>, Option<Vec<u8>>),
     /// Confirms that this member is the leader, after a leadership transfer if necessary.
     Leads(NodeName),
+    /// The leader's view of the cluster.
+    Status,
 }
 
 /// The verb and the id or subject, for the log.
@@ -45,6 +47,7 @@ impl Display for RequestKind {
             Self::Read(Read::Get(key)) => write!(f, "get {:?}", String::from_utf8_lossy(key)),
             Self::Read(Read::Keys(prefix, _)) => write!(f, "get --list {:?}", String::from_utf8_lossy(prefix)),
             Self::Read(Read::Leads(node)) => write!(f, "lead {node}"),
+            Self::Read(Read::Status) => f.write_str("status"),
         }
     }
 }
@@ -77,6 +80,7 @@ impl RequestKind {
                 NodeRequest::Keys { prefix: prefix.clone(), after: after.clone(), local, timeout_ms }
             }
             Self::Read(Read::Leads(node)) => NodeRequest::Lead { node: node.to_string(), timeout_ms },
+            Self::Read(Read::Status) => NodeRequest::LeaderStatus { timeout_ms },
         }
     }
 

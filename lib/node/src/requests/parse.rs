@@ -93,6 +93,7 @@ impl ParsedRequest {
                     StateRead::Balance(name) => (64, Read::Balance(account(name)?)),
                     StateRead::Account(name) => (64, Read::Account(account(name)?)),
                     StateRead::Accounts => (64, Read::Accounts),
+                    StateRead::Status => (64, Read::Status),
                     StateRead::Get(key) => (key.len(), Read::Get(key)),
                     StateRead::Keys { prefix, after } => {
                         (prefix.len() + after.as_ref().map_or(0, Vec::len), Read::Keys(prefix, after))

@@ -113,6 +113,7 @@ pub(crate) fn matches_request(kind: &RequestKind, reply: &NodeReply) -> bool {
     match (kind, reply) {
         (_, NodeReply::Failed(_))
         | (RequestKind::Write { .. }, NodeReply::Written(_) | NodeReply::RemainderWritten { .. })
+        | (RequestKind::Read(Read::Status), NodeReply::Status(_))
         | (RequestKind::Read(Read::Accounts), NodeReply::Accounts(_)) => true,
         (RequestKind::Batch(batch), NodeReply::WrittenMany { results }) => batch.len() == results.len(),
         (

@@ -127,16 +127,16 @@ impl Node {
                 }
                 self.begin_survey(Requester::Finalize(ticket));
             }
-            Some(NextStep::Block) => match (self.key_check(ticket), self.membership_refusal(ticket)) {
-                (None, None) if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.attests()) => {
+            Some(NextStep::Block) => match (self.key_check(ticket), self.unforced_change(ticket).is_some()) {
+                (None, false) if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.attests()) => {
                     self.batcher.attestations.add(ticket);
                     self.queue_attestation();
                 }
-                (None, None) => self.batcher.queue(ticket, &self.tracker),
+                (None, false) => self.batcher.queue(ticket, &self.tracker),
                 // A retry of a recorded request gets its original outcome instead of a refusal.
                 _ if self.waits_for_archive(ticket) => {}
                 (Some(check), _) => self.begin_key_check(check),
-                (None, Some(error)) => _ = self.tracker.finish(ticket, error.into(), &mut self.cx),
+                (None, true) => self.begin_signer_check(ticket),
             },
             Some(NextStep::Read) => match self.tracker.get(ticket).map(|tracked| &tracked.kind) {
                 Some(RequestKind::Read(Read::Leads(name))) => {

@@ -251,7 +251,7 @@ impl RequestTracker {
 
     /// Tells a peer that its request had no effect here and never will. An internal request is dropped: the next leader
     /// creates it again.
-    pub(super) fn return_to_sender(&mut self, ticket: Ticket, cx: &mut Context) {
+    pub fn return_to_sender(&mut self, ticket: Ticket, cx: &mut Context) {
         if let Some(tracked) = self.remove(ticket)
             && let Origin::Peer { peer, call } = tracked.origin
         {

@@ -2,7 +2,7 @@
 
 use raftbank_api::MemberVersion;
 use raftbank_consensus::{Index, Term};
-use raftbank_ledger::{Hash, Header};
+use raftbank_ledger::{Hash, Header, Members};
 use raftbank_mutants::mutant;
 
 use crate::message::CallId;
@@ -81,6 +81,28 @@ pub fn may_be_fenced(is_in_service: bool) -> bool {
 
 pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
     plain::is_duplicate(refused_for_ms, confirm_ms) || mutant!(FencedAfterKill)
+}
+
+// Changes of the voters.
+
+pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {
+    plain::can_sign(is_reachable, has_just_signed || mutant!(SignersNotAsked))
+}
+
+pub fn is_signable(voters: usize, unable: usize) -> bool {
+    plain::is_signable(voters, unable) || mutant!(PreviousQuorumIgnored)
+}
+
+pub fn height_to_sign(changed: u64, reached: Vec<u64>, voters: usize) -> u64 {
+    if mutant!(OnlyNewestHeadSigned) { u64::MAX } else { plain::height_to_sign(changed, reached, voters) }
+}
+
+pub fn change_that_blocks_finalize(members: &Members) -> Option<u64> {
+    plain::change_that_blocks_finalize(members).filter(|_| !mutant!(FinalizeWhileUnsigned))
+}
+
+pub fn may_stop(members: &Members, is_delisted: bool) -> bool {
+    plain::may_stop(members, is_delisted) || mutant!(StopWithoutProof)
 }
 
 // Upgrades.

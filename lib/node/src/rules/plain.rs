@@ -2,7 +2,7 @@
 
 use raftbank_api::MemberVersion;
 use raftbank_consensus::{Index, Term};
-use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN};
+use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, Members};
 
 use crate::message::CallId;
 use crate::requests::kind::RequestKind;
@@ -97,6 +97,35 @@ pub fn may_be_fenced(is_in_service: bool) -> bool {
 /// The last frames of a killed process can pass for a sign of life, but not for `confirm_ms`.
 pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
     refused_for_ms >= confirm_ms
+}
+
+// Changes of the voters.
+
+/// A peer counts towards a change only if it has signed a current head since the change was requested.
+pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {
+    is_reachable && has_just_signed
+}
+
+/// A change is proposed only if a quorum of the voters before it can sign it.
+pub fn is_signable(voters: usize, unable: usize) -> bool {
+    2 * unable < voters
+}
+
+/// The previous voters sign the newest block that a quorum of them has `reached`, but none before the change. A node
+/// that has restarted may not remember an older one.
+pub fn height_to_sign(changed: u64, mut reached: Vec<u64>, voters: usize) -> u64 {
+    reached.sort_unstable();
+    reached.into_iter().nth_back(voters / 2).map_or(changed, |height| height.max(changed))
+}
+
+/// A higher feature level could cut off a removed voter before it has the block that it must sign.
+pub fn change_that_blocks_finalize(members: &Members) -> Option<u64> {
+    members.unsigned()
+}
+
+/// A removed node is needed until its own chain records the signatures, or a relay has learned of that from a quorum.
+pub fn may_stop(members: &Members, is_delisted: bool) -> bool {
+    members.unsigned().is_none() || is_delisted
 }
 
 // Upgrades.

@@ -1,5 +1,7 @@
 //! Adding and removing members, replacing disks, and rotating keys.
 
+mod signing;
+
 use raftbank_api::{Level, MemberPart, NodeRole};
 use raftbank_ledger::{MemberChange, MemberKey, MemberRole, Members};
 use raftbank_proofs::{Checkpoint, Keys};
@@ -284,7 +286,8 @@ fn unsigned_change_is_reported_until_the_old_key_is_back() {
     let (mut cluster, _) = Cluster::with_leader(1);
     assert!(is_committed(&cluster.change_members(0, "forced", rekey(0, 6), true)));
     assert_eq!(problems(&mut cluster, 0), ["cluster.key"]);
-    assert!(is_committed(&cluster.change_members(0, "back", rekey(0, 0), false)));
+    assert_eq!(refusal_code(&cluster.change_members(0, "back", rekey(0, 0), false)), "no_majority_left");
+    assert!(is_committed(&cluster.change_members(0, "back", rekey(0, 0), true)));
     assert_eq!(problems(&mut cluster, 0), ["cluster.unsigned"]);
     let remedy = cluster.status(0).findings.remove(0).remedy.unwrap();
     assert!(remedy.contains(&format!("n1 with key {}", key(6))) && remedy.contains("--refound"), "{remedy}");
@@ -293,19 +296,23 @@ fn unsigned_change_is_reported_until_the_old_key_is_back() {
 }
 
 #[test]
-fn change_that_waits_for_the_next_checkpoint_is_no_finding() {
-    for is_rekey in [false, true] {
-        let mut cluster = Cluster::with_checkpoints(2, 12_000);
-        restart_with_keys(&mut cluster, 1, &[6, 1]);
-        let leader = cluster.leader();
-        assert!(is_committed(&cluster.execute(leader, "a", open("alice"))));
-        let change = if is_rekey { rekey(1, 6) } else { remove(1 - leader) };
-        assert!(is_committed(&cluster.change_members(leader, "change", change, true)));
-        assert!(members(&cluster, leader).unsigned().is_some());
-        cluster.run_ms(12_000);
-        assert_eq!(members(&cluster, leader).unsigned(), None);
-        assert!(!cluster.warnings.concat().concat().contains("cluster.unsigned"), "{:?}", cluster.warnings);
-    }
+fn follower_returns_the_leaders_view_of_the_members() {
+    let (mut cluster, leader) = Cluster::with_leader(3);
+    let asked = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
+    cluster.blocked.insert((other, asked));
+    cluster.run_ms(3_000);
+    assert!(!cluster.status(asked).members[other].reachable);
+    let token = cluster.send(asked, NodeRequest::LeaderStatus { timeout_ms: 1_000 });
+    cluster.run_ms(100);
+    let NodeReply::Status(status) = &cluster.replies[asked][&token] else { panic!("{:?}", cluster.replies) };
+    assert_eq!((status.role, status.members[other].reachable), (NodeRole::Leader, true));
+
+    // A leader that is cut off would take everybody for dead.
+    cluster.isolate(leader);
+    let token = cluster.send(leader, NodeRequest::LeaderStatus { timeout_ms: 1_000 });
+    cluster.run_ms(1_100);
+    assert!(matches!(cluster.replies[leader][&token], NodeReply::Failed(_)));
 }
 
 #[test]

@@ -1,0 +1,35 @@
+//! The view of the members by which commands decide.
+//!
+//! It is the leader's. The local node may lag, or be cut off from a member that the cluster still relies on.
+
+use raftbank_api::{ApiError, NodeReply, NodeRequest, StatusReply, UNSUPPORTED};
+use raftbank_client::NodeClient;
+use raftbank_ledger::NodeName;
+
+use crate::failure::Failure;
+
+/// Returns the leader's status, once the local node has caught up. Up to 0.5.0, a node can neither request nor serve
+/// it, and the local status stands in: its member list is then current too, but not who is reachable.
+pub async fn leader_status(node: &NodeClient) -> Result<StatusReply, Failure> {
+    node.caught_up_height().await.map_err(without_leader)?;
+    match node.ask(NodeRequest::LeaderStatus { timeout_ms: 0 }).await {
+        Ok(NodeReply::Status(status)) => Ok(status),
+        Ok(_) => Err(Failure::internal("the node did not respond with the leader's status".to_owned())),
+        Err(error) if error.code == UNSUPPORTED => Ok(node.status().await?),
+        Err(error) => Err(without_leader(error)),
+    }
+}
+
+/// The read is the first step of a change, so it fails with the code that the change would get.
+fn without_leader(error: ApiError) -> Failure {
+    if error.code == "timeout" { ApiError { code: "no_leader".to_owned(), ..error }.into() } else { error.into() }
+}
+
+/// Explains why a member was removed before its successor was added.
+pub fn removed_first(status: &StatusReply, old: &NodeName) -> String {
+    let text = format!("{old} is unreachable, so it was removed first");
+    match status.leader.as_ref() == Some(&status.node) {
+        true => text,
+        false => format!("{text}. That is the view of {}, because it or the leader is older than 0.6.0", status.node),
+    }
+}
