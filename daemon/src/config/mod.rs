@@ -11,7 +11,7 @@ pub mod relays;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use raftbank_api::relay_list::LISTED_MAX;
+use raftbank_api::relay_list::{LISTED_MAX, check_address};
 use raftbank_consensus::Timers as Ticks;
 use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, NodeName};
 use raftbank_service::config::{Settings, check_socket, list};
@@ -298,28 +298,6 @@ impl Config {
             }
         }
         Ok(())
-    }
-}
-
-/// `host:port`, `1.2.3.4:port` or `[v6]:port`. Names are resolved at each attempt to connect.
-pub(crate) fn check_address(address: &str) -> Result<(), String> {
-    let Some((host, port)) = address.rsplit_once(':') else {
-        return Err("has no port: use host:port, such as 127.0.0.1:7400".to_owned());
-    };
-    match port.parse::<u16>() {
-        Ok(1..) if port.bytes().all(|byte| byte.is_ascii_digit()) => {}
-        _ => return Err("has a port outside 1..=65535: use host:port, such as 127.0.0.1:7400".to_owned()),
-    }
-    let plain = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    match plain {
-        Some(v6) if v6.parse::<std::net::Ipv6Addr>().is_ok() => Ok(()),
-        Some(_) => Err("has no valid IPv6 address in its brackets".to_owned()),
-        None if host.contains(':') => {
-            Err("looks like an IPv6 address: enclose it in brackets, such as [::1]:7400".to_owned())
-        }
-        None if host.is_empty() => Err("has no host: use host:port, such as 127.0.0.1:7400".to_owned()),
-        None if host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte)) => Ok(()),
-        None => Err("is not a valid host name and port: use host:port, such as 127.0.0.1:7400".to_owned()),
     }
 }
 

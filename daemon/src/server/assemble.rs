@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, LEVEL_MAX, Members, Seed};
 use raftbank_node::driver::{Driver, NodeExit};
+use raftbank_node::relay_list::Configured;
 use raftbank_node::{
     BLOCKS_IN_FLIGHT_MAX, BYTES_IN_FLIGHT_MAX, FULL_BLOCK_REQUESTS, GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE, Node,
     NodeConfig,
@@ -59,7 +60,7 @@ pub struct NodeParts {
     pub genesis: Block,
     pub signers: Vec<SignerKey>,
     pub joined: Option<Members>,
-    pub relays: Vec<String>,
+    pub relays: Vec<Configured>,
     pub secret: Secret,
     pub started: Instant,
 }

@@ -57,6 +57,7 @@ pub fn serve(args: &Args, config: &Config, start: NodeIdentity) -> Result<u8, Fa
 fn open_and_run(args: &Args, config: &Config, start: NodeIdentity, logging: &Logging) -> Result<NodeExit, Failure> {
     let started = Instant::now();
     let (relays, secret) = relays::resolve(config, start.join.as_ref())?;
+    let relays = relays::with_origins(relays, config, &args.config);
     let dir = &config.node.data_dir;
     corruption_flag::check(dir)?;
     let expected = Expected { cluster_id: start.genesis.cluster_id, node: config.node.id.clone() };

@@ -262,6 +262,20 @@ mutants! {
     StopWithoutProof "stop-without-proof"
         "A removed node tells its operator to stop it while its signature is still needed."
 
+    // The relay list.
+    RelayEditOutranks "relay-edit-outranks"
+        "A relay list that was set without a quorum outranks one that a quorum has stored."
+    RelayListNotSynced "relay-list-not-synced"
+        "A node acknowledges a relay list before it is on disk."
+    MinorityConfirmsRelays "minority-confirms-relays"
+        "A relay list is confirmed although only a minority has stored it."
+    StoredCountsAsMoved "stored-counts-as-moved"
+        "Former relays are given up once all members have the list, even if they cannot reach its relays."
+    SeedDialledForever "seed-dialled-forever"
+        "An address from the installation is still dialled after the cluster has left its relay."
+    AnyRelayInjectsFaults "any-relay-injects-faults"
+        "An unlisted relay, or that of a removed member, can partition the cluster."
+
     // Upgrades.
     FinalizeTooEarly "finalize-too-early"
         "The feature level is raised while a member still runs an older binary."

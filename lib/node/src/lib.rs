@@ -23,6 +23,7 @@
 //! | `archive` | lookups of the ids, holds and refunds that the ledger has evicted |
 //! | `peers` | accepting peer messages; liveness, clocks and divergence |
 //! | `fencing` | keeping old copies and duplicates of a member out |
+//! | [`relay_list`] | which relays the node dials and trusts |
 //! | `leadership` | role and term, leadership transfer, graceful shutdown |
 //! | `membership` | membership changes, key rotation, rolling upgrades |
 //! | `checkpoints` | signing and distributing checkpoints |
@@ -53,6 +54,7 @@ pub mod message;
 mod node;
 mod peers;
 mod reads;
+pub mod relay_list;
 mod requests;
 mod rules;
 mod step;

@@ -18,6 +18,7 @@ use crate::faults::{Elsewhere, Faults};
 use crate::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
 use raftbank_api::RelayConnection;
 use raftbank_api::fencing::FenceCause;
+use raftbank_api::relay_list::LinkState;
 
 /// The most undelivered events of all links. Then reading stops.
 const EVENTS_MAX: usize = 512;
@@ -46,24 +47,6 @@ pub enum PathEvent {
     },
 }
 
-/// A snapshot of one link.
-#[derive(Clone, Debug)]
-pub struct LinkState {
-    /// Its address, and whether it works.
-    pub connection: RelayConnection,
-    /// The other members that the relay forwards to.
-    pub members: BTreeSet<u16>,
-    /// Whether the address leads to this machine.
-    pub is_local: bool,
-}
-
-impl LinkState {
-    /// `host:port`.
-    pub fn address(&self) -> &str {
-        &self.connection.address
-    }
-}
-
 /// A relay as this node sees it.
 #[derive(Debug)]
 struct Relay {
@@ -73,6 +56,8 @@ struct Relay {
     members: BTreeSet<u16>,
     /// The version of the faults that it has reported.
     faults: u64,
+    /// Whether its faults are passed on to the other relays.
+    is_trusted: bool,
 }
 
 /// A node's links to all its relays.
@@ -121,7 +106,8 @@ impl Paths {
     pub fn add(&mut self, config: LinkConfig) {
         let connection = RelayConnection { address: config.address.clone(), ..RelayConnection::default() };
         let link = spawn_link(config, Arc::clone(&self.introduction), self.next_index, self.events.clone());
-        self.relays.insert(self.next_index, Relay { link, connection, members: BTreeSet::new(), faults: 0 });
+        self.relays
+            .insert(self.next_index, Relay { link, connection, members: BTreeSet::new(), faults: 0, is_trusted: true });
         self.next_index += 1;
         self.report_other_relays();
     }
@@ -138,6 +124,19 @@ impl Paths {
         if let Some(link) = self.link_to(address).filter(|link| link.is_quiet() == is_shown) {
             link.set_quiet(!is_shown);
             self.report_other_relays();
+        }
+    }
+
+    /// Sets whether a relay's faults are passed on to the others. It gets theirs either way.
+    pub fn set_trusted(&mut self, address: &str, is_trusted: bool) {
+        let mut relays = self.relays.iter_mut();
+        let Some((&index, relay)) = relays.find(|(_, relay)| relay.connection.address == address) else { return };
+        let was_trusted = std::mem::replace(&mut relay.is_trusted, is_trusted);
+        if is_trusted
+            && !was_trusted
+            && let Some(faults) = relay.link.faults()
+        {
+            self.propagate_faults(index, &faults);
         }
     }
 
@@ -161,9 +160,15 @@ impl Paths {
         self.shown().map(|relay| relay.connection.clone()).collect()
     }
 
-    /// The address and the link of each relay.
+    /// The address and the link of each relay whose faults matter: the trusted ones, and then those that are the only
+    /// path to a member.
     pub fn links(&self) -> impl Iterator<Item = (&str, &LinkSender)> {
-        self.shown().map(|relay| (relay.connection.address.as_str(), &relay.link))
+        let trusted = move || self.shown().filter(|relay| relay.is_trusted);
+        let is_covered = move |member: &u16| trusted().any(|relay| relay.members.contains(member));
+        let has_trusted = trusted().any(|relay| relay.connection.connected);
+        let others = self.shown().filter(|relay| !relay.is_trusted);
+        let needed = others.filter(move |relay| !has_trusted || !relay.members.iter().all(is_covered));
+        trusted().chain(needed).map(|relay| (relay.connection.address.as_str(), &relay.link))
     }
 
     /// The round trip to each relay in microseconds, if known.
@@ -317,7 +322,7 @@ impl Paths {
 
     /// Passes one relay's faults on to the others, because they apply to every path.
     fn propagate_faults(&self, from: usize, faults: &Faults) {
-        if self.introduction().adopt_faults(faults) {
+        if self.relays[&from].is_trusted && self.introduction().adopt_faults(faults) {
             let faults = Control::Faults(faults.clone());
             let others = self.relays.iter().filter(|(index, _)| **index != from);
             others.for_each(|(_, relay)| relay.link.send_control(&faults));
@@ -365,6 +370,7 @@ mod tests {
             connection: RelayConnection::default(),
             members: BTreeSet::new(),
             faults: 0,
+            is_trusted: true,
         };
         let hello = Hello {
             cluster_id: [0; 32],
@@ -474,6 +480,20 @@ mod tests {
         assert_eq!(paths.introduction().hello().faults.version, 5);
         paths.arrived(1, faults(4));
         assert_eq!(paths.introduction().hello().faults.version, 5, "an older version is ignored");
+    }
+
+    #[test]
+    fn faults_of_an_untrusted_relay_go_nowhere() {
+        let (mut paths, queues) = two();
+        paths.relays.get_mut(&0).unwrap().connection.address = "old:1".to_owned();
+        paths.set_trusted("old:1", false);
+        paths.arrived(0, LinkEvent::Faults(Faults { version: 5, set: Vec::new() }));
+        assert_eq!((sent(&queues), paths.introduction().hello().faults.version), ([1, 1], 0));
+        paths.arrived(1, LinkEvent::Connected);
+        paths.arrived(0, LinkEvent::PeerUp(2));
+        assert_eq!(paths.links().count(), 2, "its faults matter while it is the only path");
+        paths.arrived(1, LinkEvent::PeerUp(2));
+        assert_eq!(paths.links().count(), 1);
     }
 
     #[test]

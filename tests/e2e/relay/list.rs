@@ -67,6 +67,23 @@ async fn list_is_set_once_and_reaches_a_member_that_was_down() {
     wait_for_status(&cluster, 2, |status| status.relays.iter().any(|relay| relay.address == a).then_some(())).await;
 }
 
+#[tokio::test]
+#[ignore = "slow"]
+async fn list_of_a_quorum_outranks_a_later_one_of_a_minority() {
+    let (cluster, [a, b, c]) = start(|_, relays| relays[..1].to_vec()).await;
+    uses(&cluster, 2, &[&a]).await;
+    cluster.ctl(0).json(&["partition", "set", "n1,n2/n3"]).unwrap();
+    let is_doubted = |node, relay: &str| {
+        let result = cluster.ctl(node).json(&["cluster", "relays", &a, relay]).unwrap();
+        result["next"].to_string().contains("no quorum has stored")
+    };
+    assert_eq!([is_doubted(0, &b), is_doubted(2, &c)], [false, true]);
+    cluster.ctl(0).json(&["partition", "heal"]).unwrap();
+    for node in 0..3 {
+        uses(&cluster, node, &[&a, &b]).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn own_route_is_kept_and_a_cluster_without_relays_is_repaired() {

@@ -41,6 +41,12 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         | Mutant::StaleTimeoutNow
         | Mutant::TermUnbounded => vec![SCRIPTS],
         Mutant::NoCheckQuorum | Mutant::NoPreVote | Mutant::FollowersOneBehind => vec![SCENES],
+        Mutant::RelayEditOutranks
+        | Mutant::RelayListNotSynced
+        | Mutant::MinorityConfirmsRelays
+        | Mutant::StoredCountsAsMoved
+        | Mutant::SeedDialledForever
+        | Mutant::AnyRelayInjectsFaults => vec![ClusterSim],
         Mutant::IdsLostAtRestart
         | Mutant::CopiesForgotten
         | Mutant::OwnCopyIsDuplicate

@@ -28,6 +28,7 @@ impl World {
             | Event::WindowExpired { node, epoch, .. }
             | Event::Link { node, epoch, .. }
             | Event::Connect { node, epoch, .. }
+            | Event::RelaysStored { node, epoch, .. }
             | Event::Request { node, epoch, .. }
             | Event::ClientGone { node, epoch, .. }
             | Event::Terminate { node, epoch } => (*node, Some(*epoch)),
@@ -57,6 +58,7 @@ impl World {
                 self.relays[*relay] = true;
                 return Ok(());
             }
+            Event::SetRelays => return self.set_relays(),
             Event::Client(client) => return self.client_acts(*client),
             Event::Reconnect { client, command } => return self.client_reconnects(*client, *command),
             Event::Answer { .. } => {
@@ -186,8 +188,15 @@ impl World {
                 process.driver.push(node::Event::Mined { job, nonce });
             }
             Event::WindowExpired { window, .. } => process.driver.push(node::Event::WindowExpired { window }),
-            Event::Link { change, .. } => process.driver.link(change, now),
+            Event::Link { change, .. } => {
+                process.driver.link(change, now);
+                self.link_changed(node);
+            }
+            Event::RelaysStored { known, .. } => self.relays_stored(node, *known)?,
             Event::Connect { relay, .. } => {
+                if self.relay_lists.as_ref().is_some_and(|lists| !lists.may_connect(node, relay)) {
+                    return Ok(());
+                }
                 if !self.relays[relay] {
                     self.later(50_000, Event::Connect { node, epoch, relay });
                     return Ok(());

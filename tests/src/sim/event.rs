@@ -7,6 +7,7 @@ use raftbank_consensus::NodeId;
 use raftbank_ledger::Fetched;
 use raftbank_node::LinkChange;
 use raftbank_node::driver::Load;
+use raftbank_node::relay_list::Known;
 
 use super::pipeline::Strike;
 
@@ -114,6 +115,14 @@ pub enum Event {
     },
     Start(NodeId),
     RelayUp(usize),
+    /// The operator changes the relay list.
+    SetRelays,
+    /// A write of the relay list ends.
+    RelaysStored {
+        node: NodeId,
+        epoch: u64,
+        known: Box<Known>,
+    },
     /// The operator acts.
     Operator,
     /// A machine is decommissioned.

@@ -118,6 +118,9 @@ impl World {
         self.kernel.line(format_args!("{description}"));
         self.later(faults.every_us, Event::Fault);
         self.faults = Some(faults);
+        if self.relay_lists.is_some() {
+            self.later(0, Event::SetRelays);
+        }
         if !is_calm {
             self.begin_lies();
         }

@@ -13,7 +13,8 @@
 //! fail (`archive`), and clients also read by id (`queries`). In every third run 1% of the frames are corrupted, and in
 //! some runs one member is Byzantine (`liar`).
 //!
-//! Every third seed is directed at leaders with several blocks in flight (`pipeline`).
+//! Every third seed is directed at leaders with several blocks in flight (`pipeline`). In every fourth, an operator
+//! changes the relays (`relay_list`).
 //!
 //! `observe`, `answers`, `effects`, `block_time` and `pipeline` have the invariants of every step, and
 //! [`crate::history`] those of the end. A seed replays a run exactly.
@@ -42,6 +43,7 @@ mod operator;
 pub(crate) mod pipeline;
 mod process;
 mod queries;
+mod relay_list;
 mod relays;
 mod requests;
 mod run;

@@ -130,10 +130,7 @@ impl World {
         let phase_us = self.kernel.rng.below(TICK_MS * 1_000);
         self.later(phase_us, Event::Tick { node, epoch });
         self.later(1_000_000, Event::MarkDue { node, epoch });
-        for relay in 0..self.relays.len() {
-            let connect_us = self.kernel.rng.range(500, 30_000);
-            self.later(connect_us, Event::Connect { node, epoch, relay });
-        }
+        self.start_links(node);
         if self.kernel.rng.chance(200) {
             self.later(
                 1_000,

@@ -31,7 +31,7 @@ impl World {
         }
     }
 
-    fn is_linked(&self, node: NodeId, relay: usize) -> bool {
+    pub(super) fn is_linked(&self, node: NodeId, relay: usize) -> bool {
         let machine = self.machines.get(node.position()).and_then(|machine| machine.process.as_ref());
         machine.is_some_and(|process| process.linked[relay])
     }

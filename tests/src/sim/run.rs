@@ -62,6 +62,7 @@ impl Simulation for World {
             self.run_for(1_000_000)?;
         }
         self.run_for(1_500_000)?;
+        self.finish_move()?;
         check_nothing_waits(self)?;
         quiesce(self)?;
         check_final_state(self)

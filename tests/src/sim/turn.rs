@@ -40,6 +40,7 @@ impl World {
                 self.kernel.line(format_args!("{node:?} exits with {}: {}", ended.exit_code, ended.reason));
                 return self.ended(node, ended.exit_code, &ended.reason);
             }
+            self.review_relays(node)?;
             if self.machine(node).process.as_ref().is_none_or(|process| process.driver.is_idle()) {
                 break;
             }

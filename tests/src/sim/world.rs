@@ -19,6 +19,7 @@ use super::observe::Observer;
 use super::operator::Operator;
 use super::pipeline::{self, Contests, Directed, Strikes};
 use super::queries::Answered;
+use super::relay_list::{ADDRESSES, RelayLists};
 use super::requests::genesis;
 use super::upgrade::Upgrade;
 use crate::history::History;
@@ -33,6 +34,8 @@ pub struct World {
     pub(super) machines: Vec<Machine>,
     /// Which relays are up.
     pub(super) relays: Vec<bool>,
+    /// `None`: every node dials every relay.
+    pub(super) relay_lists: Option<RelayLists>,
     pub(super) operator: Operator,
     pub(super) upgrade: Upgrade,
     pub(super) faults: Option<Faults>,
@@ -98,7 +101,8 @@ impl World {
             let level_max = if rng.chance(old_per_mille) { LEVEL_MIN } else { LEVEL_MAX };
             machines.push(Machine { clock_ms, ..machine.with_binary(level_max) });
         }
-        let relays = vec![true; rng.pick(&[1, 2, 2, 3])];
+        let relay_lists = RelayLists::draw(seed, members);
+        let relays = vec![true; if relay_lists.is_some() { ADDRESSES.len() } else { rng.pick(&[1, 2, 2, 3]) }];
         let mut world = Self {
             kernel: Kernel::new(rng, members, readable),
             observer: Observer::new(spec.genesis.hash(), Members::founders(&genesis.members)),
@@ -110,6 +114,7 @@ impl World {
             spec,
             machines,
             relays,
+            relay_lists,
             operator: Operator::default(),
             upgrade: Upgrade::default(),
             faults: None,

@@ -20,10 +20,10 @@ sys.exit("\n".join(str(found) for found in relay if found["level"] in ("warning"
 doctor_reports() { { ctl "$1" doctor || true; } | grep -F "\"check\":\"$2\"" >/dev/null; }
 is_missing() { ctl "$1" member | python3 -c 'import json, sys
 sys.exit(any(member["reachable"] for member in json.load(sys.stdin)["members"] if member["id"] in sys.argv))' "${@:2}"; }
-# with_load CMD...: payments through n3 and n4 go on before, during and after the command.
+# with_load CMD...: payments through $PAYERS go on before, during and after the command.
 with_load() {
   local result=0
-  load_start n3 n4
+  load_start "${PAYERS[@]}"
   sleep 1
   "$@" || result=1
   sleep 2
@@ -52,9 +52,77 @@ dead_list_is_refused() {
     diff <(grep ^/etc <<<"$before") <(footprint n3 | grep ^/etc)
 }
 
-relays_suite() {
+install_mover() { install_bundle "$1" "moves/$1.bundle"; }
+# firewall add|del: between the other members and n1's relay.
+firewall() {
+  local name
+  for name in n3 n4; do host near $name ip rule "$1" to 10.77.0.11 dport 7400 prohibit || return 1; done
+}
+# all_use HOST...
+all_use() { relays_are n1 "$@" && relays_are n3 "$@" && relays_are n4 "$@"; }
+advises_stopping() {
+  ctl n2 status >"$STAGE/advice"
+  grep -q 'stop this node' "$STAGE/advice" && refused grep 'cluster relays' "$STAGE/advice"
+}
+partition_from_n2_is_harmless() {
+  quietly on n2 bankctl partition set "$1" && sleep 2 && serves n1 && serves n3 && refused tells n1 relay.faults
+}
+# move_is_held_up AT [FLAG]
+move_is_held_up() {
+  on "$1" bankctl cluster relays 10.77.0.11 "${@:2}" >"$STAGE/advice" 2>&1
+  grep -o 'n3, n4 may still depend on 10.77.0.13' "$STAGE/advice" || { cat "$STAGE/advice"; return 1; }
+  refused grep disable "$STAGE/advice" && on n3 systemctl is-active --quiet raftbank-relayd
+}
+restart_old_relay() { on n3 systemctl restart raftbank-relayd && host crash n4 && up_again n4 && until_true serves n4; }
+
+# A removed machine comes back, and a firewall holds up a move.
+relays_are_left() {
   # shellcheck disable=SC2034 # read by logs
-  local HOSTS="n1 n2 n3 n4 n5 n6 n7" pid
+  local HOSTS="n1 n2 n3 n4" PAYERS=(n1 n3)
+  must "four blank hosts boot" blank_with_package n1 n2 n3 n4
+  must "a cluster of three is defined" new_cluster moves n1=10.77.0.11 n2=10.77.0.12 n3=10.77.0.13
+  must "it is installed" in_parallel install_mover n1 n2 n3
+  must "n3 has no record of its seeds, as after an installation by 0.5.0" \
+    as_root n3 'rm /etc/raftbank/raftbankd.seeds && systemctl restart raftbankd'
+  must "it serves" until_true serves n3
+  must "accounts are funded" quietly as_root n3 'bankctl open alice; bankctl open bob; bankctl credit alice 1000'
+  must "n2, which has a relay, is switched off" eval 'host poweroff n2 && until_true is_missing n1 n2'
+  must "n4 replaces it" with_load add_member n1 n4 replace n2 n4=10.77.0.14
+  must "n2 boots" up_again n2
+  check "its status advises stopping it" until_true advises_stopping
+  check "a partition on its relay stops nothing" with_load partition_from_n2_is_harmless n1/n2/n3
+  check "nobody is connected to its relay" all_use 10.77.0.1{1,4}
+
+  must "the cluster moves to a relay on n3" with_load quietly on n3 bankctl cluster relays 10.77.0.13
+  check "all leave the installed relays, which still run" until_true all_use 10.77.0.13
+  must "a firewall keeps n3 and n4 from n1's relay" firewall add
+  check "a move there names them, and stops nothing" with_load move_is_held_up n1
+  check "nor does it on the old relay's machine" move_is_held_up n3 --force
+  check "doctor does not call that relay unused" refused doctor_reports n3 relay.unused
+  check "the old relay and n4 restart, and payments go on" with_load restart_old_relay
+  must "the firewall opens" firewall del
+  check "the move ends by itself" with_load until_true all_use 10.77.0.11
+  check "doctor now calls the old relay unused" until_true doctor_reports n3 relay.unused
+
+  must "an operator gives n1 the address of n2's relay" as_root n1 \
+    "sed -i 's/^addresses = ./&\"10.77.0.12:7400\", /' /etc/raftbank/raftbankd.toml && systemctl restart raftbankd"
+  check "n1 dials it" until_true relays_are n1 10.77.0.1{1,2}
+  must "the list is set again" quietly on n1 bankctl cluster relays 10.77.0.11
+  check "the address stays" on n1 grep -q '^addresses.*10.77.0.12' /etc/raftbank/raftbankd.toml
+  check "nothing is lost" nothing_lost n3
+  rm -f "$STAGE/acknowledged"
+}
+
+relays_suite() {
+  relays_are_left
+  host down
+  disks_away
+  relays_follow_members
+}
+
+relays_follow_members() {
+  # shellcheck disable=SC2034 # read by logs
+  local HOSTS="n1 n2 n3 n4 n5 n6 n7" PAYERS=(n3 n4) pid
   must "seven blank hosts boot" blank_with_package n1 n2 n3 n4 n5 n6 n7
   must "a cluster of three is defined" new_cluster relays n1=10.77.0.11 n2=10.77.0.12 n3=10.77.0.13
   must "it is installed" in_parallel install_founder n1 n2 n3

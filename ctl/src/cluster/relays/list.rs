@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use raftbank_api::relay_list::{ListedRelay, PORTABLE_MAX, RELAYS_CHANGED, RelayList, RelaysReply, command};
-use raftbank_api::{FailKind, MemberPart, NodeReply, NodeRequest, StatusReply, UNSUPPORTED};
+use raftbank_api::relay_list::{ListedRelay, MOVING, PORTABLE_MAX, RELAYS_CHANGED, RelayList, RelaysReply, command};
+use raftbank_api::{FailKind, Finding, MemberPart, NodeReply, NodeRequest, StatusReply, UNSUPPORTED};
 use raftbank_client::NodeClient;
 use raftbank_wire::dial::Dialer;
 use tokio::time::{Instant, sleep};
@@ -55,7 +55,7 @@ impl Cluster {
             sleep(POLL_INTERVAL).await;
             let now = Self::read(node).await?;
             if !addresses(&now.relays.list).eq(addresses(&set)) {
-                let message = "the relay list was changed on another member at the same time, and that change has won";
+                let message = "the relay list was also changed on another member, and that change has won";
                 return Err(Failure::new(FailKind::Refused, RELAYS_CHANGED, message)
                     .hint("see the relays with bankctl status, and run this command again if it is still needed"));
             }
@@ -70,6 +70,33 @@ impl Cluster {
                 return Err(Failure::new(FailKind::Unknown, "timeout", message).hint("see why with bankctl doctor"));
             }
         }
+    }
+
+    /// Gives the members time to connect to the new relays, unless one is absent anyway.
+    pub async fn await_move(mut self, node: &NodeClient) -> Result<Self, Failure> {
+        let deadline = Instant::now() + SPREAD_WAIT;
+        while self.relays.behind.is_empty() && self.moving().is_some() && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+            let now = Self::read(node).await?;
+            // The end of another move says nothing about the relays that this one has dropped.
+            if now.relays.list.version != self.relays.list.version {
+                break;
+            }
+            self = now;
+        }
+        Ok(self)
+    }
+
+    /// The finding that names the members which may still depend on a dropped relay.
+    pub fn moving(&self) -> Option<&Finding> {
+        self.status.findings.iter().find(|finding| finding.check == MOVING)
+    }
+
+    /// Whether every member has reported that it has the list, and works through a listed relay.
+    pub fn has_moved(&self) -> bool {
+        let is_everywhere = self.relays.list.is_confirmed() && self.relays.behind.is_empty();
+        // Without a leader, this node may not know all members.
+        is_everywhere && self.moving().is_none() && self.status.leader.is_some()
     }
 
     pub fn listed(&self) -> &[ListedRelay] {

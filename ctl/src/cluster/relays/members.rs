@@ -61,7 +61,9 @@ pub async fn enlist(node: &NodeClient, arrival: Arrival<'_>) -> Result<(Cluster,
     loop {
         let cluster = Cluster::read(node).await?;
         let relays = place(&cluster, arrival);
-        if relays == cluster.listed() {
+        // Only a list that was set retires the relay of a former member.
+        let is_retired = |relay: &ListedRelay| relay.member.as_ref().is_some_and(|name| !cluster.is_member(name));
+        if relays == cluster.listed() && (cluster.relays.list.version > 0 || !relays.iter().any(is_retired)) {
             return Ok((cluster, None));
         }
         let is_moved = !relays.iter().map(|relay| relay.address.as_str()).eq(list::addresses(&cluster.relays.list));
@@ -109,14 +111,18 @@ pub async fn before_removal(node: &NodeClient, name: &str) -> Result<Option<Stri
     let left = || relays.iter().filter(stays).filter(|relay| cluster.is_up(&relay.address));
     let voters = cluster.status.members.iter().filter(|other| other.id != name && other.part != MemberPart::Learner);
     let advice = match left().map(placement::machine).collect::<BTreeSet<_>>().len() >= needed(voters.count()) {
-        true => format!("the relay of {name} is no longer needed; on its machine: {STOP_RELAY}"),
+        // This node's connections do not show what the others can reach.
+        true => format!(
+            "the relay of {name} is no longer needed, unless bankctl status on a member says that one may still depend \
+             on it; on its machine: {STOP_RELAY}"
+        ),
         false => format!(
             "the cluster has too few relays without that of {name}. Before you retire its machine, run this on a member \
              without a relay, with that member's address: {} ADDRESS",
             command(left().map(|relay| relay.address.as_str()))
         ),
     };
-    // Only a list that was set remembers the relay of a former member.
+    // Only a list that was set retires the relay of a former member.
     if cluster.relays.list.version == 0 {
         cluster.set(node, relays).await?;
     }

@@ -92,17 +92,16 @@ async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(b
     let entries = addresses.iter().enumerate().map(entry).collect();
     let is_dropped = |relay: &&ListedRelay| before.is_up(&relay.address) && !addresses.contains(&relay.address);
     let mut dropped: Vec<ListedRelay> = before.listed().iter().filter(is_dropped).cloned().collect();
-    let after = before.set(node, entries).await?;
+    let after = before.set(node, entries).await?.await_move(node).await?;
     dropped.retain(|old| old.member.is_none() || after.listed().iter().all(|relay| relay.member != old.member));
 
     if let Some(mut file) = file {
         let is_direct = problems.iter().enumerate().all(|(index, problem)| problem.is_none() || start == Some(index));
-        file.set_relays(&to_configure(&after, relays, is_direct))?;
+        configure(&mut file, &after, relays, is_direct)?;
         file.write()?;
         // Behind NAT, a relay without a known member may be this machine's.
         let is_elsewhere = |relay: &ListedRelay| relay.member.is_some() && !after.is_own(relay);
-        let has_moved = is_direct && after.relays.behind.is_empty() && after.status.leader.is_some();
-        if has_moved && after.listed().iter().all(is_elsewhere) && systemd::is_up(RELAY).await {
+        if is_direct && after.has_moved() && after.listed().iter().all(is_elsewhere) && systemd::is_up(RELAY).await {
             machine::stop_relay().await?;
             dropped.retain(|relay| !after.is_own(relay));
         }
@@ -119,7 +118,8 @@ async fn configure_only(mut file: ConfigFile, relays: &[Address], force: bool) -
     let problems = list::probe(None, addresses.clone()).await?;
     let start = to_start(relays, &local(relays).await, &problems).await;
     check_probes(None, &addresses, &problems, start, force)?;
-    file.set_relays(relays)?;
+    // As seeds, addresses that the node has given up before would not be dialled.
+    file.set_relays_pinning(relays, relays)?;
     if let Some(index) = start {
         machine::start_relay(relays[index].listen_socket(false)).await?;
     }
@@ -213,17 +213,28 @@ fn check_probes(
     Err(Failure { next, ..Failure::usage("no_relay", format!("{}; the list is unchanged", failures.join("; "))) })
 }
 
-/// The new `relay.addresses`: the node's own routes, then the list, within the limit of a rollback to 0.4.0. Unless it
-/// reaches every listed relay directly, it may need any of its connections.
-fn to_configure(cluster: &Cluster, relays: &[Address], is_direct: bool) -> Vec<Address> {
+/// Rewrites `relay.addresses`: the operator's unlisted addresses, the connections that a member may still need, and then
+/// the list, within the limit of a rollback to 0.4.0.
+fn configure(file: &mut ConfigFile, cluster: &Cluster, relays: &[Address], is_direct: bool) -> Result<(), Failure> {
     let connected = cluster.status.relays.iter().filter(|relay| relay.connected);
     let routes = connected.filter_map(|relay| relay.address.parse::<Address>().ok());
-    let own = routes.filter(|route| !is_direct && !relays.contains(route));
-    own.chain(relays.iter().cloned()).take(PORTABLE_MAX).collect()
+    let needs_routes = !is_direct || !cluster.has_moved();
+    let routes: Vec<Address> = routes.filter(|route| needs_routes && !relays.contains(route)).collect();
+    // Without a record, a connection that stands in for a listed address is taken for the operator's.
+    let mut pinned = file.pinned_relays()?.unwrap_or_else(|| if is_direct { Vec::new() } else { routes.clone() });
+    pinned.retain(|address| !relays.contains(address));
+    let seeds = routes.iter().chain(relays).filter(|address| !pinned.contains(address));
+    let all: Vec<Address> = pinned.iter().chain(seeds).take(PORTABLE_MAX.max(pinned.len())).cloned().collect();
+    file.set_relays_pinning(&all, &pinned)
 }
 
 fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
     let mut next = Vec::from_iter(cluster.advice_for_old_members());
+    if !cluster.relays.list.is_confirmed() {
+        next.push(
+            "no quorum has stored this list yet, so one that a quorum has stored meanwhile will replace it".into(),
+        );
+    }
     let absent = cluster.behind(false);
     if !absent.is_empty() {
         next.push(format!(
@@ -237,13 +248,16 @@ fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
     if cluster.listed().len() < needed(voters) {
         next.push(format!("add a relay: {voters} voters need {} to survive the loss of any minority", needed(voters)));
     }
-    let when = match &cluster.relays.behind[..] {
-        [] => "unless it is listed by another address".to_owned(),
-        behind => format!("only after the new relays have reached {}", behind.join(", ")),
-    };
-    next.extend(
-        dropped.iter().map(|relay| format!("{when}, stop the relay at {}; there: {STOP_RELAY}", relay.address)),
-    );
+    if cluster.has_moved() {
+        next.extend(dropped.iter().map(|ListedRelay { address, .. }| {
+            format!("unless it is listed by another address, stop the relay at {address}; there: {STOP_RELAY}")
+        }));
+    } else if let Some(moving) = cluster.moving() {
+        next.push(format!(
+            "{}. Run bankctl doctor on those members, and leave all relays running while bankctl status reports this",
+            moving.message
+        ));
+    }
     if !dropped.is_empty() {
         next.push(
             "before you roll a node back to 0.4.0, put up to three of these relays in its relay.addresses".into(),

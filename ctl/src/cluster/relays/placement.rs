@@ -53,10 +53,12 @@ pub fn place(relays: &RelaysReply, members: &[(&str, MemberPart)], arrival: Arri
         if !is_placed && is_there(relay) {
             is_placed = true;
             list.push(ListedRelay { address: relay.address.clone(), member: Some(name.to_owned()) });
+        } else if relay.member.as_deref() == Some(name) {
+            // A member that moves leaves its relay behind. Its bundle needs that one only if no other works.
+            list.extend((relays.up == [relay.address.as_str()]).then(|| ListedRelay { member: None, ..relay.clone() }));
+            is_unexplained |= is_up(relay);
         } else if is_up(relay) || part(relay).is_some() || relay.member.is_none() && !drops_unknown {
-            // A member that moves leaves its relay behind.
-            is_unexplained |= relay.member.as_deref() == Some(name);
-            list.push(ListedRelay { member: relay.member.clone().filter(|id| id != name), ..relay.clone() });
+            list.push(relay.clone());
         }
     }
     // The relay of a bundle that is not installed yet counts, and that of a leaving member does not.
@@ -116,7 +118,7 @@ mod tests {
             ("bcdeF", "b! e f!", "g=g", Some("b"), "efg"),
             ("abc", "a b!", "b=b", Some("b"), "ab"),
             ("abc", "a b!", "b=x", Some("b"), "ax"),
-            ("abc", "a b", "b=x", Some("b"), "abx"),
+            ("abc", "a b", "b=x", Some("b"), "ax"),
             ("abc", "a b", "d=d", Some("c"), "ab"),
             ("abc", "a b", "d=d", Some("b"), "abd"),
             ("abc", "a? b?", "d=d", Some("b"), "abd"),

@@ -1,7 +1,7 @@
 //! Checks that the relays are reachable, and what the node and the local relay report about each other.
 
 use raftbank_api::Finding;
-use raftbank_api::relay_list::command;
+use raftbank_api::relay_list::{MOVING, command};
 use raftbank_api::relay_problem::RelayProblem;
 
 use super::view::HostView;
@@ -14,7 +14,8 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = super::reachable::check(view).await;
     findings.extend(view.node_findings("relay."));
     findings.extend(refused(view));
-    findings.extend(unused(view));
+    // A member may still depend on it.
+    findings.extend(unused(view).filter(|_| view.node_findings(MOVING).is_empty()));
     findings.extend(outdated(view));
     // The node names the faults, which says more.
     findings.extend(faults(view).filter(|finding| view.node_findings(&finding.check).is_empty()));

@@ -1,39 +1,14 @@
 //! The file `relays` in the data directory: a line of JSON, and a line with its CRC-32. It exists only once the node
 //! knows more than its configuration says. Releases up to 0.4.0 ignore it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use raftbank_api::relay_list::{LISTED_MAX, RelayList};
+use raftbank_node::relay_list::Known;
 use raftbank_os::file::read_text;
 use raftbank_os::write::{Owner, replace};
-use serde::{Deserialize, Serialize};
 
 const BYTES_MAX: u64 = 1 << 20;
-
-/// What a node keeps across restarts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Known {
-    pub list: RelayList,
-    /// Until a list is set: by member, the working addresses that its configuration has and this node's lacks.
-    pub offered: BTreeMap<String, BTreeSet<String>>,
-    /// Dropped addresses, newest first. A member that lacks the list may know no others.
-    pub former: Vec<String>,
-    /// By address: the member that has found it on its own machine.
-    pub hosts: BTreeMap<String, String>,
-}
-
-impl Known {
-    /// Replaces the list.
-    pub fn adopt(&mut self, list: RelayList) {
-        let listed = std::mem::replace(&mut self.list, list).relays.into_iter().map(|relay| relay.address);
-        let offered = std::mem::take(&mut self.offered).into_values().flatten();
-        let mut seen: BTreeSet<String> = self.list.relays.iter().map(|relay| relay.address.clone()).collect();
-        let before = listed.chain(offered).chain(std::mem::take(&mut self.former));
-        self.former = before.filter(|address| seen.insert(address.clone())).take(LISTED_MAX).collect();
-    }
-}
 
 /// An unreadable file does not stop the node, because its peers have the content too.
 pub fn read(path: &Path) -> Known {
@@ -59,4 +34,20 @@ fn parse(text: &str) -> Option<Known> {
 
 fn checksum(json: &str) -> String {
     format!("{:08x}", crc32fast::hash(json.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damaged_file_is_not_used() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let path = dir.path().join("relays");
+        let known = Known { former: vec!["a:1".to_owned()], given_up: ["b:1".to_owned()].into(), ..Known::default() };
+        write(&path, &known).expect("written");
+        assert_eq!(read(&path), known);
+        std::fs::write(&path, std::fs::read_to_string(&path).expect("read").replace("a:1", "a:3")).expect("written");
+        assert_eq!(read(&path), Known::default());
+    }
 }

@@ -1,137 +1,93 @@
-//! The cluster's relay list on this node: learns it from the members, stores it, and keeps the links in step with it.
-//!
-//! # Invariants
-//!
-//! - The configured addresses are always dialled, unless their relay is connected by another route.
-//! - A list is reported to peers, which acknowledges it, only once it is on disk.
-//! - No change needs a leader or a quorum.
+//! Performs the decisions of the node's [`RelayPolicy`]: stores the relay list, and starts and ends the links.
 
 mod file;
-#[cfg(test)]
-mod tests;
-mod view;
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use raftbank_api::relay_list::{
-    LISTED_MAX, ListedRelay, PORTABLE_MAX, RELAYS_CHANGED, RelayList, RelayReport, RelaysReply,
-};
+use raftbank_api::relay_list::{LISTED_MAX, PORTABLE_MAX};
 use raftbank_api::route::RelayListRequest;
 use raftbank_api::{ApiError, FailKind, Finding, NodeReply, RelayConnection};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::MemberRole;
+use raftbank_node::relay_list::{ALREADY_CONNECTED, Configured, Known, RelayAction, RelayPolicy};
 use raftbank_node::{LinkChange, Node};
-use raftbank_os::time::now_ms;
+use raftbank_os::time::millis;
 use raftbank_wire::inquiry::{Inquiry, Verdict};
 use raftbank_wire::link::LinkConfig;
-use raftbank_wire::paths::{LinkState, Paths};
+use raftbank_wire::paths::Paths;
 use raftbank_wire::server::Responder;
 use tokio::sync::Semaphore;
 
-use self::file::Known;
-use self::view::{ALREADY_CONNECTED, Member, View};
 use super::relays::{connections, roster, shortened};
 use crate::data_dir::RELAYS_NAME;
 
-/// The interval for noticing what causes no event, such as a silent peer, and for retrying a failed write.
-const REVIEW_EVERY: Duration = Duration::from_secs(1);
-/// Members reconnect to a restarted relay within this time, so a shorter shortage is not reported.
-const GRACE: Duration = Duration::from_secs(3);
 /// Concurrent `ProbeRelays` requests.
 const PROBES_MAX: usize = 4;
 
 /// The relays of a running node.
 pub struct Relays {
     own: NodeId,
-    configured: Vec<String>,
+    policy: RelayPolicy,
+    /// The origin of the policy's clock.
+    opened: Instant,
     /// The settings of every link, apart from its address and keys.
     template: LinkConfig,
     path: PathBuf,
-    known: Known,
-    /// The content of the file.
-    stored: Known,
-    writing: Option<JoinHandle<io::Result<Known>>>,
-    /// Why and when the last write failed.
-    write_failure: Option<(String, Instant)>,
-    /// See [`View::aliases`].
-    aliases: Vec<LinkState>,
-    /// The last report and connections that the node was given.
-    report: RelayReport,
+    writing: Option<JoinHandle<io::Result<()>>>,
+    /// The last connections that the node was given.
     shown: Vec<RelayConnection>,
-    reply: RelaysReply,
-    /// The finding `relay.redundancy`, and when it began.
-    shortage: Option<(Finding, Instant)>,
-    /// The time of the last review, and the versions of the reports and members that it saw. `None` if one is due.
-    reviewed: Option<(Instant, (u64, u64))>,
     probes: Arc<Semaphore>,
 }
 
 impl Relays {
     /// Reads the stored list. The first [`Relays::review`] starts the links.
-    pub fn open(own: NodeId, configured: Vec<String>, template: LinkConfig, data_dir: &Path) -> Self {
+    pub fn open(own: NodeId, configured: Vec<Configured>, template: LinkConfig, data_dir: &Path) -> Self {
         let path = data_dir.join(RELAYS_NAME);
-        let known = file::read(&path);
         Self {
             own,
-            configured,
+            policy: RelayPolicy::new(configured, file::read(&path)),
+            opened: Instant::now(),
             template,
             path,
-            stored: known.clone(),
-            known,
             writing: None,
-            write_failure: None,
-            aliases: Vec::new(),
-            report: RelayReport::default(),
             shown: Vec::new(),
-            reply: RelaysReply::default(),
-            shortage: None,
-            reviewed: None,
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
         }
     }
 
-    /// Notes a change on a link. After a lost connection, the other routes to its relay are dialled again.
+    /// Notes a change on a link.
     pub fn link_changed(&mut self, is_lost: bool) {
-        self.reviewed = None;
-        if is_lost {
-            self.aliases.clear();
-        }
+        self.policy.link_changed(is_lost);
     }
 
     /// Brings the list, its file and the links up to date. Returns what the node must be told.
     pub fn review(&mut self, node: &Node, paths: &mut Paths, now: Instant) -> Vec<LinkChange> {
-        self.finish_write(now);
-        let versions = (node.relay_reports_version(), node.others_version());
-        if self.reviewed.is_some_and(|(at, seen)| seen == versions && now < at + REVIEW_EVERY) {
-            return Vec::new();
+        let now_ms = millis(now.saturating_duration_since(self.opened));
+        if let Some(writing) = self.writing.take_if(|writing| writing.is_finished()) {
+            self.written(writing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), now_ms);
         }
-        self.reviewed = Some((now, versions));
-        let lists = node.others().filter_map(|(id, _)| node.relay_report(id)).map(|report| &report.list);
-        let newest = lists.filter(|list| list.version > 0 && view::check(&list.relays).is_ok()).max();
-        if let Some(list) = newest.filter(|list| **list > self.known.list) {
-            self.adopt(list.clone());
-        }
-        let before = self.report.clone();
-        let members = members(node, self.own, &before);
-        self.known = self.view(&members, &[]).learn();
-        self.start_write(now);
-        self.update_links(node, &members, paths);
-
-        let links = paths.states();
-        let view = self.view(&members, &links);
-        links.iter().for_each(|link| paths.set_shown(link.address(), view.shows(link)));
-        let (list, routes, shortage) = (view.list(), view.routes(), view.redundancy());
-        let up = list.relays.iter().map(|relay| relay.address.clone()).filter(|address| view.is_up(address)).collect();
-        let behind = members.iter().filter(|member| member.report.is_none_or(|report| report.list != self.known.list));
-        self.reply = RelaysReply { list, up, behind: behind.map(|member| member.name.to_owned()).collect() };
-        self.report = RelayReport { list: self.stored.list.clone(), routes };
-        self.shortage = shortage.map(|finding| (finding, self.shortage.as_ref().map_or(now, |(_, since)| *since)));
-
         let mut changes = Vec::new();
+        if !self.policy.is_due(node, now_ms) {
+            return changes;
+        }
+        for action in self.policy.review(node, paths.states(), now_ms) {
+            match action {
+                RelayAction::Dial(address) => {
+                    paths.add(LinkConfig { address, keys: node.decryption_keys(), ..self.template.clone() });
+                }
+                RelayAction::Close(address) => paths.remove(&address),
+                RelayAction::Mark { address, is_shown, is_trusted } => {
+                    paths.set_shown(&address, is_shown);
+                    paths.set_trusted(&address, is_trusted);
+                }
+                RelayAction::Store(known) => self.start_write(known, now_ms),
+                RelayAction::Report(report) => changes.push(LinkChange::Report(report)),
+                RelayAction::Log(text) => tracing::info!("{text}"),
+            }
+        }
         let shown_before = std::mem::replace(&mut self.shown, connections(paths));
         if self.shown != shown_before {
             // A link retries forever, so each reason is logged once.
@@ -142,19 +98,14 @@ impl Relays {
             }
             changes.push(LinkChange::Relays(self.shown.clone()));
         }
-        if self.report != before {
-            // This node's own report is an input of the review too.
-            self.reviewed = None;
-            changes.push(LinkChange::Report(self.report.clone()));
-        }
         changes
     }
 
     /// Serves a client.
     pub fn serve(&mut self, request: RelayListRequest, responder: Responder<NodeReply>, node: &Node) {
         let reply = match request {
-            RelayListRequest::Get => Ok(self.reply.clone()),
-            RelayListRequest::Set { version, relays } => self.set(version, relays, node),
+            RelayListRequest::Get => Ok(self.policy.reply().clone()),
+            RelayListRequest::Set { version, relays } => self.policy.set(version, relays, node),
             RelayListRequest::Probe(addresses) => return self.probe(addresses, responder, node),
         };
         responder.finish(&reply.map_or_else(NodeReply::from, NodeReply::Relays));
@@ -162,93 +113,34 @@ impl Relays {
 
     /// The addresses for a join file, working ones first. The new member learns the rest.
     pub fn for_joining(&self) -> Vec<String> {
-        let mut addresses: Vec<String> = self.reply.list.relays.iter().map(|relay| relay.address.clone()).collect();
-        addresses.sort_by_key(|address| !self.reply.up.contains(address));
+        let reply = self.policy.reply();
+        let mut addresses: Vec<String> = reply.list.relays.iter().map(|relay| relay.address.clone()).collect();
+        addresses.sort_by_key(|address| !reply.up.contains(address));
         addresses.truncate(PORTABLE_MAX);
         addresses
     }
 
-    /// The findings `relay.list` and `relay.redundancy`.
+    /// See [`RelayPolicy::findings`].
     pub fn findings(&self) -> impl Iterator<Item = Finding> {
-        let unstored = self.write_failure.iter().map(|(why, _)| {
-            Finding::problem("relay.list", why.clone(), "check the free space and the owner of the data directory")
-        });
-        let shortage = self.shortage.iter().filter(|(_, since)| since.elapsed() >= GRACE);
-        unstored.chain(shortage.map(|(finding, _)| finding.clone()))
+        self.policy.findings(millis(self.opened.elapsed())).into_iter()
     }
 
-    fn view<'a>(&'a self, members: &'a [Member<'a>], links: &'a [LinkState]) -> View<'a> {
-        View { configured: &self.configured, known: &self.known, members, links, aliases: &self.aliases }
-    }
-
-    fn update_links(&mut self, node: &Node, members: &[Member<'_>], paths: &mut Paths) {
-        let links = paths.states();
-        for link in &links {
-            let view = self.view(members, &links);
-            if !view.keeps(link) {
-                paths.remove(link.address());
-                self.link_changed(true);
-            } else if view.is_alias(link) {
-                tracing::info!("the relay at {} is already connected by another route", link.address());
-                paths.remove(link.address());
-                self.aliases.push(link.clone());
-            }
-        }
-        let links = paths.states();
-        for address in self.view(members, &links).dialled() {
-            if !links.iter().chain(&self.aliases).any(|link| link.address() == address) {
-                let (address, keys) = (address.to_owned(), node.decryption_keys());
-                paths.add(LinkConfig { address, keys, ..self.template.clone() });
-            }
-        }
-    }
-
-    fn set(&mut self, version: u64, relays: Vec<ListedRelay>, node: &Node) -> Result<RelaysReply, ApiError> {
-        view::check(&relays).map_err(|why| ApiError::new(FailKind::Usage, "bad_relay", why))?;
-        if version != self.known.list.version {
-            return Err(ApiError::new(FailKind::Refused, RELAYS_CHANGED, "the relay list was changed meanwhile"));
-        }
-        // The clock lets a node that has missed changes overrule them.
-        self.adopt(RelayList { version: version.saturating_add(1).max(now_ms()), relays });
-        self.reply.list = self.known.list.clone();
-        self.reply.behind = node.members().iter().map(|(_, member)| member.name.to_string()).collect();
-        Ok(self.reply.clone())
-    }
-
-    fn adopt(&mut self, list: RelayList) {
-        let addresses: Vec<&str> = list.relays.iter().map(|relay| relay.address.as_str()).collect();
-        tracing::info!(version = list.version, "the cluster's relays are {}", addresses.join(", "));
-        self.known.adopt(list);
-        self.link_changed(true);
-    }
-
-    fn start_write(&mut self, now: Instant) {
-        let has_just_failed = self.write_failure.as_ref().is_some_and(|(_, at)| now < *at + REVIEW_EVERY);
-        let is_current = self.known == self.stored && self.write_failure.is_none();
-        if is_current || has_just_failed || self.writing.is_some() {
-            return;
-        }
-        let (path, known) = (self.path.clone(), self.known.clone());
-        match thread::Builder::new().name("relays".into()).spawn(move || file::write(&path, &known).map(|()| known)) {
+    fn start_write(&mut self, known: Known, now_ms: u64) {
+        let path = self.path.clone();
+        match thread::Builder::new().name("relays".into()).spawn(move || file::write(&path, &known)) {
             Ok(writing) => self.writing = Some(writing),
-            Err(error) => self.write_failed(&error, now),
+            Err(error) => self.written(Err(error), now_ms),
         }
     }
 
-    fn finish_write(&mut self, now: Instant) {
-        let Some(writing) = self.writing.take_if(|writing| writing.is_finished()) else { return };
-        match writing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
-            Ok(stored) => (self.stored, self.write_failure, self.reviewed) = (stored, None, None),
-            Err(error) => self.write_failed(&error, now),
-        }
-    }
-
-    fn write_failed(&mut self, error: &io::Error, now: Instant) {
-        let why = format!("cannot store the relay list in {}: {error}", self.path.display());
-        if self.write_failure.is_none() {
+    fn written(&mut self, result: io::Result<()>, now_ms: u64) {
+        let result = result.map_err(|error| format!("cannot store the relay list in {}: {error}", self.path.display()));
+        if let Err(why) = &result
+            && !self.policy.is_unwritable()
+        {
             tracing::warn!("{why}; retrying");
         }
-        self.write_failure = Some((why, now));
+        self.policy.written(result, now_ms);
     }
 
     /// Asks each address whether it would admit this node. An inquiry changes nothing at the relay.
@@ -292,16 +184,4 @@ async fn ask(inquiry: Inquiry, address: String) -> Option<String> {
         Verdict::Refused(why) if why.contains(ALREADY_CONNECTED) => None,
         Verdict::Refused(why) | Verdict::Unreachable(why) => Some(shortened(&why)),
     }
-}
-
-fn members<'a>(node: &'a Node, own: NodeId, own_report: &'a RelayReport) -> Vec<Member<'a>> {
-    let members = node.members().iter().map(|(number, member)| Member {
-        name: member.name.as_str(),
-        number,
-        is_own: number == own.0,
-        votes: member.role == MemberRole::Voter,
-        is_reachable: node.is_reachable(NodeId(number)),
-        report: if number == own.0 { Some(own_report) } else { node.relay_report(NodeId(number)) },
-    });
-    members.collect()
 }

@@ -1,4 +1,4 @@
-//! Carries relay reports between the members' runtimes, which own the list, its file and the links.
+//! Carries relay reports between the members, for their [`RelayPolicy`](crate::relay_list::RelayPolicy).
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use raftbank_consensus::NodeId;
 use crate::context::Context;
 use crate::message::Body;
 
-/// More addresses than a node ever dials.
+/// The most addresses that a node dials.
 const ROUTES_MAX: usize = 4 * LISTED_MAX;
 
 #[derive(Debug, Default)]

@@ -1,11 +1,13 @@
 //! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
 
 use raftbank_api::MemberVersion;
+use raftbank_api::relay_list::RelayList;
 use raftbank_consensus::{Index, Term};
 use raftbank_ledger::{Hash, Header, Members};
 use raftbank_mutants::mutant;
 
 use crate::message::CallId;
+use crate::relay_list::Origin;
 use crate::requests::kind::RequestKind;
 use crate::rules::plain;
 
@@ -43,6 +45,32 @@ pub fn drains_pipeline(kind: &RequestKind) -> bool {
 
 pub fn is_superseded(proposed: Term, committed: Term) -> bool {
     plain::is_superseded(proposed, committed) && !mutant!(OrphanKept)
+}
+
+// The relay list.
+
+pub fn edited_list_version(version: u64) -> u64 {
+    plain::edited_list_version(version).saturating_add(if mutant!(RelayEditOutranks) { 1 << 17 } else { 0 })
+}
+
+pub fn reported_list<'a>(stored: &'a RelayList, adopted: &'a RelayList) -> &'a RelayList {
+    if mutant!(RelayListNotSynced) { adopted } else { plain::reported_list(stored, adopted) }
+}
+
+pub fn confirms_list(stored: usize, voters: usize) -> bool {
+    plain::confirms_list(stored, voters) || mutant!(MinorityConfirmsRelays) && stored > 0
+}
+
+pub fn has_moved(has_list: bool, is_served: bool) -> bool {
+    plain::has_moved(has_list, is_served || mutant!(StoredCountsAsMoved))
+}
+
+pub fn is_pinned(origin: Origin, is_retired: bool) -> bool {
+    plain::is_pinned(origin, is_retired) || mutant!(SeedDialledForever)
+}
+
+pub fn may_inject_faults(is_dropped: bool, is_retired: bool) -> bool {
+    plain::may_inject_faults(is_dropped, is_retired) || mutant!(AnyRelayInjectsFaults)
 }
 
 // Time.

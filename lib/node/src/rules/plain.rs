@@ -1,10 +1,12 @@
 //! The rules, as they ship.
 
 use raftbank_api::MemberVersion;
+use raftbank_api::relay_list::RelayList;
 use raftbank_consensus::{Index, Term};
 use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, Members};
 
 use crate::message::CallId;
+use crate::relay_list::Origin;
 use crate::requests::kind::RequestKind;
 
 // Responses.
@@ -49,6 +51,38 @@ pub fn drains_pipeline(kind: &RequestKind) -> bool {
 /// index may not be reached for a long time.
 pub fn is_superseded(proposed: Term, committed: Term) -> bool {
     proposed < committed
+}
+
+// The relay list.
+
+/// An edit is the smallest step, so that it outranks no list which was confirmed without this node.
+pub fn edited_list_version(version: u64) -> u64 {
+    version.saturating_add(1)
+}
+
+/// A report acknowledges a list, so it has the one on disk.
+pub fn reported_list<'a>(stored: &'a RelayList, _adopted: &'a RelayList) -> &'a RelayList {
+    stored
+}
+
+/// A list is confirmed once a quorum of the voters has stored it.
+pub fn confirms_list(stored: usize, voters: usize) -> bool {
+    2 * stored > voters
+}
+
+/// A member has moved to a listed relay if that serves it now, and it would dial it again after a restart.
+pub fn has_moved(has_list: bool, is_served: bool) -> bool {
+    has_list && is_served
+}
+
+/// The list does not supersede an address that an operator has written, or may have.
+pub fn is_pinned(origin: Origin, is_retired: bool) -> bool {
+    origin == Origin::Operator || origin == Origin::Unknown && !is_retired
+}
+
+/// A relay that was dropped from the list, or whose member was removed, may only forward.
+pub fn may_inject_faults(is_dropped: bool, is_retired: bool) -> bool {
+    !is_dropped && !is_retired
 }
 
 // Time.

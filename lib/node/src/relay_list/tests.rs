@@ -1,8 +1,7 @@
 use raftbank_api::RelayConnection;
-use raftbank_api::relay_list::{ListedRelay, RelayList, RelayReport, RelayRoute};
-use raftbank_wire::paths::LinkState;
+use raftbank_api::relay_list::{LinkState, ListedRelay, RelayList, RelayReport, RelayRoute};
 
-use super::file::{self, Known};
+use super::known::{Configured, Known, Origin};
 use super::view::{Member, View, check};
 
 /// Running voters, seen from n1. The others all have this report.
@@ -34,6 +33,30 @@ fn report(routes: &[(&str, bool)]) -> RelayReport {
         is_up,
     };
     RelayReport { routes: routes.iter().map(route).collect(), ..RelayReport::default() }
+}
+
+fn configured(address: &str, origin: Origin) -> Configured {
+    Configured { address: address.to_owned(), origin }
+}
+
+/// Runs `check` on n1's view of three voters that have stored its list, and each reach these relays.
+fn with_reach<T>(known: &Known, configured: &[Configured], reach: [&[&str]; 3], check: impl Fn(View<'_>) -> T) -> T {
+    let reports = reach.map(|addresses| {
+        let routes = Vec::from_iter(addresses.iter().map(|address| (*address, true)));
+        RelayReport { list: known.list.clone(), ..report(&routes) }
+    });
+    let mut members = voters(3, None);
+    members.iter_mut().zip(&reports).for_each(|(member, report)| member.report = Some(report));
+    let link = |address: &str| {
+        let there = (2..=3).filter(|number| reach[usize::from(*number) - 1].contains(&address));
+        if reach[0].contains(&address) {
+            LinkState { members: there.collect(), ..link(address, 1) }
+        } else {
+            link(address, 0)
+        }
+    };
+    let links = Vec::from_iter(known.dialled(configured).into_iter().map(link));
+    check(View { configured, ..view(known, &members, &links) })
 }
 
 fn view<'a>(known: &'a Known, members: &'a [Member<'a>], links: &'a [LinkState]) -> View<'a> {
@@ -70,7 +93,7 @@ fn only_relays_that_all_voters_can_rely_on_count() {
 
 #[test]
 fn configurations_are_shared_until_a_list_is_set() {
-    let configured = ["a:1".to_owned()];
+    let configured = [configured("a:1", Origin::Operator)];
     let learn = |known: &Known, report: Option<&RelayReport>| {
         View { configured: &configured, ..view(known, &voters(2, report), &[]) }.learn()
     };
@@ -87,7 +110,10 @@ fn configurations_are_shared_until_a_list_is_set() {
 fn own_route_stands_in_for_a_listed_address() {
     let (known, report) = (listed(&["public:1", "b:1"]), report(&[("public:1", true)]));
     let (members, links) = (voters(3, Some(&report)), [link("public:1", 0), link("b:1", 3), link("private:1", 3)]);
-    let (with, without) = (view(&known, &members, &links), view(&known, &members, &links[..2]));
+    let configured = [configured("private:1", Origin::Operator)];
+    let with = View { configured: &configured, ..view(&known, &members, &links) };
+    let without = View { links: &links[..2], ..with };
+    assert!(with.trusts("private:1"));
     assert_eq!((with.shows(&links[0]), with.redundancy(), without.shows(&links[0])), (false, None, true));
     let mut refused = links[0].clone();
     refused.connection.refused = Some("two processes must not run as the same node".to_owned());
@@ -102,25 +128,73 @@ fn dropped_relay_is_left_once_its_members_have_moved() {
 }
 
 #[test]
-fn dropped_relay_is_dialled_until_every_member_has_the_list() {
+fn dropped_relay_is_dialled_until_one_listed_relay_serves_every_member() {
     let mut known = listed(&["old:1"]);
-    known.adopt(listed(&["new:1"]).list);
-    let report = RelayReport { list: known.list.clone(), routes: Vec::new() };
-    let mut members = voters(3, Some(&report));
-    assert_eq!(view(&view(&known, &members, &[]).learn(), &[], &[]).dialled(), ["new:1", "old:1"]);
-    members[0].report = Some(&report);
-    assert_eq!(view(&view(&known, &members, &[]).learn(), &[], &[]).dialled(), ["new:1"]);
+    known.adopt(listed(&["c:1", "d:1"]).list, &[], |_| true);
+    let outcome = |reach| {
+        with_reach(&known, &[], reach, |view| (view.give_up().former.len(), view.moving().map(|found| found.message)))
+    };
+    let kept =
+        |names| (1, Some(format!("{names} may still depend on old:1: no listed relay is known to serve every member")));
+    assert_eq!(outcome([&["old:1", "c:1"], &["old:1"], &["old:1"]]), kept("n2, n3"));
+    assert_eq!(outcome([&["c:1", "d:1"], &["c:1"], &["d:1"]]), kept("n3"));
+    assert_eq!(outcome([&["d:1"], &["c:1", "d:1"], &["d:1"]]), (0, None));
 }
 
 #[test]
-fn invalid_lists_and_damaged_files_are_not_used() {
+fn old_relay_does_not_pass_for_a_route_to_the_new_one() {
+    let configured = [configured("old:1", Origin::Operator)];
+    let reach: [&[&str]; 3] = [&["old:1"], &["old:1", "c:1"], &["old:1", "c:1"]];
+    assert!(!with_reach(&listed(&["c:1"]), &configured, reach, |view| view.is_up("c:1") || view.trusts("old:1")));
+}
+
+#[test]
+fn working_relay_outlasts_any_number_of_bad_lists() {
+    let mut known = listed(&["old:1"]);
+    for port in 1..100 {
+        known.adopt(listed(&[&format!("typo:{port}")]).list, &[], |_| false);
+    }
+    assert_eq!((known.former[0].as_str(), known.former.len()), ("old:1", 16));
+}
+
+#[test]
+fn removed_members_relay_is_given_up_unless_an_operator_wants_it() {
+    let mut known = listed(&["gone:1", "a:1"]);
+    known.list.relays[0].member = Some("n9".to_owned());
+    let reach: [&[&str]; 3] = [&["gone:1", "a:1"]; 3];
+    for (origin, expected) in [
+        (Origin::Seed, &["a:1"][..]),
+        (Origin::Unknown, &["other:1", "a:1"]),
+        (Origin::Operator, &["gone:1", "other:1", "a:1"]),
+    ] {
+        let configured = ["gone:1", "other:1"].map(|address| configured(address, origin));
+        assert!(with_reach(&known, &configured, reach, |view| view.trusts("a:1") && !view.trusts("gone:1")));
+        let mut after = with_reach(&known, &configured, reach, |view| view.give_up());
+        assert_eq!(after.dialled(&configured), expected, "{origin:?}");
+        let restarted = View { configured: &configured, ..view(&after, &voters(3, None), &[]) }.give_up();
+        assert_eq!(restarted, after);
+
+        after.adopt(listed(&["gone:1"]).list, &configured, |_| true);
+        let relisted = with_reach(&after, &configured, reach, |view| view.give_up());
+        assert!(relisted.dialled(&configured).contains(&"gone:1"));
+    }
+}
+
+#[test]
+fn list_of_a_quorum_outranks_edits_without_one() {
+    let confirmed = |version| RelayList { version, relays: Vec::new() }.confirmed_version();
+    let by_0_5_0 = 1_800_000_000_000;
+    for start in [0, by_0_5_0, confirmed(1), confirmed(by_0_5_0)] {
+        let majority = confirmed(start + 1);
+        assert!(majority > start + 1_000 && majority > 2 * by_0_5_0 && confirmed(majority) == majority);
+        assert!(confirmed(start + 2) > majority + 1_000, "a later edit by a node that missed the confirmation");
+    }
+    assert_eq!(confirmed(u64::MAX), u64::MAX);
+}
+
+#[test]
+fn invalid_lists_are_not_used() {
     for addresses in [&[][..], &["a"], &["a:1", "a:1"], &["a:1"; 9]] {
         assert!(check(&listed(addresses).list.relays).is_err(), "{addresses:?}");
     }
-    let dir = tempfile::tempdir().expect("a directory");
-    let (path, known) = (dir.path().join("relays"), listed(&["a:1"]));
-    file::write(&path, &known).expect("written");
-    assert_eq!(file::read(&path), known);
-    std::fs::write(&path, std::fs::read_to_string(&path).expect("read").replace("a:1", "a:3")).expect("written");
-    assert_eq!(file::read(&path), Known::default());
 }

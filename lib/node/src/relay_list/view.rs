@@ -1,15 +1,15 @@
-//! The decisions about relays, without I/O: what a node learns, dials, shows and warns about.
+//! What a node learns about relays, and which of them it keeps, trusts, shows and warns about.
 
 use std::collections::BTreeSet;
 
 use raftbank_api::Finding;
 use raftbank_api::relay_list::{
-    LISTED_MAX, ListedRelay, RelayList, RelayReport, RelayRoute, command, host, is_loopback, needed,
+    LISTED_MAX, LinkState, ListedRelay, RelayList, RelayReport, RelayRoute, check_address, command, host, is_loopback,
+    needed,
 };
-use raftbank_wire::paths::LinkState;
 
-use super::file::Known;
-use crate::config::check_address;
+use super::known::{Configured, Known, Origin};
+use crate::rules;
 
 /// A host name and a port. It also bounds a member's name.
 const TEXT_BYTES_MAX: usize = 260;
@@ -29,7 +29,7 @@ pub struct Member<'a> {
 /// Everything that the decisions depend on.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
-    pub configured: &'a [String],
+    pub configured: &'a [Configured],
     pub known: &'a Known,
     pub members: &'a [Member<'a>],
     pub links: &'a [LinkState],
@@ -61,17 +61,19 @@ impl<'a> View<'a> {
     /// Merges the members' routes into what is known. What an absent member has reported stays.
     pub fn learn(&self) -> Known {
         let mut known = self.known.clone();
-        if self.members.iter().all(|member| member.report.is_some_and(|report| report.list == known.list)) {
-            known.former.clear();
-        }
-        let (dialled, is_one_machine) = (self.dialled(), self.configured.iter().all(|address| is_loopback(address)));
-        known.hosts.retain(|address, name| self.is_member(name) && dialled.contains(&address.as_str()));
+        known.list.version = self.version();
+        let dialled = self.dialled();
+        let is_one_machine = self.configured.iter().all(|configured| is_loopback(&configured.address));
+        let is_linked = |address: &str| self.links.iter().any(|link| link.address() == address);
+        known.hosts.retain(|address, _| {
+            dialled.contains(&address.as_str()) || self.listed(address).is_some() || is_linked(address)
+        });
         for (member, report) in self.members.iter().filter_map(|member| Some((member, member.report?))) {
             let before = known.offered.remove(member.name).unwrap_or_default();
             let is_offered = |route: &&RelayRoute| {
                 let is_usable = is_valid(&route.address) && (is_one_machine || !is_loopback(&route.address));
                 let has_worked = route.is_up || before.contains(&route.address);
-                route.is_configured && is_usable && has_worked && !self.configured.contains(&route.address)
+                route.is_configured && is_usable && has_worked && self.origin(&route.address).is_none()
             };
             let offered = report.routes.iter().filter(is_offered).map(|route| route.address.clone());
             known.offered.insert(member.name.to_owned(), offered.take(LISTED_MAX).collect());
@@ -91,12 +93,7 @@ impl<'a> View<'a> {
 
     /// The addresses to connect to: the configured ones, and the cluster's.
     pub fn dialled(&self) -> Vec<&'a str> {
-        let listed = self.known.list.relays.iter().map(|relay| &relay.address);
-        let offered: BTreeSet<&String> = self.known.offered.values().flatten().collect();
-        let all =
-            self.configured.iter().chain(listed).chain(&self.known.former).chain(offered.into_iter().take(LISTED_MAX));
-        let mut seen = BTreeSet::new();
-        all.map(String::as_str).filter(|address| seen.insert(*address)).collect()
+        self.known.dialled(self.configured)
     }
 
     /// Whether a link stays. A dropped relay is left only once its members have reached another.
@@ -120,7 +117,7 @@ impl<'a> View<'a> {
 
     /// Whether `status`, the metrics and the log mention a link. A configuration outlives the relays that it names.
     pub fn shows(&self, link: &LinkState) -> bool {
-        let is_configured = self.configured.iter().any(|address| address == link.address());
+        let is_configured = self.origin(link.address()).is_some();
         link.connection.connected
             || self.is_expected(link.address()) && !self.is_bypassed(link.address())
             || is_configured && (link.connection.refused.is_some() || self.connected().next().is_none())
@@ -130,7 +127,7 @@ impl<'a> View<'a> {
     pub fn routes(&self) -> Vec<RelayRoute> {
         let route = |address: &str| RelayRoute {
             address: address.to_owned(),
-            is_configured: self.configured.iter().any(|configured| configured == address),
+            is_configured: self.origin(address).is_some(),
             is_local: self.links.iter().chain(self.aliases).any(|link| link.address() == address && link.is_local),
             is_up: self.is_connected(address) || self.aliases.iter().any(|alias| alias.address() == address),
         };
@@ -226,7 +223,16 @@ impl<'a> View<'a> {
         Some(Finding::warning("relay.redundancy", message, remedy))
     }
 
-    fn is_set(&self) -> bool {
+    /// Whether the relay at this address may inject faults: a current one, by any route.
+    pub fn trusts(&self, address: &str) -> bool {
+        rules::may_inject_faults(self.is_dropped(address), self.is_retired(address))
+    }
+
+    pub fn origin(&self, address: &str) -> Option<Origin> {
+        self.configured.iter().find(|configured| configured.address == address).map(|configured| configured.origin)
+    }
+
+    pub fn is_set(&self) -> bool {
         self.known.list.version > 0
     }
 
@@ -234,7 +240,7 @@ impl<'a> View<'a> {
         self.members.iter().any(|member| member.name == name)
     }
 
-    fn listed(&self, address: &str) -> Option<&'a ListedRelay> {
+    pub fn listed(&self, address: &str) -> Option<&'a ListedRelay> {
         self.known.list.relays.iter().find(|relay| relay.address == address)
     }
 
@@ -247,21 +253,24 @@ impl<'a> View<'a> {
         self.host_of(address).unwrap_or(if is_loopback(address) { address } else { host(address) })
     }
 
-    fn is_retired(&self, address: &str) -> bool {
+    pub fn is_retired(&self, address: &str) -> bool {
         self.host_of(address).is_some_and(|name| !self.is_member(name))
     }
 
     /// Whether an address is neither listed nor can be another route to a listed relay.
     fn is_dropped(&self, address: &str) -> bool {
-        let is_rerouted = |relay: &ListedRelay| self.is_up(&relay.address) && !self.is_connected(&relay.address);
+        let is_rerouted = |relay: &ListedRelay| {
+            self.aliases.iter().any(|alias| alias.address() == relay.address)
+                || self.is_bypassed(&relay.address) && self.is_own_route(address, &relay.address)
+        };
         self.is_set() && self.listed(address).is_none() && !self.known.list.relays.iter().any(is_rerouted)
     }
 
     /// Whether an address is meant to work. The others are merely tried.
-    fn is_expected(&self, address: &str) -> bool {
+    pub fn is_expected(&self, address: &str) -> bool {
         match self.is_set() {
             true => self.listed(address).is_some() && !self.is_retired(address),
-            false => self.configured.iter().any(|configured| configured == address),
+            false => self.origin(address).is_some(),
         }
     }
 
@@ -280,17 +289,24 @@ impl<'a> View<'a> {
     }
 
     /// Whether a listed address works for a peer, while this node has a route of its own instead, as behind NAT.
-    fn is_bypassed(&self, address: &str) -> bool {
-        let peers = || self.members.iter().filter(|member| member.is_reachable && !member.is_own);
+    pub fn is_bypassed(&self, address: &str) -> bool {
         let unreachable = self.links.iter().filter(|link| {
-            let works = peers().any(|peer| route(peer, link.address()).is_some_and(|route| route.is_up));
             let is_silent = !link.connection.connected && link.connection.refused.is_none();
-            works && is_silent && self.listed(link.address()).is_some()
+            let has_route = || self.connected().any(|own| self.is_own_route(own.address(), link.address()));
+            is_silent && self.listed(link.address()).is_some() && has_route()
         });
         unreachable.take(self.spare_routes()).any(|link| link.address() == address)
     }
+
+    /// Whether a configured address seems to lead to a listed relay: a peer is there that uses only the listed address.
+    pub fn is_own_route(&self, own: &str, listed: &str) -> bool {
+        let Some(link) = self.connected().find(|link| link.address() == own) else { return false };
+        let uses = |peer: &Member<'_>, address: &str| route(peer, address).is_some_and(|route| route.is_up);
+        let mut peers = self.members.iter().filter(|member| link.members.contains(&member.number));
+        self.is_pinned(own) && self.listed(own).is_none() && peers.any(|peer| uses(peer, listed) && !uses(peer, own))
+    }
 }
 
-fn route<'a>(member: &Member<'a>, address: &str) -> Option<&'a RelayRoute> {
+pub fn route<'a>(member: &Member<'a>, address: &str) -> Option<&'a RelayRoute> {
     member.report?.routes.iter().find(|route| route.address == address)
 }
