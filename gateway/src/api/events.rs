@@ -254,9 +254,14 @@ impl Subscriber {
                                 format!("block {height} has been replaced: the ledger was restored from a backup");
                             return Err(Problem::usage("unknown_cursor", why));
                         }
-                        let part;
-                        (part, *next) =
+                        let formatted =
                             events.part(&caller.token.rights, account.as_ref(), next.index, *version == Version::Two);
+                        let Some((part, after)) = formatted else {
+                            tracing::error!("a cached event is corrupt and is read again; test this machine's memory");
+                            feed.clear_cache();
+                            continue;
+                        };
+                        *next = after;
                         if !part.is_empty() {
                             return Ok(part.into());
                         }

@@ -50,6 +50,8 @@ struct Event {
     steps_after: Option<usize>,
     /// It is a step that opens an account, so `metadata` is that account's.
     opens: bool,
+    /// Of `data` and `metadata`, which may stay in the cache for long.
+    checksum: u32,
 }
 
 impl Event {
@@ -121,14 +123,24 @@ impl Events {
 
     /// Formats the next events that a token may see, from index `first` on, and returns the position after them.
     /// `only` restricts them to one account. With `with_hash`, their ids carry the block's hash.
-    pub fn part(&self, rights: &Rights, only: Option<&Account>, first: u32, with_hash: bool) -> (String, Position) {
+    /// Returns `None` if one of them fails its checksum.
+    pub fn part(
+        &self,
+        rights: &Rights,
+        only: Option<&Account>,
+        first: u32,
+        with_hash: bool,
+    ) -> Option<(String, Position)> {
         let mut part = String::new();
         for (index, event) in (0..).zip(&self.all).skip(first as usize) {
             if part.len() >= PART_BYTES {
-                return (part, Position { height: self.height, index });
+                return Some((part, Position { height: self.height, index }));
             }
             if !event.is_for(rights, only) {
                 continue;
+            }
+            if checksum_of(&event.data, event.metadata.as_deref()) != event.checksum {
+                return None;
             }
             let cursor =
                 Cursor { position: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
@@ -143,7 +155,7 @@ impl Events {
             }
             part.push_str("}\n\n");
         }
-        (part, Position { height: self.height + 1, index: 0 })
+        Some((part, Position { height: self.height + 1, index: 0 }))
     }
 
     /// Their approximate size in memory.
@@ -174,6 +186,7 @@ impl Events {
                 prefix: None,
                 steps_after: None,
                 opens: false,
+                checksum: checksum_of(&"x".repeat(bytes), None),
             }],
         }
     }
@@ -183,12 +196,13 @@ impl Events {
 fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Events {
     let header = &block.header;
     let mut all = Vec::with_capacity(expired.len() + block.entries.len());
-    let mut push = |Described { body, accounts, private }, metadata, prefix| {
+    let mut push = |Described { body, accounts, private }, metadata: Option<Arc<str>>, prefix| {
         let data = serde_json::to_string(&body).unwrap_or_default();
         let private = (private != Private::default()).then(|| Box::new(private));
         let steps_after = body.step.zip(body.step_count).map(|(step, count)| count - step - 1);
         let opens = body.entry.operation.verb == "open";
-        all.push(Event { data, metadata, accounts, private, prefix, steps_after, opens });
+        let checksum = checksum_of(&data, metadata.as_deref());
+        all.push(Event { data, metadata, accounts, private, prefix, steps_after, opens, checksum });
     };
     expired.iter().for_each(|(id, hold)| push(body::of_expiry(header, id, hold), None, None));
     for entry in &block.entries {
@@ -200,4 +214,23 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Eve
         events.into_iter().for_each(|event| push(event, metadata.clone(), prefix.clone()));
     }
     Events { height: header.height, time_ms: header.time_ms, hash: block.hash(), previous: header.previous, all }
+}
+
+fn checksum_of(data: &str, metadata: Option<&str>) -> u32 {
+    crc32fast::hash(data.as_bytes()) ^ metadata.map_or(0, |metadata| crc32fast::hash(metadata.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Events, Rights};
+    use crate::rights::Role;
+
+    #[test]
+    fn event_with_a_flipped_bit_is_not_sent() {
+        let rights = Rights { roles: vec![Role::Audit], accounts: Vec::new(), payees: Vec::new(), up_to: Vec::new() };
+        let mut events = Events::of_bytes(7, 3);
+        assert!(events.part(&rights, None, 0, false).is_some_and(|(part, _)| part.contains("xxx")));
+        events.all[0].data = "xyx".to_owned();
+        assert!(events.part(&rights, None, 0, false).is_none());
+    }
 }

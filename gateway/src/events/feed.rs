@@ -135,6 +135,11 @@ impl Feed {
         Ok(self.cache().insert(events))
     }
 
+    /// Has every block read from a node again.
+    pub(crate) fn clear_cache(&self) {
+        *self.cache() = Cache::default();
+    }
+
     async fn watch(&self, at: usize) -> Result<(), ApiError> {
         // A dedicated connection, so that unread events cannot block the response below.
         let mut events = self.nodes[at].sibling(self.nodes[at].socket().await, TIMEOUT).watch(Interest::Blocks).await?;
@@ -142,7 +147,7 @@ impl Feed {
         events.next().await?;
         let height = self.nodes[at].status().await?.height;
         // The node may have been restored from a backup while it was not watched.
-        *self.cache() = Cache::default();
+        self.clear_cache();
         self.reached(at, height);
         while let Some(event) = events.next().await? {
             if let WatchEvent::Block { height, .. } = event {
@@ -165,7 +170,7 @@ impl Feed {
     /// Records that a node is no longer watched. It may return with a shorter or a different chain.
     fn lost(&self, at: usize) {
         if self.heights[at].swap(0, Ordering::Relaxed) > 0 {
-            *self.cache() = Cache::default();
+            self.clear_cache();
             let head = self.heights.iter().map(|height| height.load(Ordering::Relaxed)).max();
             self.head.send_replace(head.unwrap_or(0));
         }

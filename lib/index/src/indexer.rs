@@ -182,9 +182,11 @@ impl Indexer {
         let span = SegmentInfo { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
         let memtable = view.memtable();
         let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).flat_map(|row| {
-            let (whole, buckets) =
-                if row.0[0] == keys::IDS { (None, ids::split(&row.1)) } else { (Some(row), Vec::new()) };
-            whole.map(finish_row).into_iter().chain(buckets.into_iter().map(Ok))
+            let (whole, buckets) = match row {
+                Ok((key, value)) if key[0] == keys::IDS => (None, ids::split(&value)),
+                row => (Some(row.and_then(finish_row)), Vec::new()),
+            };
+            whole.into_iter().chain(buckets.into_iter().map(Ok))
         });
         let segment =
             Arc::new(view.tables.write(span, None, rows, &mut meter("writing an index segment", on_progress))?);

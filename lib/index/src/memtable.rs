@@ -1,14 +1,19 @@
 //! The rows of the blocks since the last flush.
+//!
+//! A quiet ledger keeps them in memory for months, and a flush would give a flipped bit a valid checksum on disk. So
+//! every row is checked whenever it is read.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use lsm_tree::Slice;
+use xxhash_rust::xxh3::xxh3_64;
 
+use crate::Error;
 use crate::segment::Row;
 
 /// What is left of an [`OpenRow`]'s cache line.
-const TAIL_BYTES: usize = 39;
+const TAIL_BYTES: usize = 38;
 
 /// An open row of the memtable, for appending to it without a search.
 #[derive(Clone, Copy, Debug)]
@@ -38,7 +43,7 @@ impl Key {
 
 #[derive(Debug)]
 enum Value {
-    Complete(Vec<u8>),
+    Complete { bytes: Box<[u8]>, checksum: u32 },
     Open(Handle),
 }
 
@@ -50,6 +55,8 @@ struct OpenRow {
     start: Vec<u8>,
     tail: [u8; TAIL_BYTES],
     tail_length: u8,
+    /// Of its key and all its bytes. Unlike a hash, it is cheap to extend and fits the cache line.
+    parity: u8,
 }
 
 impl OpenRow {
@@ -60,20 +67,23 @@ impl OpenRow {
 
 impl Memtable {
     pub fn insert(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.rows.insert(Key::new(key), Value::Complete(value));
+        let checksum = checksum_of(&key, &value);
+        self.rows.insert(Key::new(key), Value::Complete { bytes: value.into(), checksum });
     }
 
     /// Inserts a row that can be appended to.
     pub fn open(&mut self, key: Vec<u8>, start: Vec<u8>) -> Handle {
         let handle = Handle(u32::try_from(self.open.len()).expect("fewer than 2^32 rows fit in memory"));
-        self.open.push(OpenRow { start, tail: [0; TAIL_BYTES], tail_length: 0 });
+        let parity = parity_of(&key) ^ parity_of(&start);
+        self.open.push(OpenRow { start, tail: [0; TAIL_BYTES], tail_length: 0, parity });
         self.rows.insert(Key::new(key), Value::Open(handle));
         handle
     }
 
     #[inline]
     pub fn append(&mut self, handle: Handle, bytes: &[u8]) {
-        let OpenRow { start, tail, tail_length } = &mut self.open[handle.0 as usize];
+        let OpenRow { start, tail, tail_length, parity } = &mut self.open[handle.0 as usize];
+        *parity ^= parity_of(bytes);
         let (used, free) = tail.split_at_mut((*tail_length).into());
         if let Some(free) = free.get_mut(..bytes.len()) {
             free.copy_from_slice(bytes);
@@ -91,24 +101,71 @@ impl Memtable {
         row.start.len().wrapping_add(row.tail_length.into())
     }
 
-    fn copy(&self, value: &Value) -> Slice {
-        match value {
-            Value::Complete(bytes) => Slice::new(bytes),
+    fn copy(&self, key: &[u8], value: &Value) -> Result<Slice, Error> {
+        let intact = match value {
+            Value::Complete { bytes, checksum } => (checksum_of(key, bytes) == *checksum).then(|| Slice::new(bytes)),
             Value::Open(handle) => {
                 let row = &self.open[handle.0 as usize];
-                [&row.start, row.tail()].concat().into()
+                let bytes = [&row.start, row.tail()].concat();
+                (parity_of(key) ^ parity_of(&bytes) == row.parity).then(|| bytes.into())
             }
-        }
+        };
+        intact.ok_or_else(|| {
+            Error::Corrupt("a row of the index has changed in memory; test this machine's memory".into())
+        })
     }
 
-    pub fn get(&self, key: &[u8]) -> Option<Slice> {
-        self.rows.get(&Key::new(key)).map(|value| self.copy(value))
+    pub fn get(&self, key: &[u8]) -> Result<Option<Slice>, Error> {
+        self.rows.get(&Key::new(key)).map(|value| self.copy(key, value)).transpose()
     }
 
     /// Copies of the rows between two keys.
-    pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = Row> {
+    pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = Result<Row, Error>> {
         self.rows
             .range((from.map(Key::new), to.map(Key::new)))
-            .map(|(key, value)| (Slice::new(&key.bytes), self.copy(value)))
+            .map(|(key, value)| Ok((Slice::new(&key.bytes), self.copy(&key.bytes, value)?)))
+    }
+}
+
+fn checksum_of(key: &[u8], value: &[u8]) -> u32 {
+    (xxh3_64(key) ^ xxh3_64(value)) as u32
+}
+
+#[inline]
+fn parity_of(bytes: &[u8]) -> u8 {
+    bytes.iter().fold(0, |parity, byte| parity ^ byte)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Bound, Error, Memtable, Value};
+
+    fn assert_detected(memtable: &mut Memtable, byte: impl Fn(&mut Memtable) -> &mut u8) {
+        for bit in 0..8 {
+            assert!(matches!(memtable.get(b"key"), Ok(Some(_))));
+            *byte(memtable) ^= 1 << bit;
+            assert!(matches!(memtable.get(b"key"), Err(Error::Corrupt(_))));
+            assert!(memtable.range(Bound::Unbounded, Bound::Unbounded).any(|row| row.is_err()));
+            *byte(memtable) ^= 1 << bit;
+        }
+    }
+
+    #[test]
+    fn flipped_bit_in_a_complete_row_is_corruption() {
+        let mut memtable = Memtable::default();
+        memtable.insert(b"key".into(), vec![7; 100]);
+        assert_detected(&mut memtable, |memtable| match memtable.rows.values_mut().next() {
+            Some(Value::Complete { bytes, .. }) => &mut bytes[50],
+            other => panic!("{other:?}"),
+        });
+    }
+
+    #[test]
+    fn flipped_bit_in_an_open_row_is_corruption() {
+        let mut memtable = Memtable::default();
+        let handle = memtable.open(b"key".into(), vec![1, 2]);
+        (0..4).for_each(|byte| memtable.append(handle, &[byte; 15]));
+        assert_detected(&mut memtable, |memtable| &mut memtable.open[0].start[20]);
+        assert_detected(&mut memtable, |memtable| &mut memtable.open[0].tail[3]);
     }
 }

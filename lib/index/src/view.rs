@@ -77,7 +77,7 @@ impl View {
     pub(crate) fn get(&self, height: u64, key: &[u8]) -> Result<Slice, Error> {
         let row = match self.segment_at(height) {
             Some(segment) => segment.get(key)?,
-            None => self.memtable().get(key),
+            None => self.memtable().get(key)?,
         };
         row.ok_or_else(|| self.corrupt(height, "is incomplete"))
     }
@@ -118,23 +118,29 @@ impl View {
         match part {
             Some(segment) if is_reverse => Box::new(segment.range(first..=last).rev()),
             Some(segment) => Box::new(segment.range(first..=last)),
-            None => Box::new(self.memtable_rows(first.into(), last.into(), is_reverse).map(Ok)),
+            None => Box::new(self.memtable_rows(first.into(), last.into(), is_reverse)),
         }
     }
 
-    fn memtable_rows(&self, first: Slice, last: Slice, is_reverse: bool) -> impl Iterator<Item = Row> {
+    fn memtable_rows(&self, first: Slice, last: Slice, is_reverse: bool) -> impl Iterator<Item = Result<Row, Error>> {
         // Most scans want a single row, so the batches start small.
         let (mut resume, mut count) = (None::<Slice>, 1);
         let next_batch = move || {
             let (from, to) = (Bound::Included(&first[..]), Bound::Included(&last[..]));
             let bound = resume.as_deref().map(Bound::Excluded);
-            let rows: Vec<Row> = if is_reverse {
+            let rows: Vec<Result<Row, Error>> = if is_reverse {
                 self.memtable().range(from, bound.unwrap_or(to)).rev().take(count).collect()
             } else {
                 self.memtable().range(bound.unwrap_or(from), to).take(count).collect()
             };
-            resume = Some(rows.last()?.0.clone());
-            count = ROWS_PER_LOCK.min(4 * count);
+            match rows.last()? {
+                Ok((key, _)) => {
+                    resume = Some(key.clone());
+                    count = ROWS_PER_LOCK.min(4 * count);
+                }
+                // There is no key to resume from, so the error ends the scan.
+                Err(_) => count = 0,
+            }
             Some(rows)
         };
         std::iter::from_fn(next_batch).flatten()
@@ -191,7 +197,9 @@ impl View {
         for part in self.parts(&Scan { keys: prefix..=&end[..], heights, is_reverse: true }) {
             let row = match part {
                 Some(segment) => segment.range(prefix..=&end[..]).next_back().transpose()?,
-                None => self.memtable().range(Bound::Included(prefix), Bound::Included(&end)).next_back(),
+                None => {
+                    self.memtable().range(Bound::Included(prefix), Bound::Included(&end)).next_back().transpose()?
+                }
             };
             if row.is_some() {
                 return Ok(row);

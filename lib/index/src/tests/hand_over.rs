@@ -82,7 +82,7 @@ fn contents(indexer: &Indexer) -> Contents {
     replay.evict();
     replay.write_snapshot(|bytes| std::io::Write::write_all(&mut present, bytes)).unwrap();
     let stored = Snapshot::list(&view.tables.dir).unwrap().into_iter().map(|file| std::fs::read(file.path).unwrap());
-    let memtable = view.memtable().range(Bound::Unbounded, Bound::Unbounded).collect();
+    let memtable = view.memtable().range(Bound::Unbounded, Bound::Unbounded).map(Result::unwrap).collect();
     Contents { segments: segments.collect(), memtable, snapshots: stored.chain([present]).collect() }
 }
 

@@ -42,7 +42,7 @@ fn id(text: &str) -> RequestId {
     RequestId::parse(text).unwrap()
 }
 
-fn request(name: &str, operation: Operation) -> Request {
+pub fn request(name: &str, operation: Operation) -> Request {
     Request::new(id(name), operation).unwrap()
 }
 
@@ -54,6 +54,6 @@ fn open(name: &str) -> Operation {
     Operation::Open { account: account(name), asset: Asset::NONE, overdraft: 0 }
 }
 
-fn credit(name: &str, amount: u64) -> Operation {
+pub fn credit(name: &str, amount: u64) -> Operation {
     Operation::Credit { account: account(name), amount: money(amount), memo: String::new() }
 }
