@@ -433,6 +433,23 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RaftbankNodeReports"}', value: 1 }] }
+  # Old copies and duplicates of a member have no alert of their own.
+  - name: RaftbankNodeReports
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="cluster.copy",level="problem"}', values: "1x9" }
+      - { series: 'raftbank_node_finding{node="n3",check="node.copy",level="problem"}', values: "1x9" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RaftbankNodeReports"}', value: 2 }] }
+  # One sample is enough, and RaftbankNodeReports does not repeat it.
+  - name: RaftbankDiskStalled
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="disk.sync",level="problem"}', values: "_ 1x5" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m }
+      - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="RaftbankDiskStalled"}', value: 1 }] }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankDiskStalled"}', value: 1 }] }
   # A short drill is nobody's business.
   - name: RaftbankFaultsSet
     interval: 1m

@@ -235,6 +235,15 @@ groups:
           description: Corruption in its files would go unnoticed until a restore.
           runbook: docs/guide/alerts.md#raftbankbackupverificationoverdue
 
+      - alert: RaftbankDiskStalled
+        # Fires at once, because a node whose disk hangs exits after a minute.
+        expr: raftbank_node_finding{check="disk.sync"}
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.node }} stalls
+          description: A write or sync has taken over three seconds. Requests through this node time out.
+          runbook: docs/guide/alerts.md#raftbankdiskstalled
+
       - alert: RaftbankSyncsSlow
         expr: |
           raftbank_node_sync_seconds{quantile="0.5"} > 0.05
@@ -363,7 +372,7 @@ groups:
         expr: |
           raftbank_node_finding{
             level="problem",
-            check!~"cluster.(majority|leader|disputed|denied)|relay.(link|cluster|members|secret)|clock.offset"
+            check!~"cluster.(majority|leader|disputed|denied)|relay.(link|cluster|members|secret)|clock.offset|disk.sync"
           }
         for: 2m
         labels: { severity: warning }

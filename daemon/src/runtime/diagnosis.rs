@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use raftbank_api::{Diagnosis, FolderFigures, NodeReply, SyncFigures};
 use raftbank_wire::server::Responder;
@@ -10,6 +11,8 @@ use tokio::sync::Semaphore;
 
 /// Concurrent probes of the file system. A hung disk thus blocks one thread, and later requests go without the figures.
 pub const PROBES_MAX: usize = 1;
+/// A diagnosis goes without the figures after this long, so that it reaches `doctor` in time even if the disk hangs.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(750);
 /// Limits on the number and the depth of the files that are measured.
 const FILES_MAX: usize = 10_000;
 const DEPTH_MAX: usize = 4;
@@ -34,11 +37,16 @@ impl HostProbe {
             return;
         };
         let dir = self.data_dir.clone();
-        tokio::task::spawn_blocking(move || {
-            diagnosis.folder = figures(&dir);
-            diagnosis.memory_bytes = memory().unwrap_or(0);
+        let probe = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            (figures(&dir), memory())
+        });
+        tokio::spawn(async move {
+            if let Ok(Ok((folder, memory_bytes))) = tokio::time::timeout(PROBE_TIMEOUT, probe).await {
+                diagnosis.folder = folder;
+                diagnosis.memory_bytes = memory_bytes.unwrap_or(0);
+            }
             responder.finish(&NodeReply::Diagnosis(diagnosis));
-            drop(permit);
         });
     }
 }

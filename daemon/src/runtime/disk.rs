@@ -128,9 +128,13 @@ impl Disk {
         // Checked first: a finished thread has already stored its error.
         let has_ended = self.thread.is_finished();
         let failed = self.shared.failed.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let busy_since = *self.shared.busy_since.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_stalled = busy_since.is_some_and(|since| since.elapsed() > stall);
+        let is_stalled = self.busy_for().is_some_and(|age| age > stall);
         failed.or_else(|| has_ended.then(panicked)).or_else(|| is_stalled.then(|| stalled(stall)))
+    }
+
+    /// Returns the age of the write or sync in progress.
+    pub fn busy_for(&self) -> Option<Duration> {
+        self.shared.busy_since.lock().unwrap_or_else(PoisonError::into_inner).map(|since| since.elapsed())
     }
 
     /// Returns the latency of recent syncs.

@@ -122,6 +122,9 @@ impl EventLoop {
                 swept = drained;
                 self.runtime.notices.log_summary(false);
                 lag_log.update(self.runtime.reader.index().lag());
+                if let Some(age) = self.runtime.disk.busy_for() {
+                    self.driver.push(Event::StoreBusy { age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX) });
+                }
                 for event in self.runtime.clients.sweep() {
                     self.driver.push(event);
                 }

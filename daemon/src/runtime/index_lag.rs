@@ -8,7 +8,7 @@ use raftbank_index::Lag;
 use crate::format::grouped;
 
 /// Longer than a flush and a snapshot should take, and well below the 30 s that a query waits for the index.
-const DELAY_MAX: Duration = Duration::from_secs(10);
+const DELAY_MAX: Duration = Duration::from_secs(8);
 
 /// Returns the finding if the lag exceeds [`DELAY_MAX`].
 pub fn finding(lag: Option<Lag>) -> Option<Finding> {
@@ -50,7 +50,7 @@ mod tests {
     #[test]
     fn only_long_lag_is_a_finding() {
         let behind = |seconds| finding(Some(Lag { delay: Duration::from_secs(seconds), blocks: 1_200 }));
-        assert_eq!((finding(None), behind(9)), (None, None));
+        assert_eq!((finding(None), behind(7)), (None, None));
         let found = behind(21).expect("a finding");
         assert!(
             found.check == "data.index" && found.message.contains("21 s behind the log (1,200 blocks"),

@@ -179,6 +179,12 @@ mutants! {
         "A leader's records reach consensus unvalidated, so garbage ends a term (raftbank 0.2)."
     OutcastNotTold "outcast-not-told"
         "A member whose frames are rejected is not notified, and reports itself healthy."
+    StalledLeaderStays "stalled-leader-stays"
+        "A leader whose disk hangs keeps leading."
+    YieldsWithoutQuorum "yields-without-quorum"
+        "A leader whose disk hangs hands over although the other voters cannot elect a successor."
+    YieldsToSlowDisk "yields-to-slow-disk"
+        "A leader whose disk hangs hands over to followers whose disks are as slow."
     DisputeNotTold "dispute-not-told"
         "The cluster stalls on a disputed block, and no node reports it."
 

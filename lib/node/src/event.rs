@@ -74,6 +74,11 @@ pub enum Event {
         /// The group's number.
         group: u64,
     },
+    /// The store is still in one call. The node times the syncs that it waits for itself, but sees no other call.
+    StoreBusy {
+        /// How long the call has taken so far.
+        age_ms: u64,
+    },
     /// The result of `Action::Load`.
     Loaded {
         /// The peer that needs the records.

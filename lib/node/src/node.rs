@@ -18,8 +18,10 @@ use crate::config::NodeConfig;
 use crate::context::Context;
 use crate::event::Now;
 use crate::fencing::state::Fencing;
+use crate::health::disk::DiskHealth;
 use crate::health::findings::Health;
 use crate::health::watchers::Watchers;
+use crate::leadership::stalled_disk::FollowerLatency;
 use crate::leadership::state::{LeaderTransfer, Leadership};
 use crate::membership::key_check::KeyCheck;
 use crate::membership::roster::roster;
@@ -53,6 +55,8 @@ pub struct Node {
     pub(crate) inputs: VecDeque<Input>,
     pub(crate) leadership: Leadership,
     pub(crate) transfer: Option<LeaderTransfer>,
+    pub(crate) follower_latency: FollowerLatency,
+    pub(crate) disk: DiskHealth,
     pub(crate) chain: Chain,
     pub(crate) writer: LogWriter,
     pub(crate) tracker: RequestTracker,
@@ -107,6 +111,8 @@ impl Node {
             inputs: VecDeque::new(),
             leadership,
             transfer: None,
+            follower_latency: FollowerLatency::default(),
+            disk: DiskHealth::default(),
             checkpoints: Checkpoints::new(chain.state().log()),
             chain,
             writer: LogWriter::default(),

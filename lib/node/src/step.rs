@@ -47,6 +47,7 @@ impl Node {
             }
             Event::OldClients(clients) => self.survey.set_old_clients(clients),
             Event::Synced { group } => self.synced(group),
+            Event::StoreBusy { age_ms } => self.disk.store_busy(age_ms, &self.cx),
             Event::Loaded { peer, from, records } => self.inputs.push_back(Input::Loaded { peer, from, records }),
             Event::Fetched { job, fetched } => self.fetched(job, fetched),
             Event::Archived { height } => self.archived(height),
@@ -88,6 +89,8 @@ impl Node {
         } else {
             self.checkpoints.stop_collecting();
         }
+        self.disk.tick(!self.writer.is_idle(), &self.cx);
+        self.transfer_if_disk_stalled();
         self.check_health();
         if let Some(index) = self.divergence.disputed_index() {
             if index <= self.chain.applied() {
@@ -263,6 +266,7 @@ impl Node {
     }
 
     fn synced(&mut self, group: u64) {
+        self.disk.synced();
         match self.writer.synced(group) {
             Some(SyncWaiter::Engine { group, gated }) => {
                 self.cx.send_consensus(gated);

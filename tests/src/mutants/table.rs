@@ -139,6 +139,8 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
             vec![Named("node", "invalid_record_is_dropped_before_its_sender_counts_as_the_leader")]
         }
         Mutant::OutcastNotTold => vec![Named("node", "member_with_a_new_data_directory_reports_its_refusal_once")],
+        Mutant::StalledLeaderStays | Mutant::YieldsWithoutQuorum => vec![Named("node", "stalled_disk::"), ClusterSim],
+        Mutant::YieldsToSlowDisk => vec![Named("node", "stalled_disk::")],
         Mutant::DisputeNotTold => vec![Named("node", "both_sides_report_a_dispute_until_a_quorum_decides")],
         Mutant::SignersNotAsked => vec![Named("node", "promotion_waits_until_the_voters_can_sign")],
         Mutant::PreviousQuorumIgnored => vec![Named("node", "voter_that_has_just_died_is_not_removed_if_it_must_sign")],

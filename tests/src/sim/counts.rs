@@ -56,6 +56,8 @@ crate::kernel::counts! {
     stuck: "clusters stopped by a traitor",
     sync_errors: "failed syncs",
     slow_disks: "slow disks",
+    hung_leaders_replaced: "leaders with a hung disk replaced",
+    hung_leaders_kept: "leaders with a hung disk and no successor",
     clock_steps: "clock steps",
     times_refused: "blocks rejected for their time",
     disks_lost: "disks lost",

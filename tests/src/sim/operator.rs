@@ -44,7 +44,7 @@ impl World {
     pub(super) fn operate(&mut self) {
         let pause_us = self.kernel.rng.range(50_000, 400_000);
         self.later(pause_us, Event::Operator);
-        if self.resting {
+        if self.resting || self.is_operator_away {
             return;
         }
         self.finish_task();

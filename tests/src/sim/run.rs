@@ -54,6 +54,10 @@ impl Simulation for World {
             self.boot_copy(node, snapshot)?;
             recover(self)?;
         }
+        if setup.chance(80) {
+            self.hang_disks()?;
+            recover(self)?;
+        }
         // Let requests in flight finish, and everything reach the disks.
         self.resting = true;
         self.run_for(300_000)?;

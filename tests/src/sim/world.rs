@@ -52,6 +52,8 @@ pub struct World {
     pub(super) asked: BTreeSet<Vec<u8>>,
     /// Whether clients have stopped issuing commands.
     pub(super) resting: bool,
+    /// Whether only the operator has.
+    pub(super) is_operator_away: bool,
     pub(super) history: History,
     pub(super) observer: Observer,
     pub(super) blocks: Blocks,
@@ -125,6 +127,7 @@ impl World {
             betrayed: false,
             asked: BTreeSet::new(),
             resting: false,
+            is_operator_away: false,
             history: History::default(),
             counts: Counts::default(),
             successors: BTreeSet::new(),

@@ -55,6 +55,7 @@ impl Node {
             self.copies(),
             self.disputes_committed(),
             disputed,
+            self.disk.finding(&self.cx),
             commit_stalled,
             self.below_level(),
             self.refused_by_others(),

@@ -5,10 +5,11 @@
 //!
 //! - Findings are computed in one place, `checks.rs`, so `status`, `doctor`, the log and systemd always agree.
 //! - A finding is reported only after it has outlasted an election timeout, since shorter faults heal themselves.
-//! - Nothing here affects consensus or the ledger.
+//! - Nothing here affects consensus or the ledger, except that a leader with a stalled disk hands over.
 
 mod checks;
 mod clocks;
+pub(crate) mod disk;
 pub(crate) mod findings;
 mod member_checks;
 mod queue;

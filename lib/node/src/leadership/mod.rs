@@ -7,5 +7,6 @@
 //! - When leadership ends, every request that is in no proposed block is routed to the next leader.
 
 mod shutdown;
+pub(crate) mod stalled_disk;
 pub(crate) mod state;
 mod transfer;

@@ -90,7 +90,7 @@ impl Leadership {
         self.awaits_successor |= self.transferring;
     }
 
-    /// Records a transfer that a client has requested.
+    /// Records a transfer to a chosen member.
     pub fn begin_transfer(&mut self) {
         self.transferring = true;
     }
@@ -138,7 +138,7 @@ impl Leadership {
     }
 }
 
-/// A leadership transfer that clients have requested.
+/// A leadership transfer that clients have requested, or that a stalled disk has caused.
 #[derive(Debug)]
 pub(crate) struct LeaderTransfer {
     pub to: NodeName,

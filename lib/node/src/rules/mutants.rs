@@ -73,6 +73,17 @@ pub fn may_inject_faults(is_dropped: bool, is_retired: bool) -> bool {
     plain::may_inject_faults(is_dropped, is_retired) || mutant!(AnyRelayInjectsFaults)
 }
 
+// Stalled disks.
+
+pub fn is_prompt(matched: Index, late_through: Index) -> bool {
+    plain::is_prompt(matched, late_through) || mutant!(YieldsToSlowDisk)
+}
+
+pub fn yields_leadership(is_stalled: bool, prompt_voters: usize, quorum: usize) -> bool {
+    let quorum = if mutant!(YieldsWithoutQuorum) { 1 } else { quorum };
+    plain::yields_leadership(is_stalled, prompt_voters, quorum) && !mutant!(StalledLeaderStays)
+}
+
 // Time.
 
 pub fn block_time_ms(own_ms: u64, quorum_ms: Option<u64>, skew_ms: u64) -> u64 {

@@ -85,6 +85,18 @@ pub fn may_inject_faults(is_dropped: bool, is_retired: bool) -> bool {
     !is_dropped && !is_retired
 }
 
+// Stalled disks.
+
+/// A follower that was late counts as fast again only once it has stored a record that was appended after that.
+pub fn is_prompt(matched: Index, late_through: Index) -> bool {
+    matched > late_through
+}
+
+/// A leader with a stalled disk cannot sync a vote, so it hands over only if its prompt followers alone are a quorum.
+pub fn yields_leadership(is_stalled: bool, prompt_voters: usize, quorum: usize) -> bool {
+    is_stalled && prompt_voters >= quorum
+}
+
 // Time.
 
 /// A block is stamped with the leader's clock, clamped to within `skew_ms` of the time that a quorum's clocks have

@@ -31,6 +31,7 @@ mod remainders;
 mod retries;
 mod shutdown;
 mod stale_responses;
+mod stalled_disk;
 mod upgrade;
 mod wallet;
 mod watchers;
