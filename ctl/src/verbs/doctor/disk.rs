@@ -1,15 +1,11 @@
-//! Checks the disk under the data directory: file system type, mount options, free space and sync latency.
+//! Checks the disk under the data directory: file system type, mount options and free space.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-
-use raftbank_api::FolderFigures;
-use rustix::fs::{Mode, OFlags};
-use rustix::io::Errno;
 
 use raftbank_api::Finding;
+use raftbank_api::FolderFigures;
 
 use super::backup_space;
 use super::view::HostView;
@@ -29,12 +25,6 @@ const START_SPARE_BYTES: u64 = 32 << 20;
 const START_INODES: u64 = 32;
 /// The first data format with log ranges and an index.
 const RANGES_FORMAT: u32 = 9;
-/// The number of syncs that are measured, if time allows.
-const SYNCS: usize = 16;
-/// A slower median delays every block.
-const SLOW_SYNC: Duration = Duration::from_millis(50);
-/// Several times the default minimum election timeout.
-const VERY_SLOW_SYNC: Duration = Duration::from_secs(1);
 
 pub fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -48,9 +38,6 @@ pub fn check(view: &HostView) -> Vec<Finding> {
             backup_space::explain(&mut finding, existing, &backups, view.limit / 6);
         }
         findings.push(finding);
-    }
-    if dir.is_dir() {
-        findings.push(syncs(view, dir));
     }
     findings
 }
@@ -218,82 +205,13 @@ fn free_space(free: u64, total: u64) -> Finding {
     }
 }
 
-/// Measures syncs of an anonymous file in the data directory, or falls back to the node's figures.
-fn syncs(view: &HostView, dir: &Path) -> Finding {
-    let check = "disk.sync";
-    let by_node = view.diagnosed().map(|diagnosis| diagnosis.syncs).filter(|syncs| syncs.count > 0);
-    let (source, p50, max) = match (measure(dir, view.limit / 2), by_node) {
-        (Ok(times), _) => {
-            let p50 = times.get(times.len() / 2).copied().unwrap_or_default();
-            (format!("{} syncs measured", times.len()), p50, times.last().copied().unwrap_or_default())
-        }
-        (Err(_), Some(syncs)) => (
-            format!("{} syncs reported by the node", syncs.window),
-            Duration::from_micros(syncs.p50_us),
-            Duration::from_micros(syncs.p99_us),
-        ),
-        (Err(why), None) => return unmeasured(why),
-    };
-    let message = format!("{source}: median {p50:.1?}, tail {max:.1?}");
-    let remedy = "use a dedicated disk or an SSD, or reduce competing I/O; every block waits for a quorum to sync";
-    if p50 > SLOW_SYNC || max > VERY_SLOW_SYNC {
-        Finding::warning(check, message, remedy)
-    } else {
-        Finding::ok(check, message)
-    }
-}
-
-/// Explains a failed measurement. A disk error is a problem rather than a note.
-fn unmeasured(why: Errno) -> Finding {
-    let check = "disk.sync";
-    let note = |why: &str| Finding::note(check, format!("not measured: {why}"));
-    match why {
-        Errno::ACCESS | Errno::PERM => note("this user cannot write to the data directory"),
-        // A kernel without `O_TMPFILE` takes the call for opening a directory for writing.
-        Errno::OPNOTSUPP | Errno::ISDIR | Errno::INVAL => note("the file system does not support O_TMPFILE"),
-        Errno::NOENT => note("the data directory no longer exists"),
-        Errno::NOSPC | Errno::DQUOT => Finding::problem(
-            check,
-            format!("not measured: {why}"),
-            "free up space (df -h) or inodes (df -i); the node exits with code 7 when the disk is full",
-        ),
-        _ => Finding::problem(
-            check,
-            format!("cannot write to the data directory: {why}"),
-            "check the disk: dmesg | tail",
-        ),
-    }
-}
-
-/// Returns sync durations in ascending order. The file is anonymous, so nothing is ever left behind.
-fn measure(dir: &Path, limit: Duration) -> Result<Vec<Duration>, Errno> {
-    let number_of = |error: std::io::Error| Errno::from_io_error(&error).unwrap_or(Errno::IO);
-    let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
-    let file = File::from(rustix::fs::open(dir, unnamed, Mode::RUSR | Mode::WUSR)?);
-    let begun = Instant::now();
-    let mut times = Vec::with_capacity(SYNCS);
-    for number in 0..SYNCS as u64 {
-        file.write_all_at(&[0x5a; 4_096], number * 4_096).map_err(number_of)?;
-        let started = Instant::now();
-        file.sync_data().map_err(number_of)?;
-        times.push(started.elapsed());
-        if begun.elapsed() > limit {
-            break;
-        }
-    }
-    times.sort_unstable();
-    Ok(times)
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
-    use std::time::Duration;
 
     use raftbank_api::Level;
-    use rustix::io::Errno;
 
-    use super::{free_space, inodes, judge, kind, measure, mount_of, room_to_start, unmeasured};
+    use super::{free_space, inodes, judge, kind, mount_of, room_to_start};
 
     #[test]
     fn free_space_must_cover_the_next_start() {
@@ -356,22 +274,9 @@ mod tests {
     }
 
     #[test]
-    fn tmpfs_is_a_warning_and_measuring_leaves_no_file() {
+    fn tmpfs_is_a_warning() {
         if Path::new("/dev/shm").is_dir() {
             assert_eq!(kind(Path::new("/dev/shm")).level, Level::Warning);
         }
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        if let Ok(times) = measure(dir.path(), Duration::from_secs(9)) {
-            assert!(!times.is_empty() && times.is_sorted());
-        }
-        assert_eq!(std::fs::read_dir(dir.path()).expect("listed").count(), 0);
-        assert_eq!(measure(&dir.path().join("missing"), Duration::from_secs(9)), Err(Errno::NOENT));
-        let reason = |why| unmeasured(why).message;
-        assert!(reason(Errno::ACCESS).contains("this user"));
-        for other in [Errno::OPNOTSUPP, Errno::NOSPC, Errno::ROFS, Errno::IO] {
-            assert!(!reason(other).contains("this user"), "{other}");
-        }
-        assert_eq!(unmeasured(Errno::NOSPC).level, Level::Problem);
-        assert_eq!(unmeasured(Errno::OPNOTSUPP).level, Level::Note);
     }
 }

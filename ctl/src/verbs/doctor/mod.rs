@@ -14,11 +14,13 @@ mod disk;
 mod reachable;
 mod relay;
 pub mod scrub;
+mod syncs;
 #[cfg(test)]
 mod tests;
 mod units;
 mod view;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
@@ -32,7 +34,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::diagnosis::CHECK_DISK;
 use crate::local::{in_time, restore};
-use crate::output::Out;
+use crate::output::{self, Out};
 
 /// The share of the timeout for the daemons' responses, and again for each check, so that both fit.
 const PART_OF_TIMEOUT: f64 = 0.45;
@@ -49,10 +51,17 @@ Exit codes: 0 no problems (there may be warnings), 1 problems found, 2 usage err
 pub struct DoctorArgs {
     #[command(flatten)]
     config: ConfigArgs,
+    /// Internal: only measure syncs in this directory, for a parent process
+    #[arg(long, hide = true, value_name = "DIR")]
+    measure_syncs: Option<PathBuf>,
 }
 
 /// Fails if any check finds a problem.
 pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure> {
+    if let Some(dir) = &args.measure_syncs {
+        output::line(&syncs::measure_for_parent(dir, context.timeout).to_string());
+        return Ok(());
+    }
     let limit = context.timeout.mul_f64(PART_OF_TIMEOUT);
     let view = HostView::gather(context, &args.config, limit).await;
     let findings = examine(Arc::new(view)).await;
@@ -62,16 +71,18 @@ pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure>
 
 /// Runs all checks, and returns their findings in display order.
 pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
-    let (installation, (config, cluster_id), data_dir, disk, clock, relay, units, verification) = tokio::join!(
+    let (installation, (config, cluster_id), data_dir, mut disk, syncs, clock, relay, units, verification) = tokio::join!(
         check_files(&view, "config.install", config::installation),
         config::check(&view),
         check_files(&view, "data.folder", data_dir::check),
         check_files(&view, "disk.type", disk::check),
+        syncs::check(&view),
         clock::check(&view),
         relay::check(&view),
         units::check(&view),
         backup::check_verification(&view, now_ms()),
     );
+    disk.extend(syncs);
     let mut cluster = cluster::check(&view, cluster_id.as_deref());
     // The remedies for missing configuration and data would start an empty ledger.
     if view.why.as_ref().is_some_and(|why| why.code == restore::UNFINISHED) {
