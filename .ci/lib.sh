@@ -132,7 +132,8 @@ install_packages() {
 TEST_PACKAGES=(python3:python3 node:nodejs strace e2fsprogs hledger beancount nginx libnss-wrapper curl jq openssl
   tzdata rsync)
 # shellcheck disable=SC2034
-SYSTEMD_PACKAGES=(debootstrap systemd-container iproute2 procps e2fsprogs debhelper lintian libfaketime curl openssl rsync)
+SYSTEMD_PACKAGES=(debootstrap systemd-container iproute2 procps e2fsprogs debhelper lintian libfaketime curl openssl rsync
+  haproxy)
 
 # Builds the root file system of the systemd hosts ahead of time; it mostly waits for downloads.
 host_image() {

@@ -24,6 +24,13 @@ disk_unmount() {
   done
   umount "$at"
 }
+# A process that waits for a frozen disk cannot be killed.
+disks_thaw() {
+  local at
+  for at in "$DISKS"/*/; do
+    ! mountpoint -q "$at" || fsfreeze --unfreeze "$at" 2>/dev/null
+  done
+}
 disks_away() {
   local at
   for at in "$DISKS"/*/; do

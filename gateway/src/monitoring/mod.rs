@@ -4,7 +4,7 @@ mod cluster;
 mod operations;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -13,6 +13,8 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
+use raftbank_client::ledger::{Account, Asset};
+use raftbank_client::{ApiError, NodeClient};
 
 pub use self::operations::OperationIds;
 use crate::app::App;
@@ -46,10 +48,22 @@ async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Respon
     Ok(([(CONTENT_TYPE, OPEN_METRICS)], text).into_response())
 }
 
-/// Ready means that a quorum confirms a read.
+/// Ready means that a balance can be read.
 async fn ready(State(app): State<Arc<App>>) -> Response {
-    match app.client.within(READY_TIMEOUT).newest_height().await {
+    match read_balance(&app.client).await {
         Ok(height) => format!("ready at height {height}\n").into_response(),
         Err(error) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, &error.code, error.message).into_response(),
     }
+}
+
+/// Reads an account that every ledger has, and returns the height.
+///
+/// This is the read of `GET /v1/accounts/{account}`: it needs a quorum, and a local node whose state and index have
+/// reached the quorum's height. It also shares that route's connection, so a failover here moves all requests.
+async fn read_balance(client: &NodeClient) -> Result<u64, ApiError> {
+    let begun = Instant::now();
+    let (assets, _) = client.within(READY_TIMEOUT).assets(&[]).await?;
+    let world = Account::world(assets.iter().next().unwrap_or(Asset::NONE));
+    let left = READY_TIMEOUT.saturating_sub(begun.elapsed());
+    Ok(client.within(left).account_details(&world, false).await?.balance.height)
 }

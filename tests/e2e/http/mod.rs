@@ -12,6 +12,7 @@ mod input;
 mod limits;
 mod mistakes;
 mod payees;
+mod readiness;
 mod receipts;
 mod refusals;
 mod reports;
