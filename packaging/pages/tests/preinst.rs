@@ -1,5 +1,5 @@
 //! The package's `preinst` refuses to install programs that cannot read or convert the data on the machine, and
-//! `postinst` names the migration of format 3 and limits the backups of a new installation.
+//! `postinst` copies the samples, names the migration of format 3 and limits the backups of a new installation.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -99,9 +99,6 @@ fn a_stopped_node_of_format_3_is_accepted_and_the_migration_is_named() {
     let (succeeded, said) = postinst(root.path());
     let words = ["raftbank/n1 has format 3", "raftbank-n2/n2 has format 3", "raftbankd --migrate", "migration.md"];
     assert!(succeeded && words.iter().all(|word| said.contains(word)), "{said}");
-    assert!(!said.contains("names no relay"), "{said}");
-    configured(root.path(), "raftbankd.toml", include_str!("../../../etc/raftbankd.toml"));
-    assert!(postinst(root.path()).1.contains("names no relay"), "dpkg has replaced the unedited configuration");
 
     folder(root.path(), "var/lib/raftbank/migrated", 9);
     assert_eq!([preinst(root.path()), postinst(root.path())], [(true, String::new()), (true, String::new())]);
@@ -180,6 +177,23 @@ fn only_a_new_installation_limits_its_backups() {
         assert!(postinst(root).0, "a later upgrade");
         let setting = fs::read_to_string(root.join("etc/systemd/system/raftbank-backup.service.d/00-keep.conf"));
         assert_eq!(setting.is_ok_and(|text| text.ends_with("BACKUP_KEEP=3\n")), is_limited, "{previous} {left}");
+    }
+}
+
+#[test]
+fn samples_replace_no_file_and_an_upgrade_adds_no_genesis() {
+    for (previous, genesis) in [("", Some("sample")), ("0.5.0", None)] {
+        let root = tempfile::tempdir().unwrap();
+        let samples = root.path().join("usr/share/raftbank/samples");
+        let names = ["raftbankd.toml", "httpd.toml", "genesis.toml"];
+        fs::create_dir_all(&samples).unwrap();
+        for name in names {
+            fs::write(samples.join(name), "sample").unwrap();
+        }
+        configured(root.path(), "raftbankd.toml", "generated");
+        assert!(run_with(root.path(), include_str!("../../debian/postinst"), ["configure", previous]).0);
+        let found = names.map(|name| fs::read_to_string(root.path().join("etc/raftbank").join(name)).ok());
+        assert_eq!(found.each_ref().map(Option::as_deref), [Some("generated"), Some("sample"), genesis]);
     }
 }
 

@@ -8,6 +8,9 @@ build_packages() {
   "$REPO/packaging/build-deb" ${FROM:+--from "$FROM"} --out "$STAGE/deb" >/dev/null && mv "$STAGE"/deb/raftbank_*.deb "$STAGE/deb/new.deb" || return 1
   # What is installed first and upgraded, and one whose programs are too old for this version's data.
   if [ -n "$OLD" ]; then cp "$OLD" "$STAGE/deb/old.deb"; else variant old "$(dpkg-deb -f "$STAGE/deb/new.deb" Version)~1"; fi || return 1
+  # Until its version is raised, a checkout has that of the last release.
+  local version; version=$(dpkg-deb -f "$STAGE/deb/new.deb" Version)
+  [ "$(dpkg-deb -f "$STAGE/deb/old.deb" Version)" != "$version" ] || variant new "$version+1" || return 1
   variant toolow 0.0.1 1 || return 1
   chmod -R a+rX "$STAGE/deb" && dpkg-deb -x "$STAGE/deb/new.deb" "$STAGE/package" || return 1
   dpkg-deb -f "$STAGE/deb/new.deb" Version Installed-Size | tr '\n' ' '
@@ -36,8 +39,8 @@ boot() {
   done
   echo "$(($(milliseconds) - since)) ms"
 }
-# A configuration that was edited is kept, as it is by default where somebody is asked.
-apt_install() { on "$1" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q -o Dpkg::Options::=--force-confold "${@:2}" >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }; }
+# Nobody answers, so a question from dpkg fails the installation.
+apt_install() { on "$1" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q "${@:2}" </dev/null >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }; }
 install_everywhere() {
   local name
   for name in $HOSTS; do apt_install "$name" /mnt/deb/old.deb || return 1; done

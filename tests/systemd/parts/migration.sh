@@ -102,8 +102,6 @@ instances_migrate() {
   local name key
   solo systemctl stop raftbank.target && until_true nothing_runs solo >/dev/null &&
     apt_install solo /mnt/deb/new.deb && was_said "raftbank-n2/n2 has format 3" || return 1
-  # The configuration was never edited, so dpkg has replaced it. The package prints the command that names the relay.
-  solo sh -c "$(grep -o 'sed -i .*toml' "$STAGE/said")" || return 1
   for name in $NODES; do solo mv "/var/lib/raftbank-$name/$name" "/var/lib/raftbank-$name/$name.format3" || return 1; done
   quietly as_instance n1 --migrate /var/lib/raftbank-n1/n1.format3 &&
     solo systemctl start raftbank-relayd raftbankd@n1 && until_true solo_serves n1 >/dev/null &&
