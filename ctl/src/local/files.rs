@@ -16,6 +16,7 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 const SAMPLE_SALT: &str = "replace me";
 /// The packaged defaults.
 const GENESIS: &str = "/etc/raftbank/genesis.toml";
+const SOCKET: &str = "/run/raftbank/raftbankd.sock";
 const KEY: &str = "/etc/raftbank/node.key";
 
 /// The reason why a file cannot be used.
@@ -139,6 +140,12 @@ pub fn socket_of_relay(path: &Path) -> Result<Option<PathBuf>, FileError> {
     let socket = string(&table(path)?, "relay", "socket").map(PathBuf::from);
     // A relay that cannot use the socket path of format 3's sample configuration falls back to the default.
     Ok(socket.filter(|socket| socket != Path::new("/run/raftbank/relayd.sock") || socket.exists()))
+}
+
+/// Returns `bank.nodes` of a gateway's configuration.
+pub fn gateway_nodes(path: &Path) -> Result<Vec<PathBuf>, FileError> {
+    let listed = table(path)?.get("bank").and_then(|bank| bank.get("nodes")).map(strings);
+    Ok(listed.unwrap_or_else(|| vec![SOCKET.to_owned()]).into_iter().map(PathBuf::from).collect())
 }
 
 /// Reads a genesis file.

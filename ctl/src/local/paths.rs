@@ -60,6 +60,21 @@ impl NodePaths {
         Self { socket, config: Some(config.to_owned()), ..Self::default() }
     }
 
+    /// The socket of `raftbankd@NAME.service`.
+    pub fn instance_socket(name: &str, root: &Path) -> PathBuf {
+        root.join(format!("run/raftbank/{name}/raftbankd.sock"))
+    }
+
+    /// The paths of `raftbankd@NAME.service`.
+    pub fn of_instance(name: &str, root: &Path) -> Self {
+        Self::of_socket(&Self::instance_socket(name, root), root)
+    }
+
+    /// The value that its unit gives an environment variable.
+    pub fn variable(&self, name: &str) -> Option<&str> {
+        self.environment.iter().rfind(|(variable, _)| variable == name).map(|(_, value)| value.as_str())
+    }
+
     /// One of several nodes on a host. They share a configuration, and their units override what differs.
     fn instance(self, name: &str, root: &Path) -> Self {
         let etc = root.join("etc/raftbank");
@@ -119,7 +134,7 @@ impl NodePaths {
 
     /// The steps to re-add a node that has lost its data directory, worded to follow "then".
     pub fn rejoin_advice(&self) -> String {
-        // Bundles set up only the package's plain unit.
+        // An instance may have peers on other machines, and then no bundle can set it up.
         let (add, join) = match (&self.unit, &self.instance) {
             (Some(_), None) => ("cluster add", "bankctl cluster install NAME.bundle".to_owned()),
             _ => ("member add", self.data_dir_command("join", "--init --join FILE")),

@@ -8,6 +8,7 @@ use super::command::{self, ProcessOutput};
 
 /// The properties that are queried.
 const PROPERTIES: &str = "LoadState,ActiveState,SubState,UnitFileState,ExecMainCode,ExecMainStatus,NRestarts,\
+    MainPID,Environment,EnvironmentFiles,\
     ProtectSystem,ReadWritePaths,BindPaths,StateDirectory,RuntimeDirectory,LogsDirectory,CacheDirectory";
 /// `CLD_EXITED` of `waitid(2)`: the process ended by itself, and its status is an exit code.
 const EXITED: &str = "1";
@@ -31,6 +32,10 @@ pub struct Unit {
     pub exit_code: Option<u8>,
     /// The number of restarts.
     pub restarts: u64,
+    /// Its main process, if it has one.
+    pub pid: Option<u32>,
+    /// Whether its environment may override its configuration file.
+    pub has_overrides: bool,
     /// The directories that it may write to; `None` if unrestricted.
     pub writable: Option<Vec<PathBuf>>,
 }
@@ -56,7 +61,10 @@ impl Unit {
     /// Returns the exit code with its meaning, and the remedy. For `rejoin_advice` see [`meaning`].
     pub fn ended(&self, rejoin_advice: &str) -> Option<(String, String)> {
         let code = self.exit_code?;
-        let (meaning, remedy) = meaning(code, rejoin_advice)?;
+        let (meaning, remedy) = match self.name.as_str() {
+            "raftbank-relayd.service" | "raftbank-httpd.service" => listener_meaning(code)?,
+            _ => meaning(code, rejoin_advice)?,
+        };
         Some((format!("exit code {code}: {meaning}"), remedy.replace("UNIT", &self.name)))
     }
 
@@ -112,6 +120,8 @@ fn parse(name: &str, text: &str) -> Unit {
         enabled: take("UnitFileState"),
         exit_code: take("ExecMainStatus").parse().ok().filter(|_| exited),
         restarts: take("NRestarts").parse().unwrap_or(0),
+        pid: take("MainPID").parse().ok().filter(|pid| *pid != 0),
+        has_overrides: take("Environment").contains("RAFTBANK") || !take("EnvironmentFiles").is_empty(),
         writable: writable(&mut take),
     }
 }
@@ -144,7 +154,7 @@ fn writable(take: &mut impl FnMut(&str) -> String) -> Option<Vec<PathBuf>> {
     Some(dirs)
 }
 
-/// Returns the meaning and the remedy of a daemon's exit code, if it is known. `rejoin_advice` says how to replace the
+/// Returns the meaning and the remedy of a node's exit code, if it is known. `rejoin_advice` says how to replace the
 /// data directory.
 fn meaning(exit_code: u8, rejoin_advice: &str) -> Option<(&'static str, String)> {
     let (meaning, remedy) = match exit_code {
@@ -166,6 +176,17 @@ fn meaning(exit_code: u8, rejoin_advice: &str) -> Option<(&'static str, String)>
         _ => return None,
     };
     Some((meaning, remedy))
+}
+
+/// Like [`meaning`], for the relay and the gateway, which have a port and no ledger.
+fn listener_meaning(exit_code: u8) -> Option<(&'static str, String)> {
+    let meaning = match exit_code {
+        1 => "it cannot listen on its address, or another I/O error",
+        2 => "invalid configuration",
+        7 => "a disk write failed, or the disk is full or read-only",
+        _ => return None,
+    };
+    Some((meaning, "check the log: journalctl -u UNIT -n 20; fix the cause, then: systemctl restart UNIT".to_owned()))
 }
 
 #[cfg(test)]
@@ -208,6 +229,8 @@ mod tests {
     fn exit_codes_have_remedies() {
         assert!(meaning(6, "ANEW").expect("known").1.ends_with("ANEW"));
         assert!(meaning(7, "").expect("known").1.contains("automatically"));
+        let relay = parse("raftbank-relayd.service", "ExecMainCode=1\nExecMainStatus=1\n");
+        assert!(relay.ended("").expect("known").0.contains("cannot listen"));
         assert_eq!(meaning(99, ""), None);
     }
 

@@ -15,6 +15,7 @@ mod reachable;
 mod relay;
 pub mod scrub;
 mod syncs;
+mod services;
 #[cfg(test)]
 mod tests;
 mod units;

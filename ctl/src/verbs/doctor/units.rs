@@ -1,33 +1,111 @@
 //! Checks the systemd units: whether they are running and enabled, and how they last exited.
 
 use std::path::Path;
+use std::sync::Arc;
 
-use raftbank_api::Finding;
+use raftbank_api::{Finding, Level};
 
+use super::services;
 use super::view::HostView;
+use crate::local::diagnosis::CHECK_DISK;
 use crate::local::files::NodeFile;
+use crate::local::in_time;
+use crate::local::paths::{NodePaths, instances};
 use crate::local::unit::{self, Unit, UnitStatus};
 
 /// The relay's unit.
 const RELAY: &str = "raftbank-relayd.service";
+const GATEWAY: &str = "raftbank-httpd.service";
+const GATEWAY_CONFIG: &str = "/etc/raftbank/httpd.toml";
 const BACKUP: &str = "raftbank-backup.service";
 
-pub async fn check(view: &HostView) -> Vec<Finding> {
+pub async fn check(view: &Arc<HostView>) -> Vec<Finding> {
     let Some(unit) = &view.paths.unit else { return Vec::new() };
     let limit = view.limit / 2;
-    let (node, relay, backup) =
-        tokio::join!(unit::show(unit, limit), unit::show(RELAY, limit), unit::show(BACKUP, limit));
+    let (node, relay, gateway, backup, siblings) = tokio::join!(
+        unit::show(unit, limit),
+        unit::show(RELAY, limit),
+        unit::show(GATEWAY, limit),
+        unit::show(BACKUP, limit),
+        siblings(view)
+    );
     let mut findings: Vec<Finding> = judge("unit.node", &node, &view.paths.rejoin_advice()).into_iter().collect();
     if let (UnitStatus::Unit(unit), Ok(file)) = (&node, &view.node) {
         findings.extend(writable(unit, file, &view.paths.socket));
     }
-    // A machine need not run a relay.
-    let relay_here = matches!(&relay, UnitStatus::Unit(unit) if unit.active != "inactive" || unit.enabled == "enabled");
-    if relay_here {
-        findings.extend(judge("unit.relay", &relay, ""));
+    findings.extend(siblings.iter().filter_map(judge_sibling));
+    for status in [&node, &relay, &gateway].into_iter().chain(&siblings) {
+        if let UnitStatus::Unit(unit) = status {
+            findings.extend(services::outdated_program(unit));
+        }
+    }
+    let shared = Arc::clone(view);
+    match in_time(limit / 2, move || [judge_relay(&shared, &relay), judge_gateway(&shared, &gateway)]).await {
+        Ok(judged) => findings.extend(judged.into_iter().flatten()),
+        Err(timed_out) => findings.push(Finding::problem("unit.relay", timed_out, CHECK_DISK)),
     }
     findings.extend(failed_backup(&backup));
     findings
+}
+
+/// The machine's other instances. The file checks report a disk that does not list them in time.
+async fn siblings(view: &HostView) -> Vec<UnitStatus> {
+    let root = Path::new("/");
+    let list = || Vec::from_iter(instances(root).iter().filter_map(|socket| NodePaths::of_socket(socket, root).unit));
+    let names = in_time(view.limit / 4, list).await.unwrap_or_default();
+    let limit = view.limit / 2;
+    let others = names.into_iter().filter(|name| Some(name) != view.paths.unit.as_ref());
+    let queries: Vec<_> = others.map(|name| tokio::spawn(async move { unit::show(&name, limit).await })).collect();
+    let mut statuses = Vec::new();
+    for query in queries {
+        statuses.push(query.await.expect("a query is not cancelled"));
+    }
+    statuses
+}
+
+/// Only a warning, as for any other member that is down.
+fn judge_sibling(status: &UnitStatus) -> Option<Finding> {
+    let UnitStatus::Unit(Unit { name, .. }) = status else { return None };
+    let finding =
+        judge("unit.node", status, "").filter(|found| matches!(found.level, Level::Warning | Level::Problem))?;
+    let instance = name.strip_prefix("raftbankd@")?.strip_suffix(".service")?;
+    let socket = NodePaths::instance_socket(instance, Path::new("/"));
+    let remedy =
+        format!("bankctl --socket {} doctor. If it was removed: systemctl disable --now {name}", socket.display());
+    Some(Finding::warning("unit.node", finding.message, remedy))
+}
+
+fn judge_relay(view: &HostView, status: &UnitStatus) -> Option<Finding> {
+    let UnitStatus::Unit(unit) = status else { return None };
+    // A machine need not run a relay.
+    if unit.active == "inactive" && unit.enabled != "enabled" {
+        return None;
+    }
+    let Some(lost) = services::lost_address(&view.relay_config, "relay").filter(|_| !unit.has_overrides) else {
+        return judge("unit.relay", status, "");
+    };
+    let message = format!("{RELAY} cannot listen on {lost}: this machine does not have that address");
+    let remedy = "if the address has changed, run bankctl cluster relays here, with the new address and the other relays. \
+                  Without a node here, correct relay.listen, and run that on a member";
+    Some(Finding::problem("unit.relay", message, remedy))
+}
+
+/// A gateway may be stopped on purpose, as after a restore.
+fn judge_gateway(view: &HostView, status: &UnitStatus) -> Option<Finding> {
+    let UnitStatus::Unit(unit) = status else { return None };
+    if unit.active == "inactive" {
+        return None;
+    }
+    let config = (!unit.has_overrides).then(|| Path::new(GATEWAY_CONFIG));
+    if let Some(lost) = config.and_then(|config| services::lost_address(config, "http")) {
+        let message = format!("{GATEWAY} cannot listen on {lost}: this machine does not have that address");
+        let remedy = format!("correct http.listen in {GATEWAY_CONFIG}, then: systemctl restart {GATEWAY}");
+        return Some(Finding::problem("unit.gateway", message, remedy));
+    }
+    // Only a node that responds is worth listing.
+    let config = config.filter(|_| view.diagnosed().is_some());
+    let without_node = config.and_then(|config| services::gateway_without_node(config, &view.paths.socket));
+    without_node.or_else(|| judge("unit.gateway", status, ""))
 }
 
 /// Only a warning, because the next run may succeed. The last backup's age would show this only after a day.
