@@ -9,9 +9,9 @@ use serde_json::json;
 
 use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin};
-use super::next_steps;
 use super::relays::placement::{self, Arrival};
 use super::relays::{Cluster, members};
+use super::{next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::note;
@@ -68,6 +68,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
         return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
             .hint(format!("if it was removed already, run: bankctl cluster add {name}={address}")));
     }
+    one_machine::check_arrival(node, &args.member).await?;
     members::prepare(node, address).await?;
 
     let key = bundle::new_key();
@@ -95,6 +96,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
     let secret = Join::parse(&text).map_err(|error| Failure::internal(error.to_string()))?.secret;
     let mut bundle = Bundle::new(&member, &key, &relays, &secret, &Origin::Join(text), args.lifetime);
     afterwards.push("anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD".into());
+    afterwards.extend(old.iter().filter(|_| bundle.shares_machine()).map(one_machine::retire_step));
     bundle.next.clone_from(&afterwards);
     file.write(&bundle.to_text())?;
 
@@ -103,7 +105,9 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
         format!("copy {path} to {}, and run there as root: bankctl cluster install {path}", address.host),
         format!("delete the original, which holds a private key and must never be installed twice: rm {path}"),
     ];
-    if bundle.runs_relay() {
+    if bundle.shares_machine() {
+        next = vec![one_machine::install_step(&path)];
+    } else if bundle.runs_relay() {
         next.insert(0, format!("{name} runs a relay: make sure that every member can reach {} by TCP", member.address));
     }
     next.extend(afterwards);

@@ -109,14 +109,35 @@ impl Bundle {
         }
     }
 
+    /// Whether its installation sets up a relay.
     pub fn runs_relay(&self) -> bool {
-        self.relays.contains(&self.address)
+        self.relays.contains(&self.address) && !(self.joins && self.shares_machine())
     }
 
     /// Whether it begins a cluster that has no other member.
     pub fn is_sole_member(&self) -> bool {
-        let genesis = self.origin_text().filter(|_| !self.joins).and_then(|text| toml::from_str::<Genesis>(&text).ok());
-        genesis.is_some_and(|genesis| genesis.members.len() == 1)
+        !self.joins && self.member_names().len() == 1
+    }
+
+    /// Whether it is one of several members of a cluster on one machine.
+    pub fn shares_machine(&self) -> bool {
+        self.address.is_loopback() && matches!(&self.relays[..], [only] if only.is_loopback()) && !self.is_sole_member()
+    }
+
+    /// The members when it was written; none if this version cannot read them.
+    pub fn member_names(&self) -> Vec<String> {
+        let Some((members, _)) = self.cluster() else { return Vec::new() };
+        members.iter().map(|(_, member)| member.name.to_string()).collect()
+    }
+
+    /// The members, and the hash of block 0.
+    fn cluster(&self) -> Option<(Members, Hash)> {
+        let text = self.origin_text()?;
+        if self.joins {
+            return Join::parse(&text).ok().map(|join| (join.members, join.genesis.hash()));
+        }
+        let genesis: Genesis = toml::from_str(&text).ok()?;
+        Some((Members::founders(&genesis.members), genesis.block().ok()?.hash()))
     }
 
     /// The time of expiry, in RFC 3339.
@@ -201,17 +222,12 @@ impl Bundle {
     /// Prepares the question of whether this member has run before.
     pub fn inquiry(&self) -> Result<Inquiry, Failure> {
         let inquiry = || {
-            let (text, signer) = (self.origin_text()?, SignerKey::parse(&format!("{}\n", self.key)).ok()?);
-            let (members, block) = if self.joins {
-                Join::parse(&text).ok().map(|join| (join.members, join.genesis))?
-            } else {
-                let genesis: Genesis = toml::from_str(&text).ok()?;
-                (Members::founders(&genesis.members), genesis.block().ok()?)
-            };
+            let signer = SignerKey::parse(&format!("{}\n", self.key)).ok()?;
+            let (members, block_hash) = self.cluster()?;
             let public = MemberKey(signer.verifier().public());
             let (number, _) = members.iter().find(|(_, member)| member.name == self.node && member.key == public)?;
             Some(Inquiry {
-                cluster_id: members.identity(block.hash()).0,
+                cluster_id: members.identity(block_hash).0,
                 member: RosterEntry {
                     number,
                     name: self.node.to_string(),
@@ -275,6 +291,17 @@ pub mod tests {
         let genesis = format!("name = \"t\"\nsalt = \"s\"\ntime_ms = 1\n[members]\nn2 = \"{public}\"\n");
         let (relays, lifetime) = ([member.address.clone()], Lifetime { expires_in: 3 * DAY });
         Bundle::new(&member, &key, &relays, &"5a".repeat(32), &Origin::Genesis(genesis), lifetime)
+    }
+
+    /// The bundles of a new cluster on one machine.
+    pub fn on_one_machine() -> [Bundle; 2] {
+        let members =
+            ["a", "b"].map(|name| (format!("{name}=127.0.0.1").parse::<Placement>().expect("valid"), new_key()));
+        let [a, b] = members.each_ref().map(|(_, key)| MemberKey(key.verifier().public()));
+        let origin = Origin::Genesis(format!("name = 't'\nsalt = 's'\ntime_ms = 1\n[members]\na = '{a}'\nb = '{b}'\n"));
+        let relays = [members[0].0.address.clone()];
+        let lifetime = Lifetime { expires_in: DAY };
+        members.map(|(member, key)| Bundle::new(&member, &key, &relays, &"6b".repeat(32), &origin, lifetime))
     }
 
     #[test]

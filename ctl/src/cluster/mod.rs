@@ -6,7 +6,9 @@ mod bundle;
 mod config;
 mod install;
 mod new;
+mod one_machine;
 mod relays;
+mod retired_relay;
 mod systemd;
 
 use clap::{Args, Subcommand};

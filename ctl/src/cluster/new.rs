@@ -15,8 +15,8 @@ use serde_json::json;
 
 use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin, unwritable};
-use super::next_steps;
 use super::relays::placement;
+use super::{next_steps, one_machine};
 use crate::failure::Failure;
 use crate::output::{Out, note, table};
 
@@ -26,10 +26,12 @@ const NAME_BYTES_MAX: usize = 128;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Run it once, on any machine. An address is an IP address or a host name, optionally with the relay's port (default \
-7400). The first members also run the relays.
+7400). The first members also run the relays. If all addresses are loopback, the members share one machine and one \
+relay.
 
 Examples:
   bankctl cluster new bank n1=10.0.0.11 n2=10.0.0.12 n3=10.0.0.13 --asset EUR
+  bankctl cluster new bank n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 --asset EUR
   bankctl cluster new bank a=db1.example.org b=fd00::12 'c=[fd00::13]:7500'")]
 pub struct NewArgs {
     /// The directory for the bundles and the keys file. Its name becomes the cluster's.
@@ -48,6 +50,13 @@ pub struct NewArgs {
     lifetime: Lifetime,
 }
 
+impl NewArgs {
+    /// Whether several members share one machine.
+    fn is_one_machine(&self) -> bool {
+        self.members.len() > 1 && self.members.iter().all(|member| member.address.is_loopback())
+    }
+}
+
 pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     check(args)?;
     let keys: Vec<SignerKey> = args.members.iter().map(|_| bundle::new_key()).collect();
@@ -57,10 +66,14 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     let cluster_id = genesis.block().map_err(|error| invalid(&error.to_string()))?.hash();
     let public_keys = voter_keys(&cluster_id, genesis.members.iter().map(|(name, key)| (name, &key.0)))?;
 
-    let relay_hosts = args.members.iter().take(placement::wanted(args.members.len()));
+    let relay_count = if args.is_one_machine() { 1 } else { placement::wanted(args.members.len()) };
+    let relay_hosts = args.members.iter().take(relay_count);
     let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
     let (secret, origin) = (Secret::new(rand::random()).to_text(), Origin::Genesis(text));
     let bundle = |(member, key): (&Placement, _)| {
+        // Whichever bundle is installed first sets up the shared relay.
+        let address = if args.is_one_machine() { &relays[0] } else { &member.address };
+        let member = &Placement { name: member.name.clone(), address: address.clone() };
         Bundle::new(member, key, &placement::for_bundle(&relays, &member.address), &secret, &origin, args.lifetime)
     };
     let bundles: Vec<Bundle> = args.members.iter().zip(&keys).map(bundle).collect();
@@ -80,7 +93,9 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
         format!("delete the originals, which hold private keys and must never be installed twice: rm {dir}/*.bundle"),
         format!("keep {}: it verifies receipts and backups", keys_path.display()),
     ];
-    if args.members.len() > 1 {
+    if args.is_one_machine() {
+        next.splice(..2, [one_machine::install_step(&format!("{dir}/*.bundle"))]);
+    } else if args.members.len() > 1 {
         let relays: Vec<String> = relays.iter().map(Address::to_string).collect();
         next.insert(0, format!("make sure that every member can reach the relays by TCP: {}", relays.join(", ")));
     }
@@ -116,11 +131,12 @@ fn check(args: &NewArgs) -> Result<(), Failure> {
         if earlier.iter().any(|other| other.name == *name) {
             return refuse(format!("the name {name} is given twice"));
         }
-        if let Some(other) = earlier.iter().find(|other| other.address.host == address.host) {
+        if args.is_one_machine() {
+            one_machine::check_name(name)?;
+        } else if let Some(other) = earlier.iter().find(|other| other.address.host == address.host) {
             let message = format!("{} and {name} are both on {}; each needs its own machine", other.name, address.host);
-            return Err(Failure::usage("bad_argument", message).hint(
-                "to try a cluster on one machine: bankctl dev up, or installation.md, Several nodes on one machine",
-            ));
+            return Err(Failure::usage("bad_argument", message)
+                .hint("to try a cluster on one machine: give every member the address 127.0.0.1"));
         }
     }
     for (index, asset) in args.assets.iter().enumerate() {
@@ -139,7 +155,14 @@ fn warnings(args: &NewArgs) -> Vec<String> {
             count - 1
         ));
     }
-    if let Some(member) = args.members.iter().find(|member| member.address.is_loopback()) {
+    if args.members.iter().all(|member| member.address.is_loopback()) {
+        warnings
+            .push("with only loopback addresses, the cluster runs on one machine and will not survive its loss".into());
+        let relay = &args.members[0].address;
+        if args.members.iter().any(|member| member.address != *relay) {
+            warnings.push(format!("the members share one relay at {relay}, so the other addresses are not used"));
+        }
+    } else if let Some(member) = args.members.iter().find(|member| member.address.is_loopback()) {
         warnings.push(format!("{} is a loopback address, which no other machine can reach", member.address.host));
     }
     if args.assets.is_empty() {

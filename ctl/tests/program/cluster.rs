@@ -57,6 +57,8 @@ fn new_writes_nothing_if_a_file_exists_or_an_argument_is_wrong() {
         (members(8).as_str(), "bad_argument", "at most 7"),
         ("a=x.example a=y.example", "bad_argument", "given twice"),
         ("a=x.example b=X.example:7500", "bad_argument", "its own machine"),
+        ("a=127.0.0.1 b=127.0.0.1 c=x.example", "bad_argument", "its own machine"),
+        ("a=127.0.0.1 relay=127.0.0.1", "bad_argument", "cannot be called relay"),
         ("a=10.0.0.256", "usage", "an IP address or a host name"),
         ("a=x.example --asset EUR --asset EUR:3", "bad_argument", "given twice"),
         ("a=x.example --expires-in 8d", "usage", "7d"),
@@ -66,6 +68,25 @@ fn new_writes_nothing_if_a_file_exists_or_an_argument_is_wrong() {
         assert_eq!(fs::read_dir(dir.path().join("bank")).unwrap().count(), 1, "{arguments}");
     }
     assert_eq!(fs::read_to_string(dir.path().join("bank/n3.bundle")).unwrap(), "earlier");
+}
+
+#[test]
+fn only_the_bundles_of_one_cluster_on_one_machine_are_installed_together() {
+    let dir = tempfile::tempdir().unwrap();
+    let (result, warnings) = cluster(dir.path(), "new one n1=127.0.0.1 n2=127.0.0.1 n3=localhost");
+    assert!(warnings.contains("will not survive") && warnings.contains("one relay at 127.0.0.1:7400"), "{warnings}");
+    assert!(result["next"][0].as_str().unwrap().ends_with("bankctl cluster install one/*.bundle"), "{result}");
+    cluster(dir.path(), &format!("new apart {}", members(2)));
+    for (arguments, cause) in [
+        ("one/n1.bundle apart/n2.bundle", "different clusters"),
+        ("one/n1.bundle one/n2.bundle one/n1.bundle", "given twice"),
+        ("apart/n1.bundle apart/n2.bundle", "different machines"),
+        ("one/n1.bundle one/n4.bundle", "n4.bundle"),
+        ("one/n1.bundle one/n2.bundle --restore copy", "one member"),
+    ] {
+        let error = &cluster(dir.path(), &format!("install {arguments}")).0["error"];
+        assert!(error["message"].as_str().unwrap().contains(cause), "{arguments}: {error}");
+    }
 }
 
 #[test]

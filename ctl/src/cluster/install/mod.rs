@@ -1,7 +1,8 @@
-//! `cluster install`: configures, initializes and starts this machine from its bundle.
+//! `cluster install`: configures, initializes and starts this machine from its bundles.
 //!
 //! Every check comes before the first change, and every change can be repeated, so a killed run can be run again.
 
+mod instances;
 mod network;
 mod plan;
 mod record;
@@ -9,16 +10,18 @@ mod report;
 mod restore;
 #[cfg(test)]
 mod tests;
+mod units;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use nix::unistd::User;
 use raftbank_client::NodeClient;
 use raftbank_os::time;
+use raftbank_wire::inquiry::Inquiry;
 use rustix::fs::{FlockOperation, flock};
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use self::plan::Plan;
@@ -28,13 +31,12 @@ use self::restore::Restore;
 use super::bundle::Bundle;
 use super::config::ETC;
 use super::relays::members;
-use super::systemd::{self, BACKUP_TIMER, GATEWAY, NODE, RELAY};
+use super::systemd::{self, GATEWAY, RELAY};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
-use crate::local::command;
 use crate::local::restore::command_file;
-use crate::output::note;
+use crate::output::{Out, note};
 use crate::verbs::restore::Source;
 
 /// How long another installation may take to end.
@@ -48,11 +50,13 @@ loopback and hourly backups, and then deletes the bundle. If it is interrupted, 
 
 Examples:
   bankctl cluster install n1.bundle
+  bankctl cluster install bank/*.bundle            # a cluster on one machine
   ssh root@10.0.0.11 bankctl cluster install - < bank/n1.bundle
   bankctl cluster install restored/n1.bundle --restore backup --keys keys.txt")]
 pub struct InstallArgs {
-    /// This machine's bundle, or - for standard input.
-    bundle: PathBuf,
+    /// This machine's bundle, or - for standard input. A cluster on one machine takes those of all its members.
+    #[arg(required = true, value_name = "BUNDLE")]
+    bundles: Vec<PathBuf>,
     /// The bundle's address is forwarded to this machine, as a public address in a cloud is. Skips the check that it is
     /// one of this machine's own.
     #[arg(long)]
@@ -66,78 +70,123 @@ pub struct InstallArgs {
 }
 
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
-    let bundle = Bundle::read(&args.bundle).map_err(|failure| match failure.code.as_str() {
-        "unreadable" if !args.bundle.exists() => {
+    let bundles: Vec<Bundle> = args.bundles.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
+    instances::check_together(&bundles)?;
+    let inquiries: Vec<Inquiry> = bundles.iter().map(Bundle::inquiry).collect::<Result<_, _>>()?;
+    let records: Vec<Record> = inquiries.iter().map(|inquiry| Record::new(Path::new(ETC), inquiry)).collect();
+    bundles.iter().zip(&records).try_for_each(|(bundle, record)| check_time(bundle, record))?;
+    let first = &bundles[0];
+    let restore = args.restore.as_deref().map(|dir| Restore::new(first, dir, &args.source)).transpose()?;
+    let mut relay_sockets = Vec::new();
+    for bundle in &bundles {
+        relay_sockets.push(network::relay_socket(bundle, args.nat).await?);
+    }
+    systemd::require_package().await?;
+    let lock = lock().await?;
+    let mut plans = Vec::new();
+    for (index, stage) in record::stages(&records)?.into_iter().enumerate() {
+        let plan = Plan::new(Path::new("/"), &bundles[index], relay_sockets[index], stage)?;
+        check_machine(&plan, &inquiries[index], restore.as_ref(), args).await?;
+        plans.push(plan);
+    }
+
+    let mut restored = None;
+    for (plan, record) in plans.iter().zip(&records) {
+        if plan.stage < Stage::Initialized {
+            record.write(Stage::Started)?;
+            restored = initialize(context.out, plan, restore.as_ref(), &lock).await?;
+            // The node may vote only after this is durable.
+            record.write(Stage::Initialized)?;
+        }
+        plan.remove_join_file();
+    }
+    let mut units = units::start(&plans).await?;
+    if first.joins && !first.shares_machine() {
+        let node = NodeClient::new(&plans[0].node_socket, systemd::TIMEOUT);
+        units.extend(members::installed(&node, first, args.nat).await?.then(|| RELAY.to_owned()));
+    }
+    let report = report::observe(&plans, units).await?;
+    records.iter().try_for_each(|record| record.write(Stage::Installed))?;
+    args.bundles.iter().for_each(|path| delete(path));
+    report.print(context.out, restored);
+    Ok(())
+}
+
+fn read(path: &Path) -> Result<Bundle, Failure> {
+    Bundle::read(path).map_err(|failure| match failure.code.as_str() {
+        "unreadable" if !path.exists() => {
             failure.hint("check the path. If the bundle was installed already, it was deleted: see bankctl status")
         }
         _ => failure,
-    })?;
-    let inquiry = bundle.inquiry()?;
-    let etc = Path::new(ETC);
-    let (record, was_restoring) = (Record::new(etc, &inquiry), command_file(etc).exists());
+    })
+}
+
+fn check_time(bundle: &Bundle, record: &Record) -> Result<(), Failure> {
+    let was_restoring = command_file(Path::new(ETC)).exists();
     // A restore may outlast its bundle. It makes a new identity, so no member can have run with that bundle.
     let expires_until = if was_restoring && bundle.is_sole_member() { Stage::Started } else { Stage::Initialized };
-    if record.stage()? < expires_until {
-        bundle.check_time(time::now())?;
-    }
-    let restore = args.restore.as_deref().map(|dir| Restore::new(&bundle, dir, &args.source)).transpose()?;
-    let listen = network::relay_socket(&bundle, args.nat).await?;
-    systemd::require_package().await?;
-    let lock = lock().await?;
-    let stage = record.stage()?;
-    let plan = Plan::new(Path::new("/"), &bundle, listen, stage)?;
+    if record.stage()? < expires_until { bundle.check_time(time::now()) } else { Ok(()) }
+}
+
+/// Checks the units, the ports, and that the member has not run before.
+async fn check_machine(
+    plan: &Plan<'_>,
+    inquiry: &Inquiry,
+    restore: Option<&Restore>,
+    args: &InstallArgs,
+) -> Result<(), Failure> {
+    let etc = Path::new(ETC);
+    let bundle = plan.bundle;
     let has_data = plan.has_data();
-    if !has_data && systemd::is_up(NODE).await {
+    if !has_data && systemd::is_up(&plan.unit).await
+        || plan.plain.is_replaced_by(bundle) && systemd::is_up(systemd::NODE).await
+    {
         return Err(plan.occupied("a node is running on this machine".to_owned()));
     }
     if restore.is_none() && !bundle.joins {
         restore::refuse_new_ledger(etc, &plan.data_dir)?;
     }
-    restore.iter().filter(|_| has_data).try_for_each(|restore| restore.accept_earlier(&plan))?;
+    restore.iter().filter(|_| has_data).try_for_each(|restore| restore.accept_earlier(plan))?;
     network::check_port(plan.gateway_socket, GATEWAY).await?;
-    let relay_listener = network::check_port(plan.relay_socket, RELAY).await?;
-    if !has_data {
-        // Before the last check, which takes long enough to be interrupted.
-        restore.iter().try_for_each(|restore| restore.remember(etc, &bundle, args))?;
-        let checked = network::check_unknown(&bundle, &inquiry, relay_listener.as_ref()).await;
-        if checked.is_err() && !was_restoring {
-            restore::forget(etc)?;
-        }
-        checked?;
+    // No member of a cluster on one machine outlives the record, so there is none to wait for.
+    let relay_listener = network::check_port(plan.relay_socket, RELAY).await?.filter(|_| !bundle.shares_machine());
+    if has_data {
+        return Ok(());
     }
-    drop(relay_listener);
-
-    let mut restored = None;
-    if stage < Stage::Initialized {
-        record.write(Stage::Started)?;
-        note(&format!("writing the configuration of {} to {ETC}", bundle.node));
-        plan.write_files()?;
-        if restore.is_none() && !has_data {
-            plan.write_origin()?;
-        }
-        systemd::set_owners().await?;
-        if !has_data {
-            note(&format!("creating {}", plan.data_dir.display()));
-            match &restore {
-                Some(restore) => restored = restore.run(context.out, &plan)?,
-                None => init(&plan, &lock).await?,
-            }
-        }
+    let was_restoring = command_file(etc).exists();
+    // Before the last check, which takes long enough to be interrupted.
+    restore.iter().try_for_each(|restore| restore.remember(etc, bundle, args))?;
+    let checked = network::check_unknown(bundle, inquiry, relay_listener.as_ref()).await;
+    if checked.is_err() && !was_restoring {
         restore::forget(etc)?;
-        // The node may vote only after this is durable.
-        record.write(Stage::Initialized)?;
     }
-    plan.remove_join_file();
-    let mut units = start(&bundle, plan.is_restored()).await?;
-    if bundle.joins {
-        let node = NodeClient::new(&plan.node_socket, systemd::TIMEOUT);
-        units.extend(members::installed(&node, &bundle, args.nat).await?.then_some(RELAY));
+    checked
+}
+
+/// Writes the member's files and creates its data directory. Returns the JSON report of a restore.
+async fn initialize(
+    out: Out,
+    plan: &Plan<'_>,
+    restore: Option<&Restore>,
+    lock: &File,
+) -> Result<Option<Value>, Failure> {
+    let has_data = plan.has_data();
+    note(&format!("writing the configuration of {} to {ETC}", plan.bundle.node));
+    plan.write_files()?;
+    if restore.is_none() && !has_data {
+        plan.write_origin()?;
     }
-    let report = report::observe(&bundle, &plan, units).await?;
-    record.write(Stage::Installed)?;
-    delete(&args.bundle);
-    report.print(context.out, restored);
-    Ok(())
+    systemd::set_owners().await?;
+    let mut restored = None;
+    if !has_data {
+        note(&format!("creating {}", plan.data_dir.display()));
+        match restore {
+            Some(restore) => restored = restore.run(out, plan)?,
+            None => units::init(plan, lock).await?,
+        }
+    }
+    restore::forget(Path::new(ETC))?;
+    Ok(restored)
 }
 
 /// Excludes other installations on this machine.
@@ -151,40 +200,6 @@ async fn lock() -> Result<File, Failure> {
         sleep(Duration::from_millis(50)).await;
     }
     Ok(dir)
-}
-
-/// Runs `raftbankd --init` as the service's user, so that even an interrupted run leaves no files that belong to root.
-async fn init(plan: &Plan<'_>, lock: &File) -> Result<(), Failure> {
-    let user = User::from_name("raftbank").ok().flatten();
-    let user =
-        user.ok_or_else(|| Failure::internal("the user raftbank does not exist").hint("reinstall the package"))?;
-    let mut init = command::prepare(&command::binary("raftbankd")?, plan.init_arguments(), &[]);
-    // The child shares the lock, because it outlives a killed `bankctl`.
-    let lock = lock.try_clone().map_err(|error| Failure::internal(error.to_string()))?;
-    init.uid(user.uid.as_raw()).gid(user.gid.as_raw()).current_dir("/").stdin(lock);
-    let output = command::output(init, systemd::TIMEOUT, systemd::OUTPUT_BYTES_MAX).await.map_err(Failure::internal)?;
-    let failure = match output.code {
-        Some(0) => return Ok(()),
-        Some(2) => Failure::usage("not_initialised", output.stderr.trim()),
-        _ => Failure::internal(format!("raftbankd --init failed: {}", output.stderr.trim())),
-    };
-    Err(failure.hint("fix the cause, and run this command again"))
-}
-
-/// Enables and starts this machine's units, and returns them. After a restore, the operator lets clients in, because
-/// their retries would repeat dropped payments.
-async fn start(bundle: &Bundle, is_restored: bool) -> Result<Vec<&'static str>, Failure> {
-    let relay = bundle.runs_relay().then_some(RELAY);
-    let gateway = (!is_restored).then_some(GATEWAY);
-    let units: Vec<&str> = [relay, Some(NODE), gateway, Some(BACKUP_TIMER)].into_iter().flatten().collect();
-    systemd::control(&[&["enable", "--quiet"], &units[..]].concat()).await?;
-    for unit in &units {
-        note(&format!("starting {unit}"));
-        // A relay or gateway that has outlived this machine's previous node may have outdated settings.
-        let verb = if [RELAY, GATEWAY].contains(unit) { "restart" } else { "start" };
-        systemd::control(&[verb, unit]).await?;
-    }
-    Ok(units)
 }
 
 /// Deletes the bundle, and the link to it if it was given by one.

@@ -8,16 +8,24 @@ use std::path::{Path, PathBuf};
 use raftbank_os::write::{Owner, replace_private};
 use raftbank_wire::admission::Secret;
 
+use super::instances::PlainNode;
 use super::record::Stage;
 use crate::cluster::bundle::{Bundle, unwritable};
 use crate::cluster::config::ConfigFile;
+use crate::cluster::systemd::NODE;
 use crate::failure::Failure;
-use crate::local::paths::instances;
+use crate::local::paths::{NodePaths, instances};
 
 /// An installation that the files on this machine allow.
 pub struct Plan<'a> {
-    bundle: &'a Bundle,
+    pub bundle: &'a Bundle,
+    pub stage: Stage,
+    /// The node's unit.
+    pub unit: String,
+    /// As it was configured before this installation.
+    pub plain: PlainNode,
     etc: PathBuf,
+    key_file: PathBuf,
     /// The node's comes first.
     configs: Vec<ConfigFile>,
     pub data_dir: PathBuf,
@@ -35,17 +43,28 @@ impl<'a> Plan<'a> {
         // Any other place is the operator's choice.
         let is_default = |dir: &&Path| dir.parent() == Some(Path::new("/var/lib/raftbank"));
         let chosen = node.get("node", "data_dir").map(Path::new).filter(|dir| !is_default(dir));
-        let data_dir = chosen.map_or_else(|| state.join(bundle.node.as_str()), Path::to_owned);
-        let node_socket = node.get("node", "socket").unwrap_or("/run/raftbank/raftbankd.sock").into();
+        let plain = PlainNode::of(&node);
+        let instance = bundle.shares_machine().then(|| NodePaths::of_instance(bundle.node.as_str(), root));
+        let of_instance = |variable| instance.as_ref().and_then(|paths| paths.variable(variable)).map(PathBuf::from);
+        let chosen = of_instance("RAFTBANKD_NODE__DATA_DIR").or_else(|| chosen.map(Path::to_owned));
+        let data_dir = chosen.unwrap_or_else(|| state.join(bundle.node.as_str()));
+        let key_file = of_instance("RAFTBANKD_NODE__KEY").unwrap_or_else(|| etc.join("node.key"));
+        let node_socket = of_instance("RAFTBANKD_NODE__SOCKET").unwrap_or_else(|| plain.socket.clone());
+        let unit = instance.and_then(|paths| paths.unit).unwrap_or_else(|| NODE.to_owned());
         let gateway_socket = gateway.get("http", "listen").and_then(|listen| listen.parse().ok());
 
         let in_etc = |name: &str| etc.join(name).display().to_string();
-        node.set("node", "id", bundle.node.as_str())?;
-        node.set("node", "data_dir", data_dir.display().to_string())?;
-        node.set("node", "genesis", in_etc("genesis.toml"))?;
-        node.set("node", "key", in_etc("node.key"))?;
+        if !bundle.shares_machine() {
+            node.set("node", "id", bundle.node.as_str())?;
+            node.set("node", "data_dir", data_dir.display().to_string())?;
+            node.set("node", "key", in_etc("node.key"))?;
+        }
+        // An instance that joins has both in its join file, and its siblings keep theirs.
+        if !(bundle.shares_machine() && bundle.joins) {
+            node.set("node", "genesis", in_etc("genesis.toml"))?;
+            node.set_relays(&bundle.relays)?;
+        }
         node.set("relay", "secret", in_etc("relay.secret"))?;
-        node.set_relays(&bundle.relays)?;
         let mut configs = vec![node, gateway];
         let mut relay_socket = None;
         if let Some(wanted) = relay {
@@ -56,7 +75,19 @@ impl<'a> Plan<'a> {
             config.set("relay", "secret", in_etc("relay.secret"))?;
             configs.push(config);
         }
-        let plan = Self { bundle, etc, configs, data_dir, node_socket, relay_socket, gateway_socket };
+        let plan = Self {
+            bundle,
+            stage,
+            unit,
+            plain,
+            etc,
+            key_file,
+            configs,
+            data_dir,
+            node_socket,
+            relay_socket,
+            gateway_socket,
+        };
         plan.check_use(stage)?;
         if stage == Stage::Unused {
             plan.check_no_data(root, &state)?;
@@ -78,7 +109,7 @@ impl<'a> Plan<'a> {
 
     /// A used bundle only serves to finish its own installation, with the data directory that it created.
     fn check_use(&self, stage: Stage) -> Result<(), Failure> {
-        let keys = fs::read_to_string(self.etc.join("node.key")).unwrap_or_default();
+        let keys = fs::read_to_string(&self.key_file).unwrap_or_default();
         let is_own_data = self.has_data() && keys.lines().any(|key| key == self.bundle.key);
         let (node, dir) = (&self.bundle.node, self.data_dir.display());
         match stage {
@@ -102,6 +133,13 @@ impl<'a> Plan<'a> {
     /// The refusal for a machine that has another node, which may well be a voter in production.
     pub fn occupied(&self, message: String) -> Failure {
         let Bundle { node, address, .. } = self.bundle;
+        if self.bundle.shares_machine() {
+            let next = vec![
+                "see with bankctl status whether that is a member in use. If so, leave it alone".to_owned(),
+                "only if it is no longer needed, stop its unit, and move its data elsewhere".to_owned(),
+            ];
+            return Failure { next, ..Failure::usage("other_data", message) };
+        }
         let next = vec![
             format!(
                 "see with bankctl status whether that is a member in use. If so, leave it alone: {node} needs a machine \
@@ -116,23 +154,35 @@ impl<'a> Plan<'a> {
     fn check_no_data(&self, root: &Path, state: &Path) -> Result<(), Failure> {
         // An empty directory may be a mount point.
         let is_data = |path: &PathBuf| !path.is_dir() || entries(path).next().is_some();
-        let mut found = entries(state).filter(is_data).chain(entries(&self.data_dir).map(|_| self.data_dir.clone()));
+        // The nodes of its own cluster are no obstacle to an instance.
+        let has_siblings = self.bundle.shares_machine() && self.has_same_secret() == Some(true);
+        let is_plain_in_use = self.plain.is_replaced_by(self.bundle) && self.plain.has_data();
+        let mut found = entries(state)
+            .filter(|path| !has_siblings && is_data(path))
+            .chain(entries(&self.data_dir).map(|_| self.data_dir.clone()))
+            .chain(is_plain_in_use.then(|| self.plain.data_dir.clone()));
         if let Some(path) = found.next() {
             return Err(self.occupied(format!("this machine already has ledger data in {}", path.display())));
         }
-        if !instances(root).is_empty() {
+        if !has_siblings && !instances(root).is_empty() {
             let message = "this machine has instances of raftbankd@.service, which share its configuration";
-            return Err(Failure::usage("other_data", message).hint("see installation.md, Several nodes on one machine"));
+            return Err(Failure::usage("other_data", message).hint("see them with bankctl status. Only if they are no longer needed, discard them (installation.md, Start over)"));
         }
         Ok(())
+    }
+
+    /// Whether the machine's relay secret is the bundle's; `None` if it has none.
+    fn has_same_secret(&self) -> Option<bool> {
+        let secret: Secret = fs::read_to_string(self.etc.join("relay.secret")).ok()?.parse().ok()?;
+        Some(self.bundle.secret.parse() == Ok(secret))
     }
 
     /// Another secret belongs to another cluster, whose relay or whose unmounted node may be on this machine.
     fn check_no_other_cluster(&self, root: &Path) -> Result<(), Failure> {
         let (path, members) = (self.etc.join("relay.secret"), root.join("var/lib/raftbank-relay/members"));
-        let is_other = match fs::read_to_string(&path) {
-            Ok(text) => text.parse::<Secret>().is_ok_and(|secret| self.bundle.secret.parse() != Ok(secret)),
-            Err(_) => self.relay_socket.is_some() && members.exists(),
+        let is_other = match self.has_same_secret() {
+            Some(is_same) => !is_same,
+            None => !path.exists() && self.relay_socket.is_some() && members.exists(),
         };
         if !is_other {
             return Ok(());
@@ -150,7 +200,7 @@ impl<'a> Plan<'a> {
     /// The secrets are root's until `systemd-tmpfiles` has set their owners.
     pub fn write_files(&self) -> Result<(), Failure> {
         write_secret(&self.etc.join("relay.secret"), &format!("{}\n", self.bundle.secret))?;
-        write_secret(&self.etc.join("node.key"), &format!("{}\n", self.bundle.key))?;
+        write_secret(&self.key_file, &format!("{}\n", self.bundle.key))?;
         self.configs.iter().try_for_each(ConfigFile::write)
     }
 
@@ -182,6 +232,10 @@ impl<'a> Plan<'a> {
 }
 
 fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
+    // Running instances share some of these files, and could not read a new one until it has its owner.
+    if fs::read_to_string(path).is_ok_and(|found| found == text) {
+        return Ok(());
+    }
     replace_private(path, text.as_bytes(), Owner::Writer).map_err(|error| unwritable(path, &error))
 }
 

@@ -63,6 +63,14 @@ impl Record {
     }
 }
 
+/// The stages of bundles that are installed together. None has finished until all have, so that the same command can
+/// complete the rest.
+pub fn stages(records: &[Record]) -> Result<Vec<Stage>, Failure> {
+    let stages: Vec<Stage> = records.iter().map(Record::stage).collect::<Result<_, _>>()?;
+    let is_finished = stages.iter().all(|stage| *stage == Stage::Installed);
+    Ok(stages.into_iter().map(|stage| if is_finished { stage } else { stage.min(Stage::Initialized) }).collect())
+}
+
 /// Returns the record of the machine's latest installation, if that has not finished.
 pub fn unfinished(etc: &Path) -> Option<PathBuf> {
     let dir = etc.join(DIR);

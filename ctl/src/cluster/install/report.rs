@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::plan::Plan;
-use crate::cluster::bundle::Bundle;
 use crate::cluster::next_steps;
 use crate::failure::Failure;
 use crate::output::{Out, table};
@@ -27,42 +26,59 @@ const AFTER_RESTORE: [&str; 4] = [
 
 pub struct Report {
     status: StatusReply,
-    units: Vec<&'static str>,
+    units: Vec<String>,
     summary: String,
     next: Vec<String>,
 }
 
-/// Waits briefly for the new node to settle.
-pub async fn observe(bundle: &Bundle, plan: &Plan<'_>, units: Vec<&'static str>) -> Result<Report, Failure> {
+/// Waits briefly for the new nodes to settle.
+pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, Failure> {
+    let plan = &plans[0];
+    let bundle = plan.bundle;
+    let names: Vec<&str> = plans.iter().map(|plan| plan.bundle.node.as_str()).collect();
+    let all_vote = |status: &StatusReply| plans.iter().all(|plan| member::votes(status, &plan.bundle.node));
     let node = NodeClient::of_any(vec![plan.node_socket.clone()], STATUS_TIMEOUT);
     let deadline = Instant::now() + SETTLE_WAIT;
     let status = loop {
         let status = node.status().await?;
-        let is_settled = status.leader.is_some() && member::votes(&status, &bundle.node);
-        if is_settled || !has_quorum(&status) && !bundle.joins || Instant::now() >= deadline {
+        let have_met = status.members.iter().all(|other| other.reachable || !names.contains(&other.id.as_str()));
+        let is_settled = status.leader.is_some() && all_vote(&status) || !has_quorum(&status) && !bundle.joins;
+        if have_met && is_settled || Instant::now() >= deadline {
             break status;
         }
         sleep(POLL_INTERVAL).await;
     };
-    let (name, mut next) = (&bundle.node, Vec::new());
+    let mut next = Vec::new();
+    let installed = format!("{} {} installed", names.join(", "), if names.len() == 1 { "is" } else { "are" });
     let missing: Vec<&str> = status.members.iter().filter(|other| !other.reachable).map(|other| &*other.id).collect();
     let summary = match &status.leader {
-        _ if !member::votes(&status, name) => {
+        _ if !all_vote(&status) => {
             next.push("follow it with: bankctl member".to_owned());
-            format!("{name} is installed, and becomes a voter once it has copied the ledger.")
+            format!("{installed}. A new member becomes a voter once it has copied the ledger.")
         }
-        Some(leader) => format!("{name} is installed. The cluster is serving, and {leader} is its leader."),
-        None => format!("{name} is installed. The cluster serves once a quorum of its members is connected."),
+        Some(leader) => format!("{installed}. The cluster is serving, and {leader} is its leader."),
+        None => format!("{installed}. The cluster serves once a quorum of its members is connected."),
     };
-    if !missing.is_empty() {
+    if bundle.shares_machine() {
+        next.extend(missing.iter().map(|name| {
+            format!("{name} is not reachable: install {name}.bundle here too, or see systemctl status raftbankd@{name}")
+        }));
+    } else if !missing.is_empty() {
         let missing = missing.join(", ");
         next.push(format!(
             "not reachable yet: {missing}. If one is not set up, run there: bankctl cluster install NAME.bundle"
         ));
         next.push("if one is set up but stays unreachable, run bankctl doctor there".to_owned());
     }
-    next.extend(bundle.next.iter().cloned());
-    next.push(format!("delete the original of {name}.bundle, and any other copy"));
+    for step in plans.iter().flat_map(|plan| &plan.bundle.next) {
+        if !next.contains(step) {
+            next.push(step.clone());
+        }
+    }
+    next.push(match bundle.shares_machine() {
+        true => "delete any copies of the bundles".to_owned(),
+        false => format!("delete the original of {}.bundle, and any other copy", bundle.node),
+    });
     if plan.is_restored() {
         next.extend(AFTER_RESTORE.map(str::to_owned));
     } else if missing.is_empty() && !bundle.joins {

@@ -39,7 +39,8 @@ impl Restore {
 
     /// Records the command, for `status`, `doctor` and [`refuse_new_ledger`].
     pub fn remember(&self, etc: &Path, bundle: &Bundle, args: &InstallArgs) -> Result<(), Failure> {
-        let file = args.bundle.canonicalize().ok().filter(|file| file.is_file() && !files::is_stdin(&args.bundle));
+        let given = &args.bundles[0];
+        let file = given.canonicalize().ok().filter(|file| file.is_file() && !files::is_stdin(given));
         let command = format!(
             "bankctl cluster install {}{} --restore {}{}\n",
             file.map_or_else(|| format!("{}.bundle", bundle.node), |file| shell_path(&file)),

@@ -9,11 +9,13 @@ use clap::{Args, Command, FromArgMatches};
 use tempfile::TempDir;
 
 use super::InstallArgs;
+use super::instances::configure_gateway;
 use super::plan::Plan;
-use super::record::{Record, Stage};
+use super::record::{Record, Stage, stages};
 use super::restore::{Restore, forget, refuse_new_ledger};
 use crate::cluster::bundle::Bundle;
-use crate::cluster::bundle::tests::sample;
+use crate::cluster::bundle::tests::{on_one_machine, sample};
+use crate::local::files::gateway_nodes;
 use crate::verbs::restore::Source;
 
 fn put(root: &Path, path: &str, text: &str) {
@@ -97,6 +99,46 @@ fn used_bundle_only_finishes_its_own_installation() {
     put(root, "etc/raftbank/node.key", "of a later bundle\n");
     assert_eq!(refusals(), ["bundle_used"; 3], "with that of another installation");
     assert_eq!(Record::new(&root.join("etc/raftbank"), &sample().inquiry().unwrap()).stage(), Ok(Stage::Unused));
+}
+
+#[test]
+fn instance_accepts_only_siblings_of_its_own_cluster() {
+    let dir = machine();
+    let root = dir.path();
+    let [a, b] = on_one_machine();
+    let first = plan(root, &a, Stage::Unused).unwrap();
+    assert_eq!((first.unit.as_str(), &first.data_dir), ("raftbankd@a.service", &root.join("var/lib/raftbank-a/a")));
+    put(root, "var/lib/raftbank-a/a/meta", "");
+    assert_eq!(refusal(root, &b, Stage::Unused), "other_data", "of an unknown cluster");
+    first.write_files().unwrap();
+    assert_eq!(fs::read_to_string(root.join("etc/raftbank/a.key")).unwrap().trim_end(), a.key);
+    assert_eq!(refusal(root, &b, Stage::Unused), "");
+    assert_eq!(refusal(root, &a, Stage::Initialized), "");
+    assert_eq!(refusal(root, &a, Stage::Unused), "other_data", "its own place is taken");
+    assert_eq!(refusal(root, &b, Stage::Initialized), "bundle_used", "with an empty disk");
+}
+
+#[test]
+fn gateway_follows_the_machine_to_instances_and_back() {
+    let dir = machine();
+    let nodes = |bundle: &Bundle| {
+        configure_gateway(dir.path(), bundle).unwrap();
+        gateway_nodes(&dir.path().join("etc/raftbank/httpd.toml")).unwrap()
+    };
+    put(dir.path(), "run/raftbank/later/raftbankd.sock", "");
+    let expected = ["a", "b", "later"].map(|name| dir.path().join(format!("run/raftbank/{name}/raftbankd.sock")));
+    assert_eq!(nodes(&on_one_machine()[0]), expected);
+    assert_eq!(nodes(&sample()), [Path::new("/run/raftbank/raftbankd.sock")]);
+}
+
+#[test]
+fn bundles_of_one_command_finish_together() {
+    let etc = tempfile::tempdir().unwrap();
+    let records = on_one_machine().map(|bundle| Record::new(etc.path(), &bundle.inquiry().unwrap()));
+    records[0].write(Stage::Installed).unwrap();
+    assert_eq!(stages(&records).unwrap(), [Stage::Initialized, Stage::Unused]);
+    records[1].write(Stage::Installed).unwrap();
+    assert_eq!(stages(&records).unwrap(), [Stage::Installed; 2]);
 }
 
 #[test]

@@ -34,6 +34,7 @@ pub async fn start_relay(socket: SocketAddr) -> Result<(), Failure> {
     let socket = found.filter(covers).unwrap_or(socket);
     file.set("relay", "listen", socket.to_string())?;
     file.write()?;
+    crate::cluster::retired_relay::reset().await?;
     note(&format!("starting {RELAY} on {socket}"));
     systemd::control(&["enable", "--quiet", RELAY]).await?;
     systemd::control(&["restart", RELAY]).await

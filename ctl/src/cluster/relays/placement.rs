@@ -33,6 +33,9 @@ pub fn for_bundle(relays: &[Address], own: &Address) -> Vec<Address> {
 
 /// Returns the list once the member has joined. Its relay, if it gets one, carries its name.
 pub fn place(relays: &RelaysReply, members: &[(&str, MemberPart)], arrival: Arrival<'_>) -> Vec<ListedRelay> {
+    if crate::cluster::one_machine::is_joined(&relays.list.relays, &arrival.member.address) {
+        return relays.list.relays.clone();
+    }
     let (name, address) = (arrival.member.name.as_str(), &arrival.member.address);
     let staying = || members.iter().filter(|(id, _)| *id != name && Some(*id) != arrival.replaces);
     let part =

@@ -1,0 +1,75 @@
+//! Creates a node's data directory, and enables and starts the machine's units.
+
+use std::fs::File;
+use std::path::Path;
+
+use nix::unistd::User;
+
+use super::instances;
+use super::plan::Plan;
+use crate::cluster::retired_relay;
+use crate::cluster::systemd::{self, BACKUP_TIMER, GATEWAY, RELAY};
+use crate::failure::Failure;
+use crate::local::command;
+use crate::output::note;
+
+/// Runs `raftbankd --init` as the service's user, so that even an interrupted run leaves no files that belong to root.
+pub async fn init(plan: &Plan<'_>, lock: &File) -> Result<(), Failure> {
+    if plan.bundle.shares_machine() {
+        let template = if plan.bundle.joins { "join" } else { "init" };
+        let result = systemd::control(&["start", &format!("raftbankd-{template}@{}.service", plan.bundle.node)]).await;
+        // The unit outlives a killed `bankctl`, so that of an earlier run may just have done the work.
+        return if plan.has_data() { Ok(()) } else { result };
+    }
+    let user = User::from_name("raftbank").ok().flatten();
+    let user =
+        user.ok_or_else(|| Failure::internal("the user raftbank does not exist").hint("reinstall the package"))?;
+    let mut init = command::prepare(&command::binary("raftbankd")?, plan.init_arguments(), &[]);
+    // The child shares the lock, because it outlives a killed `bankctl`.
+    let lock = lock.try_clone().map_err(|error| Failure::internal(error.to_string()))?;
+    init.uid(user.uid.as_raw()).gid(user.gid.as_raw()).current_dir("/").stdin(lock);
+    let output = command::output(init, systemd::TIMEOUT, systemd::OUTPUT_BYTES_MAX).await.map_err(Failure::internal)?;
+    let failure = match output.code {
+        Some(0) => return Ok(()),
+        Some(2) => Failure::usage("not_initialised", output.stderr.trim()),
+        _ => Failure::internal(format!("raftbankd --init failed: {}", output.stderr.trim())),
+    };
+    Err(failure.hint("fix the cause, and run this command again"))
+}
+
+/// Enables and starts this machine's units, and returns them. After a restore, the operator lets clients in, because
+/// their retries would repeat dropped payments.
+pub async fn start(plans: &[Plan<'_>]) -> Result<Vec<String>, Failure> {
+    let mut units = Vec::new();
+    let first = &plans[0];
+    if plans.iter().any(|plan| plan.plain.is_replaced_by(plan.bundle)) {
+        first.plain.retire().await?;
+    }
+    // A relay or gateway that has outlived this machine's previous node may have outdated settings.
+    if plans.iter().any(|plan| plan.bundle.runs_relay()) {
+        retired_relay::reset().await?;
+        units.extend(enable("restart", &[RELAY]).await?);
+    }
+    // Together, because each waits for a leader.
+    let nodes: Vec<&str> = plans.iter().map(|plan| plan.unit.as_str()).collect();
+    units.extend(enable("start", &nodes).await?);
+    instances::configure_gateway(Path::new("/"), first.bundle)?;
+    if plans.iter().all(|plan| plan.bundle.joins && plan.bundle.shares_machine()) {
+        // The machine is set up already, and what is off there stays off.
+        systemd::control(&["try-restart", GATEWAY]).await?;
+        return Ok(units);
+    }
+    if !first.is_restored() {
+        units.extend(enable("restart", &[GATEWAY]).await?);
+    }
+    units.extend(enable("start", &[BACKUP_TIMER]).await?);
+    Ok(units)
+}
+
+/// Enables the units, runs `systemctl VERB` on them, and returns them.
+async fn enable(verb: &str, units: &[&str]) -> Result<Vec<String>, Failure> {
+    note(&format!("starting {}", units.join(", ")));
+    systemd::control(&[&["enable", "--quiet"], units].concat()).await?;
+    systemd::control(&[&[verb], units].concat()).await?;
+    Ok(units.iter().copied().map(str::to_owned).collect())
+}
