@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # The README's installation, command by command, and the ways in which a member could return with an empty disk.
 
-# readme_block N: the Nth block of commands in the README's section "Install".
+# readme_block N [SECTION]: the Nth block of commands in a section of the README, by default "Install".
 readme_block() {
-  awk -v wanted="$1" '/^## / { inside = $0 == "## Install" }
+  awk -v wanted="$1" -v heading="## ${2:-Install}" '/^## / { inside = $0 == heading }
     inside && /^    / { if (!open) count++; open = 1; if (count == wanted) { print substr($0, 5); found = 1 }; next }
     { open = 0 }
     END { exit !found }' "$REPO/README.md"

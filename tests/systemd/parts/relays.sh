@@ -46,6 +46,10 @@ renumber() {
   host near "$1" ip -4 address flush dev eth0 && host near "$1" ip address add "10.77.0.$2/24" dev eth0 &&
     host crash "$1" && up_again "$1" && until_true serves "$1"
 }
+once_ran_a_relay() {
+  on n3 mkdir /var/lib/raftbank-relay && copy n6 n3 /var/lib/raftbank-relay/members &&
+    on n3 chown -R raftbank-relay: /var/lib/raftbank-relay
+}
 dead_list_is_refused() {
   local before
   before=$(footprint n3) && refused on n3 bankctl cluster relays 10.77.0.12 >/dev/null 2>&1 &&
@@ -149,6 +153,7 @@ relays_follow_members() {
   check "it remembers the list" until_true serves n3
   check "nothing is lost" nothing_lost n3
 
+  must "n3 has a disabled relay that knows the members" once_ran_a_relay
   must "all but n3, which has no relay, are lost" eval 'host lose n4 && host lose n6 && disk_unmount n1 && disk_unmount n2'
   must "n3 forces a new cluster" quietly as_root n3 'systemctl stop raftbankd; raftbankd --refound; systemctl start raftbankd'
   must "two blank hosts boot" blank_with_package n1 n2
@@ -159,6 +164,7 @@ relays_follow_members() {
 
   check "a list without a working relay is refused" dead_list_is_refused
   must "n1 reboots with another address" renumber n1 21
+  check "doctor names the lost address" until_true has_problem n1 unit.relay "10.77.0.11:7400: this machine does not have"
   must "one command moves its relay" quietly on n1 bankctl cluster relays 10.77.0.13 10.77.0.21
   check "the others follow" until_true relays_are n2 10.77.0.{13,21}
   check "doctor is content with the relays" until_true no_relay_findings n1 n2 n3

@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# A cluster that the older package (--old, from 0.5.0 on) has set up from bundles is upgraded under load with nobody to
+# answer dpkg. One host goes back on its own data, and forward again.
+
+old_cluster_is_installed() {
+  local name
+  install_everywhere && quietly as_root n1 'bankctl cluster new bank n1=10.77.0.11 n2=10.77.0.12 n3=10.77.0.13' &&
+    cp -r "$(host root n1)/root/bank" "$STAGE/unattended" || return 1
+  for name in $NODES; do install_bundle "$name" "unattended/$name.bundle" || return 1; done
+  until_true all_serve && money_moves && on n2 sed -i 's/^token_requests_per_second = 0/&  # ours/' /etc/raftbank/httpd.toml
+}
+configuration() {
+  local name
+  for name in $NODES; do
+    on "$name" find /etc/raftbank -type f -printf "$name %M %u:%g %T@ %s %p\n" | sort || return 1
+  done
+}
+# keeps_configuration CMD...
+keeps_configuration() {
+  local before
+  before=$(configuration) && "$@" && diff <(echo "$before") <(configuration)
+}
+# dpkg asks only about conffiles.
+has_no_conffiles() { refused dpkg-deb -I "$STAGE/deb/new.deb" conffiles 2>/dev/null; }
+rolls_back_in_place() {
+  apt_install n2 --allow-downgrades /mnt/deb/old.deb && until_true all_serve &&
+    on n2 test "/proc/$(property n2 raftbankd MainPID)/exe" -ef /usr/bin/raftbankd
+}
+doctor_finds_an_unfinished_upgrade() {
+  local unit
+  quietly on n2 dpkg --unpack /mnt/deb/new.deb || return 1
+  for unit in raftbankd raftbank-relayd raftbank-httpd; do
+    has_problem n2 unit.program "$unit.service" || { on n2 bankctl doctor; return 1; }
+  done
+}
+purge_keeps_only_the_ledger() {
+  apt_away n3 purge && [ "$(on n3 ls -A /etc/raftbank)" = used-bundles ] && on n3 test -f /var/lib/raftbank/n3/meta
+}
+samples_are_installed() {
+  apt_install n3 /mnt/deb/new.deb && diff -r -x node.key -x used-bundles "$REPO/etc" "$(host root n3)/etc/raftbank" &&
+    [ "$(on n3 stat -c '%a %G' /etc/raftbank/genesis.toml)" = "640 raftbank" ]
+}
+
+unattended_suite() {
+  # shellcheck disable=SC2034 # read by logs and rolling_upgrade
+  local HOSTS=$NODES
+  check "the package has no conffiles" has_no_conffiles
+  must "three blank hosts boot" blank n1 n2 n3
+  must "the older package sets them up" old_cluster_is_installed
+  must "its gateway serves" released_gateway_starts
+  must "a rolling upgrade under load changes no file" keeps_configuration with_http_load unattended rolling_upgrade
+  check "the gateway was upgraded with its host" gateway_runs_the_new_program
+  must "nor does a rollback" keeps_configuration under_load rolls_back_in_place
+  check "doctor finds the programs that an unfinished upgrade leaves running" doctor_finds_an_unfinished_upgrade
+  must "its remedy finishes the upgrade" keeps_configuration quietly on n2 dpkg --configure -a </dev/null
+  check "doctor is content" until_true doctor_is_content
+  check "nothing is lost" nothing_lost n2
+  check "every node's books verify" verify_all
+  check "a purge keeps only the ledger and the record of bundles" purge_keeps_only_the_ledger
+  check "a new installation gets the samples" samples_are_installed
+  # The next part has another ledger.
+  rm -f "$STAGE/acknowledged"
+}
