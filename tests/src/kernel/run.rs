@@ -156,7 +156,7 @@ pub(crate) const ENGINES: [Engine; 2] = [Engine::Raft, Engine::Paxos];
 const SEEDS_PER_TURN: u64 = 20;
 
 /// Asserts that the first `count` seeds pass and, with each engine, cover every event but the `rare` ones. That is the
-/// long form. By default a sixth of the seeds run, and both engines together must cover the required events.
+/// long form. By default a sixth of the seeds run, and more until both engines together cover the required events.
 #[cfg(test)]
 pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str], is_required: impl Fn(&str) -> bool) {
     let run = |engine, first, count| {
@@ -180,6 +180,12 @@ pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str], is_req
         let missing: Vec<&str> = counts.missing().into_iter().filter(|name| !rare.contains(name)).collect();
         assert!(!crate::long() || missing.is_empty(), "never seen with {engine}: {missing:?}");
         total += counts;
+    }
+    // Any new message shifts every schedule, and with it the first seed that reaches a rare event.
+    for seed in count / 6..count {
+        if total.missing().into_iter().any(&is_required) {
+            ENGINES.into_iter().for_each(|engine| total += run(engine, seed, 1));
+        }
     }
     let missing: Vec<&str> = total.missing().into_iter().filter(|name| is_required(name)).collect();
     assert!(missing.is_empty(), "never seen: {missing:?}");

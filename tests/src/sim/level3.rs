@@ -69,7 +69,10 @@ fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
         }
         (6..14, _) => Some(draft.place_hold(rng, 300)),
         (14..18, _) => {
-            let (old, force) = (pick(rng, draft.old), rng.chance(300));
+            // Partial captures are so rare that a short run would otherwise refund none.
+            let captures = |old: &&Request| old.operation.steps().any(|paid| paid.kind == LineKind::PartialCapture);
+            let old = draft.old.iter().copied().find(captures).or(pick(rng, draft.old));
+            let force = rng.chance(300);
             old.and_then(|old| level2::refund(rng, draft, old, force))
         }
         _ => None,
