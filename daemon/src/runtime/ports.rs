@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{NodeReply, NodeRequest};
+use raftbank_api::{Finding, NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
 use raftbank_node::driver::{Load, Ports};
@@ -77,6 +77,13 @@ pub struct Runtime {
     pub started: Instant,
 }
 
+impl Runtime {
+    /// A fenced node has left the relays on purpose, and must not be told to set up others.
+    fn relay_findings(&self) -> impl Iterator<Item = Finding> {
+        self.relays.findings().filter(|_| self.node.fence().is_none())
+    }
+}
+
 impl Ports for Runtime {
     fn send(&mut self, to: NodeId, payload: Vec<u8>) {
         self.paths.send(to.0, payload);
@@ -131,11 +138,11 @@ impl Ports for Runtime {
             }
         }
         if let NodeReply::Status(status) = &mut reply {
-            status.findings.extend(self.relays.findings());
+            status.findings.extend(self.relay_findings());
             status.findings.extend(index_lag::finding(self.reader.index().lag()));
         }
         if let NodeReply::Diagnosis(mut diagnosis) = reply {
-            diagnosis.findings.extend(self.relays.findings());
+            diagnosis.findings.extend(self.relay_findings());
             diagnosis.findings.extend(index_lag::finding(self.reader.index().lag()));
             diagnosis.round_trips_us = self.paths.round_trips_us();
             let Some(responder) = self.clients.take(token) else { return false };

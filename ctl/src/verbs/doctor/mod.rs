@@ -14,8 +14,8 @@ mod disk;
 mod reachable;
 mod relay;
 pub mod scrub;
-mod syncs;
 mod services;
+mod syncs;
 #[cfg(test)]
 mod tests;
 mod units;
