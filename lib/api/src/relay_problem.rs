@@ -22,9 +22,6 @@ pub fn is_delisted(relays: &[crate::RelayConnection]) -> bool {
     relays.iter().filter_map(|relay| relay.refused.as_deref()).any(|why| why.starts_with(DELISTED))
 }
 
-/// In a relay's refusal of a node that its member list lacks. Released relays send these words.
-pub const NOT_A_MEMBER: &str = "key is not in the member list";
-
 /// The advice for such a node. A relay admits a removed voter until its removal is signed, but it is not trusted.
 pub const IF_REMOVED: &str = "run bankctl member on a current member. If it shows neither this node nor an unsigned \
                               change, stop this node and its relay with systemctl disable --now and their unit names. \

@@ -1,6 +1,6 @@
 //! The health checks, in order of cause before effect.
 
-use raftbank_api::relay_problem::{IF_REMOVED, NOT_A_MEMBER, RelayProblem};
+use raftbank_api::relay_problem::{IF_REMOVED, RelayProblem, is_delisted};
 use raftbank_api::{Finding, RelayConnection};
 use raftbank_consensus::{NodeId, Status};
 
@@ -180,9 +180,8 @@ impl Node {
             return None;
         }
         let check = "relay.link";
-        let is_removed = lost.iter().filter_map(|relay| relay.refused.as_deref()).any(|why| why.contains(NOT_A_MEMBER));
         let remedy = match lost.iter().find_map(|relay| RelayProblem::of(relay.refused.as_deref()?)) {
-            _ if is_removed => IF_REMOVED.to_owned(),
+            _ if is_delisted(self.peers.relays()) => IF_REMOVED.to_owned(),
             Some(problem) => problem.remedy(),
             None if !self.peers.is_linked() => {
                 "on the relay's machine: systemctl status raftbank-relayd. If the relays \

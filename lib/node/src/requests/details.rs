@@ -4,7 +4,7 @@
 use std::cell::OnceCell;
 
 use raftbank_api::{BalanceAfter, ExecutedReply, HeldRow, NodeReply, RefusalCause, Written};
-use raftbank_ledger::{Block, Decision, Entry, Fetched, Outcome, Request, State, accounts_named};
+use raftbank_ledger::{Block, Decision, Entry, Fetched, Outcome, Request, RequestId, State, accounts_named};
 
 use crate::reads::refusals::RecentRefusals;
 use crate::requests::responses::{affected_accounts, balances};
@@ -82,7 +82,7 @@ impl Details {
             let submitted = || (request.result_bytes_max() == 0).then(|| Entry { request: request.clone(), outcome });
             self.entry = recorded().map(<[u8]>::to_vec).or_else(|| Some(submitted()?.encode()));
             self.holds = holds_behind(request, state, fetched);
-            if request.transaction().is_some() && self.holds.len() < operation.holds_behind().len() {
+            if lacks_hold(request, state, fetched) {
                 match recorded().map(|bytes| Entry::decode(bytes).expect("it was executed")) {
                     Some(entry) => {
                         accounts_named(&entry.request.operation, None, |account| _ = accounts.insert(account.clone()));
@@ -104,6 +104,16 @@ impl Details {
         reply.is_partial = entry.is_none();
         (reply.entry, reply.holds, reply.cause) = (entry.unwrap_or_default(), holds, cause);
         NodeReply::Executed(reply)
+    }
+}
+
+/// Whether only an evicted hold names some of the write's accounts. Even a lookup that has found the write can lack
+/// that hold, because it does not ask for one that is still in memory.
+fn lacks_hold(request: &Request, state: &State, fetched: &Fetched) -> bool {
+    let is_missing = |id: &RequestId| state.hold_with(fetched, id).is_none();
+    match request.transaction() {
+        Some(transaction) => transaction.used_holds().chain(request.operation.holds_behind()).any(is_missing),
+        None => request.operation.ended_hold().is_some_and(is_missing),
     }
 }
 

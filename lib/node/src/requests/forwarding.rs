@@ -128,10 +128,13 @@ impl RequestTracker {
     }
 
     /// Responds from this node's own ledger, because a peer may lie about an outcome. An honest leader announces the
-    /// commit just before it responds. Returns the flags if the write is not applied here yet.
+    /// commit just before it responds. Returns the flags if the write is not applied here yet, or needs a lookup.
     fn confirm(&mut self, ticket: Ticket, duplicates: Vec<bool>, state: &State, cx: &mut Context) -> Option<Vec<bool>> {
         let tracked = self.all.get(&ticket)?;
         let Some(mut reply) = recorded(&tracked.kind, state, tracked.fetched()) else { return Some(duplicates) };
+        if !self.complete_details(ticket, state) {
+            return Some(duplicates);
+        }
         // Only the node that executed it knows whether it was a duplicate.
         set_duplicate_flags(&mut reply, &duplicates);
         self.finish_forwarded(ticket, reply, cx);

@@ -59,7 +59,9 @@ impl RequestTracker {
             (RequestKind::Write { .. }, _) if tracked.attempts > 1 => recorded(&tracked.kind, state, tracked.fetched()),
             _ => None,
         };
-        if let Some(reply) = reply {
+        if let Some(reply) = reply
+            && self.complete_details(ticket, state)
+        {
             self.finish(ticket, reply, cx);
         }
     }

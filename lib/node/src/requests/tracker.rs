@@ -160,14 +160,7 @@ impl RequestTracker {
             // The leader may know whether an earlier attempt of this very request has recorded it.
             && !(leader.is_some() && self.clear_own_copies(ticket, &mut reply.clone(), cx))
         {
-            let tracked = self.all.get_mut(&ticket)?;
-            if self.awaiting_details.contains(&ticket)
-                && tracked.capture(state, None, None) == Captured::Partly
-                && !state.is_covered(tracked.fetched(), tracked.kind.requests().iter())
-            {
-                return Some(NextStep::LookUp);
-            }
-            return Some(NextStep::Respond(reply));
+            return Some(if self.complete_details(ticket, state) { NextStep::Respond(reply) } else { NextStep::LookUp });
         }
         let tracked = self.all.get_mut(&ticket)?;
         if leadership.is_leader() {
@@ -231,6 +224,15 @@ impl RequestTracker {
         awaiting_details.retain(|ticket| {
             all.get_mut(ticket).is_some_and(|tracked| tracked.capture(state, fetched, tip) != Captured::All)
         });
+    }
+
+    /// Captures the details of a recorded write. Returns false if they need another lookup.
+    pub(super) fn complete_details(&mut self, ticket: Ticket, state: &State) -> bool {
+        let Some(tracked) = self.all.get_mut(&ticket).filter(|_| self.awaiting_details.contains(&ticket)) else {
+            return true;
+        };
+        tracked.capture(state, None, None) != Captured::Partly
+            || state.is_covered(tracked.fetched(), tracked.kind.requests().iter())
     }
 
     /// Responds to a request and stops tracking it. Returns its origin, or `None` if it has timed out.

@@ -1,7 +1,7 @@
 //! Nodes that have evicted old requests, and whose lookups may be slow.
 
 use raftbank_api::STOPPING;
-use raftbank_ledger::{MemberChange, MemberKey, Original, Pending, PendingStatus};
+use raftbank_ledger::{MemberChange, MemberKey, Original, Pending, PendingStatus, Step, Transaction};
 
 use super::batches::pack;
 use super::cluster::{money, request, signer, write};
@@ -142,6 +142,42 @@ fn evicted_holds_and_refunds_still_count() {
     }
     assert!(is_committed(&cluster.execute(follower, "rest", refund(40))));
     cluster.assert_same_tips();
+}
+
+#[test]
+fn duplicate_has_the_balances_of_a_hold_that_is_evicted_during_its_lookup() {
+    for is_leader in [true, false] {
+        let (mut cluster, leader) = Cluster::pipelined(3);
+        let at = if is_leader { leader } else { (leader + 1) % 3 };
+        let [from, to] = ["alice", "bob"].map(account);
+        let memo = String::new;
+        let hold =
+            Operation::Pending { from, to, amount: money(30), timeout_ms: 600_000, memo: memo(), four_eyes: false };
+        let step = Step::PartialPost { hold: id("hold"), amount: money(10), memo: memo() };
+        let part = Operation::Transaction(Box::new(Transaction::new(vec![step], Vec::new())));
+        for (id, operation) in
+            [("pay", credit("alice", 100)), ("bob", open("bob")), ("hold", hold), ("part", part.clone())]
+        {
+            assert!(is_committed(&cluster.execute(leader, id, operation)), "{id}");
+        }
+        cluster.run_ms(100);
+        evict_all(&mut cluster);
+
+        cluster.slow_lookups.insert(at, Vec::new());
+        let request = request("part", part).encode();
+        let token = cluster.send(at, NodeRequest::WriteWithBalances { request, by: String::new(), timeout_ms: 3_000 });
+        cluster.run_ms(20);
+        let late = cluster.slow_lookups.remove(&at).unwrap();
+        assert_eq!(late.len(), 1);
+        cluster.write(leader, "void", Operation::Void { pending: id("hold") });
+        cluster.run_ms(100);
+        evict_all(&mut cluster);
+        late.into_iter().for_each(|result| cluster.event(at, result));
+        cluster.run_ms(100);
+
+        let NodeReply::WrittenWithBalances { balances, .. } = &cluster.replies[at][&token] else { panic!() };
+        assert!(balances.iter().map(|row| &row.account).eq(["alice", "bob"]), "{is_leader}: {balances:?}");
+    }
 }
 
 #[test]
