@@ -34,7 +34,7 @@ MAX_BLOCK = 4 << 20
 MAX_REQUESTS = 16_384
 MAX_ASSETS = 256
 MAX_VERSION = 255  # of a header or schema: a higher number is damage, not a newer version
-MAX_LEVEL = 4  # the highest feature level whose rules are known here
+MAX_LEVEL = 5  # the highest feature level whose rules are known here
 BLINDED = 2  # the header version of a blinded block, and the highest that is known here
 BACKFILL = 1_024  # leaves that the backfill visits in a block
 
@@ -1162,6 +1162,7 @@ def block_of(line, read_entry=None):
 
 MEMBERS, ASSETS = b"raftbank/members", b"raftbank/assets"  # the keys whose values are these lists
 LEVEL = b"raftbank/level"
+SETTINGS = b"raftbank/settings/"  # from level 5 on, keys that start with this can be written
 VOTER, JOINING, LEARNER = 1, 2, 3
 
 Member = namedtuple("Member", "name key role")
@@ -1325,7 +1326,7 @@ class Bank:
         self.covered = {}
         # (end, id) of those pending transfers whose money is held, in order; and how much that is, by account.
         self.due, self.held = [], {}
-        self.level = 1
+        self.level = self.block_level = 1
         self.frozen, self.closed_through = set(), ""
         self.saved = []  # in a transaction: (table, key, value before or None) of what it may have changed
         self.touched = set()  # in this block: accounts, and ids of pending transfers and of payments that went back
@@ -1801,7 +1802,8 @@ class Bank:
             need_level(entry)
             self.level, refusal = level_of(entry), self.put(*arguments)
         elif verb == "put":
-            is_reserved = height > 0 and arguments[0].startswith(b"raftbank/")
+            is_setting = self.block_level >= 5 and arguments[0].startswith(SETTINGS)
+            is_reserved = height > 0 and arguments[0].startswith(b"raftbank/") and not is_setting
             refusal = "reserved_key" if is_reserved else self.put(*arguments)
         elif verb in ("credit", "debit"):
             refusal = self.cash(arguments[verb == "credit"], arguments)
@@ -1839,7 +1841,7 @@ class Bank:
 
     def root_after(self, entries, height, time, blinding=None):
         """The state root after a block with these, each of which must have its outcome."""
-        level = self.level  # a level record applies from the next block on
+        level = self.block_level = self.level  # a level record applies from the next block on
         need(bool(blinding) == (level >= 3), f"the block is {'' if blinding else 'not '}blinded at level {level}")
         backfills = blinding and self.state.cursor is not None
         if backfills:

@@ -26,6 +26,7 @@ mod report;
 mod request;
 pub mod route;
 mod search;
+pub mod settings;
 pub mod software;
 mod state;
 mod status;
@@ -128,6 +129,13 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
 
     /// Sets the author, if the request has one.
     fn set_author(&mut self, _: &str) {}
+
+    /// Makes a write conditional on the absence of a setting, if a daemon of this feature level supports that. No other
+    /// daemon can have a setting.
+    #[must_use]
+    fn unless(self, _setting: &[u8], _level: u32) -> Self {
+        self
+    }
 
     /// Sets the timeout, if the request has one.
     fn set_timeout_ms(&mut self, _: u32) {}

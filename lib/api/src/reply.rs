@@ -231,6 +231,8 @@ pub enum NodeReply {
         /// For each address, why it does not work.
         problems: Vec<Option<String>>,
     },
+    /// The cluster's settings.
+    Settings(crate::settings::SettingsReply),
 }
 
 impl NodeReply {

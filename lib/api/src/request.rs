@@ -456,4 +456,38 @@ pub enum NodeRequest {
         /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
+    /// The cluster's settings, from this node's state. Response: `Settings`.
+    Settings {
+        /// Cursor: a page of those after this key; empty for the first page. `None` asks only for their version.
+        after: Option<Vec<u8>>,
+    },
+    /// Like `Execute`, but the leader refuses it with `setting_exists` if it has applied a setting. This is how a
+    /// revocation stops the writes of a gateway that has not heard of it.
+    ExecuteUnless {
+        /// The setting's key.
+        #[serde(with = "serde_bytes")]
+        setting: Vec<u8>,
+        /// As in `Write`.
+        #[serde(with = "serde_bytes")]
+        request: Vec<u8>,
+        /// As in `Write`.
+        by: String,
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+        /// Treat it as `WriteRemainder` would.
+        is_remainder: bool,
+    },
+    /// Like `ExecuteMany`, with the condition of `ExecuteUnless`.
+    ExecuteManyUnless {
+        /// The setting's key.
+        #[serde(with = "serde_bytes")]
+        setting: Vec<u8>,
+        /// As in `WriteMany`.
+        #[serde(with = "serde_bytes")]
+        requests: Vec<u8>,
+        /// As in `Write`.
+        by: String,
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+    },
 }

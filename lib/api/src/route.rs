@@ -39,6 +39,7 @@ pub enum LeaderRequest {
     Finalize { id: String, level: u32, force: bool, timeout_ms: u32 },
     Lead { node: String, timeout_ms: u32 },
     Read { read: StateRead, local: bool, timeout_ms: u32 },
+    Unless { setting: Vec<u8>, write: Box<Self> },
 }
 
 impl LeaderRequest {
@@ -84,6 +85,7 @@ pub enum LocalRequest {
     Refunded(Vec<String>),
     RefundTotals(Vec<String>),
     DryRun { write: EncodedWrite, is_explained: bool },
+    Settings { after: Option<Vec<u8>> },
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -167,6 +169,13 @@ impl From<NodeRequest> for Routed {
             N::WriteMany { requests, by, timeout_ms } | N::ExecuteMany { requests, by, timeout_ms } => {
                 Leader(W::Batch { requests, by, timeout_ms })
             }
+            N::ExecuteUnless { setting, request, by, timeout_ms, is_remainder } => {
+                let write = EncodedWrite { request, by, is_remainder, wants_all: true };
+                Leader(W::Unless { setting, write: Box::new(W::Write { write, balances: true, timeout_ms }) })
+            }
+            N::ExecuteManyUnless { setting, requests, by, timeout_ms } => {
+                Leader(W::Unless { setting, write: Box::new(W::Batch { requests, by, timeout_ms }) })
+            }
             N::ChangeMembers { request, by, force, timeout_ms } => {
                 Leader(W::ChangeMembers { request, by, force, timeout_ms })
             }
@@ -182,6 +191,7 @@ impl From<NodeRequest> for Routed {
             N::Status => Local(L::Status),
             N::Diagnose => Local(L::Diagnose),
             N::Queue => Local(L::Queue),
+            N::Settings { after } => Local(L::Settings { after }),
             N::Upgrade => Local(L::Upgrade),
             N::Watch(interest) => Local(L::Watch(interest)),
             N::Checkpoint { size_min, timeout_ms } => Local(L::Checkpoint { size_min, timeout_ms }),

@@ -6,7 +6,7 @@
 use crate::{SOFTWARE_BYTES_MAX, printable};
 
 /// The highest feature level whose messages this build knows.
-pub const LEVEL_MAX: u32 = 4;
+pub const LEVEL_MAX: u32 = 5;
 const MARKER: &str = " level=";
 const CLUSTER_MARKER: &str = " cluster=";
 

@@ -777,6 +777,26 @@ fn relay_list_messages() {
 }
 
 #[test]
+fn settings_and_conditional_writes() {
+    use crate::Question;
+    use crate::settings::{Setting, SettingsReply};
+
+    check(NodeRequest::Settings { after: Some(b"k".to_vec()) }, Golden::variant(67).byte(1).text("k"));
+    let rows = vec![Setting::new("k", "v")];
+    let reply = SettingsReply { level: 5, version: 7, is_current: true, rows, has_more: false };
+    check(NodeReply::Settings(reply), Golden::variant(55).short(5).long(7).byte(1).long(1).text("k").text("v").byte(0));
+
+    let one = NodeRequest::Execute { request: b"r".to_vec(), by: "b".into(), timeout_ms: 7, is_remainder: true };
+    let many = NodeRequest::ExecuteMany { requests: b"r".to_vec(), by: "b".into(), timeout_ms: 7 };
+    let fields = |number| Golden::variant(number).text("k").text("r").text("b").short(7);
+    for (plain, bytes) in [(one, fields(68).byte(1)), (many, fields(69))] {
+        let conditional = plain.clone().unless(b"k", 5);
+        assert_eq!(conditional.clone().unless(b"k", 4), plain);
+        check(conditional, bytes);
+    }
+}
+
+#[test]
 fn report_replies() {
     let reply = |rows| NodeReply::Report(Box::new(ReportReply { height: 7, rows, next: None }));
     let rows = |number| Golden::variant(43).long(7).short(number);

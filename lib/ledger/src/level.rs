@@ -20,7 +20,7 @@ use crate::violation::Violation;
 /// The level of a chain that records none.
 pub const LEVEL_MIN: u32 = 1;
 /// The highest level that this build supports.
-pub const LEVEL_MAX: u32 = 4;
+pub const LEVEL_MAX: u32 = 5;
 /// Key of the value that holds the level, in decimal. Absent at level 1.
 pub const LEVEL_KEY: &[u8] = b"raftbank/level";
 

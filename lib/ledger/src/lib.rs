@@ -43,6 +43,7 @@ mod registry;
 mod remainder;
 mod request;
 mod rules;
+mod settings;
 mod slab;
 mod smt;
 mod state;
@@ -96,6 +97,7 @@ pub use request::{
     RefundCap, Refundable, RefundedParts, Request, SOURCES_MAX, STEPS_MAX, Step, TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX,
     Transaction, VALUE_BYTES_MAX,
 };
+pub use settings::{LEVEL_SETTINGS, SETTINGS_PREFIX, is_setting};
 pub use smt::{Leaf, LeafKind, PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
 pub use state::{Delta, Replay, State, Tip};
 pub use totals::{Attestation, Prefix, Total, Totals};

@@ -106,11 +106,11 @@ impl Request {
         matches!(self.operation, Operation::Post { .. } | Operation::Transaction(_))
     }
 
-    /// The privilege that an encoded request requires. Only a transaction has to be decoded for that. `None` if the
-    /// bytes are invalid.
+    /// The privilege that an encoded request requires. Only a transaction and a `put` have to be decoded for that.
+    /// `None` if the bytes are invalid.
     pub fn privilege_of(request: &[u8]) -> Option<Privilege> {
         match Verb::of(request)? {
-            Verb::Transaction => Some(Self::decode(request).ok()?.operation.privilege()),
+            Verb::Transaction | Verb::Put => Some(Self::decode(request).ok()?.operation.privilege()),
             verb => Some(verb.privilege()),
         }
     }

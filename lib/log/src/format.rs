@@ -1,12 +1,12 @@
 //! The format versions of a data directory.
 
-use raftbank_ledger::{LEVEL_BLINDED, LEVEL_MOVEMENTS};
+use raftbank_ledger::{LEVEL_BLINDED, LEVEL_MOVEMENTS, LEVEL_SETTINGS};
 
 /// The newest format of a data directory. Raised with any change that an older program would misread.
 ///
 /// Formats 7 and 8 keep the whole log in one sled database. Format 9 adds sealed ranges and the index.
-/// Formats 10 and 11 have the same files, but their logs may hold feature levels 3 and 4.
-pub const FORMAT: u32 = 11;
+/// Formats 10 to 12 have the same files, but their logs may hold feature levels 3 to 5.
+pub const FORMAT: u32 = 12;
 /// The format of a directory until its log reaches feature level 3.
 pub const FORMAT_UNBLINDED: u32 = 9;
 /// The oldest format that this build opens.
@@ -16,7 +16,8 @@ pub const FORMAT_MIN: u32 = 7;
 /// back in place until the upgrade is finalized.
 pub fn format_for(level: u32) -> u32 {
     match level {
-        LEVEL_MOVEMENTS.. => FORMAT,
+        LEVEL_SETTINGS.. => FORMAT,
+        LEVEL_MOVEMENTS => 11,
         LEVEL_BLINDED => 10,
         _ => FORMAT_UNBLINDED,
     }

@@ -316,6 +316,14 @@ mutants! {
     PromiseNotDurable "promise-not-durable"
         "A node promises records that it has not synced, and is fenced after a power cut."
 
+    // Conditional writes.
+    ConditionIgnored "condition-ignored"
+        "The leader executes a write with a revoked token."
+    ConditionNotForwarded "condition-not-forwarded"
+        "A follower forwards a write without its condition, so a gateway that was cut off pays with a revoked token."
+    ConditionCheckedEarly "condition-checked-early"
+        "A new leader checks a write's condition before it has applied its predecessor's blocks."
+
     // Attestations.
     AttestationNets "attestation-nets"
         "An attestation lets negative balances offset positive ones, and so understates what is owed."

@@ -33,7 +33,7 @@ fn new_directory_has_the_format_of_its_first_level() {
 
 #[test]
 fn unknown_feature_level_is_reported_as_newer() {
-    for (level, format) in [(2, 9), (3, 10), (4, 11), (LEVEL_MAX + 1, 11)] {
+    for (level, format) in [(2, 9), (3, 10), (4, 11), (5, 12), (LEVEL_MAX + 1, 12)] {
         let base = tempfile::tempdir().unwrap();
         create(base.path());
         let (mut store, reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();

@@ -151,6 +151,11 @@ impl<Q: Question> Connection<Q> {
         &self.inner.server.name
     }
 
+    /// The highest feature level that the server supports.
+    pub fn level(&self) -> u32 {
+        self.inner.server.level
+    }
+
     /// The identity of the server's cluster; `None` for a relay. A node of level 1 does not announce it and is asked.
     ///
     /// # Errors

@@ -170,10 +170,13 @@ impl Model {
             Operation::Member(_) => unreachable!("member changes are not modelled"),
             Operation::Put { key, value } => {
                 // Nodes ensure that a level record is the first request of its block.
-                let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2'..=b'4']);
+                let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2'..=b'5']);
                 let raises = is_level
                     && self.values.get(key).and_then(|versions| versions.last()).is_none_or(|(_, level)| level < value);
-                if self.height > 0 && key.starts_with(b"raftbank/") && !raises {
+                let mut levels = self.values.get(&b"raftbank/level"[..]).into_iter().flatten();
+                let has_settings = levels.any(|(height, level)| *height < self.height && level == b"5");
+                let is_setting = has_settings && key.starts_with(b"raftbank/settings/");
+                if self.height > 0 && key.starts_with(b"raftbank/") && !raises && !is_setting {
                     return Err("reserved_key");
                 }
                 if key == ASSETS_KEY {

@@ -147,6 +147,10 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::OnlyNewestHeadSigned => vec![Named("node", "removed_voter_signs_although_it_gets_no_further_blocks")],
         Mutant::FinalizeWhileUnsigned => vec![Named("node", "finalize_waits_for_a_removed_voter_to_sign")],
         Mutant::StopWithoutProof => vec![Named("node", "removed_node_asks_to_be_stopped_only_on_proof")],
+        Mutant::ConditionIgnored | Mutant::ConditionNotForwarded => vec![ClusterSim],
+        Mutant::ConditionCheckedEarly => {
+            vec![Named("node", "new_leader_applies_a_setting_before_it_checks_a_condition")]
+        }
         Mutant::FinalizeTooEarly => vec![Named("node", "finalize_waits_for_the_last_member")],
         Mutant::LevelNotAnnounced => vec![Named("node", "binary_below_the_level_is_excluded_and_both_sides_report_it")],
         Mutant::ReplaySkipped | Mutant::SyncDoesNothing => {

@@ -23,8 +23,11 @@ pub fn writes(request: &NodeRequest) -> Writes {
     let encoded = match request {
         NodeRequest::Write { request, .. }
         | NodeRequest::Execute { request, .. }
+        | NodeRequest::ExecuteUnless { request, .. }
         | NodeRequest::ChangeMembers { request, .. } => vec![&request[..]],
-        NodeRequest::WriteMany { requests, .. } => unpack(requests).unwrap_or_default(),
+        NodeRequest::WriteMany { requests, .. } | NodeRequest::ExecuteManyUnless { requests, .. } => {
+            unpack(requests).unwrap_or_default()
+        }
         NodeRequest::Finalize { id, level, .. } => {
             let request = RequestId::parse(id).map(|id| Request::raise_level(id, *level));
             return Vec::from_iter(request.map(|request| (request.id.clone(), request.digest())));

@@ -34,6 +34,8 @@ crate::kernel::counts! {
     wallets_too_early: "wallets: requests refused before the finalize",
     wallets_after_finalize: "wallets: requests recorded after a finalize",
     movements_proven: "movement receipts",
+    revoked: "settings: secrets revoked",
+    revoked_writes: "settings: writes refused for their secret",
     duplicates: "duplicates",
     not_executed: "commands not executed",
     unknown: "commands with unknown outcome",

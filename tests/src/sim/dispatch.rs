@@ -44,6 +44,10 @@ impl World {
                 self.operate();
                 return Ok(());
             }
+            Event::Secret => {
+                self.use_secret();
+                return Ok(());
+            }
             Event::Retire(node) => {
                 if self.observer.members.unsigned().is_some() {
                     // Its signature may still be needed.

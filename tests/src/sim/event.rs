@@ -125,6 +125,8 @@ pub enum Event {
     },
     /// The operator acts.
     Operator,
+    /// A secret is revoked or used.
+    Secret,
     /// A machine is decommissioned.
     Retire(NodeId),
     /// A client acts.

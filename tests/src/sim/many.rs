@@ -17,7 +17,7 @@ pub(super) fn pack(request: &Request, old: Option<&Request>, timeout_ms: u32) ->
 
 /// Transactions, attestations and privileged requests are sent one by one.
 pub(super) fn may_have(request: &Request) -> bool {
-    request.operation.kind().privilege() == Privilege::User && request.result_bytes_max() == 0
+    request.operation.privilege() == Privilege::User && request.result_bytes_max() == 0
 }
 
 /// The request's author.

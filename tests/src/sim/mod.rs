@@ -47,6 +47,7 @@ mod queries;
 mod relay_list;
 mod relays;
 mod requests;
+mod revocations;
 mod run;
 #[cfg(test)]
 mod scenes;

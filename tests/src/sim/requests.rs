@@ -145,7 +145,8 @@ pub fn write(rng: &mut Rng, prefix: &str, number: u64, old: Option<&Request>) ->
             }
         }
         8..10 => {
-            let key = if rng.chance(950) { format!("k{}", rng.below(KEYS)) } else { "raftbank/k0".to_owned() };
+            let reserved = if number.is_multiple_of(2) { "raftbank/k0" } else { "raftbank/settings/k0" };
+            let key = if rng.chance(950) { format!("k{}", rng.below(KEYS)) } else { reserved.to_owned() };
             let key = key.into_bytes();
             let value = vec![rng.below(256) as u8; rng.pick(&[0, 1, 40, 400])];
             Operation::Put { key, value }

@@ -35,6 +35,9 @@ impl Simulation for World {
         self.add_clients(clients, if is_directed { 100_000 } else { pauses_us });
         self.operator.is_restless = setup.chance(if is_directed { 100 } else { 500 });
         self.later(100_000, Event::Operator);
+        if self.revocations.is_some() {
+            self.later(100_000, Event::Secret);
+        }
         if setup.chance(500) || is_directed {
             self.run_for(600_000)?; // some clusters are healthy before the first fault
         }
@@ -156,6 +159,7 @@ pub(super) fn quiesce(world: &mut World) -> Result<(), Violation> {
 /// Checks the machines' chains and states, and the clients' history.
 pub(super) fn check_final_state(world: &mut World) -> Result<(), Violation> {
     world.close_open();
+    world.check_revocations()?;
     let mut longest: Vec<Vec<u8>> = Vec::new();
     let last_applied = world.observer.last_applied();
     for machine in world.member_machines() {

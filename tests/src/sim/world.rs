@@ -21,6 +21,7 @@ use super::pipeline::{self, Contests, Directed, Strikes};
 use super::queries::Answered;
 use super::relay_list::{ADDRESSES, RelayLists};
 use super::requests::genesis;
+use super::revocations::Revocations;
 use super::upgrade::Upgrade;
 use crate::history::History;
 use crate::kernel::{Kernel, Rng};
@@ -38,6 +39,8 @@ pub struct World {
     pub(super) relay_lists: Option<RelayLists>,
     pub(super) operator: Operator,
     pub(super) upgrade: Upgrade,
+    /// `None`: no secret is revoked.
+    pub(super) revocations: Option<Revocations>,
     pub(super) faults: Option<Faults>,
     /// `None`: nothing is ever evicted.
     pub(super) archiving: Option<Archiving>,
@@ -119,6 +122,7 @@ impl World {
             relay_lists,
             operator: Operator::default(),
             upgrade: Upgrade::default(),
+            revocations: Revocations::draw(seed),
             faults: None,
             archiving: Archiving::draw(seed),
             clients: Vec::new(),

@@ -1,8 +1,9 @@
 //! Vectors of feature levels: a chain that is finalized, one that starts at level 2, and files of a newer version.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use raftbank_ledger::{
-    Author, Block, Entry, Genesis, Header, LEVEL_MAX, Outcome, Request, RequestId, pow, transaction_root,
+    Author, Block, Entry, Genesis, Header, LEVEL_MAX, LEVEL_SETTINGS, Operation, Outcome, Request, RequestId, pow,
+    transaction_root,
 };
 use raftbank_proofs::block_json;
 
@@ -26,7 +27,30 @@ fn ending_with(ledger: &SampleLedger, entries: Vec<Entry>) -> Result<String> {
     Ok(export(before) + &export(&[Block { header: Header { nonce, ..header }, blinding: None, entries }]))
 }
 
+/// A setting commits from the block after the record of its level, and no other reserved key ever does.
+fn settings(vectors: &mut Vectors) -> Result<()> {
+    let put = |id: &str, key: &str| -> Result<Request> {
+        let operation = Operation::Put { key: key.into(), value: b"on".to_vec() };
+        Ok(Request::new(RequestId::parse(id)?, operation)?.by(Some(Author::parse("root")?)))
+    };
+    let key = "raftbank/settings/sample";
+    let mut ledger = SampleLedger::begin(&super::genesis("pepper")?)?;
+    ledger.push(vec![put("early", key)?], 0)?;
+    let forged = Entry { request: put("early", key)?, outcome: Outcome::Committed };
+    let forged = vectors.file("bad-setting-level.jsonl", ending_with(&ledger, vec![forged])?);
+    vectors.case(6, "a setting commits below its level", &["export", &forged]);
+    ledger.push(vec![raise("finalize", LEVEL_SETTINGS)?, put("same-block", key)?], 1)?;
+    ledger.push(vec![put("set", key)?, put("other", "raftbank/settings")?], 2)?;
+    let entries = ledger.blocks[1..].iter().flat_map(|block| &block.entries);
+    let committed = entries.filter(|entry| entry.outcome == Outcome::Committed).map(|entry| entry.request.id.as_str());
+    ensure!(committed.eq(["finalize", "set"]), "other requests have committed");
+    let chain = vectors.file("settings-chain.jsonl", export(&ledger.blocks));
+    vectors.case(0, "a chain with a setting, and puts that are none", &["export", &chain]);
+    Ok(())
+}
+
 pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    settings(vectors)?;
     let mut ledger = SampleLedger::begin(&super::genesis("pepper")?)?;
     let by_user = raise("by-user", 2)?.by(Some(Author::parse("kim")?));
     ledger.push(vec![by_user.clone(), raise("not-first", 2)?], 0)?;

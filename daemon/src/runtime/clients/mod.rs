@@ -80,7 +80,7 @@ impl Clients {
             responder.finish(&failed(FailKind::Refused, "not_permitted", message));
             return None;
         }
-        if matches!(request, NodeRequest::ExecuteMany { .. }) {
+        if matches!(request, NodeRequest::ExecuteMany { .. } | NodeRequest::ExecuteManyUnless { .. }) {
             self.explained.insert(self.next_token);
         }
         let (request, state, workers) = (Routed::from(request), node.state(), &self.workers);

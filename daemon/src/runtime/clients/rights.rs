@@ -74,12 +74,14 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::WriteWithBalances { request, .. }
         | NodeRequest::WriteRemainder { request, .. }
         | NodeRequest::Execute { request, .. }
+        | NodeRequest::ExecuteUnless { request, .. }
         | NodeRequest::ExecuteDryRun { request, .. }
         | NodeRequest::DryRun { request, .. }
         | NodeRequest::ExplainedDryRun { request, .. } => {
             let privilege = Request::privilege_of(request).filter(|privilege| *privilege != Privilege::User)?;
             let what = match Verb::of(request)? {
                 Verb::Transaction => "force a transfer or refund".to_owned(),
+                Verb::Put => "change the cluster's settings, such as its tokens".to_owned(),
                 verb => format!("send `{}` requests", verb.name()),
             };
             Some((privilege, what))
@@ -89,6 +91,8 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         // The node refuses a batch with a privileged verb or a transaction, whoever sends it.
         NodeRequest::WriteMany { .. }
         | NodeRequest::ExecuteMany { .. }
+        | NodeRequest::ExecuteManyUnless { .. }
+        | NodeRequest::Settings { .. }
         | NodeRequest::Facts { .. }
         | NodeRequest::Balance { .. }
         | NodeRequest::Account { .. }
@@ -151,7 +155,7 @@ pub fn name_of(uid: u32) -> String {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_api::{LinkCommand, NodeRequest, PartitionCommand, RelayRequest};
+    use raftbank_api::{LinkCommand, NodeRequest, PartitionCommand, Question, RelayRequest};
     use raftbank_ledger::{Account, Amount, Asset, Leg, Operation, Request, RequestId, Step, Transaction, Verb};
 
     use super::{Rights, check_relay};
@@ -216,6 +220,21 @@ mod tests {
             rights().check(&mut request, ROOT, true).expect("root may do everything");
         }
         rights().check(&mut NodeRequest::Status, GATEWAY, false).expect("any user may read");
+    }
+
+    #[test]
+    fn only_owners_write_settings() {
+        for (key, is_open) in [("raftbank/settings/token/a", false), ("settings", true)] {
+            let put = Operation::Put { key: key.into(), value: Vec::new() };
+            let request = Request::new(RequestId::parse("a").expect("an id"), put).expect("a request").encode();
+            let [write, with_balances, _] = writes(&request, "");
+            let execute = NodeRequest::Execute { request, by: String::new(), timeout_ms: 0, is_remainder: false };
+            for request in [write, with_balances, execute.clone().unless(b"raftbank/settings/b", 5), execute] {
+                let is_allowed = |user, by_owner| rights().check(&mut request.clone(), user, by_owner).is_ok();
+                assert_eq!([is_allowed(ALICE, false), is_allowed(GATEWAY, false)], [is_open; 2], "{request:?}");
+                assert!(is_allowed(ROOT, true));
+            }
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! What a connection needs to know about each request: whether it writes, and its level, author and timeout.
 
 use super::NodeRequest;
-use crate::{Daemon, NodeReply, Question};
+use crate::{Daemon, NodeReply, Question, settings};
 
 impl Question for NodeRequest {
     type Reply = NodeReply;
@@ -19,6 +19,8 @@ impl Question for NodeRequest {
                 | Self::WriteRemainder { .. }
                 | Self::Execute { .. }
                 | Self::ExecuteMany { .. }
+                | Self::ExecuteUnless { .. }
+                | Self::ExecuteManyUnless { .. }
                 | Self::WriteMany { .. }
                 | Self::ChangeMembers { .. }
                 | Self::Finalize { .. }
@@ -98,6 +100,7 @@ impl Question for NodeRequest {
             | Self::Explain { .. }
             | Self::ExplainedDryRun { .. } => 3,
             Self::LeaderStatus { .. } => 4,
+            Self::Settings { .. } | Self::ExecuteUnless { .. } | Self::ExecuteManyUnless { .. } => settings::LEVEL,
         }
     }
 
@@ -107,12 +110,34 @@ impl Question for NodeRequest {
         }
     }
 
+    fn unless(self, setting: &[u8], level: u32) -> Self {
+        let is_supported = level >= settings::LEVEL;
+        match self {
+            Self::Execute { request, by, timeout_ms, is_remainder } if is_supported => {
+                Self::ExecuteUnless { setting: setting.to_vec(), request, by, timeout_ms, is_remainder }
+            }
+            Self::ExecuteMany { requests, by, timeout_ms } if is_supported => {
+                Self::ExecuteManyUnless { setting: setting.to_vec(), requests, by, timeout_ms }
+            }
+            // A retry may go to an older node.
+            Self::ExecuteUnless { request, by, timeout_ms, is_remainder, .. } if !is_supported => {
+                Self::Execute { request, by, timeout_ms, is_remainder }
+            }
+            Self::ExecuteManyUnless { requests, by, timeout_ms, .. } if !is_supported => {
+                Self::ExecuteMany { requests, by, timeout_ms }
+            }
+            other => other,
+        }
+    }
+
     fn set_timeout_ms(&mut self, ms: u32) {
         if let Self::Write { timeout_ms, .. }
         | Self::WriteWithBalances { timeout_ms, .. }
         | Self::WriteRemainder { timeout_ms, .. }
         | Self::Execute { timeout_ms, .. }
         | Self::ExecuteMany { timeout_ms, .. }
+        | Self::ExecuteUnless { timeout_ms, .. }
+        | Self::ExecuteManyUnless { timeout_ms, .. }
         | Self::WriteMany { timeout_ms, .. }
         | Self::Account { timeout_ms, .. }
         | Self::ChangeMembers { timeout_ms, .. }
@@ -142,6 +167,8 @@ impl NodeRequest {
             | Self::Execute { by, .. }
             | Self::ExecuteDryRun { by, .. }
             | Self::ExecuteMany { by, .. }
+            | Self::ExecuteUnless { by, .. }
+            | Self::ExecuteManyUnless { by, .. }
             | Self::DryRun { by, .. }
             | Self::ExplainedDryRun { by, .. }
             | Self::ChangeMembers { by, .. } => Some(by),

@@ -2,4 +2,5 @@
 
 pub(crate) mod node;
 mod relay;
+mod settings;
 mod upgrade;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use raftbank_api::settings::SETTING_EXISTS;
 use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED};
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::Mutex;
@@ -40,6 +41,8 @@ pub struct Client<Q: Question> {
     patient: bool,
     /// The author of writes, if it is not the user of this process.
     author: Option<Arc<str>>,
+    /// The key of a setting whose existence stops its writes.
+    unless: Option<Arc<[u8]>>,
 }
 
 /// The timeout that the current daemon suggests, in milliseconds.
@@ -92,6 +95,7 @@ impl<Q: Question> Client<Q> {
             pace: None,
             patient: false,
             author: None,
+            unless: None,
         }
     }
 
@@ -156,6 +160,14 @@ impl<Q: Question> Client<Q> {
     #[must_use]
     pub fn on_behalf_of(&self, author: &str) -> Self {
         Self { author: Some(author.into()), ..self.clone() }
+    }
+
+    /// Returns a clone whose [`execute_with_effects`](crate::NodeClient::execute_with_effects) and
+    /// [`execute_many`](crate::NodeClient::execute_many) fail with `setting_exists` once the setting with this key
+    /// exists. The leader decides, so this also holds at a node that lags.
+    #[must_use]
+    pub fn unless(self, setting: &[u8]) -> Self {
+        Self { unless: Some(setting.into()), ..self }
     }
 
     /// The timeout of a request.
@@ -257,6 +269,9 @@ impl<Q: Question> Client<Q> {
             match self.connection(limit).await {
                 Ok(connection) => {
                     patient = true;
+                    if let Some(setting) = &self.unless {
+                        request = request.unless(setting, connection.level());
+                    }
                     let (left, timeout) = (left(), self.timeout());
                     let share = left.min(timeout / tries);
                     request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
@@ -265,9 +280,9 @@ impl<Q: Question> Client<Q> {
                     match connection.call(&request, limit).await {
                         Ok(reply) => {
                             if retry.heard(Heard::of(&reply)) == Next::Done {
-                                // The level may have been raised for an earlier copy by now.
+                                // An earlier copy may have found another level, or no such setting.
                                 return reply.into_result().map_err(|error| match error.code.as_str() {
-                                    UPGRADE_REQUIRED => retry.objection(error),
+                                    UPGRADE_REQUIRED | SETTING_EXISTS => retry.objection(error),
                                     _ => error,
                                 });
                             }

@@ -109,6 +109,11 @@ impl Changes {
         self.refunds.iter()
     }
 
+    /// Whether the block changes a setting.
+    pub fn has_settings(&self) -> bool {
+        self.values.keys().any(|key| crate::is_setting(key))
+    }
+
     /// Estimates the memory that it takes, for the bounds of queues.
     pub fn bytes(&self) -> usize {
         let values = self.values.iter().map(|(key, value)| size_of::<[Vec<u8>; 2]>() + key.len() + value.len());

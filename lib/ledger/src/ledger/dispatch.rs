@@ -7,10 +7,11 @@ use crate::holds::Pending;
 use crate::members::{MEMBERS_KEY, MemberChange, Members};
 use crate::outcome::Refusal;
 use crate::request::{Operation, Request};
+use crate::settings::{LEVEL_SETTINGS, is_setting};
 
 /// The furthest that a value date may lie after its block: 366 days.
 const DATE_AHEAD_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1_000;
-/// The prefix of keys that only the ledger itself writes.
+/// The prefix of keys that users cannot write.
 const RESERVED: &[u8] = b"raftbank/";
 
 impl Overlay<'_> {
@@ -68,15 +69,16 @@ impl Overlay<'_> {
         }
     }
 
-    /// Reserved keys are written only by block 0 and by a level record ([`crate::level`]).
+    /// Reserved keys are written only by block 0, by a level record ([`crate::level`]) and as [`crate::settings`].
     fn put(&mut self, request: &Request, key: &[u8], value: &[u8]) -> Result<(), Refusal> {
+        let sets_setting = is_setting(key) && self.ledger.level(self.parents) >= LEVEL_SETTINGS;
         if let Some(level) = request.raises_level() {
             let is_first = self.height == 0 || self.ids.rows().is_empty();
             if !is_first || level <= self.ledger.level(self.parents) {
                 return Err(Refusal::ReservedKey);
             }
             self.level = Some(level);
-        } else if key.starts_with(RESERVED) {
+        } else if key.starts_with(RESERVED) && !sets_setting {
             if self.height > 0 {
                 return Err(Refusal::ReservedKey);
             }

@@ -256,7 +256,11 @@ impl Operation {
 
     /// The privilege that it requires on a node's socket.
     pub fn privilege(&self) -> Privilege {
-        if self.is_forced() { Privilege::Gateway } else { self.kind().privilege() }
+        match self {
+            Self::Put { key, .. } if crate::is_setting(key) => Privilege::Admin,
+            _ if self.is_forced() => Privilege::Gateway,
+            _ => self.kind().privilege(),
+        }
     }
 
     /// The lowest feature level that has its verb and its steps, including those of the payments that it quotes.

@@ -64,12 +64,15 @@ pub(crate) struct Chain {
     /// The archive's entries for the next unvalidated record.
     fetched: Fetched,
     refusals: RecentRefusals,
+    /// A height since which no setting has changed.
+    settings_version: u64,
 }
 
 impl Chain {
     pub fn new(state: State, applied: Index, unapplied: Vec<Record>) -> Self {
         let (validated, cached) = (VecDeque::new(), VecDeque::new());
         let mut chain = Self {
+            settings_version: state.tip().height,
             state,
             applied,
             validated,
@@ -118,6 +121,10 @@ impl Chain {
 
     pub fn height(&self) -> u64 {
         self.state.tip().height
+    }
+
+    pub fn settings_version(&self) -> u64 {
+        self.settings_version
     }
 
     pub fn applied(&self) -> Index {
@@ -362,6 +369,9 @@ impl Chain {
         }
         let blames = std::mem::take(&mut executed.blames);
         let delta = self.state.commit(executed, &header)?;
+        if delta.changes.has_settings() {
+            self.settings_version = header.height;
+        }
         self.refusals.push_block(header.height, blames);
         let (height, hash) = (delta.tip.height, delta.tip.hash);
         Ok(Some((delta, Notice::Committed { height, hash, requests, balances })))

@@ -16,3 +16,4 @@ mod holds;
 pub(crate) mod read_index;
 pub(crate) mod refusals;
 mod serve;
+mod settings;

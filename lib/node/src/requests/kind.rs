@@ -3,6 +3,7 @@
 use std::fmt::{self, Display};
 use std::slice;
 
+use raftbank_api::settings::SETTING_EXISTS;
 use raftbank_api::{ApiError, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Request};
 
@@ -116,6 +117,7 @@ impl RequestKind {
     pub fn is_unrecorded_refusal(&self, error: &ApiError) -> bool {
         self.changes_members()
             || self.raises_level().is_some()
+            || error.code == SETTING_EXISTS
             || self.level() > LEVEL_MIN && matches!(error.code.as_str(), UPGRADE_REQUIRED | UNSUPPORTED)
     }
 

@@ -4,7 +4,10 @@ use std::fmt::Display;
 
 use raftbank_api::route::{EncodedWrite, LeaderRequest, StateRead};
 use raftbank_api::{ApiError, FailKind};
-use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Remainder, Request, RequestId};
+use raftbank_ledger::{
+    Account, Author, KEY_BYTES_MAX, LEVEL_MIN, MemberChange, NodeName, Operation, Remainder, Request, RequestId,
+    is_setting,
+};
 use raftbank_proofs::is_key;
 
 use crate::requests::batch::ClientBatch;
@@ -24,6 +27,8 @@ pub(crate) struct ParsedRequest {
     pub details: Option<Box<Details>>,
     /// Whether it is a refund that the leader may reduce to what is left of its payment.
     pub is_remainder: bool,
+    /// The key of a setting that must not exist.
+    pub unless: Option<Vec<u8>>,
     pub timeout_ms: u32,
 }
 
@@ -101,12 +106,18 @@ impl ParsedRequest {
                 };
                 (RequestKind::Read(read), bytes, local, timeout_ms)
             }
+            LeaderRequest::Unless { setting, write } => {
+                if !is_setting(&setting) || setting.len() > KEY_BYTES_MAX {
+                    return Err(usage("bad_request", &"the condition of this write is not the key of a setting"));
+                }
+                return Ok(Self { unless: Some(setting), ..Self::parse(*write)? });
+            }
             LeaderRequest::Lead { node, timeout_ms } => {
                 let node = NodeName::parse(&node).map_err(|error| usage("bad_name", &error))?;
                 (RequestKind::Read(Read::Leads(node)), 64, false, timeout_ms)
             }
         };
-        Ok(Self { kind, bytes, local, details, is_remainder, timeout_ms })
+        Ok(Self { kind, bytes, local, details, is_remainder, unless: None, timeout_ms })
     }
 }
 

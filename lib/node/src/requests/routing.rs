@@ -43,6 +43,7 @@ impl Node {
             LocalRequest::Status => self.status(),
             LocalRequest::Diagnose => self.diagnosis(),
             LocalRequest::Queue => self.queue_status(),
+            LocalRequest::Settings { after } => self.settings(after.as_deref()),
             LocalRequest::Upgrade => return self.begin_survey(Requester::Status { token }),
             LocalRequest::Watch(interest) => return self.watch(token, interest),
             LocalRequest::Checkpoint { size_min, timeout_ms } => {

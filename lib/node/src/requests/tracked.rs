@@ -9,6 +9,7 @@ use crate::context::Context;
 use crate::message::{Body, CallId};
 use crate::requests::details::{AppliedBlock, Captured, Details};
 use crate::requests::kind::RequestKind;
+use crate::rules;
 
 /// Numbers the requests that a node tracks, in order of arrival. Unrelated to the client's request id.
 pub(crate) type Ticket = u64;
@@ -63,6 +64,8 @@ pub(crate) struct TrackedRequest {
     pub(super) details: Option<Box<Details>>,
     pub(super) archive: LookupState,
     pub(super) remainder: Option<Box<RemainderRefund>>,
+    /// The leader refuses the write if the setting with this key exists.
+    pub(super) unless: Option<Vec<u8>>,
 }
 
 /// The progress of a request's archive lookup. Most requests need none, because the leader looks up whole blocks.
@@ -117,14 +120,23 @@ impl TrackedRequest {
         let timeout_ms = u32::try_from(self.deadline_ms.saturating_sub(now_ms)).unwrap_or(u32::MAX);
         let is_retry = self.attempts > 1;
         // A retry repeats the request unchanged. Its id makes it idempotent.
-        let request = match self.kind.to_wire(timeout_ms) {
+        let is_remainder = self.remainder.is_some();
+        // No setting exists while the leader is too old for them.
+        let unless = self.unless.clone().filter(|_| rules::forwards_condition(its_level, cx.level()));
+        let request = match (self.kind.to_wire(timeout_ms), unless) {
+            (NodeRequest::Write { request, by, timeout_ms }, Some(setting)) => {
+                NodeRequest::ExecuteUnless { setting, request, by, timeout_ms, is_remainder }
+            }
+            (NodeRequest::WriteMany { requests, by, timeout_ms }, Some(setting)) => {
+                NodeRequest::ExecuteManyUnless { setting, requests, by, timeout_ms }
+            }
             // An older leader executes the refund as it is.
-            NodeRequest::Write { request, by, timeout_ms }
-                if self.remainder.is_some() && its_level >= Some(REMAINDER_LEVEL) =>
+            (NodeRequest::Write { request, by, timeout_ms }, None)
+                if is_remainder && its_level >= Some(REMAINDER_LEVEL) =>
             {
                 NodeRequest::WriteRemainder { request, by, timeout_ms }
             }
-            request => request,
+            (request, _) => request,
         };
         let call = CallId { process: cx.config().seed, ticket };
         cx.transmit(to, Body::Forward { call, request }, is_retry);

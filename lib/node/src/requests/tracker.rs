@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{BalanceReply, NodeReply};
+use raftbank_api::settings::SETTING_EXISTS;
+use raftbank_api::{BalanceReply, FailKind, NodeReply};
 use raftbank_ledger::{Account, Balance, Decision, Fetched, Request, RequestId, State, postings};
 
 use crate::action::Notice;
-use crate::context::Context;
+use crate::context::{Context, failed};
 use crate::leadership::state::Leadership;
 use crate::peers::table::Peers;
 use crate::requests::details::{AppliedBlock, Captured};
@@ -15,6 +16,7 @@ use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
 use crate::requests::responses::{decided, recorded};
 use crate::requests::tracked::{LookupState, Origin, RemainderRefund, Stage, TIMEOUT_MS_MAX, Ticket, TrackedRequest};
+use crate::rules;
 
 /// The most requests that a node tracks.
 const REQUESTS_MAX: usize = 65_536;
@@ -87,7 +89,7 @@ impl RequestTracker {
 
     /// Starts tracking a request. `height` is the applied height.
     pub fn add(&mut self, parsed: ParsedRequest, origin: Origin, height: u64, cx: &Context) -> Ticket {
-        let ParsedRequest { kind, bytes, details, is_remainder, timeout_ms, .. } = parsed;
+        let ParsedRequest { kind, bytes, details, is_remainder, unless, timeout_ms, .. } = parsed;
         // A follower takes them from its own state.
         let details = details.filter(|_| origin.is_client());
         let remainder = is_remainder.then(|| kind.requests().first().cloned()).flatten();
@@ -117,6 +119,7 @@ impl RequestTracker {
             details,
             archive: LookupState::NotStarted,
             remainder,
+            unless,
         };
         self.all.insert(ticket, Box::new(tracked));
         ticket
@@ -160,10 +163,25 @@ impl RequestTracker {
             // The leader may know whether an earlier attempt of this very request has recorded it.
             && !(leader.is_some() && self.clear_own_copies(ticket, &mut reply.clone(), cx))
         {
-            return Some(if self.complete_details(ticket, state) { NextStep::Respond(reply) } else { NextStep::LookUp });
+            return Some(if self.complete_details(ticket, state) {
+                NextStep::Respond(reply)
+            } else {
+                NextStep::LookUp
+            });
         }
         let tracked = self.all.get_mut(&ticket)?;
         if leadership.is_leader() {
+            if let Some(setting) = &tracked.unless {
+                if rules::defers_condition(leadership.is_serving()) {
+                    // It is routed again when this node begins to serve.
+                    tracked.stage = Stage::Waiting;
+                    return None;
+                }
+                if rules::fails_condition(state.value(setting)) {
+                    let message = "the request is conditional on the absence of a setting, and that setting exists";
+                    return Some(NextStep::Respond(failed(FailKind::Refused, SETTING_EXISTS, message)));
+                }
+            }
             tracked.stage = Stage::Queued;
             return Some(if matches!(tracked.kind, RequestKind::Read(_)) { NextStep::Read } else { NextStep::Block });
         }

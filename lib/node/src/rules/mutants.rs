@@ -27,6 +27,20 @@ pub fn is_for_this_process(call: CallId, process: u64) -> bool {
     plain::is_for_this_process(call, process) || mutant!(LateAnswerTaken)
 }
 
+pub fn forwards_condition(leaders_level: Option<u32>, applied_level: u32) -> bool {
+    plain::forwards_condition(leaders_level, applied_level) && !mutant!(ConditionNotForwarded)
+}
+
+// Conditional writes.
+
+pub fn defers_condition(is_serving: bool) -> bool {
+    plain::defers_condition(is_serving) && !mutant!(ConditionCheckedEarly)
+}
+
+pub fn fails_condition(setting: Option<&[u8]>) -> bool {
+    plain::fails_condition(setting) && !mutant!(ConditionIgnored)
+}
+
 // Blocks.
 
 pub fn extends(header: &Header, previous: Hash) -> bool {

@@ -3,7 +3,7 @@
 use raftbank_api::MemberVersion;
 use raftbank_api::relay_list::RelayList;
 use raftbank_consensus::{Index, Term};
-use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, Members};
+use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, LEVEL_SETTINGS, Members};
 
 use crate::message::CallId;
 use crate::relay_list::Origin;
@@ -26,6 +26,23 @@ pub fn is_own_proposal(proposed: Term, committed: Term) -> bool {
 /// Tickets restart with each process, so a response counts only if it names this one.
 pub fn is_for_this_process(call: CallId, process: u64) -> bool {
     call.process == process
+}
+
+/// Whether a forwarded write keeps its condition. This node's own level may lag, and the leader's may be unknown.
+pub fn forwards_condition(leaders_level: Option<u32>, applied_level: u32) -> bool {
+    leaders_level.unwrap_or(LEVEL_MIN).max(applied_level) >= LEVEL_SETTINGS
+}
+
+// Conditional writes.
+
+/// Until it serves, a leader may not have applied a setting that its predecessor has acknowledged.
+pub fn defers_condition(is_serving: bool) -> bool {
+    !is_serving
+}
+
+/// Whether the leader refuses a write whose condition is the absence of this setting.
+pub fn fails_condition(setting: Option<&[u8]>) -> bool {
+    setting.is_some()
 }
 
 // Blocks.

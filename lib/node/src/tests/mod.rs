@@ -29,6 +29,7 @@ mod queue;
 mod reads;
 mod remainders;
 mod retries;
+mod settings;
 mod shutdown;
 mod stale_responses;
 mod stalled_disk;

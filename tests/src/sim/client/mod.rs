@@ -16,6 +16,7 @@ use super::many;
 use super::operator::OPERATOR;
 use super::pipeline::CONTESTANT;
 use super::queries::Answered;
+use super::revocations::GATEWAY;
 use super::world::World;
 use crate::history::{Fate, Sight};
 use crate::kernel::Simulation;
@@ -248,6 +249,9 @@ impl World {
         };
         self.blocks.check_answer(&asked, &reply).map_err(|Violation(text)| Violation(format!("{node:?}: {text}")))?;
         self.blocks.check_first(&asked, &reply)?;
+        if client == GATEWAY {
+            return self.secret_answered(&asked, &reply);
+        }
         if client == CONTESTANT {
             self.kernel.line(format_args!("{node:?} answers {asked:?} with {reply:?}"));
             return Ok(());

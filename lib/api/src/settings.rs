@@ -1,0 +1,54 @@
+//! The cluster's settings, and the keys that are in use; `docs/reference/formats.md` specifies their values.
+
+use serde::{Deserialize, Serialize};
+
+/// The feature level of the requests that concern settings.
+pub(crate) const LEVEL: u32 = 5;
+
+/// Followed by the hash of a secret: the token that it belongs to.
+pub const TOKEN_PREFIX: &str = "raftbank/settings/token/";
+/// Followed by the hash of a revoked secret: the name of its token. No key is ever deleted, so this is final.
+pub const REVOKED_PREFIX: &str = "raftbank/settings/revoked/";
+/// Followed by a prefix of request ids that stays reserved without a token.
+pub const IDS_PREFIX: &str = "raftbank/settings/ids/";
+
+/// Error code: a conditional write was not executed, because its setting exists.
+pub const SETTING_EXISTS: &str = "setting_exists";
+
+/// A page ends with the setting that takes it beyond this size.
+pub const PAGE_BYTES: usize = 1 << 20;
+
+/// One setting.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Setting {
+    /// Its whole key.
+    #[serde(with = "serde_bytes")]
+    pub key: Vec<u8>,
+    /// Its value.
+    #[serde(with = "serde_bytes")]
+    pub value: Vec<u8>,
+}
+
+impl Setting {
+    /// Creates one.
+    pub fn new(key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) -> Self {
+        Self { key: key.into(), value: value.into() }
+    }
+}
+
+/// The settings in a node's state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SettingsReply {
+    /// The chain's feature level.
+    pub level: u32,
+    /// A height since which no setting has changed: that of the last change, or of the node's start.
+    pub version: u64,
+    /// Whether the node has a leader, and has applied all that the leader has reported.
+    pub is_current: bool,
+    /// In the order of their keys.
+    pub rows: Vec<Setting>,
+    /// Whether more follow the last row.
+    pub has_more: bool,
+}

@@ -1,0 +1,32 @@
+//! Serves the cluster's settings from the applied state.
+
+use raftbank_api::NodeReply;
+use raftbank_api::settings::{PAGE_BYTES, Setting, SettingsReply};
+use raftbank_ledger::SETTINGS_PREFIX;
+
+use crate::node::Node;
+
+impl Node {
+    /// Their version, and with a cursor also a page of them.
+    pub(crate) fn settings(&self, after: Option<&[u8]>) -> NodeReply {
+        let state = self.chain.state();
+        let leader = self.leadership.leader().and_then(|leader| self.peers.get(leader));
+        let mut reply = SettingsReply::default();
+        reply.level = state.level();
+        reply.version = self.chain.settings_version();
+        reply.is_current = self.has_leader() && leader.is_none_or(|leader| leader.height <= self.chain.height());
+        if after.is_none() {
+            return NodeReply::Settings(reply);
+        }
+        let mut bytes = 0;
+        for (key, value) in state.values_under(SETTINGS_PREFIX, after) {
+            if bytes > PAGE_BYTES {
+                reply.has_more = true;
+                break;
+            }
+            bytes += key.len() + value.len();
+            reply.rows.push(Setting::new(key, value));
+        }
+        NodeReply::Settings(reply)
+    }
+}
