@@ -18,8 +18,7 @@ use crate::events::Feed;
 use crate::limits::Limits;
 use crate::metrics::Metrics;
 use crate::rights::Rights;
-use crate::tokens::Tokens;
-use crate::tokens_file::TokensFile;
+use crate::tokens::{Follower, TokenStore};
 use crate::witness::Witnesses;
 
 /// The default timeout of a call to a node. A node can extend it by reporting progress.
@@ -59,9 +58,9 @@ pub struct Parts {
     /// A client for each relay.
     pub relays: Vec<RelayClient>,
     /// The valid tokens.
-    pub tokens: watch::Sender<Arc<Tokens>>,
-    /// The file that they are loaded from.
-    pub tokens_file: TokensFile,
+    pub tokens: Arc<TokenStore>,
+    /// Keeps them in step with the chain.
+    pub token_follower: Follower,
     /// Becomes true at shutdown, which ends all streams.
     pub stopping: watch::Sender<bool>,
     /// The limits per token and per address.
@@ -80,15 +79,16 @@ pub struct Parts {
 
 impl App {
     /// Creates the state without connecting to any node.
-    pub fn new(config: Config, tokens: Tokens) -> Arc<Self> {
+    pub fn new(config: Config, tokens: TokenStore) -> Arc<Self> {
+        let tokens = Arc::new(tokens);
         let sockets = config.bank.nodes.clone();
         let client = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient();
         let node = |socket: PathBuf| (socket.clone(), NodeClient::of_any_cluster(socket, TIMEOUT));
         let parts = Parts {
             nodes: sockets.into_iter().map(node).collect(),
             relays: config.bank.relays.iter().map(|socket| RelayClient::new(socket, TIMEOUT)).collect(),
-            tokens: watch::Sender::new(Arc::new(tokens)),
-            tokens_file: TokensFile::new(config.http.tokens.clone()),
+            token_follower: Follower::new(Arc::clone(&tokens), &client, &config.bank.nodes),
+            tokens,
             stopping: watch::Sender::new(false),
             limits: Limits::new(config.http.token_requests_per_second),
             metrics: Metrics::new(),
@@ -100,11 +100,6 @@ impl App {
             config,
         };
         Arc::new(Self(Box::new(parts)))
-    }
-
-    /// Reloads the tokens if their file has changed.
-    pub fn refresh_tokens(&self) {
-        self.tokens_file.refresh(&self.tokens);
     }
 
     /// One page of the accounts that `rights` may see, with every write acknowledged before the call.

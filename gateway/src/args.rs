@@ -19,6 +19,7 @@ Examples:
 Exit codes:
   0  clean shutdown    1  internal error or port in use    2  usage or configuration error
   7  disk full or failed
+  `token` on the cluster's tokens also has: 3  refused    4  no quorum or no node    5  outcome unknown
 
 Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the tokens, certificate, [witness] and [log].";
 
@@ -72,7 +73,7 @@ pub struct Args {
 /// A subcommand to run instead of the server.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// Create, list, renew and revoke API tokens.
+    /// Create, list, renew, revoke and import API tokens.
     #[command(subcommand)]
     Token(TokenCommand),
     /// Print the origin and the public key to register with witnesses. Creates the key if it does not exist.
@@ -99,11 +100,17 @@ pub enum TokenCommand {
     },
     /// List the tokens, without their secrets. Exits with 2 if an entry is invalid.
     List,
-    /// Revoke a token. Takes effect within half a second, and closes the token's event streams.
+    /// Revoke a token, and end its event streams and web sessions. With cluster tokens this is final, and holds at every
+    /// connected gateway within a second; without a quorum it holds only on this machine, and the command fails.
     Revoke {
         /// Name of the token.
         name: String,
+        /// Only remove it from this machine's tokens file.
+        #[arg(long)]
+        local: bool,
     },
+    /// Move the tokens of this machine's file to the cluster, keeping their secrets, and use cluster tokens from now on.
+    Import,
 }
 
 /// `token add`.
@@ -135,6 +142,9 @@ pub struct AddArgs {
     /// (2027-03-31). Gateways of version 0.2.0 do not accept such a token. Default: never.
     #[arg(long, value_name = "WHEN")]
     pub expires: Option<String>,
+    /// Keep the token in this machine's tokens file, even if the gateway uses cluster tokens. Needs no quorum.
+    #[arg(long)]
+    pub local: bool,
     /// For `bankctl dev up --token`: a file with the secret. Hidden, because a fast hash protects only random secrets.
     #[arg(long, hide = true, value_name = "FILE")]
     pub dev_secret_file: Option<PathBuf>,

@@ -6,9 +6,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
-use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode};
+use futures_util::future::BoxFuture;
 use raftbank_client::ledger::{Account, Author, Block, Pending, RequestId};
 use raftbank_client::{ApiError, Found, NodeClient};
 
@@ -37,8 +38,8 @@ impl Caller {
     ///
     /// # Errors
     /// No token has this secret, the token is only for metrics, or it has too many requests in flight.
-    pub fn with_secret(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
-        let caller = Self::authenticate(app, secret, peer)?;
+    pub async fn with_secret(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
+        let caller = Self::authenticate(app, secret, peer).await?;
         // Here rather than in each route, so that a new route is closed to it by default.
         if caller.token.rights.is_metrics_only() {
             caller.need(Role::Read)?;
@@ -50,22 +51,23 @@ impl Caller {
     ///
     /// # Errors
     /// There is no valid token, or it has too many requests in flight.
-    pub fn check_any_token(app: &Arc<App>, parts: &Parts) -> Result<(), Problem> {
+    pub async fn check_any_token(app: &Arc<App>, parts: &Parts) -> Result<(), Problem> {
         let (secret, peer) = bearer(parts)?;
-        Self::authenticate(app, secret, peer).map(drop)
+        Self::authenticate(app, secret, peer).await.map(drop)
     }
 
-    fn authenticate(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
-        // The token may have just been created or revoked.
-        app.refresh_tokens();
-        let token = app.tokens.borrow().find(secret);
+    async fn authenticate(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
+        let mut token = app.tokens.find(secret);
+        if token.is_none() && app.tokens.may_be_new(secret) {
+            token = find_new(app, secret).await?;
+        }
         let Some(token) = token else {
             if !app.limits.wrong_secret(peer) {
                 return Err(too_many("too many invalid tokens from your address; retry later"));
             }
             tracing::warn!(%peer, "request rejected: unknown token");
             let why = "invalid token: it was revoked, or the secret is wrong or truncated, or it was created at another \
-                       gateway: each has its own tokens file (gateway.md, High availability)";
+                       gateway and this one does not share it (gateway.md, Cluster tokens)";
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
         };
         if let Some(expires) = token.expires.filter(|expires| expires.has_passed()) {
@@ -82,9 +84,10 @@ impl Caller {
         Ok(Self { token, app: Arc::clone(app), _permit: permit })
     }
 
-    /// A client that acts on behalf of this token.
+    /// A client that acts on behalf of this token. The leader refuses its writes once the secret is revoked, even if
+    /// this gateway has not heard of that.
     pub fn client(&self) -> NodeClient {
-        self.app.client.on_behalf_of(self.token.name.as_str())
+        self.app.client.on_behalf_of(self.token.name.as_str()).unless(self.token.revoked_key().as_bytes())
     }
 
     /// Waits for the token's turn to run a short read. Keep it until the read is complete, and take no second one.
@@ -256,6 +259,16 @@ impl Caller {
     }
 }
 
+/// Boxed, because every handler's future would otherwise have room for it.
+fn find_new<'a>(app: &'a App, secret: &'a str) -> BoxFuture<'a, Result<Option<Arc<Token>>, Problem>> {
+    Box::pin(async move {
+        app.token_follower.find(secret).await.map_err(|error| {
+            let why = format!("this gateway does not know your token, and cannot ask the cluster: {error}");
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, &error.code, why)
+        })
+    })
+}
+
 fn too_many(why: &str) -> Problem {
     Problem::new(StatusCode::TOO_MANY_REQUESTS, "too_many_requests", why)
 }
@@ -265,19 +278,22 @@ impl FromRequestParts<Arc<App>> for Caller {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
         let (secret, peer) = bearer(parts)?;
-        Self::with_secret(app, secret, peer)
+        Self::with_secret(app, secret, peer).await
     }
 }
 
-/// The secret in a request's `Authorization` header, and the address that it came from.
+/// The secret in the `Authorization` header.
+pub fn bearer_secret(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, secret) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| secret.trim())
+}
+
+/// A request's secret, and the address that it came from.
 fn bearer(parts: &Parts) -> Result<(&str, IpAddr), Problem> {
-    let value = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let secret =
-        value.and_then(|value| value.split_once(' ')).filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-    let Some((_, secret)) = secret else {
+    let Some(secret) = bearer_secret(&parts.headers) else {
         let why = "missing header Authorization: Bearer TOKEN; create a token with `raftbank-httpd token add`";
         return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
     };
     let peer = parts.extensions.get::<Peer>().map_or(IpAddr::from([0, 0, 0, 0]), |peer| peer.0);
-    Ok((secret.trim(), peer))
+    Ok((secret, peer))
 }

@@ -49,6 +49,8 @@ pub struct Http {
     pub behind_proxy: bool,
     /// The file with the tokens, which `raftbank-httpd token` writes.
     pub tokens: PathBuf,
+    /// Accepts the cluster's tokens too, and has `token add` create such tokens.
+    pub cluster_tokens: bool,
     /// The rate limit of each token; 0 for none.
     pub token_requests_per_second: u32,
 }
@@ -113,6 +115,7 @@ impl Default for Http {
             insecure_plaintext: false,
             behind_proxy: false,
             tokens: PathBuf::from("/var/lib/raftbank-httpd/tokens.toml"),
+            cluster_tokens: false,
             token_requests_per_second: 0,
         }
     }

@@ -6,7 +6,7 @@
 //! 2. [`router`] mounts the handlers, and measures their responses.
 //! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests, and
 //!    [`streaming`] sends their long responses.
-//! 4. Shared state: [`app`] holds [`tokens`], [`tokens_file`], [`limits`], [`assets`], [`events`] and [`metrics`];
+//! 4. Shared state: [`app`] holds [`tokens`], [`limits`], [`assets`], [`events`] and [`metrics`];
 //!    [`leader`] tracks which node to send requests to, and [`witness`] gets checkpoints cosigned.
 //! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`] and [`position`].
 //!
@@ -39,6 +39,5 @@ pub mod router;
 pub mod streaming;
 pub mod tls;
 pub mod tokens;
-pub mod tokens_file;
 pub mod ui;
 pub mod witness;

@@ -3,6 +3,7 @@
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use raftbank_client::api::settings::SETTING_EXISTS;
 use raftbank_client::api::{FailKind, WriteOutcome, Written};
 use raftbank_client::{ApiError, Culprit};
 use serde::Serialize;
@@ -172,6 +173,13 @@ fn of_refusal(code: &str) -> StatusCode {
 impl From<ApiError> for Problem {
     fn from(ApiError { kind, code, message }: ApiError) -> Self {
         let status = match kind {
+            // The only condition of the gateway's writes is that their secret is not revoked.
+            FailKind::Refused if code == SETTING_EXISTS => return Denied::Revoked.into(),
+            FailKind::Unknown if code == SETTING_EXISTS => {
+                let why = "your token was revoked while the request was in flight, and an earlier attempt may have \
+                           committed; look its id up with a valid token";
+                return Self::new(StatusCode::GATEWAY_TIMEOUT, "outcome_unknown", why);
+            }
             FailKind::Usage => StatusCode::BAD_REQUEST,
             // This is about the gateway's permissions at the node, which no client can change.
             FailKind::Refused if code == "not_permitted" => {

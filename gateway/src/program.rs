@@ -19,7 +19,7 @@ use crate::leader;
 use crate::listen::{self, Tls};
 use crate::router::Routes;
 use crate::tls::Identity;
-use crate::tokens::{self, Tokens};
+use crate::tokens::{self, TokenStore, Tokens};
 use crate::witness::{self, Setup};
 
 /// Name and version.
@@ -40,10 +40,11 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let config = Config::load(&args.config)?;
     if let Some(Command::Token(command)) = &args.command {
         if args.check_config && !matches!(command, TokenCommand::List) {
-            let why = "--check-config changes nothing, so it cannot be combined with token add, renew or revoke";
+            let why =
+                "--check-config changes nothing, so it cannot be combined with token add, renew, revoke or import";
             return Err(Failure::Usage(why.to_owned()));
         }
-        return tokens::cli::run(&config.http.tokens, command);
+        return tokens::cli::run(&config, command);
     }
     if let Some(Command::SubmissionKey) = &args.command {
         if args.check_config {
@@ -52,7 +53,8 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         }
         return submission_key(&config.witness);
     }
-    let tokens = Tokens::load(&config.http.tokens)?;
+    let store = TokenStore::open(&config.http)?;
+    let tokens = Arc::clone(&store.borrow());
     let witnesses = Setup::load(&config.witness)?;
     let identity = config.http.tls().map(Identity::load).transpose()?;
     let dates = identity.as_ref().map_or(Ok(()), Identity::check_dates);
@@ -78,7 +80,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         tracing::error!("clients will refuse to connect: {error}");
     }
     let (tls, tls_now) = watch::channel(None);
-    let gateway = Gateway { path: args.config.clone(), app: App::new(config, tokens), tls, logging: logging.clone() };
+    let gateway = Gateway { path: args.config.clone(), app: App::new(config, store), tls, logging: logging.clone() };
     gateway.set_identity(identity);
     gateway.app.witnesses.configure(witnesses);
     Ok(match runtime.block_on(gateway.serve(tls_now)) {
@@ -107,10 +109,11 @@ fn summary(config: &Config, tokens: &Tokens, witnesses: Option<&Setup>) -> Strin
         None if config.http.is_exposed() => format!("none: {EXPOSED}"),
         None => "none: only this machine is served".to_owned(),
     };
+    let source = if config.http.cluster_tokens || tokens.uses_cluster() { " and the cluster" } else { "" };
     let lines = [
         ("listen", config.http.listen.to_string()),
         ("certificate", tls),
-        ("tokens", format!("{} in {}", tokens.count(), config.http.tokens.display())),
+        ("tokens", format!("{} in {}{source}", tokens.count(), config.http.tokens.display())),
         ("nodes", list(&config.bank.nodes)),
         ("relays", list(&config.bank.relays)),
     ];
@@ -144,6 +147,7 @@ impl Gateway {
             () = self.until_stopped(&mut signals) => {}
             () = listen::serve(Arc::clone(&self.app), listener, tls, Routes::new(&self.app)) => {}
             () = self.poll_tokens() => {}
+            () = self.app.token_follower.follow() => {}
             () = self.app.events.follow() => {}
             () = self.app.witnesses.submit(&self.app.client, &self.app.metrics.witnesses) => {}
             () = leader::follow(&self.app.client, &self.app.config.bank.nodes) => {}
@@ -176,7 +180,7 @@ impl Gateway {
         }
         let witnesses = Setup::load(&config.witness)?;
         self.logging.reload(config.log.level, &config.log.dir)?;
-        self.app.tokens_file.read(&self.app.tokens);
+        self.app.tokens.read();
         self.set_identity(identity);
         self.app.witnesses.configure(witnesses);
         Ok(())
@@ -194,10 +198,10 @@ impl Gateway {
         loop {
             ticks.tick().await;
             watchdog.feed();
-            if self.app.tokens_file.has_failed() {
-                self.app.tokens_file.read(&self.app.tokens);
+            if self.app.tokens.has_failed() {
+                self.app.tokens.read();
             } else {
-                self.app.refresh_tokens();
+                self.app.tokens.refresh();
             }
         }
     }

@@ -15,7 +15,7 @@ use futures_util::FutureExt;
 use tower_service::Service;
 
 use crate::app::App;
-use crate::caller::Peer;
+use crate::caller::{Peer, bearer_secret};
 use crate::monitoring::OperationIds;
 use crate::problem::Problem;
 use crate::{api, monitoring, ui};
@@ -51,13 +51,34 @@ impl Routes {
     pub async fn respond(&self, mut request: Request, peer: IpAddr) -> Response {
         let (start, verb) = (Instant::now(), self.operation_ids.find(request.method(), request.uri().path()));
         request.extensions_mut().insert(Peer(peer));
-        let handling = AssertUnwindSafe(self.router.clone().call(request)).catch_unwind();
-        let Ok(mut response) = handling.await.unwrap_or_else(|_| Ok(panicked()));
+        let follower = &self.app.token_follower;
+        let secret = if follower.is_current() { None } else { secret_of(&request) };
+        let mut response = match secret {
+            None => self.handle(request).await,
+            Some(secret) => {
+                let is_read = request.method().is_safe();
+                Box::pin(follower.guard(&secret, is_read, self.handle(request))).await.into_response()
+            }
+        };
         response.headers_mut().entry(CACHE_CONTROL).or_insert(const { HeaderValue::from_static("no-store") });
         response.headers_mut().entry(X_CONTENT_TYPE_OPTIONS).or_insert(const { HeaderValue::from_static("nosniff") });
         self.app.metrics.response(verb.cloned(), response.status().as_u16(), start.elapsed());
         response
     }
+
+    async fn handle(&self, request: Request) -> Response {
+        let handling = AssertUnwindSafe(self.router.clone().call(request)).catch_unwind();
+        let Ok(response) = handling.await.unwrap_or_else(|_| Ok(panicked()));
+        response
+    }
+}
+
+/// The secret that authenticates a request: the API reads the header, and the web UI its cookie.
+fn secret_of(request: &Request) -> Option<String> {
+    let path = request.uri().path();
+    let is_api = path.starts_with("/v1/") || path == "/metrics";
+    let secret = if is_api { bearer_secret(request.headers()) } else { ui::session::secret(request.headers()) };
+    secret.map(str::to_owned)
 }
 
 /// A panic fails its own request and no other.
@@ -78,12 +99,14 @@ mod tests {
 
     use super::*;
     use crate::config::Config;
-    use crate::tokens::Tokens;
+    use crate::tokens::TokenStore;
 
     /// A gateway whose node is down.
     fn app() -> Arc<App> {
-        let config = Config::parse(Path::new(""), "[bank]\nnodes = [\"/nowhere/n1.sock\"]", &[]).unwrap();
-        App::new(config, Tokens::default())
+        let text = "http.tokens = '/nowhere/tokens.toml'\nbank.nodes = ['/nowhere/n1.sock']";
+        let config = Config::parse(Path::new(""), text, &[]).unwrap();
+        let tokens = TokenStore::open(&config.http).unwrap();
+        App::new(config, tokens)
     }
 
     #[tokio::test]

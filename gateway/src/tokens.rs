@@ -1,20 +1,33 @@
-//! API tokens. Only the SHA-256 of each secret is stored, so reading the tokens file grants no access.
+//! API tokens. Only the SHA-256 of each secret is stored, so reading the tokens file or the chain grants no access.
 //!
-//! - [`cli`], [`commands`]: `raftbank-httpd token`.
+//! - In a running gateway, `store` has the valid tokens, and `follower` keeps them in step with the chain.
+//! - [`cli`] is `raftbank-httpd token`. [`commands`] works on the file; `cluster` and `import` work on the cluster,
+//!   through `node`. `taken` checks new names and prefixes, and `listing` prints the table.
 //! - `storage`: the file on disk. `document`: its text, entry by entry. `entry`: the format of one token.
+//! - `chain`: the tokens as settings. `kept`: the files beside the tokens file.
 //! - `secret`: generating and hashing secrets. `expiry`: when they stop working.
 
+mod chain;
 pub mod cli;
+mod cluster;
 pub mod commands;
 mod document;
 mod entry;
 mod expiry;
+mod follower;
+mod import;
+mod kept;
+mod listing;
+mod node;
 mod secret;
 mod storage;
+mod store;
+mod taken;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +37,9 @@ use raftbank_service::Failure;
 
 use self::document::Document;
 pub use self::expiry::Expiry;
+pub use self::follower::Follower;
 use self::secret::Scheme;
+pub use self::store::TokenStore;
 use crate::rights::{Denied, Rights, Role};
 
 /// The most problems that one message lists.
@@ -58,6 +73,21 @@ impl Token {
         by == Some(&self.name) && self.created_ms.is_none_or(|created_ms| created_ms <= time_ms)
     }
 
+    /// The key of the setting that exists once its secret is revoked.
+    pub fn revoked_key(&self) -> String {
+        chain::revoked_key(self.sha256)
+    }
+
+    /// The token with only its newest secret.
+    fn newest(&self) -> Self {
+        Self { old_sha256: None, old_expires: None, ..self.clone() }
+    }
+
+    /// The token with only its previous secret, during a rotation.
+    fn previous(&self) -> Option<Self> {
+        Some(Self { sha256: self.old_sha256?, expires: self.old_expires, ..self.newest() })
+    }
+
     /// Whether no other token may have its name.
     fn needs_unique_name(&self) -> bool {
         self.rights.has(Role::Spend)
@@ -83,7 +113,9 @@ impl Token {
 pub struct Tokens {
     by_sha256: BTreeMap<Hash, Arc<Token>>,
     /// Reserved prefixes of request ids.
-    prefixes: Vec<RequestId>,
+    prefixes: BTreeSet<String>,
+    /// Whether the file has the gateway accept the cluster's tokens.
+    uses_cluster: bool,
     /// The errors of the entries that were left out.
     problems: Vec<String>,
 }
@@ -101,16 +133,13 @@ impl Tokens {
         let prefixes = document.entries.iter().filter_map(|entry| entry.ids()).chain(&document.reserved);
         let mut by_sha256 = BTreeMap::new();
         for token in document.entries.iter().filter_map(|entry| entry.token()) {
-            let token = Token { old_sha256: None, old_expires: None, ..token.clone() };
-            by_sha256.insert(token.sha256, Arc::new(token));
+            by_sha256.insert(token.sha256, Arc::new(token.newest()));
         }
-        for token in document.entries.iter().filter_map(|entry| entry.token()) {
-            let Some(sha256) = token.old_sha256 else { continue };
-            let old =
-                Token { sha256, expires: token.old_expires, old_sha256: None, old_expires: None, ..token.clone() };
-            by_sha256.entry(sha256).or_insert_with(|| Arc::new(old));
+        for old in document.entries.iter().filter_map(|entry| entry.token()?.previous()) {
+            by_sha256.entry(old.sha256).or_insert_with(|| Arc::new(old));
         }
-        Self { by_sha256, prefixes: prefixes.cloned().collect(), problems: document.problems() }
+        let prefixes = prefixes.map(ToString::to_string).collect();
+        Self { by_sha256, prefixes, uses_cluster: document.uses_cluster, problems: document.problems() }
     }
 
     /// Checks that everything in the file at `path` was understood.
@@ -167,11 +196,33 @@ impl Tokens {
             Some(prefix) if !begins(prefix) => {
                 Err(Denied::Id(format!("request id {id} must start with your token's prefix, {prefix}")))
             }
-            None if self.prefixes.iter().any(begins) => {
+            None if self.is_reserved(id.as_str()) => {
                 Err(Denied::Id(format!("request id {id} has a prefix reserved for another token; choose another id")))
             }
             _ => Ok(()),
         }
+    }
+
+    fn is_reserved(&self, id: &str) -> bool {
+        // A reserved prefix of the id sorts before it, and so does everything between the two. So it is the nearest
+        // one, or else a prefix of what the id shares with that.
+        let mut candidate = id;
+        while let Some(nearest) =
+            self.prefixes.range::<str, _>((Bound::Unbounded, Bound::Included(candidate))).next_back()
+        {
+            let shared = nearest.bytes().zip(candidate.bytes()).take_while(|(one, other)| one == other).count();
+            if shared == nearest.len() {
+                return true;
+            }
+            // Ids are ASCII.
+            candidate = &candidate[..shared];
+        }
+        false
+    }
+
+    /// Whether the file has the gateway accept the cluster's tokens.
+    pub fn uses_cluster(&self) -> bool {
+        self.uses_cluster
     }
 
     /// The number of secrets.

@@ -15,14 +15,20 @@ use raftbank_httpd::app::App;
 use raftbank_httpd::config::Config;
 use raftbank_httpd::monitoring::OperationIds;
 use raftbank_httpd::router::Routes;
-use raftbank_httpd::tokens::Tokens;
+use raftbank_httpd::tokens::TokenStore;
 use raftbank_service::config::Settings;
 use tower_service::Service;
 
 /// A gateway whose node is down.
 fn app() -> Arc<App> {
-    let config = Config::parse(Path::new(""), "[bank]\nnodes = [\"/nowhere/n1.sock\"]", &[]).unwrap();
-    App::new(config, Tokens::default())
+    let config = Config::parse(
+        Path::new(""),
+        "[bank]\nnodes = [\"/nowhere/n1.sock\"]\n[http]\ntokens = \"/nowhere/tokens.toml\"",
+        &[],
+    )
+    .unwrap();
+    let tokens = TokenStore::open(&config.http).unwrap();
+    App::new(config, tokens)
 }
 
 async fn fetch(app: &Arc<App>, path: &str, peer: &str) -> (StatusCode, String) {

@@ -6,7 +6,7 @@ scrape_configs:
     scheme: https
     # A job has a single token, so every gateway must accept it. On one machine:
     #     raftbank-httpd token add prometheus --role metrics
-    # Put the output into the credentials file, and copy /var/lib/raftbank-httpd/tokens.toml to the other machines.
+    # Put the output into the credentials file.
     # Only a gateway on Prometheus's own machine needs neither the token nor https.
     authorization: { credentials_file: /etc/prometheus/raftbank.token }
     static_configs:

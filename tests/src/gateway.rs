@@ -5,6 +5,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
+use std::process::Output;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -20,6 +21,8 @@ use crate::wait::poll;
 pub struct Gateway {
     /// Where it listens.
     pub address: SocketAddr,
+    /// Its tokens file.
+    pub tokens: PathBuf,
     config: PathBuf,
     log: PathBuf,
     process: Process,
@@ -46,23 +49,43 @@ impl Gateway {
 
     /// Starts a gateway that reaches the nodes through these sockets.
     pub async fn start_at(cluster: &Cluster, nodes: &[PathBuf]) -> Result<Self> {
+        Self::start_as(cluster, "", nodes, "").await
+    }
+
+    /// Starts a gateway as on the machine of this node: it has only that socket, and files of its own.
+    pub async fn start_beside(cluster: &Cluster, node: usize, cluster_tokens: bool) -> Result<Self> {
+        let settings = format!("cluster_tokens = {cluster_tokens}\n");
+        Self::start_as(cluster, &format!("{node}-"), &[cluster.socket(node)], &settings).await
+    }
+
+    /// The names of its files start with `prefix`, and `settings` go under `[http]`.
+    async fn start_as(cluster: &Cluster, prefix: &str, nodes: &[PathBuf], settings: &str) -> Result<Self> {
         let address = free_address()?;
-        let (config, log) = (cluster.file("httpd.toml"), cluster.file("httpd.log"));
-        let (tokens, relay) = (cluster.file("tokens.toml"), cluster.relay_socket());
-        fs::write(
-            &config,
-            format!(
-                "[http]\nlisten = \"{address}\"\ntokens = {tokens:?}\n[bank]\nnodes = {nodes:?}\nrelays = [{relay:?}]\n"
-            ),
-        )?;
+        let [config, log, tokens] =
+            ["httpd.toml", "httpd.log", "tokens.toml"].map(|name| cluster.file(&format!("{prefix}{name}")));
+        let relay = cluster.relay_socket();
+        let http = format!("[http]\nlisten = \"{address}\"\ntokens = {tokens:?}\n{settings}");
+        fs::write(&config, format!("{http}[bank]\nnodes = {nodes:?}\nrelays = [{relay:?}]\n"))?;
         let process = Process::spawn_logged(&mut daemon("raftbank-httpd", &config)?, &log)?;
-        let mut gateway = Self { address, config, log, process };
-        let ready = poll("the gateway to be ready", async || {
-            ensure!(gateway.process.exit_status().is_none(), "the gateway exited");
-            Ok(gateway.ask("", "GET /readyz", &[], None).is_ok_and(|response| response.status == 200).then_some(()))
-        });
-        ready.await.with_context(|| gateway.log())?;
+        let mut gateway = Self { address, tokens, config, log, process };
+        gateway.wait_for("GET /readyz").await?;
         Ok(gateway)
+    }
+
+    /// Kills it, and starts it again. Its node need not be ready.
+    pub async fn restart(&mut self) -> Result<()> {
+        self.process.signal(libc::SIGKILL)?;
+        poll("the gateway to exit", async || Ok(self.process.exit_status())).await?;
+        self.process = Process::spawn_logged(&mut daemon("raftbank-httpd", &self.config)?, &self.log)?;
+        self.wait_for("GET /healthz").await
+    }
+
+    async fn wait_for(&mut self, request: &str) -> Result<()> {
+        let ready = poll("the gateway to be ready", async || {
+            ensure!(self.process.exit_status().is_none(), "the gateway exited");
+            Ok(self.ask("", request, &[], None).is_ok_and(|response| response.status == 200).then_some(()))
+        });
+        ready.await.with_context(|| self.log())
     }
 
     /// The end of its log.
@@ -72,9 +95,14 @@ impl Gateway {
 
     /// Runs `raftbank-httpd token` and returns what it prints.
     pub fn token(&self, arguments: &[&str]) -> Result<String> {
-        let output = daemon("raftbank-httpd", &self.config)?.arg("token").args(arguments).output()?;
+        let output = self.try_token(arguments)?;
         ensure!(output.status.success(), "token {arguments:?}: {output:?}");
         Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+    }
+
+    /// Runs `raftbank-httpd token`, which may fail.
+    pub fn try_token(&self, arguments: &[&str]) -> Result<Output> {
+        Ok(daemon("raftbank-httpd", &self.config)?.arg("token").args(arguments).output()?)
     }
 
     /// Sends SIGHUP.

@@ -36,9 +36,11 @@ impl Tap {
         Ok(tap)
     }
 
-    /// The variant names of the requests since the last call, apart from a gateway's monitoring.
+    /// The variant names of the requests since the last call, apart from a gateway's polling. A write counts
+    /// under the same name with and without a condition.
     pub fn take(&self) -> Vec<String> {
-        lock(&self.seen).drain(..).filter(|name| !["Watch", "Status", "Diagnose"].contains(&name.as_str())).collect()
+        let background = ["Watch", "Status", "Diagnose", "Settings"];
+        lock(&self.seen).drain(..).filter(|name| !background.contains(&name.as_str())).collect()
     }
 
     /// From now on, answers the requests with these variant names itself.
@@ -74,6 +76,7 @@ impl Tap {
     fn inspect(&self, body: &[u8]) -> Option<ApiError> {
         let request: NodeRequest = raftbank_codec::decode(body, body.len() as u64).ok()?;
         let name: String = format!("{request:?}").chars().take_while(char::is_ascii_alphabetic).collect();
+        let name = name.trim_end_matches("Unless").to_owned();
         lock(&self.seen).push(name.clone());
         lock(&self.failing).iter().find(|(failing, _)| *failing == name).map(|(_, error)| error.clone())
     }

@@ -36,10 +36,10 @@ async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Respon
     let (parts, _) = request.into_parts();
     let is_loopback = parts.extensions.get::<Peer>().is_some_and(|peer| peer.0.to_canonical().is_loopback());
     if !is_loopback || proxy::is_proxied(&app.config.http, parts.version, &parts.headers) {
-        Caller::check_any_token(&app, &parts)?;
+        Caller::check_any_token(&app, &parts).await?;
     }
     let cluster = cluster::collect(&app).await;
-    app.metrics.sample(app.limits.connections(), app.events.listeners(), !app.tokens_file.has_failed());
+    app.metrics.sample(app.limits.connections(), app.events.listeners(), !app.tokens.has_failed());
     let mut text = String::new();
     let written = encode_registry(&mut text, app.metrics.registry())
         .and_then(|()| encode_registry(&mut text, &cluster))

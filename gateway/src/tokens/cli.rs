@@ -1,49 +1,264 @@
-//! Runs `raftbank-httpd token` and prints its results.
+//! Runs `raftbank-httpd token`: decides whether a command concerns the file or the cluster, and prints its results.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use raftbank_client::ledger::Hash;
+use raftbank_client::text::visible;
 use raftbank_service::{Failure, output};
 
+use super::chain::ChainTokens;
 use super::commands::{self, Issued};
-use crate::args::TokenCommand;
+use super::document::Document;
+use super::kept::{self, ClusterCopy};
+use super::node::{Node, failure};
+use super::{PROBLEMS_MAX, Token, cluster, import, listing, storage};
+use crate::args::{AddArgs, TokenCommand};
+use crate::config::Config;
 
-/// Runs a subcommand on the tokens file at `path`, and returns the exit code.
+const ONLY_HERE: &str = "this changed only this machine's tokens file, and the cluster has other members: a gateway with \
+                         its own copy still accepts the secret. To manage tokens for all gateways at once, run: \
+                         raftbank-httpd token import";
+
+/// Runs a subcommand, and returns the exit code.
 ///
 /// # Errors
-/// See [`commands`].
-pub fn run(path: &Path, command: &TokenCommand) -> Result<u8, Failure> {
-    match command {
-        TokenCommand::Add(args) => {
-            let issued = commands::add(path, args.clone())?;
-            output::note(format_args!(
-                "Created token {}. The secret is shown only once; store it like a password.",
-                args.name
-            ));
-            announce(&issued, args.expires.as_deref())?;
+/// An argument is invalid, the tokens file cannot be used, or the cluster does not take the change.
+pub fn run(config: &Config, command: &TokenCommand) -> Result<u8, Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(Failure::io("cannot start the async runtime"))?;
+    let path = &config.http.tokens;
+    // Leniently, because `revoke` works on any file.
+    let document = Document::parse(&String::from_utf8_lossy(&storage::read(path, usize::MAX)?));
+    let uses_cluster = config.http.cluster_tokens || document.uses_cluster;
+    let cli = Cli { path, document, uses_cluster, node: Node::new(config) };
+    runtime.block_on(async {
+        match command {
+            TokenCommand::Add(args) => cli.add(args).await,
+            TokenCommand::Renew { name, end_old: true, .. } => cli.end_old(name).await,
+            TokenCommand::Renew { name, expires, .. } => cli.renew(name, expires.as_deref()).await,
+            TokenCommand::List => cli.list().await,
+            TokenCommand::Revoke { name, local: true } => cli.revoke_in_file(name),
+            TokenCommand::Revoke { name, local: false } => cli.revoke(name).await,
+            TokenCommand::Import => cli.import().await,
         }
-        TokenCommand::Renew { name, end_old: true, .. } => {
-            commands::end_old(path, name)?;
-            output::note(format_args!("Revoked the old secret of token {name}."));
+    })?;
+    Ok(0)
+}
+
+struct Cli<'a> {
+    path: &'a Path,
+    /// The file when the command began.
+    document: Document,
+    uses_cluster: bool,
+    node: Node,
+}
+
+impl Cli<'_> {
+    async fn add(&self, args: &AddArgs) -> Result<(), Failure> {
+        // A fast hash protects only random secrets, so a chosen one stays off the chain.
+        let is_local = !self.uses_cluster || args.local || args.dev_secret_file.is_some();
+        let issued = match is_local {
+            true => commands::add(self.path, args.clone())?,
+            false => cluster::add(&self.node, self.path, args.clone()).await?,
+        };
+        output::note(format_args!(
+            "Created token {}. The secret is shown only once; store it like a password.",
+            args.name
+        ));
+        announce(&issued, args.expires.as_deref())?;
+        if !is_local {
+            warn(&self.node.unreached().await);
         }
-        TokenCommand::Renew { name, expires, .. } => {
-            let issued = commands::renew(path, name, expires.as_deref())?;
-            output::note(format_args!(
-                "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
-            ));
-            announce(&issued, expires.as_deref())?;
+        Ok(())
+    }
+
+    async fn renew(&self, name: &str, expires: Option<&str>) -> Result<(), Failure> {
+        let chain = self.known_tokens().await;
+        let is_local = self.is_in_file_only(name, &chain) && (self.has_entry(name) || !self.uses_cluster);
+        let issued = match is_local {
+            true => commands::renew(self.path, name, expires)?,
+            false => cluster::renew(&self.node, self.path, name, expires).await?,
+        };
+        output::note(format_args!(
+            "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
+        ));
+        announce(&issued, expires)?;
+        if !is_local {
+            warn(&self.node.unreached().await);
         }
-        TokenCommand::List => {
-            let (table, tokens) = commands::list(path)?;
-            output::text(table)?;
-            tokens.check(path)?;
+        Ok(())
+    }
+
+    async fn end_old(&self, name: &str) -> Result<(), Failure> {
+        let chain = self.known_tokens().await;
+        let done = format!("Revoked the old secret of token {name}");
+        if !self.uses_cluster && self.is_in_file_only(name, &chain) {
+            commands::end_old(self.path, name)?;
+            output::note(format_args!("{done}."));
+            self.point_to_import().await;
+            return Ok(());
         }
-        TokenCommand::Revoke { name } => {
-            let warnings = commands::revoke(path, name)?;
-            output::note(format_args!("Revoked token {name}."));
-            warn(&warnings);
+        let mut secrets = cluster::old_secrets(&chain, name);
+        secrets.extend(self.entries(name).filter_map(|token| token.old_sha256));
+        self.revoke_here(name, &chain, &mut secrets)?;
+        let has_entry = self.entries(name).next().is_some();
+        if has_entry {
+            commands::end_old(self.path, name)?;
+        }
+        self.revoke_everywhere(name, &secrets, has_entry, cluster::old_secrets, &done).await
+    }
+
+    async fn revoke(&self, name: &str) -> Result<(), Failure> {
+        let chain = self.known_tokens().await;
+        if !self.uses_cluster && self.is_in_file_only(name, &chain) {
+            self.revoke_in_file(name)?;
+            self.point_to_import().await;
+            return Ok(());
+        }
+        let mut secrets = cluster::all_secrets(&chain, name);
+        secrets.extend(self.entries(name).flat_map(|token| [token.sha256].into_iter().chain(token.old_sha256)));
+        self.revoke_here(name, &chain, &mut secrets)?;
+        let has_entry = self.has_entry(name);
+        if has_entry {
+            warn(&commands::revoke(self.path, name)?);
+        }
+        self.revoke_everywhere(name, &secrets, has_entry, cluster::all_secrets, &format!("Revoked token {name}")).await
+    }
+
+    fn revoke_in_file(&self, name: &str) -> Result<(), Failure> {
+        let warnings = commands::revoke(self.path, name)?;
+        output::note(format_args!("Revoked token {name}."));
+        warn(&warnings);
+        Ok(())
+    }
+
+    /// Ends secrets at this gateway, and adds those that an earlier run has ended only here.
+    fn revoke_here(&self, name: &str, chain: &ChainTokens, secrets: &mut BTreeSet<Hash>) -> Result<(), Failure> {
+        let earlier = kept::revocations(self.path)?.into_iter().filter(|(_, owner)| owner == name);
+        secrets.extend(earlier.map(|(sha256, _)| sha256).filter(|sha256| !chain.revoked.contains_key(sha256)));
+        if secrets.is_empty() { Ok(()) } else { kept::revoke(self.path, name, secrets.iter().copied()) }
+    }
+
+    async fn revoke_everywhere(
+        &self,
+        name: &str,
+        secrets: &BTreeSet<Hash>,
+        has_entry: bool,
+        select: fn(&ChainTokens, &str) -> BTreeSet<Hash>,
+        done: &str,
+    ) -> Result<(), Failure> {
+        match cluster::revoke(&self.node, name, secrets, select).await {
+            Ok(false) if !has_entry => Err(commands::unknown(name)),
+            Ok(_) => {
+                output::note(format_args!("{done}."));
+                warn(&self.node.unreached().await);
+                Ok(())
+            }
+            Err(error) if secrets.is_empty() && !has_entry => {
+                let name = visible(name);
+                Err(failure(&format!("nothing was revoked: this machine knows no such secret of token {name}"), &error))
+            }
+            Err(error) => {
+                let what = format!(
+                    "{done} only locally, at this machine's gateway. Other gateways may still accept it: run this \
+                     command on each of them, and again as root once the cluster has a quorum"
+                );
+                Err(failure(&what, &error))
+            }
         }
     }
-    Ok(0)
+
+    async fn list(&self) -> Result<(), Failure> {
+        let mut warnings = Vec::new();
+        let chain = match self.uses_cluster {
+            true => self.node.tokens().await.map_err(|error| warnings.push(format!("this may be outdated: {error}"))),
+            false => Err(()),
+        };
+        let chain = match chain {
+            Ok(chain) => chain,
+            Err(()) => self.known_tokens().await,
+        };
+        let document = Document::load(self.path)?;
+        output::text(listing::table(&document, &chain, &kept::revocations(self.path)?, self.uses_cluster))?;
+        let own = document.entries.iter().filter_map(|entry| entry.token()).filter(|token| !chain.knows(&token.sha256));
+        let own = Vec::from_iter(own.map(|token| token.name.to_string()));
+        if self.uses_cluster && !own.is_empty() {
+            output::note(format_args!("Only in this machine's tokens file: {}.", some_of(&own, ", ")));
+        }
+        if !self.uses_cluster && !chain.live.is_empty() {
+            warnings
+                .push("this gateway accepts none of the cluster's tokens; set http.cluster_tokens = true".to_owned());
+        }
+        warnings.extend((!chain.problems.is_empty()).then(|| some_of(&chain.problems, "; ")));
+        warn(&warnings);
+        super::Tokens::of(&document).check(self.path)
+    }
+
+    async fn import(&self) -> Result<(), Failure> {
+        let import::Imported { moved, present, revoked, problems } = import::run(&self.node, self.path).await?;
+        let names = if moved.is_empty() { String::new() } else { format!(": {}", some_of(&moved, ", ")) };
+        output::note(format_args!("Tokens moved to the cluster, with their secrets: {}{names}.", moved.len()));
+        if present > 0 {
+            output::note(format_args!("Tokens that the cluster had already: {present}."));
+        }
+        if !revoked.is_empty() {
+            output::note(format_args!("Dropped, because they are revoked: {}.", some_of(&revoked, ", ")));
+        }
+        output::note(
+            "This gateway now uses the cluster's tokens. On every other gateway, set cluster_tokens = true under [http] \
+             in httpd.toml and restart it, or run this command there too. Stop copying the tokens file.",
+        );
+        warn(&self.node.unreached().await);
+        if problems.is_empty() {
+            return Ok(());
+        }
+        let problems = some_of(&problems, "; ");
+        Err(storage::invalid(
+            self.path,
+            format!("these stay in the file; revoke them with --local, or keep them: {problems}"),
+        ))
+    }
+
+    /// The cluster's tokens as far as this machine knows them, without waiting for a quorum.
+    async fn known_tokens(&self) -> ChainTokens {
+        match self.node.local_tokens().await {
+            Ok(chain) => chain,
+            // Whoever needs the cluster reports why it does not respond.
+            Err(_) => ClusterCopy::load(self.path).unwrap_or_default().tokens,
+        }
+    }
+
+    /// Whether the cluster has nothing to do with the token that this name means here.
+    fn is_in_file_only(&self, name: &str, chain: &ChainTokens) -> bool {
+        let is_imported = self.entries(name).any(|token| chain.live.contains_key(&token.sha256));
+        let is_shadowed = !self.uses_cluster && self.has_entry(name);
+        !is_imported && (is_shadowed || chain.secrets_of(name).is_empty())
+    }
+
+    fn has_entry(&self, name: &str) -> bool {
+        self.document.entries.iter().any(|entry| entry.is_named(name))
+    }
+
+    /// The file's valid entries with this name.
+    fn entries(&self, name: &str) -> impl Iterator<Item = &Token> {
+        self.document.entries.iter().filter_map(|entry| entry.token()).filter(move |token| token.name.as_str() == name)
+    }
+
+    async fn point_to_import(&self) {
+        if self.node.has_peers().await {
+            warn(&[ONLY_HERE.to_owned()]);
+        }
+    }
+}
+
+/// The first few items.
+fn some_of(items: &[String], separator: &str) -> String {
+    let listed = items[..items.len().min(PROBLEMS_MAX)].join(separator);
+    match items.len().saturating_sub(PROBLEMS_MAX) {
+        0 => listed,
+        more => format!("{listed}{separator}{more} more"),
+    }
 }
 
 /// Prints a secret, and on standard error when it expires. `asked` is the argument of `--expires`.

@@ -1,4 +1,4 @@
-//! The `raftbank-httpd token` commands, which edit the tokens file.
+//! The `raftbank-httpd token` commands on the tokens file.
 
 use std::path::Path;
 
@@ -9,8 +9,11 @@ use raftbank_os::file::read_text;
 use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 
-use super::document::{Document, ParseResult, TokenTable};
+use super::document::{Document, ParseResult};
+use super::kept::{self, ClusterCopy};
+use super::secret::Scheme;
 use super::storage::{self, LOAD_BYTES_MAX, WRITE_BYTES_MAX};
+use super::taken::Taken;
 use super::{Expiry, Token, Tokens, secret};
 use crate::args::AddArgs;
 use crate::rights::{Limit, Rights, Role, Scope};
@@ -37,49 +40,45 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
     let mut token = token_of(args)?;
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
-    let name = &token.name;
-    if document.entries.iter().any(|entry| entry.name() == Some(name.as_str())) {
-        let why = format!("token {name} already exists; to replace it, first run: raftbank-httpd token revoke {name}");
-        return Err(bad_argument("name", why));
-    }
-    for entry in &document.entries {
-        if let Some((ids, other)) = token.ids.as_ref().zip(entry.ids())
-            && (other.as_str().starts_with(ids.as_str()) || ids.as_str().starts_with(other.as_str()))
-        {
-            let name = visible(entry.name().unwrap_or("without a name"));
-            return Err(bad_argument(
-                "--ids",
-                format!("prefix {ids} overlaps {other} of token {name}; choose another prefix"),
-            ));
-        }
-    }
+    let mut taken = Taken::default();
+    taken.add_file(&document);
+    taken.check(&token)?;
     // Under the lock, so that it is later than the revocation of the name's last holder.
     token.created_ms = token.rights.has(Role::Spend).then(now_ms);
-    let secret = secret_file.map_or_else(secret::generate, |file| chosen_secret(&file, &document))?;
+    let secret = secret_file.map_or_else(secret::generate, |file| chosen_secret(&file, path, &document))?;
     let mut issued = issue(path, &document, &mut token, secret);
-    let rights = &token.rights;
-    for (flag, is_given) in [("--payee", !rights.payees.is_empty()), ("--up-to", !rights.up_to.is_empty())] {
-        if is_given && !rights.may_pay() && !rights.has(Role::Approve) {
-            issued.warnings.push(format!("{flag} limits payments, and this token can make none"));
-        }
-    }
+    issued.warnings.extend(unused_limits(&token.rights));
     document.push(token);
     write_grown(path, &document)?;
     Ok(issued)
 }
 
-fn chosen_secret(file: &Path, document: &Document) -> Result<String, Failure> {
+/// Warnings about the options that restrict nothing.
+pub(super) fn unused_limits(rights: &Rights) -> Vec<String> {
+    let can_pay = rights.may_pay() || rights.has(Role::Approve);
+    let flags = [("--payee", !rights.payees.is_empty()), ("--up-to", !rights.up_to.is_empty())].into_iter();
+    let unused = flags.filter(|(_, is_given)| *is_given && !can_pay);
+    unused.map(|(flag, _)| format!("{flag} limits payments, and this token can make none")).collect()
+}
+
+fn chosen_secret(file: &Path, path: &Path, document: &Document) -> Result<String, Failure> {
     let text = read_text(file, SECRET_BYTES_MAX).map_err(Failure::io(format!("cannot read {}", file.display())))?;
     let secret = text.map(|text| text.trim().to_owned()).filter(|secret| !secret.is_empty());
     let secret = secret.ok_or_else(|| bad_argument("--dev-secret-file", "the file is empty or too long"))?;
+    let mut revoked = kept::revocations(path)?;
+    revoked.extend(ClusterCopy::load(path).unwrap_or_default().tokens.revoked);
+    if Scheme::ALL.into_iter().any(|scheme| revoked.contains_key(&scheme.hash(&secret))) {
+        return Err(Failure::Usage("this secret was revoked, which is final; choose another".to_owned()));
+    }
     match Tokens::of(document).find(&secret) {
         Some(other) => Err(Failure::Usage(format!("token {} already has this secret; choose another", other.name))),
         None => Ok(secret),
     }
 }
 
-fn token_of(args: AddArgs) -> Result<Token, Failure> {
-    let AddArgs { name, roles, accounts, payees, up_to, ids, expires, dev_secret_file: _ } = args;
+/// The token that the arguments describe, still without a secret.
+pub(super) fn token_of(args: AddArgs) -> Result<Token, Failure> {
+    let AddArgs { name, roles, accounts, payees, up_to, ids, expires, local: _, dev_secret_file: _ } = args;
     let name = Author::parse(&name).map_err(|error| bad_argument("name", error))?;
     if !name.is_known() {
         return Err(bad_argument("name", format!("{name} looks like a numeric user id; choose another name")));
@@ -122,8 +121,10 @@ pub fn renew(path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, F
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
     let (at, mut token) = find(path, &document, name)?;
-    if token.has_expired() && expires.is_none() {
-        return Err(Failure::Usage(format!("token {name} has expired; renew it with --expires")));
+    check_renewable(&token, expires)?;
+    let is_revoked = ClusterCopy::load(path).is_ok_and(|copy| copy.tokens.revoked.contains_key(&token.sha256));
+    if is_revoked || kept::revocations(path)?.contains_key(&token.sha256) {
+        return Err(Failure::Usage(format!("token {name} was revoked; remove it with: token revoke {name} --local")));
     }
     (token.old_sha256, token.old_expires) = (Some(token.sha256), token.expires);
     token.expires = expires.or(token.expires);
@@ -131,6 +132,13 @@ pub fn renew(path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, F
     document.entries[at].set(token);
     write_grown(path, &document)?;
     Ok(issued)
+}
+
+pub(super) fn check_renewable(token: &Token, expires: Option<Expiry>) -> Result<(), Failure> {
+    if token.has_expired() && expires.is_none() {
+        return Err(Failure::Usage(format!("token {} has expired; renew it with --expires", token.name)));
+    }
+    Ok(())
 }
 
 /// Finishes a rotation by revoking the previous secret.
@@ -141,7 +149,7 @@ pub fn end_old(path: &Path, name: &str) -> Result<(), Failure> {
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
     let (at, token) = find(path, &document, name)?;
-    document.entries[at].set(Token { old_sha256: None, old_expires: None, ..token });
+    document.entries[at].set(token.newest());
     storage::write(path, &document.to_string())
 }
 
@@ -170,56 +178,6 @@ pub fn revoke(path: &Path, name: &str) -> Result<Vec<String>, Failure> {
     Ok(vec![format!(
         "no gateway can start until the file is repaired, and those up to 0.3.0 miss this revocation: {why}"
     )])
-}
-
-/// All tokens as a table, and the tokens that work.
-///
-/// # Errors
-/// The file cannot be loaded.
-pub fn list(path: &Path) -> Result<(String, Tokens), Failure> {
-    let document = Document::load(path)?;
-    let head = ["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS", "EXPIRES", "PAYEES"].map(str::to_owned);
-    let rows: Vec<[String; 7]> = std::iter::once(head).chain(document.entries.iter().map(row)).collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
-    // A width is at most 65,535, and a token may list thousands of accounts.
-    let widths = [0, 1, 2, 3, 4, 5, 6].map(|column| width(column).min(200));
-    // Scripts read the expiry from the end of the line, so the last column appears only when it is needed.
-    let has_payees = document.entries.iter().filter_map(TokenTable::token).any(|token| !token.rights.payees.is_empty());
-    let columns = widths.len() - usize::from(!has_payees);
-    let line = |row: &[String; 7]| {
-        let cells = row.iter().zip(widths).take(columns).map(|(cell, width)| format!("{cell:<width$}"));
-        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
-    };
-    Ok((rows.iter().map(line).collect(), Tokens::of(&document)))
-}
-
-fn row(entry: &TokenTable) -> [String; 7] {
-    let joined = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(",") };
-    let name = visible(entry.name().unwrap_or("?")).to_string();
-    let ids = entry.ids().map_or_else(|| "-".to_owned(), |ids| format!("{ids}..."));
-    let Token { rights, expires, .. } = match &entry.state {
-        ParseResult::Valid(token) => &**token,
-        ParseResult::Disabled { problem, .. } => {
-            let state = if problem.is_some() { "(invalid)" } else { "(disabled)" };
-            return [&name, state, "-", "-", &ids, "-", "-"].map(str::to_owned);
-        }
-    };
-    [
-        name,
-        joined(rights.roles.iter().map(ToString::to_string).collect(), "-"),
-        joined(
-            rights.accounts.iter().cloned().map(String::from).collect(),
-            if rights.is_metrics_only() { "-" } else { "all" },
-        ),
-        joined(rights.up_to.iter().cloned().map(String::from).collect(), "-"),
-        ids,
-        match expires {
-            None => "-".to_owned(),
-            Some(expires) if expires.has_passed() => format!("{expires} (expired)"),
-            Some(expires) => expires.to_string(),
-        },
-        joined(rights.payees.iter().cloned().map(String::from).collect(), "-"),
-    ]
 }
 
 fn find(path: &Path, document: &Document, name: &str) -> Result<(usize, Token), Failure> {
@@ -257,14 +215,14 @@ fn write_grown(path: &Path, document: &Document) -> Result<(), Failure> {
     storage::write(path, &text)
 }
 
-fn expiry(argument: Option<&str>) -> Result<Option<Expiry>, Failure> {
+pub(super) fn expiry(argument: Option<&str>) -> Result<Option<Expiry>, Failure> {
     argument.map(Expiry::from_argument).transpose().map_err(|why| bad_argument("--expires", why))
 }
 
-fn bad_argument(what: &str, why: impl std::fmt::Display) -> Failure {
+pub(super) fn bad_argument(what: &str, why: impl std::fmt::Display) -> Failure {
     Failure::Usage(format!("{what}: {why}"))
 }
 
-fn unknown(name: &str) -> Failure {
+pub(super) fn unknown(name: &str) -> Failure {
     Failure::Usage(format!("token {} does not exist; see raftbank-httpd token list", visible(name)))
 }

@@ -28,6 +28,8 @@ pub struct Document {
     head: String,
     /// Id prefixes of revoked tokens. Only a token that is created with one may use it.
     pub reserved: Vec<RequestId>,
+    /// Set by `token import`: like `http.cluster_tokens`, but in the very write that removes the imported entries.
+    pub uses_cluster: bool,
     pub entries: Vec<TokenTable>,
     unknown_keys: Vec<String>,
     /// Why a gateway refuses the whole file: it may be a botched copy.
@@ -70,7 +72,8 @@ impl Document {
             return Self::parse(&(expanded + &text[head.len()..]));
         }
         let (reserved, entries, unknown_keys) = Default::default();
-        let mut document = Self { head: head.to_owned(), reserved, entries, unknown_keys, fatal: None };
+        let mut document =
+            Self { head: head.to_owned(), reserved, uses_cluster: false, entries, unknown_keys, fatal: None };
         document.fatal = document.read_head().err();
         let mut line = 1 + head.matches('\n').count();
         for text in sections {
@@ -88,6 +91,9 @@ impl Document {
             let line = 1 + self.head[..key.span().start].matches('\n').count();
             match key.get_ref().as_ref() {
                 "reserved" => self.reserved = Vec::deserialize(ValueDeserializer::from(value)).map_err(describe)?,
+                "cluster_tokens" => {
+                    self.uses_cluster = bool::deserialize(ValueDeserializer::from(value)).map_err(describe)?;
+                }
                 "token" => return Err(format!("line {line}: each `token` must start with [[token]]")),
                 key => self.unknown_keys.push(format!("line {line}: unknown key `{}`", visible(key))),
             }
@@ -159,19 +165,30 @@ impl Document {
         // Replacing a list that was not understood would lose its other prefixes.
         let Ok(head) = DeTable::parse(&self.head) else { return };
         let old = head.get_ref().iter().find(|(key, _)| key.get_ref() == "reserved").map(|(_, value)| value.clone());
-        if old.as_ref().is_some_and(|old| Vec::<RequestId>::deserialize(ValueDeserializer::from(old.clone())).is_err())
-        {
+        if old.is_some_and(|old| Vec::<RequestId>::deserialize(ValueDeserializer::from(old)).is_err()) {
             return;
         }
-        let span = old.map(|old| old.span());
         self.reserved.push(ids.clone());
-        let list = Value::from(Vec::from_iter(self.reserved.iter().map(RequestId::as_str))).to_string();
+        let list = Value::from(Vec::from_iter(self.reserved.iter().map(RequestId::as_str)));
+        self.set_in_head("reserved", &list);
+    }
+
+    /// Has the gateways that load this file accept the cluster's tokens.
+    pub fn use_cluster(&mut self) {
+        self.uses_cluster = true;
+        self.set_in_head("cluster_tokens", &Value::Boolean(true));
+    }
+
+    fn set_in_head(&mut self, name: &str, value: &Value) {
+        let span = DeTable::parse(&self.head).ok().and_then(|head| {
+            head.get_ref().iter().find(|(key, _)| key.get_ref() == name).map(|(_, value)| value.span())
+        });
         match span {
-            Some(span) => self.head.replace_range(span, &list),
+            Some(span) => self.head.replace_range(span, &value.to_string()),
             None => {
                 let comments =
                     self.head.split_inclusive('\n').take_while(|line| is_comment(line) || line.trim().is_empty());
-                self.head.insert_str(comments.map(str::len).sum(), &format!("reserved = {list}\n\n"));
+                self.head.insert_str(comments.map(str::len).sum(), &format!("{name} = {value}\n\n"));
             }
         }
     }

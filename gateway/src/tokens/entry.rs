@@ -56,9 +56,10 @@ struct Extended {
     roles: Vec<Role>,
 }
 
+/// A hash as text.
 #[derive(Clone, Copy, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
-struct Hex(Hash);
+pub struct Hex(pub Hash);
 
 impl TryFrom<String> for Hex {
     type Error = String;

@@ -53,6 +53,11 @@ pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
     replace_private(path, text.as_bytes(), Owner::Directory).map_err(unusable(path))
 }
 
+/// Has running gateways read the file again, and the files beside it. The caller holds the lock.
+pub fn touch(path: &Path) -> Result<(), Failure> {
+    replace_private(path, &read(path, usize::MAX)?, Owner::Directory).map_err(unusable(path))
+}
+
 fn unusable(path: &Path) -> impl FnOnce(io::Error) -> Failure {
     let path = path.to_owned();
     move |error| match error.kind() {

@@ -3,9 +3,13 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use raftbank_client::api::settings::Setting;
+
+use super::chain::ChainTokens;
 use super::secret::PREFIX;
 use super::*;
 use crate::args::AddArgs;
+use crate::config::Http;
 use crate::rights::Role;
 
 fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
@@ -24,7 +28,7 @@ fn revoke(path: &Path, name: &str) -> Result<(), Failure> {
 }
 
 fn list(path: &Path) -> Result<String, Failure> {
-    commands::list(path).map(|(table, _)| table)
+    Ok(listing::table(&Document::load(path)?, &Default::default(), &Default::default(), false))
 }
 
 fn works(path: &Path, secret: &str) -> bool {
@@ -46,6 +50,7 @@ fn args(name: &str, ids: Option<&str>) -> AddArgs {
         ids: ids.map(str::to_owned),
         expires: None,
         payees: Vec::new(),
+        local: false,
         dev_secret_file: None,
     }
 }
@@ -354,4 +359,63 @@ fn chosen_secret_is_neither_empty_nor_that_of_another_token() {
         assert_eq!(added.is_ok(), is_accepted, "{secret}");
     }
     assert!(works(&path, "test"));
+}
+
+#[test]
+fn id_is_reserved_exactly_if_it_begins_with_a_prefix() {
+    let prefixes = ["a", "ab:", "abc", "b:1", "b:12:", "c:c"];
+    let words = |length: u32| {
+        let letter = |number: usize, at: u32| ["a", "b", "c", ":", "1", "2"][number / 6_usize.pow(at) % 6];
+        (0..6_usize.pow(length)).map(move |number| String::from_iter((0..length).map(|at| letter(number, at))))
+    };
+    for first in 0..prefixes.len() {
+        let tokens =
+            Tokens { prefixes: prefixes[first..].iter().map(ToString::to_string).collect(), ..Tokens::default() };
+        for id in (1..=5).flat_map(words) {
+            assert_eq!(tokens.is_reserved(&id), prefixes[first..].iter().any(|prefix| id.starts_with(prefix)), "{id}");
+        }
+    }
+}
+
+#[test]
+fn older_copy_of_the_chain_revives_no_secret_even_after_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = Http { tokens: folder.path().join("tokens.toml"), cluster_tokens: true, ..Http::default() };
+    let mut token = commands::token_of(args("shop", Some("shop:"))).unwrap();
+    secret::assign(&mut token, "secret");
+    let revocation = chain::revocation(token.sha256, "shop");
+    let added = [chain::Secret { token: Arc::new(token.clone()), replaces: None }.setting()];
+    let works_with = |cluster: u8, settings: &[Setting]| {
+        let store = TokenStore::open(&config).unwrap();
+        store.set_chain(Some(Hash([cluster; 32])), ChainTokens::of(settings));
+        assert!(store.borrow().is_reserved("shop:1"));
+        assert_eq!(TokenStore::open(&config).unwrap().find("secret"), store.find("secret"), "a start without a node");
+        store.find("secret").is_some_and(|found| *found == token)
+    };
+    assert!(works_with(1, &added));
+    assert!(!works_with(1, &[added[0].clone(), revocation]));
+    assert!(!works_with(1, &added), "a node that lags");
+    assert!(works_with(2, &added), "a restored cluster");
+}
+
+#[test]
+fn setting_with_an_unknown_restriction_disables_only_its_token() {
+    let setting = |byte: u8, extra: &str| {
+        let value = format!(r#"{{"name":"a","roles":["read"],"accounts":[],"payees":[],"up_to":[]{extra}}}"#);
+        Setting::new(format!("raftbank/settings/token/{}", Hash([byte; 32])), value)
+    };
+    let other = Setting::new("raftbank/settings/other", "x");
+    let chain = ChainTokens::of(&[setting(1, r#","networks":[]"#), setting(2, ""), other]);
+    assert!(chain.live.keys().eq([&Hash([2; 32])]));
+    assert!(matches!(&chain.problems[..], [problem] if problem.contains("networks")), "{chain:?}");
+}
+
+#[test]
+fn cluster_limits_the_number_and_size_of_tokens() {
+    cluster::check_room(cluster::TOKENS_MAX).unwrap();
+    assert!(cluster::check_room(cluster::TOKENS_MAX + 1).unwrap_err().to_string().contains("at most 50000 tokens"));
+    let accounts = (0..10_000).map(|number| format!("shop:{number}")).collect();
+    let token = Arc::new(commands::token_of(AddArgs { accounts, ..args("shop", None) }).unwrap());
+    let refusal = cluster::setting_of(&chain::Secret { token, replaces: None }).unwrap_err();
+    assert!(refusal.to_string().contains("by prefix"), "{refusal}");
 }

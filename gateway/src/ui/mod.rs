@@ -44,7 +44,7 @@ mod refund;
 mod review;
 mod search;
 mod search_progress;
-mod session;
+pub(crate) mod session;
 mod statement;
 mod status_poller;
 mod timeline;

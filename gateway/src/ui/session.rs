@@ -79,7 +79,7 @@ impl FromRequestParts<Arc<App>> for Visitor {
             }
             return Err(to_log_in(if parts.method == Method::GET { here } else { "/" }));
         };
-        match Caller::with_secret(app, secret, peer(parts.extensions.get())) {
+        match Caller::with_secret(app, secret, peer(parts.extensions.get())).await {
             Ok(caller) => Ok(Self { caller, guard: guard(secret) }),
             Err(problem) if problem.status == StatusCode::UNAUTHORIZED => Err(to_log_in(here)),
             Err(problem) => Err(ErrorPage(problem).into_response()),
@@ -115,7 +115,8 @@ fn guard(secret: &str) -> String {
     Hash::of(&[b"raftbank/page/1\n", secret.as_bytes()]).to_string()
 }
 
-fn secret(headers: &HeaderMap) -> Option<&str> {
+/// The secret in the session cookie.
+pub fn secret(headers: &HeaderMap) -> Option<&str> {
     let cookies = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok()).flat_map(|line| line.split(';'));
     let mut pairs = cookies.filter_map(|cookie| cookie.trim().split_once('='));
     pairs.find(|(name, value)| *name == COOKIE_NAME && !value.is_empty()).map(|(_, value)| value)
@@ -168,7 +169,7 @@ async fn log_in(
         Some("cross-site" | "same-site") => {
             Err(Problem::new(StatusCode::FORBIDDEN, "foreign_form", "cross-site login rejected"))
         }
-        _ => Caller::with_secret(&app, token, self::peer(peer.as_deref())),
+        _ => Caller::with_secret(&app, token, self::peer(peer.as_deref())).await,
     };
     match caller {
         Ok(caller) => {

@@ -2,6 +2,7 @@
 
 mod blinding;
 mod chain_export;
+mod cluster_tokens;
 mod controls;
 mod deployment;
 mod description;

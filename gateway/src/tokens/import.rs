@@ -1,0 +1,121 @@
+//! `token import`: moves the tokens of the file to the cluster, with their secrets. It can be repeated at any point.
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raftbank_client::api::settings::Setting;
+use raftbank_client::ledger::Hash;
+use raftbank_service::Failure;
+
+use super::chain::{self, ChainTokens, Secret};
+use super::cluster::{check_room, setting_of, taken_on};
+use super::document::Document;
+use super::node::{Node, failure};
+use super::taken::Taken;
+use super::{Token, kept, storage};
+
+/// A running gateway has the imported tokens by then, so their requests and streams outlive the file's entries.
+const HANDOVER: Duration = Duration::from_secs(1);
+
+/// What became of the file's tokens.
+#[derive(Default)]
+pub struct Imported {
+    /// The names of those that are new to the cluster.
+    pub moved: Vec<String>,
+    /// How many the cluster had already.
+    pub present: usize,
+    /// The names of those that are revoked.
+    pub revoked: Vec<String>,
+    /// Why the others stay in the file.
+    pub problems: Vec<String>,
+}
+
+/// The settings to write, and the entries to remove afterwards.
+struct Plan<'a> {
+    chain: &'a ChainTokens,
+    revoked_here: kept::Revocations,
+    revoked_names: HashSet<&'a str>,
+    taken: Taken,
+    /// Written first, so that an interrupted import never takes an old secret for one that was ended.
+    old_secrets: Vec<Setting>,
+    settings: Vec<Setting>,
+    removed: BTreeSet<Hash>,
+    report: Imported,
+}
+
+/// Moves every token that it can, and has this gateway accept the cluster's tokens.
+pub async fn run(node: &Node, path: &Path) -> Result<Imported, Failure> {
+    let not_done = |error| failure("the import did not finish, and the tokens file is unchanged; run it again", &error);
+    let _lock = storage::lock(path)?;
+    let mut document = Document::load(path)?;
+    let chain = node.tokens().await.map_err(not_done)?;
+    let mut plan = Plan {
+        chain: &chain,
+        revoked_here: kept::revocations(path)?,
+        revoked_names: chain.revoked.values().map(String::as_str).collect(),
+        taken: taken_on(&chain, &BTreeSet::new()),
+        old_secrets: Vec::new(),
+        settings: document
+            .reserved
+            .iter()
+            .filter(|ids| !chain.reserved.contains(ids))
+            .map(chain::reservation)
+            .collect(),
+        removed: BTreeSet::new(),
+        report: Imported { problems: document.problems(), ..Imported::default() },
+    };
+    for token in document.entries.iter().filter_map(|entry| entry.token()) {
+        match plan.add(token) {
+            Ok(()) => _ = plan.removed.insert(token.sha256),
+            Err(why) => plan.report.problems.push(format!("token {}: {why}", token.name)),
+        }
+    }
+    check_room(plan.taken.count())?;
+    node.write(plan.old_secrets).await.map_err(not_done)?;
+    node.write(plan.settings).await.map_err(not_done)?;
+    if !plan.report.moved.is_empty() {
+        tokio::time::sleep(HANDOVER).await;
+    }
+    document.entries.retain(|entry| entry.token().is_none_or(|token| !plan.removed.contains(&token.sha256)));
+    document.use_cluster();
+    storage::write(path, &document.to_string())?;
+    Ok(plan.report)
+}
+
+impl Plan<'_> {
+    fn add(&mut self, token: &Token) -> Result<(), String> {
+        let name = token.name.to_string();
+        let is_revoked = |sha256| self.chain.revoked.contains_key(&sha256) || self.revoked_here.contains_key(&sha256);
+        if is_revoked(token.sha256) {
+            self.report.revoked.push(name);
+            return Ok(());
+        }
+        // An old secret that only this file still has was ended in a newer file.
+        if self.chain.live.contains_key(&token.sha256) {
+            self.report.present += 1;
+            return Ok(());
+        }
+        let old = token.previous();
+        let continues = old.as_ref().is_some_and(|old| self.chain.live.contains_key(&old.sha256));
+        if !continues {
+            if self.revoked_names.contains(name.as_str()) {
+                return Err("the cluster has revoked a secret of this name, and this may be an older one".to_owned());
+            }
+            let conflict = "the cluster has another token with its name, or with a prefix that overlaps its own";
+            self.taken.check(token).map_err(|_| conflict.to_owned())?;
+        }
+        let setting = |token: Token, replaces| {
+            setting_of(&Secret { token: Arc::new(token), replaces }).map_err(|failure| failure.to_string())
+        };
+        let newest = setting(token.newest(), token.old_sha256)?;
+        if let Some(old) = old.filter(|old| !continues && !is_revoked(old.sha256)) {
+            self.old_secrets.push(setting(old, None)?);
+        }
+        self.settings.push(newest);
+        self.taken.add_token(token);
+        self.report.moved.push(name);
+        Ok(())
+    }
+}

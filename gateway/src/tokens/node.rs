@@ -1,0 +1,145 @@
+//! How `raftbank-httpd token` reads and writes the cluster's tokens, through this machine's node.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use raftbank_client::api::settings::Setting;
+use raftbank_client::api::{FailKind, NodeReply, NodeRequest, StatusReply, UPGRADE_REQUIRED, WriteOutcome};
+use raftbank_client::ledger::{LEVEL_SETTINGS, Operation};
+use raftbank_client::{ApiError, NodeClient, request, request_id};
+use raftbank_service::{EXIT_CORRUPT, EXIT_INTERNAL, EXIT_USAGE, Failure, output};
+use tokio::time::{Instant, sleep};
+
+use super::chain::ChainTokens;
+use crate::config::Config;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// For a read that the command can do without.
+const LOCAL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the members get to report that they have a change.
+const SPREAD_WAIT: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The most settings in flight.
+const WRITES_MAX: usize = 64;
+/// Progress is shown after this many settings.
+const PROGRESS_STEP: usize = 1_000;
+
+/// A connection to the cluster.
+pub struct Node(NodeClient);
+
+impl Node {
+    pub fn new(config: &Config) -> Self {
+        Self(NodeClient::of_any(config.bank.nodes.clone(), TIMEOUT).paced())
+    }
+
+    /// The tokens in this node's state, however old that is.
+    pub async fn local_tokens(&self) -> Result<ChainTokens, ApiError> {
+        Ok(ChainTokens::of(&self.0.within(LOCAL_TIMEOUT).settings().await?.rows))
+    }
+
+    /// The tokens after every acknowledged change.
+    pub async fn tokens(&self) -> Result<ChainTokens, ApiError> {
+        self.0.caught_up_height().await?;
+        let settings = self.0.settings().await?;
+        if settings.level < LEVEL_SETTINGS {
+            let message = format!(
+                "cluster tokens need feature level {LEVEL_SETTINGS}, and the cluster is at level {}: upgrade every \
+                 member, then run bankctl upgrade finalize",
+                settings.level
+            );
+            return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, message));
+        }
+        Ok(ChainTokens::of(&settings.rows))
+    }
+
+    /// Writes settings, in no particular order.
+    pub async fn write(&self, settings: Vec<Setting>) -> Result<(), ApiError> {
+        let total = settings.len();
+        let mut writes = stream::iter(settings).map(|setting| self.put(setting)).buffer_unordered(WRITES_MAX);
+        let mut done = 0;
+        while writes.try_next().await?.is_some() {
+            done += 1;
+            if done % PROGRESS_STEP == 0 {
+                output::note(format_args!("wrote {done} of {total} settings"));
+            }
+        }
+        Ok(())
+    }
+
+    async fn put(&self, setting: Setting) -> Result<(), ApiError> {
+        // Random, so that nobody can take the id first, or learn of a token by trying it.
+        let id = request_id(&format!("{:032x}", rand::random::<u128>()))?;
+        let put = request(id, None, Operation::Put { key: setting.key, value: setting.value })?;
+        match self.0.write(&put).await?.outcome {
+            WriteOutcome::Committed => Ok(()),
+            WriteOutcome::Refused { code, message } => Err(ApiError::new(FailKind::Refused, &code, message)),
+        }
+    }
+
+    /// Whether the cluster has other members, as far as this node responds.
+    pub async fn has_peers(&self) -> bool {
+        self.0.within(LOCAL_TIMEOUT).status().await.is_ok_and(|status| status.members.len() > 1)
+    }
+
+    /// Warnings about the members and gateways that lack the changes so far.
+    pub async fn unreached(&self) -> Vec<String> {
+        let (behind, old) = tokio::join!(self.members_behind(), self.old_gateways());
+        let behind = match behind {
+            Ok(names) if names.is_empty() => None,
+            Ok(names) => Some(format!(
+                "not reached: {}. A gateway there follows once its node has caught up, and makes no write with a \
+                 revoked secret meanwhile",
+                names.join(", ")
+            )),
+            Err(error) => Some(format!("cannot tell which members were reached: {error}")),
+        };
+        let old =
+            old.into_iter().map(|name| format!("{name} ignores the cluster's tokens and revocations; upgrade it"));
+        behind.into_iter().chain(old).collect()
+    }
+
+    async fn members_behind(&self) -> Result<Vec<String>, ApiError> {
+        let height = self.0.settings_version().await?.version;
+        let deadline = Instant::now() + SPREAD_WAIT;
+        loop {
+            let members = self.leader_status().await?.members.into_iter();
+            let behind = Vec::from_iter(members.filter(|member| member.height < height));
+            if behind.iter().all(|member| !member.reachable) || Instant::now() >= deadline {
+                return Ok(behind.into_iter().map(|member| member.id).collect());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn leader_status(&self) -> Result<StatusReply, ApiError> {
+        match self.0.ask(NodeRequest::LeaderStatus { timeout_ms: 0 }).await? {
+            NodeReply::Status(status) => Ok(status),
+            _ => Err(ApiError::new(FailKind::Internal, "internal", "the node sent something other than a status")),
+        }
+    }
+
+    /// A member that does not report its clients in time is among those that were not reached.
+    async fn old_gateways(&self) -> Vec<String> {
+        let members = self.0.upgrade().await.map(|upgrade| upgrade.members).unwrap_or_default();
+        let mut gateways = Vec::new();
+        for member in members {
+            let old = member.old_clients.iter().filter(|client| client.level < LEVEL_SETTINGS);
+            let old = old.filter(|client| client.name.contains("raftbank-httpd"));
+            gateways.extend(old.map(|client| format!("{} at {}", client.name, member.id)));
+        }
+        gateways
+    }
+}
+
+/// The failure of a command, with the exit code that `bankctl` has for this error. `what` says what did not happen.
+pub fn failure(what: &str, error: &ApiError) -> Failure {
+    let exit_code = match error.kind {
+        FailKind::Internal => EXIT_INTERNAL,
+        FailKind::Usage => EXIT_USAGE,
+        FailKind::Refused => 3,
+        FailKind::NotExecuted => 4,
+        FailKind::Unknown => 5,
+        FailKind::Corruption => EXIT_CORRUPT,
+    };
+    Failure::Other { exit_code, text: format!("{what}. The cause: {error}") }
+}
