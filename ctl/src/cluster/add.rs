@@ -1,6 +1,6 @@
 //! `cluster add` and `cluster replace`: change the members of a running cluster, and write the new member's bundle.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_ledger::{MemberKey, NodeName};
@@ -14,6 +14,7 @@ use super::relays::{Cluster, members};
 use super::{next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::local::tokens::{GATEWAY_CONFIG, cluster_has_tokens, gateway_tokens};
 use crate::output::note;
 use crate::verbs::member;
 
@@ -68,6 +69,8 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
         return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
             .hint(format!("if it was removed already, run: bankctl cluster add {name}={address}")));
     }
+    let is_configured = gateway_tokens(Path::new(GATEWAY_CONFIG)).is_ok_and(|gateway| gateway.uses_cluster);
+    let uses_cluster_tokens = is_configured || cluster_has_tokens(node, true).await?;
     one_machine::check_arrival(node, &args.member).await?;
     members::prepare(node, address).await?;
 
@@ -97,6 +100,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
     let mut bundle = Bundle::new(&member, &key, &relays, &secret, &Origin::Join(text), args.lifetime);
     afterwards.push("anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD".into());
     afterwards.extend(old.iter().filter(|_| bundle.shares_machine()).map(one_machine::retire_step));
+    bundle.cluster_tokens = uses_cluster_tokens;
     bundle.next.clone_from(&afterwards);
     file.write(&bundle.to_text())?;
 

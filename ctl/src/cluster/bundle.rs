@@ -71,6 +71,9 @@ pub struct Bundle {
     pub secret: String,
     /// Whether `origin` is a join file.
     pub joins: bool,
+    /// Whether its gateway uses the cluster's tokens. Left out if not, so that earlier bundles keep their checksum.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cluster_tokens: bool,
     /// In base64, so that no editor or mail client changes it.
     origin: String,
 }
@@ -105,6 +108,7 @@ impl Bundle {
             key: key.secret().trim_end().to_owned(),
             secret: secret.trim_end().to_owned(),
             joins: matches!(origin, Origin::Join(_)),
+            cluster_tokens: matches!(origin, Origin::Genesis(_)),
             origin: STANDARD.encode(text),
         }
     }

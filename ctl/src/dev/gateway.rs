@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use raftbank_ledger::LEVEL_SETTINGS;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
@@ -13,6 +14,7 @@ use super::process;
 use crate::failure::Failure;
 use crate::local::command::{binary, find_own};
 use crate::local::files::table;
+use crate::local::tokens::gateway_tokens;
 use crate::output::note;
 
 const PROGRAM: &str = "raftbank-httpd";
@@ -52,6 +54,9 @@ impl Gateway {
             "bank": { "nodes": sockets(&layout.nodes), "relays": sockets(&layout.relays()) },
             "page": { "switchboard": true },
         });
+        if uses_cluster_tokens(layout) {
+            settings["http"]["cluster_tokens"] = json!(true);
+        }
         if !listen.ip().is_loopback() {
             settings["http"]["insecure_plaintext"] = json!(true);
             note(&format!(
@@ -89,6 +94,12 @@ pub fn available(address: SocketAddr) -> Result<SocketAddr, Failure> {
     })
 }
 
+/// A cluster that began below the level of settings keeps its tokens file until its user changes that.
+fn uses_cluster_tokens(layout: &Layout) -> bool {
+    let level = table(&layout.dir.join("genesis.toml")).ok().and_then(|genesis| genesis.get("level")?.as_integer());
+    level >= Some(LEVEL_SETTINGS.into()) || gateway_tokens(&layout.config(HTTP)).is_ok_and(|tokens| tokens.uses_cluster)
+}
+
 /// The previous port, so that open browser tabs keep working. Always loopback: only `--listen` exposes a cluster.
 fn default_address(layout: &Layout) -> Result<SocketAddr, Failure> {
     let previous_port = table(&layout.config(HTTP)).ok().and_then(|table| {
@@ -108,6 +119,7 @@ fn reachable(listen: SocketAddr) -> SocketAddr {
 }
 
 /// Returns the token's secret: the `chosen` one, or else the previous one, or else a new one. Other tokens stay.
+/// This one is kept in the tokens file, because no node runs yet.
 async fn prepare_token(program: &Path, layout: &Layout, chosen: Option<&str>) -> Result<String, Failure> {
     let [file, staged] = ["http.token", "http.token.new"].map(|name| layout.dir.join(name));
     let io_failure = |error: io::Error| Failure::internal(format!("{}: {error}", file.display()));
@@ -117,14 +129,14 @@ async fn prepare_token(program: &Path, layout: &Layout, chosen: Option<&str>) ->
             fs::remove_file(&file).map_err(io_failure)?;
         }
         let run = async |arguments: &[&str]| process::run(program, layout, HTTP, arguments).await;
-        let _ = run(&["token", "revoke", TOKEN]).await; // fails if the token does not exist yet
+        let _ = run(&["token", "revoke", TOKEN, "--local"]).await; // fails if the token does not exist yet
         if let Some(secret) = chosen {
             layout::write_private(&staged, secret)?;
             let path = staged.display().to_string();
             run(&["token", "add", TOKEN, "--role", ROLES, "--role", "force", "--dev-secret-file", &path]).await?;
             fs::rename(&staged, &file).map_err(io_failure)?;
         } else {
-            layout::write_private(&file, &run(&["token", "add", TOKEN, "--role", ROLES]).await?)?;
+            layout::write_private(&file, &run(&["token", "add", TOKEN, "--role", ROLES, "--local"]).await?)?;
         }
     }
     fs::read_to_string(&file).map_err(io_failure)

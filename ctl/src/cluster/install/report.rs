@@ -18,7 +18,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(30);
 const SETTLE_WAIT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const AFTER_RESTORE: [&str; 4] = [
-    "settle dropped payments and repeat dropped freezes, then let clients in: systemctl enable --now raftbank-httpd",
+    "settle dropped payments, repeat dropped freezes and revocations, then let clients in: systemctl enable --now raftbank-httpd",
     "add the other members: bankctl cluster add NAME=ADDRESS",
     "save a new keys file with bankctl keys; the one from bankctl cluster new does not fit a restored ledger",
     "run systemctl start raftbank-backup, and copy /var/backups/raftbank off-site (backup.md)",

@@ -4,9 +4,12 @@ use std::fs::File;
 use std::path::Path;
 
 use nix::unistd::User;
+use raftbank_client::NodeClient;
+use raftbank_ledger::LEVEL_SETTINGS;
 
 use super::instances;
 use super::plan::Plan;
+use crate::cluster::config::{ConfigFile, ETC};
 use crate::cluster::retired_relay;
 use crate::cluster::systemd::{self, BACKUP_TIMER, GATEWAY, RELAY};
 use crate::failure::Failure;
@@ -54,6 +57,7 @@ pub async fn start(plans: &[Plan<'_>]) -> Result<Vec<String>, Failure> {
     let nodes: Vec<&str> = plans.iter().map(|plan| plan.unit.as_str()).collect();
     units.extend(enable("start", &nodes).await?);
     instances::configure_gateway(Path::new("/"), first.bundle)?;
+    configure_tokens(first).await?;
     if plans.iter().all(|plan| plan.bundle.joins && plan.bundle.shares_machine()) {
         // The machine is set up already, and what is off there stays off.
         systemd::control(&["try-restart", GATEWAY]).await?;
@@ -64,6 +68,22 @@ pub async fn start(plans: &[Plan<'_>]) -> Result<Vec<String>, Failure> {
     }
     units.extend(enable("start", &[BACKUP_TIMER]).await?);
     Ok(units)
+}
+
+/// Has the gateway use the cluster's tokens if the cluster does. A restored one may be too old for them.
+async fn configure_tokens(plan: &Plan<'_>) -> Result<(), Failure> {
+    let mut is_used = plan.bundle.cluster_tokens;
+    if plan.is_restored() {
+        let node = NodeClient::new(&plan.node_socket, systemd::TIMEOUT).patient();
+        is_used = node.settings_version().await?.level >= LEVEL_SETTINGS;
+    }
+    // A machine that joins keeps its operator's choice.
+    if plan.bundle.joins && !is_used {
+        return Ok(());
+    }
+    let mut gateway = ConfigFile::gateway(Path::new(ETC))?;
+    gateway.set("http", "cluster_tokens", is_used)?;
+    gateway.write()
 }
 
 /// Enables the units, runs `systemctl VERB` on them, and returns them.

@@ -18,6 +18,7 @@ mod services;
 mod syncs;
 #[cfg(test)]
 mod tests;
+mod tokens;
 mod units;
 mod view;
 
@@ -72,7 +73,7 @@ pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure>
 
 /// Runs all checks, and returns their findings in display order.
 pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
-    let (installation, (config, cluster_id), data_dir, mut disk, syncs, clock, relay, units, verification) = tokio::join!(
+    let (installation, (config, cluster_id), data_dir, mut disk, syncs, clock, relay, units, tokens, verification) = tokio::join!(
         check_files(&view, "config.install", config::installation),
         config::check(&view),
         check_files(&view, "data.folder", data_dir::check),
@@ -81,6 +82,7 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
         clock::check(&view),
         relay::check(&view),
         units::check(&view),
+        tokens::check(&view),
         backup::check_verification(&view, now_ms()),
     );
     disk.extend(syncs);
@@ -101,7 +103,8 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     // On a machine that was never set up, all other findings follow from that.
     let is_blank = view.why.as_ref().is_some_and(|why| why.code == "not_configured");
     let blank = if is_blank { std::mem::take(&mut cluster) } else { Vec::new() };
-    [blank, installation, config, scrub, backup, data_dir, disk, clock, relay, cluster, proofs, units].concat()
+    let tokens = Vec::from_iter(tokens);
+    [blank, installation, config, scrub, backup, data_dir, disk, clock, relay, cluster, proofs, tokens, units].concat()
 }
 
 /// Runs a file check with a timeout, and reports a hung disk as a finding.

@@ -11,12 +11,12 @@ use crate::local::diagnosis::CHECK_DISK;
 use crate::local::files::NodeFile;
 use crate::local::in_time;
 use crate::local::paths::{NodePaths, instances};
+use crate::local::tokens::GATEWAY_CONFIG;
 use crate::local::unit::{self, Unit, UnitStatus};
 
 /// The relay's unit.
 const RELAY: &str = "raftbank-relayd.service";
 const GATEWAY: &str = "raftbank-httpd.service";
-const GATEWAY_CONFIG: &str = "/etc/raftbank/httpd.toml";
 const BACKUP: &str = "raftbank-backup.service";
 
 pub async fn check(view: &Arc<HostView>) -> Vec<Finding> {

@@ -7,7 +7,9 @@ mod plan;
 mod report;
 #[cfg(test)]
 mod tests;
+mod tokens;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc;
 
@@ -65,6 +67,7 @@ fn replay(
     proceed: impl Fn() -> Result<(), Failure>,
 ) -> Result<(ChainWriter, Replayed), Failure> {
     let (survey, mut requests) = (&plan.survey, 0);
+    let mut revoked_later = BTreeSet::new();
     let writer = std::thread::scope(|scope| {
         let (sender, blocks) = mpsc::sync_channel(READ_AHEAD);
         // `None`: the receiver has failed, and reports why.
@@ -80,6 +83,7 @@ fn replay(
             next = height.saturating_add(1);
             if height > plan.height {
                 dropped.push(&block)?;
+                revoked_later.extend(tokens::revoked_by(&block));
                 continue;
             }
             requests += block.entries.len() as u64;
@@ -99,7 +103,8 @@ fn replay(
     let (state, mut totals) = (writer.state(), Totals::default());
     state.accounts().for_each(|(_, account)| totals.add(account));
     let (tip, level, dropped) = (state.tip().clone(), state.level(), dropped.finish()?);
-    Ok((writer, Replayed { plan, tip, level, requests, totals, dropped }))
+    let tokens = tokens::valid(state, &revoked_later);
+    Ok((writer, Replayed { plan, tip, level, requests, totals, dropped, tokens }))
 }
 
 /// Appends the block that makes this node the only member, and closes the directory.

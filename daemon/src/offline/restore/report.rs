@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::dropped::{Control, FILE_NAME, Listed, Summary};
 use super::plan::{Cut, Plan};
+use super::tokens::{self, ValidToken};
 use crate::args::Output;
 use crate::config::Config;
 use crate::data_dir;
@@ -27,6 +28,7 @@ pub struct Replayed {
     pub(super) requests: u64,
     pub(super) totals: Totals,
     pub(super) dropped: Summary,
+    pub(super) tokens: Vec<ValidToken>,
 }
 
 /// A finished restore.
@@ -50,7 +52,7 @@ impl Replayed {
 
     /// `data_dir` is absent in a dry run.
     fn json(&self, data_dir: Option<&Path>) -> Value {
-        let Self { plan, tip, level, requests, totals, dropped } = self;
+        let Self { plan, tip, level, requests, totals, dropped, tokens } = self;
         let total = |Total { asset, accounts, positive, negative }: &Total| {
             let mut row =
                 json!({ "accounts": accounts, "positive": asset.show(*positive), "negative": asset.show(*negative) });
@@ -75,6 +77,7 @@ impl Replayed {
             "dropped_freezes": controls(&dropped.freezes, "account"), "dropped_freeze_count": dropped.freezes.count,
             "dropped_periods": controls(&dropped.periods, "date"), "dropped_period_count": dropped.periods.count,
             "dropped_unreadable": dropped.unreadable.first, "dropped_file": file.as_deref().map(Path::to_string_lossy),
+            "tokens": tokens,
         })
     }
 
@@ -101,6 +104,7 @@ impl Replayed {
             |(first, last): &(u64, u64)| format!("blocks {first} to {last}"),
         );
         list(&mut lines, "ranges that cannot be read", advice, &dropped.unreadable, blocks);
+        lines.extend(tokens::describe(&self.tokens));
 
         let among = if plan.backups > 1 { format!(", the newest of {}", plan.backups) } else { String::new() };
         lines.push(format!("backup    {}{among}", plan.dir.display()));

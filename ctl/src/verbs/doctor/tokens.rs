@@ -1,0 +1,63 @@
+//! Checks that a token added or revoked on one member holds at this machine's gateway, and the reverse.
+
+use std::path::PathBuf;
+
+use raftbank_api::Finding;
+use raftbank_client::NodeClient;
+
+use super::view::HostView;
+use crate::local::in_time;
+use crate::local::tokens::{GATEWAY_CONFIG, GatewayTokens, cluster_has_tokens, gateway_tokens};
+
+const CHECK: &str = "gateway.tokens";
+
+/// No finding without a gateway's configuration or a node that responds: other checks report those.
+pub async fn check(view: &HostView) -> Option<Finding> {
+    let members = view.diagnosed()?.members.len();
+    let config = match &view.paths.unit {
+        Some(_) => PathBuf::from(GATEWAY_CONFIG),
+        // As in a development cluster.
+        None => view.paths.config.as_ref()?.with_file_name("http.toml"),
+    };
+    let gateway = in_time(view.limit / 2, move || gateway_tokens(&config)).await.ok()?.ok()?;
+    let node = NodeClient::new(&view.paths.socket, view.limit / 2);
+    judge(&gateway, members, cluster_has_tokens(&node, true).await.ok()?)
+}
+
+fn judge(gateway: &GatewayTokens, members: usize, has_cluster_tokens: bool) -> Option<Finding> {
+    if has_cluster_tokens && !gateway.uses_cluster {
+        let message = "the cluster has tokens, and this machine's gateway does not accept them";
+        let remedy = "run raftbank-httpd token import, or set http.cluster_tokens = true and restart the gateway";
+        return Some(Finding::warning(CHECK, message, remedy));
+    }
+    let count = gateway.in_file.filter(|count| *count > 0 && members > 1)?;
+    let found = format!("tokens that are only in {}: {count}", gateway.file.display());
+    if gateway.uses_cluster {
+        return Some(Finding::note(CHECK, format!("{found}; raftbank-httpd token import moves them to the cluster")));
+    }
+    let message = format!("{found}. Revoking one here leaves it valid at gateways with a copy, and backups lack them");
+    let remedy = "move them to the cluster, after bankctl upgrade finalize: raftbank-httpd token import";
+    Some(Finding::warning(CHECK, message, remedy))
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::Level;
+
+    use super::{GatewayTokens, judge};
+
+    #[test]
+    fn file_tokens_matter_with_several_members_and_cluster_tokens_must_be_accepted() {
+        for (uses_cluster, in_file, members, has_cluster_tokens, level) in [
+            (false, 2, 1, false, None),
+            (false, 0, 3, false, None),
+            (false, 2, 3, false, Some(Level::Warning)),
+            (false, 0, 1, true, Some(Level::Warning)),
+            (true, 2, 3, true, Some(Level::Note)),
+            (true, 0, 3, true, None),
+        ] {
+            let gateway = GatewayTokens { uses_cluster, file: "tokens.toml".into(), in_file: Some(in_file) };
+            assert_eq!(judge(&gateway, members, has_cluster_tokens).map(|found| found.level), level, "{gateway:?}");
+        }
+    }
+}
