@@ -7,8 +7,8 @@ from typing import Any
 from cluster import Failure
 
 # The highest feature level of this checkout, and the data format that comes with it.
-LEVEL = 4
-FORMAT = 11
+LEVEL = 5
+FORMAT = 12
 
 
 def passed(what: str) -> None:

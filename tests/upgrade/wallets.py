@@ -1,4 +1,4 @@
-"""A rolling upgrade from 0.4.0 to level 4 under load. Both versions' gateways and bankctl pay at both versions' nodes.
+"""A rolling upgrade from 0.4.0 under load. Both versions' gateways and bankctl pay at both versions' nodes.
 
 Every request is retried through the other version at each later stage, and must be a duplicate with the same amounts.
 
@@ -143,7 +143,7 @@ def new_cluster(cluster: Cluster, old: Path, new: Path) -> None:
     cluster.stop("relay")
     cluster.start("relay", old)
     cluster.wait_until_serving("n1")
-    passed("a new cluster starts at level 4")
+    passed(f"a new cluster starts at level {LEVEL}")
     Comparison(cluster, old, new).at_level_4()
 
 

@@ -2,7 +2,7 @@
 # Three gateways behind Debian's HAProxy, configured with the text of docs/guide/gateway.md. The leader's disk hangs.
 
 balancer_install() {
-  host near "$1" ip address add "10.0.0.$(octet "$1")/24" dev eth0 && install_bundle "$1" "balancer/$1.bundle"
+  host near "$1" ip address add "10.0.0.$(octet "$1")/24" dev eth0 && install_bundle "$1" "${BUNDLES:-balancer}/$1.bundle"
 }
 # balancer_certificate NAME ADDRESS: a self-signed certificate for NAME.example.
 balancer_certificate() {
@@ -13,7 +13,6 @@ balancer_gateway() {
   local name=$1 site=bank${1#n} address
   address=10.0.0.$(octet "$name")
   balancer_certificate "$site" "$address" || return 1
-  [ "$name" = n1 ] || copy n1 "$name" /var/lib/raftbank-httpd/tokens.toml || return 1
   quietly as_root "$name" "cd /etc/raftbank; cp /mnt/$site.crt httpd.pem; cp /mnt/$site.key httpd-key.pem
     sed -i 's|^listen = .*|listen = \"$address:8645\"|; s|^# behind_proxy|behind_proxy|
       s|^certificate = .*|certificate = \"/etc/raftbank/httpd.pem\"|
@@ -23,7 +22,7 @@ balancer_gateway() {
 # Runs this machine's HAProxy in the network and process namespaces of n1, so that it ends with that host.
 balancer_start() {
   local dir=$STAGE/haproxy root
-  cp -r /etc/haproxy "$dir" && balancer_certificate bank 10.0.0.11 || return 1
+  rm -rf "$dir" && cp -r /etc/haproxy "$dir" && balancer_certificate bank 10.0.0.11 || return 1
   cat "$STAGE"/bank.{crt,key} >"$dir/bank.pem"
   cat "$STAGE"/bank[123].crt >"$dir/gateways-ca.pem"
   cat "$STAGE"/bank*.crt >"$STAGE/ca.pem"
@@ -38,7 +37,8 @@ balancer_start() {
 # balanced PATH [FLAG...]: a request through HAProxy, which must succeed.
 balanced() { balancer_curl "https://10.0.0.11$1" -f "${@:2}"; }
 balancer_curl() {
-  host near n3 curl -sS -m 10 --noproxy '*' --cacert "$STAGE/ca.pem" -H "Authorization: Bearer $(cat "$STAGE/token.app")" "$@"
+  host near "${CLIENT:-n3}" curl -sS -m 10 --noproxy '*' --cacert "$STAGE/ca.pem" \
+    -H "Authorization: Bearer $(cat "$STAGE/token.${TOKEN:-app}")" "$@"
 }
 # readiness_is STATUS NAME...
 readiness_is() {
