@@ -113,10 +113,10 @@ raftbank-relayd --check-config:
 raftbank-relayd --new-secret:
 raftbank-httpd: check-config
 raftbank-httpd submission-key:
-raftbank-httpd token add till --role pay: account payee up-to ids expires
+raftbank-httpd token add till --role pay: account payee up-to ids expires local
 raftbank-httpd token renew till: end-old expires
 raftbank-httpd token renew till --end-old:
-raftbank-httpd token revoke till:
+raftbank-httpd token revoke till: local
 raftbank-httpd token list: ~check-config
 ";
 
