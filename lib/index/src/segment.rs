@@ -31,7 +31,8 @@ const FILTER: &str = "filter";
 const TREE: &str = "tree";
 /// Covers a table's trailer, section list and metadata, which has its time of creation.
 const TABLE_END_BYTES: u64 = 2_048;
-const CACHE_BYTES: u64 = 8 << 20;
+/// `lsm-tree` checks a block when it reads the file, but not when it finds it in its cache. So only the kernel caches.
+const CACHE_BYTES: u64 = 0;
 const OPEN_FILES_MAX: usize = 128;
 
 pub type Row = (Slice, Slice);

@@ -69,6 +69,22 @@ fn corrupt_file_never_changes_a_response() {
     assert!(found_late > 0, "no corruption reached a read or the scrub");
 }
 
+/// A row that is served without its file's checksum could have changed in memory.
+#[test]
+fn every_read_of_a_segment_is_checked() {
+    let (chain, _) = Random::chain(2, 14, LIMITS);
+    let view = chain.view();
+    let segment = &view.segments[0];
+    let first_row = || segment.range(&[0][..]..=&[0xff][..]).next().unwrap();
+    first_row().unwrap();
+    for table in crate::listing::list(&segment.seal.dir.join("tree/tables")).unwrap() {
+        let mut bytes = fs::read(&table).unwrap();
+        bytes[50] ^= 1;
+        fs::write(table, bytes).unwrap();
+    }
+    assert!(matches!(first_row(), Err(Error::Corrupt(_))));
+}
+
 /// Another index of the same blocks differs only in its salt, so its tables pass their own checksums and often have the
 /// same length, but hold each id under another hash.
 #[test]
