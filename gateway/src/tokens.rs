@@ -67,6 +67,11 @@ pub struct Token {
 }
 
 impl Token {
+    /// The hashes of its secret and of the previous one.
+    fn secrets(&self) -> impl Iterator<Item = Hash> {
+        [self.sha256].into_iter().chain(self.old_sha256)
+    }
+
     /// Whether it wrote a request with this author and block time. The ledger records only the name, so a `spend`
     /// token goes by the time too, and inherits nothing from an earlier holder of its name.
     pub fn is_author(&self, by: Option<&Author>, time_ms: u64) -> bool {

@@ -161,6 +161,9 @@ fn warn_if_partial(not_at: &[String]) {
     for relay in not_at {
         note(&format!("the relay at {relay} has not applied this change yet, so traffic through it is unaffected"));
     }
+    if !not_at.is_empty() {
+        note("only a relay that bankctl cluster relays lists spreads faults; to choose one, use --relay-socket");
+    }
 }
 
 fn link_json(link: &LinkReply) -> Value {

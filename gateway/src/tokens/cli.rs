@@ -8,6 +8,7 @@ use raftbank_client::text::visible;
 use raftbank_service::{Failure, output};
 
 use super::chain::ChainTokens;
+use super::cluster::Revoked;
 use super::commands::{self, Issued};
 use super::document::Document;
 use super::kept::{self, ClusterCopy};
@@ -38,7 +39,7 @@ pub fn run(config: &Config, command: &TokenCommand) -> Result<u8, Failure> {
             TokenCommand::Renew { name, end_old: true, .. } => cli.end_old(name).await,
             TokenCommand::Renew { name, expires, .. } => cli.renew(name, expires.as_deref()).await,
             TokenCommand::List => cli.list().await,
-            TokenCommand::Revoke { name, local: true } => cli.revoke_in_file(name),
+            TokenCommand::Revoke { name, local: true } => cli.revoke_local(name),
             TokenCommand::Revoke { name, local: false } => cli.revoke(name).await,
             TokenCommand::Import => cli.import().await,
         }
@@ -76,10 +77,19 @@ impl Cli<'_> {
     async fn renew(&self, name: &str, expires: Option<&str>) -> Result<(), Failure> {
         let chain = self.known_tokens().await;
         let is_local = self.is_in_file_only(name, &chain) && (self.has_entry(name) || !self.uses_cluster);
-        let issued = match is_local {
+        let ended = if is_local { self.old_secrets(name) } else { cluster::old_secrets(&chain, name) };
+        let mut issued = match is_local {
             true => commands::renew(self.path, name, expires)?,
             false => cluster::renew(&self.node, self.path, name, expires).await?,
         };
+        if !ended.is_empty() {
+            issued
+                .warnings
+                .push("a token has at most two secrets, so the one from before the last renewal has ended".into());
+        }
+        if is_local {
+            self.record_removal(name, ended);
+        }
         output::note(format_args!(
             "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
         ));
@@ -93,14 +103,19 @@ impl Cli<'_> {
     async fn end_old(&self, name: &str) -> Result<(), Failure> {
         let chain = self.known_tokens().await;
         let done = format!("Revoked the old secret of token {name}");
+        let mut secrets = self.old_secrets(name);
         if !self.uses_cluster && self.is_in_file_only(name, &chain) {
             commands::end_old(self.path, name)?;
+            if secrets.is_empty() {
+                note_no_old_secret(name);
+                return Ok(());
+            }
             output::note(format_args!("{done}."));
+            self.record_removal(name, secrets);
             self.point_to_import().await;
             return Ok(());
         }
-        let mut secrets = cluster::old_secrets(&chain, name);
-        secrets.extend(self.entries(name).filter_map(|token| token.old_sha256));
+        secrets.extend(cluster::old_secrets(&chain, name));
         self.revoke_here(name, &chain, &mut secrets)?;
         let has_entry = self.entries(name).next().is_some();
         if has_entry {
@@ -117,7 +132,10 @@ impl Cli<'_> {
             return Ok(());
         }
         let mut secrets = cluster::all_secrets(&chain, name);
-        secrets.extend(self.entries(name).flat_map(|token| [token.sha256].into_iter().chain(token.old_sha256)));
+        if !secrets.is_empty() && self.entries(name).any(|token| !token.secrets().any(|sha256| chain.knows(&sha256))) {
+            warn(&[format!("the cluster and this machine's file each have a token {name}; this revokes both")]);
+        }
+        secrets.extend(self.entries(name).flat_map(Token::secrets));
         self.revoke_here(name, &chain, &mut secrets)?;
         let has_entry = self.has_entry(name);
         if has_entry {
@@ -130,7 +148,32 @@ impl Cli<'_> {
         let warnings = commands::revoke(self.path, name)?;
         output::note(format_args!("Revoked token {name}."));
         warn(&warnings);
+        self.record_removal(name, self.entries(name).flat_map(Token::secrets).collect());
         Ok(())
+    }
+
+    fn revoke_local(&self, name: &str) -> Result<(), Failure> {
+        if self.uses_cluster && !self.has_entry(name) && self.document.fatal.is_none() {
+            let name = visible(name);
+            let why =
+                format!("token {name} does not exist in this machine's tokens file; for a cluster token, omit --local");
+            return Err(Failure::Usage(why));
+        }
+        self.revoke_in_file(name)
+    }
+
+    /// The secrets have ended either way, so a failure is only a warning.
+    fn record_removal(&self, name: &str, secrets: BTreeSet<Hash>) {
+        if !secrets.is_empty()
+            && let Err(error) = kept::add_removals(self.path, name, secrets)
+        {
+            warn(&[format!("importing an older copy of the tokens file would revive the secret: {error}")]);
+        }
+    }
+
+    /// The previous secrets of the file's entries with this name.
+    fn old_secrets(&self, name: &str) -> BTreeSet<Hash> {
+        self.entries(name).filter_map(|token| token.old_sha256).collect()
     }
 
     /// Ends secrets at this gateway, and adds those that an earlier run has ended only here.
@@ -149,7 +192,12 @@ impl Cli<'_> {
         done: &str,
     ) -> Result<(), Failure> {
         match cluster::revoke(&self.node, name, secrets, select).await {
-            Ok(false) if !has_entry => Err(commands::unknown(name)),
+            Ok(Revoked::Earlier) if !has_entry => Err(Failure::Usage(format!("token {name} is revoked already"))),
+            Ok(Revoked::NoSuchToken) if !has_entry => Err(commands::unknown(name)),
+            Ok(Revoked::NoSuchSecret) => {
+                note_no_old_secret(name);
+                Ok(())
+            }
             Ok(_) => {
                 output::note(format_args!("{done}."));
                 warn(&self.node.unreached().await);
@@ -162,7 +210,7 @@ impl Cli<'_> {
             Err(error) => {
                 let what = format!(
                     "{done} only locally, at this machine's gateway. Other gateways may still accept it: run this \
-                     command on each of them, and again as root once the cluster has a quorum"
+                     command on each of them, and again as root on a member that reaches a quorum"
                 );
                 Err(failure(&what, &error))
             }
@@ -180,7 +228,21 @@ impl Cli<'_> {
             Err(()) => self.known_tokens().await,
         };
         let document = Document::load(self.path)?;
-        output::text(listing::table(&document, &chain, &kept::revocations(self.path)?, self.uses_cluster))?;
+        let mut revoked_here = kept::removals(self.path)?;
+        for token in document.entries.iter().filter_map(|entry| entry.token()) {
+            revoked_here.remove(&token.sha256);
+        }
+        revoked_here.extend(kept::revocations(self.path)?);
+        output::text(listing::table(&document, &chain, &revoked_here, self.uses_cluster))?;
+        let renewed =
+            chain.live.values().filter(|secret| secret.replaces.is_some_and(|old| chain.live.contains_key(&old)));
+        let renewed = Vec::from_iter(renewed.map(|secret| secret.token.name.to_string()));
+        if !renewed.is_empty() {
+            output::note(format_args!(
+                "Their old secret works until token renew --end-old: {}.",
+                some_of(&renewed, ", ")
+            ));
+        }
         let own = document.entries.iter().filter_map(|entry| entry.token()).filter(|token| !chain.knows(&token.sha256));
         let own = Vec::from_iter(own.map(|token| token.name.to_string()));
         if self.uses_cluster && !own.is_empty() {
@@ -196,9 +258,15 @@ impl Cli<'_> {
     }
 
     async fn import(&self) -> Result<(), Failure> {
-        let import::Imported { moved, present, revoked, problems } = import::run(&self.node, self.path).await?;
+        let import::Imported { moved, present, revoked, ended, problems } = import::run(&self.node, self.path).await?;
         let names = if moved.is_empty() { String::new() } else { format!(": {}", some_of(&moved, ", ")) };
         output::note(format_args!("Tokens moved to the cluster, with their secrets: {}{names}.", moved.len()));
+        if !moved.is_empty() {
+            output::note("Check them: an outdated file may have a token that was revoked in another copy.");
+        }
+        if !ended.is_empty() {
+            output::note(format_args!("Revoked everywhere, as they were in this file: {}.", some_of(&ended, ", ")));
+        }
         if present > 0 {
             output::note(format_args!("Tokens that the cluster had already: {present}."));
         }
@@ -250,6 +318,10 @@ impl Cli<'_> {
             warn(&[ONLY_HERE.to_owned()]);
         }
     }
+}
+
+fn note_no_old_secret(name: &str) {
+    output::note(format_args!("Token {name} has no old secret, so nothing was revoked. Its only secret stays valid."));
 }
 
 /// The first few items.

@@ -76,22 +76,38 @@ pub fn old_secrets(chain: &ChainTokens, name: &str) -> BTreeSet<Hash> {
     hashes
 }
 
-/// Revokes the `known` secrets and those that `select` finds on the chain. Returns whether the token or any of those
-/// secrets exists.
+/// What a revocation has found.
+pub enum Revoked {
+    /// Secrets, which are revoked now.
+    Now,
+    /// The token, but none of the selected secrets.
+    NoSuchSecret,
+    /// Only revoked secrets of this name.
+    Earlier,
+    NoSuchToken,
+}
+
+/// Revokes the `known` secrets and those that `select` finds on the chain.
 pub async fn revoke(
     node: &Node,
     name: &str,
     known: &BTreeSet<Hash>,
     select: fn(&ChainTokens, &str) -> BTreeSet<Hash>,
-) -> Result<bool, ApiError> {
-    let mut exists = !known.is_empty();
-    for _ in 0..ROUNDS_MAX {
+) -> Result<Revoked, ApiError> {
+    for round in 0..ROUNDS_MAX {
         let chain = node.tokens().await?;
-        exists |= !chain.secrets_of(name).is_empty();
         let mut hashes = select(&chain, name);
         hashes.extend(known.iter().filter(|sha256| !chain.revoked.contains_key(sha256)));
         if hashes.is_empty() {
-            return Ok(exists);
+            return Ok(if round > 0 || !known.is_empty() {
+                Revoked::Now
+            } else if !chain.secrets_of(name).is_empty() {
+                Revoked::NoSuchSecret
+            } else if chain.revoked.values().any(|owner| owner == name) {
+                Revoked::Earlier
+            } else {
+                Revoked::NoSuchToken
+            });
         }
         node.write(hashes.into_iter().map(|sha256| chain::revocation(sha256, name)).collect()).await?;
     }

@@ -28,6 +28,8 @@ pub struct Imported {
     pub present: usize,
     /// The names of those that are revoked.
     pub revoked: Vec<String>,
+    /// The names of the cluster's tokens that this import has revoked, because they were revoked in this file.
+    pub ended: Vec<String>,
     /// Why the others stay in the file.
     pub problems: Vec<String>,
 }
@@ -75,6 +77,18 @@ pub async fn run(node: &Node, path: &Path) -> Result<Imported, Failure> {
     check_room(plan.taken.count())?;
     node.write(plan.old_secrets).await.map_err(not_done)?;
     node.write(plan.settings).await.map_err(not_done)?;
+    // Last, because the name of a revoked secret keeps a repeated import from moving that secret's successor.
+    let mut removed = kept::removals(path)?;
+    for token in document.entries.iter().filter_map(|entry| entry.token()) {
+        token.secrets().for_each(|sha256| _ = removed.remove(&sha256));
+    }
+    removed.retain(|sha256, _| !chain.revoked.contains_key(sha256));
+    node.write(removed.iter().map(|(sha256, name)| chain::revocation(*sha256, name)).collect())
+        .await
+        .map_err(not_done)?;
+    let ended = removed.into_iter().filter(|(sha256, _)| chain.live.contains_key(sha256));
+    plan.report.ended = ended.map(|(_, name)| name).collect();
+    kept::clear_removals(path)?;
     if !plan.report.moved.is_empty() {
         tokio::time::sleep(HANDOVER).await;
     }
@@ -103,8 +117,10 @@ impl Plan<'_> {
             if self.revoked_names.contains(name.as_str()) {
                 return Err("the cluster has revoked a secret of this name, and this may be an older one".to_owned());
             }
-            let conflict = "the cluster has another token with its name, or with a prefix that overlaps its own";
-            self.taken.check(token).map_err(|_| conflict.to_owned())?;
+            if self.taken.has_name(&name) {
+                return Err("the cluster has another token with its name".to_owned());
+            }
+            self.taken.check(token).map_err(|failure| failure.to_string())?;
         }
         let setting = |token: Token, replaces| {
             setting_of(&Secret { token: Arc::new(token), replaces }).map_err(|failure| failure.to_string())

@@ -35,6 +35,8 @@ struct Sources {
     file_version: Option<Version>,
     has_file_failed: bool,
     revoked_here: Revocations,
+    /// These work only if the file has them again.
+    removed_here: Revocations,
     chain: Arc<ClusterCopy>,
 }
 
@@ -57,6 +59,7 @@ impl TokenStore {
         sources.file_version = store.version();
         sources.file = Tokens::load(&store.path)?;
         sources.revoked_here = kept::revocations(&store.path)?;
+        sources.removed_here = kept::removals(&store.path)?;
         match ClusterCopy::load(&store.path) {
             Ok(copy) => sources.chain = Arc::new(copy),
             // Logging is not set up yet.
@@ -144,6 +147,7 @@ impl TokenStore {
         // Taken first, so that a change during the read causes another read.
         sources.file_version = self.version();
         let revoked = kept::revocations(&self.path).map(|revoked| sources.revoked_here.extend(revoked));
+        let removed = kept::removals(&self.path).map(|removed| sources.removed_here = removed);
         let loaded = match Tokens::load(&self.path) {
             Ok(loaded) => {
                 if let Err(error) = loaded.check(&self.path) {
@@ -159,7 +163,7 @@ impl TokenStore {
                 Err(error)
             }
         };
-        let result = loaded.and(revoked);
+        let result = loaded.and(revoked).and(removed);
         match &result {
             // The log counts repeats instead of printing them.
             Err(error) => tracing::error!(
@@ -176,7 +180,8 @@ impl TokenStore {
         let chain = &sources.chain.tokens;
         let mut valid = sources.file.clone();
         if self.accepts_cluster || sources.file.uses_cluster {
-            valid.by_sha256.extend(chain.live.iter().map(|(sha256, secret)| (*sha256, Arc::clone(&secret.token))));
+            let live = chain.live.iter().filter(|(sha256, _)| !sources.removed_here.contains_key(sha256));
+            valid.by_sha256.extend(live.map(|(sha256, secret)| (*sha256, Arc::clone(&secret.token))));
         }
         valid.by_sha256.retain(|sha256, _| !sources.is_revoked(sha256));
         let in_use = chain.live.values().filter_map(|secret| secret.token.ids.as_ref());

@@ -40,6 +40,10 @@ impl Taken {
         self.names.len()
     }
 
+    pub fn has_name(&self, name: &str) -> bool {
+        self.names.contains(name)
+    }
+
     /// Checks that a new token's name and prefix are free.
     pub fn check(&self, token: &Token) -> Result<(), Failure> {
         let name = &token.name;

@@ -56,11 +56,15 @@ async fn one_command_on_any_member_adds_rotates_and_revokes() {
     }
 
     let second = token(&gateways[1], "renew shop");
-    let third = token(&gateways[2], "renew shop");
+    assert!(run(&gateways[0], "list").1.contains("--end-old: shop"));
+    let renewed = gateways[2].try_token(&["renew", "shop"]).unwrap();
+    assert!(String::from_utf8_lossy(&renewed.stderr).contains("at most two secrets"), "{renewed:?}");
+    let third = String::from_utf8(renewed.stdout).unwrap().trim().to_owned();
     ends_everywhere(&gateways, &first);
     assert!(gateways.iter().all(|gateway| [&second, &third].map(|secret| status(gateway, secret)) == [200; 2]));
     token(&gateways[0], "renew shop --end-old");
     ends_everywhere(&gateways, &second);
+    assert!(run(&gateways[0], "renew shop --end-old").1.contains("nothing was revoked"));
     assert_eq!(token(&gateways[1], "list").lines().filter(|line| line.starts_with("shop ")).count(), 1);
 
     let mut stream = gateways[2].listen(&third, 0, None).unwrap();
@@ -72,7 +76,8 @@ async fn one_command_on_any_member_adds_rotates_and_revokes() {
     assert!(gateways.iter().all(|gateway| pay(gateway, &third, "shop:late") == 401), "no write anywhere");
     while stream.next_event().unwrap().is_some() {}
     assert!(page().headers["location"].starts_with("/login"));
-    assert_eq!(run(&gateways[0], "revoke shop").0, 2);
+    let (exit_code, said) = run(&gateways[0], "revoke shop");
+    assert!(exit_code == 2 && said.contains("revoked already"), "{said}");
 
     let other = token(&gateways[0], "add other --role pay");
     assert_eq!(pay(&gateways[2], &other, "shop:next"), 403, "its ids stay reserved");
@@ -210,6 +215,29 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     let (exit_code, said) = run(&gateways[1], "import");
     assert!(exit_code == 2 && said.contains("another token with its name"), "{said}");
     assert_eq!([status(&gateways[1], &rival), status(&gateways[0], &rival)], [200, 401]);
+}
+
+#[tokio::test]
+async fn importing_an_older_copy_does_not_revive_what_a_file_has_revoked() {
+    let (_cluster, gateways) = start(Plan::stable(3), false).await;
+    let secrets = ["early", "late", "undone"].map(|name| token(&gateways[0], &format!("add {name} --role pay")));
+    let [early, late, undone] = &secrets;
+    let copy = |from: usize, to: usize| fs::copy(&gateways[from].tokens, &gateways[to].tokens).unwrap();
+    copy(0, 1);
+    copy(0, 2);
+    token(&gateways[0], "revoke undone");
+    copy(1, 0);
+    assert_eq!(status(&gateways[0], undone), 200, "as in every release");
+    token(&gateways[0], "revoke early");
+    token(&gateways[2], "revoke late");
+
+    token(&gateways[0], "import");
+    token(&gateways[1], "import");
+    ends_everywhere(&gateways, early);
+    assert_eq!(status(&gateways[2], late), 401);
+    assert!(run(&gateways[2], "import").1.contains("as they were in this file: late"));
+    ends_everywhere(&gateways, late);
+    assert!(gateways.iter().all(|gateway| status(gateway, undone) == 200));
 }
 
 #[tokio::test]

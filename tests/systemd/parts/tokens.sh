@@ -21,7 +21,7 @@ token_gets() {
 # From the first answer of n3's gateway until it is ready, a revoked token must get nothing.
 returns_refusing() {
   local said deadline=$((SECONDS + BOUND))
-  up_again n3 && host near n3 ip address add 10.0.0.13/24 dev eth0 || return 1
+  up_again n3 && host near n3 ip address replace 10.0.0.13/24 dev eth0 || return 1
   while [ $SECONDS -lt $deadline ]; do
     said=$(TOKEN=$1 balancer_curl https://10.0.0.13:8645/v1/accounts/alice -o /dev/null -w '%{http_code}' 2>/dev/null)
     case $said in

@@ -54,8 +54,9 @@ pub fn describe(tokens: &[ValidToken]) -> Vec<String> {
         return Vec::new();
     }
     let mut lines = vec![format!(
-        "tokens that become valid: {}. Revocations after the backup are undone. Before clients connect, revoke those \
-         that must not work here: raftbank-httpd token revoke NAME",
+        "tokens that become valid: {}. A gateway accepts them if it has http.cluster_tokens = true. Revocations after \
+         the backup are undone. Before clients connect, revoke those that must not work here: raftbank-httpd token \
+         revoke NAME",
         tokens.len()
     )];
     for token in tokens.iter().take(LISTED_MAX) {
