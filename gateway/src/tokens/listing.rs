@@ -54,7 +54,7 @@ fn prefix(ids: Option<&RequestId>) -> String {
 
 /// The row of a token that does not work.
 fn ended(name: &str, state: &str, ids: Option<&RequestId>) -> Row {
-    [&visible(name).to_string(), state, "-", "-", &prefix(ids), "-", "-"].map(str::to_owned)
+    [visible(name).as_ref(), state, "-", "-", &prefix(ids), "-", "-"].map(str::to_owned)
 }
 
 fn row(Token { name, rights, expires, ids, .. }: &Token) -> Row {

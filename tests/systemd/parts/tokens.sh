@@ -4,7 +4,7 @@
 
 # issues NAME FILE ARGUMENT...: runs `token ARGUMENT...` on a host, which must name n3 as not reached. Keeps the secret.
 issues() {
-  on "$1" raftbank-httpd token "${@:3}" 2>"$STAGE/said" >"$STAGE/token.$2" && grep -o 'not reached: n3' "$STAGE/said" ||
+  { on "$1" raftbank-httpd token "${@:3}" 2>"$STAGE/said" >"$STAGE/token.$2" && grep -o 'not reached: n3' "$STAGE/said"; } ||
     { cat "$STAGE/said"; return 1; }
 }
 # token_gets STATUS TOKEN ADDRESS...: a payment and a balance at each address. The status is 2 for any success.
@@ -38,7 +38,8 @@ theft_step() {
   block=$(awk -v wanted="$1" '/^## / { inside = $0 == "## Stolen machine" }
     inside && /^       [^ ]/ { if (!open) count++; open = 1; if (count == wanted) print substr($0, 8); next } { open = 0 }' \
     "$REPO/docs/guide/runbook.md" | sed 's/ *#.*//; s/10\.0\.0\./10.77.0./g')
-  [ -n "$block" ] && as_root "$2" "$block" >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }
+  [ -n "$block" ] || return 1
+  as_root "$2" "$block" >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }
 }
 stolen_member_is_replaced() {
   host near n4 ip address add 10.0.0.14/24 dev eth0 && theft_step 1 n1 && copy n1 n4 /root/n4.bundle &&
@@ -55,6 +56,7 @@ token_is_rotated() {
   cp "$STAGE/token.shop" "$STAGE/token.seen" && theft_step 5 n4 && grep -o '^raftbank_.*' "$STAGE/said" >"$STAGE/token.shop" &&
     token_gets 2 shop 10.0.0.11 && theft_step 6 n3 && until_true token_gets 401 seen 10.0.0.1{1,3,4}:8645
 }
+# shellcheck disable=SC2016 # expanded on the host
 balancer_is_updated() {
   balancer_gateway n4 && cat "$STAGE"/bank[134].crt >"$STAGE/haproxy/gateways-ca.pem" && cat "$STAGE/bank4.crt" >>"$STAGE/ca.pem" &&
     sed -i 's/server n2 .*/server n4 10.0.0.14:8645 verifyhost bank4.example/' "$STAGE/haproxy/haproxy.cfg" &&
@@ -115,6 +117,7 @@ tokens_suite() {
 
   load_start n1 n3
   must "n2 is stolen" eval 'host crash n2 && blank_with_package n4'
+  # shellcheck disable=SC2034 # read by logs
   NODES="n1 n3 n4" HOSTS="n1 n3 n4"
   must "theft: n4 replaces it" stolen_member_is_replaced
   must "theft: the relay secret is rotated" relay_secret_is_rotated
