@@ -18,7 +18,7 @@ import sys
 from bisect import insort
 from collections import namedtuple
 from collections.abc import Collection, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from copy import copy
 from datetime import date, datetime, timedelta
 from functools import reduce
@@ -40,6 +40,19 @@ BACKFILL = 1_024  # leaves that the backfill visits in a block
 
 class Invalid(Exception):
     """What was to be checked does not hold; the text says why."""
+
+class Damaged(Invalid):
+    """The proof's lines were wrapped, quoted, cut off or decoded wrongly, or other text surrounds it."""
+
+    def __init__(self) -> None:
+        super().__init__("damaged in transit, it seems: its lines are not laid out as they were issued, or other text "
+                         "surrounds them. Ask for the original file as an attachment")
+
+class OtherKeys(Invalid):
+    """Too few of the given keys have signed the proof."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(f"not checkable with these keys: {why}")
 
 class Usage(Exception):
     """Nothing was checked: the arguments or a file cannot be used."""
@@ -1955,15 +1968,26 @@ def check_genesis(header, entries):
 Key = namedtuple("Key", "name id kind public")  # kind 1 is a node, 4 a witness
 
 class Keys(namedtuple("Keys", "origin first witnesses changes threshold", defaults=[(), (), None])):
-    """first: the keys of those who vote at first. changes: a height, and the keys of those who vote since.
+    """first: the keys of those who vote at first. changes: a height, the keys of those who vote since, and a time.
     threshold: how many witnesses must sign, or None for all."""
 
     def voters_of(self, size):
         """The keys of those who voted before the last block of a head of this size."""
-        return next((voters for height, voters in reversed(self.changes) if height < size - 1), self.first)
+        return next((voters for height, voters, _ in reversed(self.changes) if height < size - 1), self.first)
 
-class Checkpoint(namedtuple("Checkpoint", "origin size root signers witnesses spelled names")):
-    """names: of signers and witnesses, unescaped and in the order of their lines."""
+    def need_in_office(self, size: int, time: int) -> None:
+        """The keys of former voters may survive on old disks, and would otherwise sign new payments on a fork."""
+        height, _, end = next((change for change in self.changes if change[0] >= size - 1), (0, (), U64))
+        need(time <= end, f"its block is dated after the voters who signed it were replaced, in block {height}")
+
+    def left_at(self, key: Key) -> int | None:
+        """The time of the change after which a voter's key never voted again."""
+        terms = [self.first, *(voters for _, voters, _ in self.changes)]
+        last = max(at for at, voters in enumerate(terms) if key in voters)
+        return self.changes[last][2] if last < len(self.changes) else None
+
+class Checkpoint(namedtuple("Checkpoint", "origin size root signers witnesses spelled names left")):
+    """names: of signers and witnesses, unescaped and in the order of their lines. left: when signers left, by name."""
 
     def says(self):
         seen = f", witnessed by {', '.join(self.witnesses)}" if self.witnesses else ""
@@ -1972,7 +1996,8 @@ class Checkpoint(namedtuple("Checkpoint", "origin size root signers witnesses sp
 def check_checkpoint(text, signatures, keys):
     """The checkpoint with these lines of text and of signatures; it counts."""
     need(len(text) == 3, f"a checkpoint's text must have 3 lines, not {len(text)}")
-    need(text[0] == keys.origin, f"the checkpoint is for {show(text[0])}, but the keys are for {keys.origin}")
+    if text[0] != keys.origin:
+        raise OtherKeys(f"the checkpoint is for {show(text[0])}, but the keys are for {keys.origin}")
     size, root = decimal(text[1], 1, U64, "the tree size"), unb64(text[2], "the root", 32)
     body = f"{text[0]}\n{size}\n{b64(root)}\n"
     spelled, signers, witnesses, voters = body + "\n", [], [], keys.voters_of(size)
@@ -1998,16 +2023,19 @@ def check_checkpoint(text, signatures, keys):
         need(ed25519_verify(key.public, message, signature), f"the signature of {show(key.name)} is invalid")
         (witnesses if key.kind == 4 else signers).append(show(key.name)[1:-1].removeprefix(keys.origin + "/"))
     nodes, missing = len(voters), [key.name for key in keys.witnesses if key not in seen]
-    hint = (". Other signatures are from keys that are not valid for this head. If the membership has changed, "
-            "update the keys file with: bankctl keys --since FILE") if len(seen) < len(signatures) else ""
-    need(len(signers) >= nodes // 2 + 1, f"signed by {len(signers)} of {nodes} nodes: no quorum{hint}")
-    if keys.threshold is None:
-        need(not missing, f"the cosignature of {show(missing[0] if missing else '')} is missing")
-    else:
-        need(len(witnesses) >= keys.threshold,
-             f"cosigned by {len(witnesses)} of {len(keys.witnesses)} witnesses: the keys file requires {keys.threshold}")
+    hint = (". Other signatures are from keys that are not valid for this head. Get the keys with their history: "
+            "bankctl keys --history, or /keys.txt of a gateway") if len(seen) < len(signatures) else ""
+    if len(signers) <= nodes // 2:
+        raise OtherKeys(f"signed by {len(signers)} of {nodes} nodes: no quorum{hint}")
+    if keys.threshold is None and missing:
+        raise OtherKeys(f"the cosignature of {show(missing[0])} is missing")
+    if len(witnesses) < (keys.threshold or 0):
+        raise OtherKeys(f"cosigned by {len(witnesses)} of {len(keys.witnesses)} witnesses: the keys file requires "
+                        f"{keys.threshold}")
     names = [re.sub("^raftbank/[^/]*/", "", key.name) for key in seen]
-    return Checkpoint(keys.origin, size, root, signers, witnesses, spelled, names)
+    times = ((short, keys.left_at(key)) for short, key in zip(names, seen) if key.kind == 1)
+    left = {short: time for short, time in times if time is not None}
+    return Checkpoint(keys.origin, size, root, signers, witnesses, spelled, names, left)
 
 def checkpoint_file(data, keys):
     checkpoint = check_checkpoint(*parts_of(data, "the checkpoint", 2), keys)
@@ -2059,7 +2087,7 @@ def check_keys(data):
     return keys
 
 def check_change(data, keys):
-    """A change of the voters, signed by those before it. Returns its height and the keys of those who vote since."""
+    """A change of the voters, signed by those before it. Returns its height, the new voters' keys, and its time."""
     need_version(data, "voters")
     lines, *proof = parts_of(data, "the voter change", 4)
     need(lines.pop(0) == "raftbank voters v1", "the first line does not identify a voter change")
@@ -2078,7 +2106,8 @@ def check_change(data, keys):
     last = keys.changes[-1][0] if keys.changes else 0
     need(members.unsigned > last, f"this is not a voter change after block {last}")
     voters = members.voters().values()
-    return members.unsigned, tuple(key_of(f"{keys.origin}/{voter.name}", 1, voter.key) for voter in voters)
+    since = tuple(key_of(f"{keys.origin}/{voter.name}", 1, voter.key) for voter in voters)
+    return members.unsigned, since, header.time_ms
 
 # ---- What a proof proves, in words for a customer. bankctl and the web UI print the same rows.
 
@@ -2449,13 +2478,46 @@ class Verdict(namedtuple("Verdict", "summary result facts fields header checkpoi
         state = self.facts[0][1]
         warning = [state] if state.startswith(("refused", FORCED)) else []
         rows = (f"{label:<10} {text}" for label, text in self.facts)
-        return "\n".join([*warning, self.summary, f"ok: {self.result}; {self.checkpoint.says()}", "", *rows])
+        result = f"ok: {self.result}; {self.checkpoint.says()}"
+        return "\n".join([*warning, self.summary, result, *filter(None, [self.notice()]), "", *rows])
+
+    def notice(self) -> str:
+        """Empty while all signers are voters."""
+        left = ", ".join(f"{signer} {on_day(time)}" for signer, time in self.checkpoint.left.items())
+        return left and f"Signed by members who have since left: {left}. A fresh receipt or proof rules out backdating."
 
     def json(self) -> dict:
         head = self.checkpoint
-        return self.fields | {"schema": 1, "ok": True, "summary": self.summary, "height": self.header.height,
-                              "time_ms": self.header.time_ms, "origin": head.origin, "size": head.size,
-                              "root": head.root.hex(), "signers": head.names}
+        left = {"notice": self.notice(), "signers_left": list(head.left)} if head.left else {}
+        return self.fields | left | {
+            "schema": 1, "ok": True, "summary": self.summary, "height": self.header.height,
+            "time_ms": self.header.time_ms, "origin": head.origin, "size": head.size, "root": head.root.hex(),
+            "signers": head.names}
+
+LABELS = "raftbank|request-leaf|account|id|date|index|block|salt|key|balance|overdraft|other"
+FIELD_LINE = re.compile(rf"(request|movement) .*\}}|({LABELS}) .*|[^ ]{{43}}=|[0-9]*|(raftbank|c2sp\.org)/[^ ]*")
+PROOF_START = re.compile(rb"raftbank (receipt|balance)")
+SIGNATURE_LINE = re.compile("\u2014 [^ ]* [^ ]{92,}")
+
+def has_proof_layout(data: bytes) -> bool:
+    """It only words a failure, and accepts nothing."""
+    *parts, signatures = (part.split("\n") for part in data[:-1].decode(errors="replace").split("\n\n"))
+    has_fields = len(parts) == 3 and all(FIELD_LINE.fullmatch(line) for part in parts for line in part)
+    return data.startswith(b"raftbank ") and has_fields and all(map(SIGNATURE_LINE.fullmatch, signatures))
+
+@contextmanager
+def explained(data: bytes) -> Iterator[None]:
+    """Says whether a proof was damaged in transit, was altered, or needs other keys."""
+    try:
+        yield
+    except Invalid as error:
+        if not PROOF_START.search(data):
+            raise Invalid("this is not a receipt or balance proof") from error
+        if not has_proof_layout(data):
+            raise Damaged() from error
+        if isinstance(error, OtherKeys):
+            raise
+        raise Invalid(f"altered or forged: {error}") from None
 
 def receipt_fields(request: dict, movements: list[Movement], index: int) -> dict:
     return {"kind": "receipt", "index": index, "request": request, "movements": [each.json() for each in movements]}
@@ -2481,6 +2543,7 @@ def check_block_proof(header, proof, text, signatures, keys):
     checkpoint = check_checkpoint(text, signatures, keys)
     root = inclusion(leaf(header.hash()), index, checkpoint.size, path)
     need(root == checkpoint.root, "the proof of the block does not lead to the root of the checkpoint")
+    keys.need_in_office(checkpoint.size, header.time_ms)
     return f"\nc2sp.org/tlog-proof@v1\nindex {index}\n{spell_hashes(path)}\n{checkpoint.spelled}", checkpoint
 
 def request_of(text):
@@ -2682,6 +2745,7 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
             need({(key.name, key.public if read_entry is entry_of else None) for key in keys.voters_of(log.size)}
                  == {(f"{origin}/{voter.name}", voter.key) for voter in voters},
                  f"the keys do not match the full set of voters before block {header.height}")
+            keys.need_in_office(log.size, header.time_ms)
         refused += sum(entry.outcome != "committed" for entry in entries)
         last = header
     need(last, "the export is empty")
@@ -2745,10 +2809,10 @@ def verify(proof: str | bytes, keys: str | bytes, request: str | bytes | None = 
         return normalize(text.encode("utf-8", "surrogatepass") if isinstance(text, str) else text)
 
     data, trusted = contents(proof), check_keys(contents(keys))
-    need(data.startswith((b"raftbank receipt", b"raftbank balance")), "this is not a receipt or balance proof")
-    if data.startswith(b"raftbank receipt"):
-        return receipt_verdict(data, trusted, None if request is None else contents(request)).json()
-    verdict = balance_verdict(data, trusted)
+    with explained(data):
+        if data.startswith(b"raftbank receipt"):
+            return receipt_verdict(data, trusted, None if request is None else contents(request)).json()
+        verdict = balance_verdict(data, trusted)
     if request is not None:
         raise Usage("a request applies only to receipts, and this is a balance proof")
     return verdict.json()
@@ -2768,10 +2832,14 @@ def run(args):
     if args.command == "checkpoint":
         checkpoint = checkpoint_file(read(args.file), keys)
         return f"ok: {checkpoint.origin} has a {checkpoint.says()}; log root {checkpoint.root.hex()}"
-    if args.command == "receipt":
-        return check_receipt(read(args.file), keys, read(args.request) if args.request else None)
-    if args.command == "balance":
-        return check_balance(read(args.file), keys)
+    if args.command in ("receipt", "balance"):
+        data = read(args.file)
+        request = read(args.request) if args.command == "receipt" and args.request else None
+        if data.startswith((b"raftbank receipt", b"raftbank balance")):
+            kind = data[9:16].decode()
+            need(kind == args.command, f"this file takes the command `{kind}`")
+        with explained(data):
+            return check_receipt(data, keys, request) if args.command == "receipt" else check_balance(data, keys)
     return check_consistency(read(args.old), read(args.proof), keys)
 
 def arguments(words=None):
@@ -2804,6 +2872,8 @@ def main():
     except (Usage, OSError) as error:
         print(f"verify.py: {error}", file=sys.stderr)
         return 2
+    except (Damaged, OtherKeys) as error:
+        print(f"verify.py: not verified: {error}", file=sys.stderr)
     except Invalid as error:
         print(f"verify.py: not valid: {error}", file=sys.stderr)
     except Exception as error:  # no file should lead here; if one does, it is not accepted

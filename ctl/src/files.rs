@@ -139,7 +139,17 @@ pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
 pub fn unproven(path: &Path, error: &ProofError) -> Failure {
     let name = if is_stdin(path) { "standard input".into() } else { path.display().to_string() };
     let message = format!("{name}: {error}");
-    if error.is_newer() { newer(message) } else { not_valid(error.code(), message) }
+    if error.is_newer() {
+        return newer(message);
+    }
+    let failure = not_valid(error.code(), message);
+    if !error.needs_other_keys() {
+        return failure;
+    }
+    failure.hint(
+        "get the keys with their history: bankctl keys --history, or /keys.txt of a gateway. A proof from before a \
+         restore or --refound needs the keys file of that time",
+    )
 }
 
 /// Exit code 2: this build cannot judge the file.

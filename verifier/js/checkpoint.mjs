@@ -1,6 +1,6 @@
 // The ending of every proof: its block is in a log that the nodes and witnesses have signed.
 import { Bytes, I63, U64, base64, decimal, same, utf8 } from "./bytes.mjs";
-import { need, shown } from "./errors.mjs";
+import { OtherKeys, need, shown } from "./errors.mjs";
 import { field, hashes } from "./text.mjs";
 import { leaf, rootBy } from "./trees.mjs";
 
@@ -15,9 +15,10 @@ export function isStrong(point) {
 /** The checkpoint with these lines counts: a majority of the voters and the required witnesses have signed it. */
 async function checkpointOf(text, signatures, { origin, witnesses, required, voters }) {
   need(text.length === 3, `a checkpoint must have 3 lines, found ${text.length}`);
-  need(text[0] === origin, "the checkpoint and the keys belong to different clusters");
+  if (text[0] !== origin) throw new OtherKeys("ledger", "the checkpoint and the keys belong to different clusters");
   const size = decimal(text[1], U64, "the size"), root = base64(text[2], "the root", 32);
-  const { keys } = voters.findLast(({ since }) => since < size - 1n) ?? voters[0];
+  const term = Math.max(0, voters.findLastIndex(({ since }) => since < size - 1n));
+  const { keys } = voters[term];
   need(signatures.length <= 32, "a checkpoint has more than 32 signatures");
   const signers = [];
   for (const line of signatures) {
@@ -38,14 +39,27 @@ async function checkpointOf(text, signatures, { origin, witnesses, required, vot
     signers.push(signer);
   }
   const votes = signers.filter(({ kind }) => kind === 1).length;
-  const hint = signers.length < signatures.length
-    ? ". The other signers are not in the keys file: is it outdated?" : "";
-  need(2 * votes > keys.length, `${votes} of ${keys.length} nodes have signed, which is not a quorum${hint}`);
+  if (2 * votes <= keys.length) {
+    const hint = signers.length < signatures.length ? ". The other signers are not in the keys file" : "";
+    throw new OtherKeys("voters", `${votes} of ${keys.length} nodes have signed, which is not a quorum${hint}`);
+  }
   const cosigned = signers.length - votes;
-  need(cosigned >= required,
-    `${cosigned} of ${witnesses.length} witnesses have signed; the keys file requires ${required}`);
-  const named = ({ kind, name }) => ({ isWitness: kind === 4, name: name.replace(/^raftbank\/[^/]*\//, "") });
-  return { origin, size, root, signers: signers.map(named) };
+  if (cosigned < required) {
+    throw new OtherKeys("witnesses",
+      `${cosigned} of ${witnesses.length} witnesses have signed; the keys file requires ${required}`);
+  }
+  const named = signer => ({
+    isWitness: signer.kind === 4,
+    name: signer.name.replace(/^raftbank\/[^/]*\//, ""),
+    left: signer.kind === 1 ? leftAt(signer, voters) : undefined,
+  });
+  return { origin, size, root, signers: signers.map(named), successors: voters[term + 1] };
+}
+
+/** The time of the change after which a voter's key never voted again, if there is one. */
+function leftAt({ name, key }, voters) {
+  const last = voters.findLastIndex(({ keys }) => keys.some(each => each.name === name && same(each.key, key)));
+  return voters[last + 1]?.time;
 }
 
 /** The block is in the log that a checkpoint is of. */
@@ -56,5 +70,9 @@ export async function checkBlock(header, [proof, text, signatures], keys) {
   const checkpoint = await checkpointOf(text, signatures, keys);
   const root = await rootBy(hashes(proof), await leaf(header.hash), index, checkpoint.size);
   need(same(root, checkpoint.root), "the block proof does not lead to the signed checkpoint");
+  // Their keys may survive on old disks, and would otherwise sign new payments on a fork of the old chain.
+  const { successors } = checkpoint;
+  need(!successors || header.time <= successors.time,
+    `its block is dated after the voters who signed it were replaced, in block ${successors?.since}`);
   return checkpoint;
 }

@@ -5,6 +5,21 @@ export class Invalid extends Error {
   name = "Invalid";
 }
 
+/** The proof's lines were wrapped, quoted, cut off or decoded wrongly, or other text surrounds it. */
+export class Damaged extends Invalid {
+  constructor(reason) {
+    super(`damaged in transit, it seems: ${reason}`);
+  }
+}
+
+/** Too few of the given keys have signed the proof. `lacks` is "ledger", "voters" or "witnesses". */
+export class OtherKeys extends Invalid {
+  constructor(lacks, reason) {
+    super(`not checkable with these keys: ${reason}`);
+    this.lacks = lacks;
+  }
+}
+
 /** There is no verdict: for example, the request is missing or superfluous. */
 export class Usage extends Error {
   name = "Usage";

@@ -50,7 +50,7 @@ function quotedBytes(encoded) {
 
 export const isoTime = time => new Date(Number(time < TIME_MAX ? time : TIME_MAX)).toISOString();
 export const utcDay = time => isoTime(time).slice(0, 10);
-const utcTime = time => time > TIME_MAX ? `${time} ms after 1970`
+export const utcTime = time => time > TIME_MAX ? `${time} ms after 1970`
   : new Date(Number(time)).toISOString().replace("T", " ").replace("Z", " UTC");
 const movement = (amount, from, to) => `${money(amount)} from ${from} to ${to}`;
 const account = of => of.asset ? `account ${of.account} in ${of.asset}` : `account ${of.account}`;

@@ -12,7 +12,7 @@ async function keyOf(name, kind, key) {
   return { name, kind, key, id: (await sha256(utf8(`${name}\n`), [kind], key)).subarray(0, 4) };
 }
 
-/** Who may sign: { origin, witnesses, required, voters: [{ since, keys }] }. The newest voters come last. */
+/** Who may sign: { origin, witnesses, required, voters: [{ since, time, keys }] }. The newest voters come last. */
 export async function keysOf(text) {
   const all = [], changes = [], thresholds = [];
   for (const line of partsOf(text, 1, "the keys file")[0]) {
@@ -71,5 +71,14 @@ async function changeOf(data, origin, before) {
   }
   from.end();
   need(keys.length && since > 0n && since > before.since, "a voter change is empty or out of order");
-  return { since, keys };
+  return { since, time: header.time, keys };
+}
+
+/** Whether `newer` is `older` with further changes, which `older` thereby proves, and requires no less of witnesses. */
+export function continues(newer, older, mayAddWitnesses) {
+  const spelled = keys => keys.map(({ name, key }) => `${name} ${hex(key)}`).sort().join();
+  const term = ({ since, time, keys }) => `${since} ${time} ${spelled(keys)}`;
+  const hasTerms = older.voters.every((each, at) => at < newer.voters.length && term(each) === term(newer.voters[at]));
+  const hasWitnesses = spelled(newer.witnesses) === spelled(older.witnesses) && newer.required >= older.required;
+  return hasTerms && (hasWitnesses || mayAddWitnesses && older.required === 0);
 }

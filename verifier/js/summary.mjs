@@ -39,6 +39,13 @@ export function summaryOf(proven) {
   return `${EVENTS[request.verb](request)} ${when}: not a payment`;
 }
 
+/** The notice for a proof whose signers are not all voters any more. */
+export function noticeOf({ checkpoint: { signers } }) {
+  const left = signers.filter(each => each.left !== undefined).map(each => `${each.name} ${onDay(each.left)}`);
+  if (!left.length) return undefined;
+  return `Signed by members who have since left: ${left.join(", ")}. A fresh receipt or proof rules out backdating.`;
+}
+
 const longDate = day => `${Number(day.slice(8))} ${MONTHS[day.slice(5, 7) - 1]} ${day.slice(0, 4)}`;
 const listed = texts => [texts.slice(0, -1).join(", "), texts.at(-1)].filter(Boolean).join(" and ");
 const parties = accounts => new Set(accounts).size === 1 ? accounts[0] : `${new Set(accounts).size} accounts`;

@@ -1,4 +1,4 @@
-/** The proof is not valid. The message says why. */
+/** The proof is not valid. The message says why: it was altered, was damaged in transit, or needs other keys. */
 export class Invalid extends Error {}
 /** There is no verdict: for example, the request is missing or superfluous. */
 export class Usage extends Error {}
@@ -30,6 +30,10 @@ interface Signed {
   root: string;
   /** Nodes and witnesses. */
   signers: string[];
+  /** The signers who are no longer voters, if there are any. They could have backdated the proof. */
+  signers_left?: string[];
+  /** One sentence that says so. */
+  notice?: string;
 }
 
 export interface VerifiedReceipt extends Signed {

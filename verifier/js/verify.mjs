@@ -6,7 +6,7 @@ import { hex } from "./bytes.mjs";
 import { Invalid, Newer, Usage } from "./errors.mjs";
 import { keysOf } from "./keys.mjs";
 import { checkProof } from "./proof.mjs";
-import { summaryOf } from "./summary.mjs";
+import { noticeOf, summaryOf } from "./summary.mjs";
 import { normalized, textOfFile } from "./text.mjs";
 
 export { Invalid, Newer, Usage };
@@ -15,6 +15,8 @@ export async function verify(proof, keys, request) {
   const apart = request === undefined || request === null ? undefined : contents(request);
   const proven = await checkProof(contents(proof), await keysOf(contents(keys)), apart);
   const { kind, account, state, header, checkpoint } = proven;
+  const notice = noticeOf(proven);
+  const left = checkpoint.signers.filter(signer => signer.left !== undefined);
   return {
     schema: 1,
     ok: true,
@@ -29,6 +31,7 @@ export async function verify(proof, keys, request) {
     size: Number(checkpoint.size),
     root: hex(checkpoint.root),
     signers: checkpoint.signers.map(({ name }) => name),
+    ...notice && { notice, signers_left: left.map(({ name }) => name) },
   };
 }
 

@@ -144,7 +144,8 @@ fn compare(state: &State, against: Option<&Head>, keys: Option<&Keys>) -> Result
     if keys.is_some() && !is_same {
         return Err(format!("the keys file does not match the set of voters before block {height}"));
     }
-    Ok(())
+    let in_office = keys.map_or(Ok(()), |keys| keys.check_in_office(head.size, state.tip().time_ms));
+    in_office.map_err(|error| format!("the checkpoint is forged: {error}"))
 }
 
 fn check_same_cluster(state: &State, head: &Head) -> Result<(), String> {

@@ -11,7 +11,7 @@ use raftbank_client::{signer, when};
 use raftbank_ledger::{Entry, Header, LineKind, MovementLeaf, MovementRecord};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, Head, Keys, MOVEMENT_RECEIPT_BYTES_MAX, MovementReceipt, ProofError, Receipt,
-    ReceiptRequest, entry_json, format3, movement_json,
+    ReceiptRequest, entry_json, format3, has_proof_layout, movement_json,
 };
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ pub fn run(context: &Context, args: VerifyReceiptArgs) -> Result<(), Failure> {
 pub fn keys_needed(keys: Option<&Path>) -> Result<&Path, Failure> {
     keys.ok_or_else(|| {
         Failure::usage("keys_needed", "verification needs the cluster's public keys: pass --keys FILE")
-            .hint("run bankctl keys > keys.txt once against a node you trust, and keep the file")
+            .hint("run bankctl keys --history > keys.txt once against a node you trust, and keep the file")
     })
 }
 
@@ -108,6 +108,17 @@ impl Proven {
         Self { sentence, facts: Vec::new(), fields, head: head.clone(), signers, nodes: keys.nodes().len() }
     }
 
+    /// Adds the signers who are no longer voters, if there are any.
+    fn with_signers_left(mut self, keys: &Keys) -> Self {
+        let left_at = |name: &String| Some((signer(name).to_owned(), keys.left_at(name, self.head.size)?));
+        let left = Vec::from_iter(self.signers.iter().filter_map(left_at));
+        if !left.is_empty() {
+            self.fields["notice"] = json!(summary::of_signers_left(&left));
+            self.fields["signers_left"] = left.iter().map(|(name, _)| name.as_str()).collect();
+        }
+        self
+    }
+
     /// Prints the statement.
     pub fn print(&self, out: Out) {
         let Head { cluster_id, size, root } = &self.head;
@@ -132,7 +143,9 @@ impl Proven {
             // A refusal or force has the first line to itself: scripts look for it there.
             let warning = (state.starts_with("refused") || state == facts::FORCED).then(|| out.red(state));
             let facts = self.facts.iter().map(|(label, text)| format!("{label:<10} {text}"));
-            Vec::from_iter(warning.into_iter().chain([summary, result, String::new()]).chain(facts)).join("\n")
+            let notice = self.fields["notice"].as_str().map(str::to_owned);
+            let lines = warning.into_iter().chain([summary, result]).chain(notice).chain([String::new()]);
+            Vec::from_iter(lines.chain(facts)).join("\n")
         });
     }
 }
@@ -140,11 +153,7 @@ impl Proven {
 /// Verifies a receipt, a balance proof or a checkpoint.
 pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -> Result<Proven, Failure> {
     let first = text.lines().next().unwrap_or_default();
-    let fail = |error| match error {
-        ProofError::Malformed { .. } => unproven(path, &error)
-            .hint("if an email client wrapped or quoted its lines, ask for the file as an attachment"),
-        _ => unproven(path, &error),
-    };
+    let fail = |error| rejection(path, text, &error);
     let without_request = |proven| match request {
         None => Ok(proven),
         Some(_) => Err(Failure::usage("bad_argument", "--request applies only to receipts, and this file is not one")),
@@ -186,6 +195,10 @@ pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -
         let fields = json!({ "kind": "checkpoint", "height": height });
         return without_request(Proven::new(sentence, fields, &checkpoint.head, &signers, keys));
     }
+    if ["raftbank receipt v", "raftbank balance v"].iter().any(|start| text.contains(start)) {
+        let why = "other text stands before the proof".to_owned();
+        return Err(fail(ProofError::Malformed { what: "the file", why }));
+    }
     let failure = files::not_valid("malformed", "the file is not a receipt, balance proof or checkpoint");
     let hint = if first.starts_with("old ") {
         "to verify a consistency proof: bankctl verify-consistency OLD PROOF --keys FILE"
@@ -193,6 +206,25 @@ pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -
         "request a new copy: bankctl receipt ID, bankctl balance ACCOUNT --proof or bankctl checkpoint"
     };
     Err(failure.hint(hint))
+}
+
+/// Says whether a proof was damaged in transit, was altered, or needs other keys.
+fn rejection(path: &Path, text: &str, error: &ProofError) -> Failure {
+    let failure = unproven(path, error);
+    let is_checkpoint = text.starts_with("raftbank/");
+    let is_damaged =
+        if is_checkpoint { matches!(error, ProofError::Malformed { .. }) } else { !has_proof_layout(text) };
+    let because = |words: &str| Failure { message: format!("{words}: {}", failure.message), ..failure.clone() };
+    if error.is_newer() {
+        return failure;
+    }
+    if is_damaged {
+        return because("damaged in transit, it seems").hint(
+            "ask for the original file as an attachment. It must have no other text; from a JSON response, save only \
+             the field `receipt` or `proof`",
+        );
+    }
+    if error.needs_other_keys() { failure } else { because("altered or forged") }
 }
 
 /// `None` if the receipt is valid as far as it goes, but its request was not supplied.
@@ -285,7 +317,7 @@ impl<'a> Claim<'a> {
         fields["time_ms"] = json!(header.time_ms);
         fields["movements"] = movements.iter().map(movement_json).collect();
         let sentence = format!("{result}\nplace      block {height}, request {index}, made at {time}");
-        Proven { facts, ..Proven::new(sentence, fields, head, signers, keys) }
+        Proven { facts, ..Proven::new(sentence, fields, head, signers, keys) }.with_signers_left(keys)
     }
 }
 
@@ -305,7 +337,7 @@ fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {
         fields["asset"] = json!(asset.code());
     }
     let sentence = format!("{what}\nplace      after block {height}, made at {time}");
-    let proven = Proven::new(sentence, fields, &log.checkpoint.head, signers, keys);
+    let proven = Proven::new(sentence, fields, &log.checkpoint.head, signers, keys).with_signers_left(keys);
     Proven { facts: facts::of_balance(account, state.as_ref(), header.time_ms), ..proven }
 }
 

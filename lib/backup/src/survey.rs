@@ -112,8 +112,10 @@ impl Survey {
         }
         let mut why = None;
         for (path, checkpoint, mark) in self.checkpoints.iter().rev() {
-            match checkpoint.check(&given).or_else(|_| checkpoint.check(&followed)) {
-                Ok(_) => return Ok(*mark),
+            let check =
+                |keys| checkpoint.check(keys).and_then(|_| keys.check_in_office(checkpoint.head.size, mark.time_ms));
+            match check(&given).or_else(|_| check(&followed)) {
+                Ok(()) => return Ok(*mark),
                 Err(error) => why.get_or_insert_with(|| format!("{}: {error}", path.display())),
             };
         }

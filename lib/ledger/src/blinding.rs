@@ -65,6 +65,12 @@ impl Seed {
         self.entry_salts_in(0..count, &mut hashes).map(|salt| Salt(*salt)).collect()
     }
 
+    /// The salt of the entry at a position.
+    pub fn entry_salt(self, index: usize) -> Salt {
+        let mut hashes = Vec::new();
+        Salt(*self.entry_salts_in(index & !1..index + 1, &mut hashes).last().expect("the range is not empty"))
+    }
+
     /// The salts of a range of entries, which starts at an even position. Each hash yields two. Overwrites `hashes`.
     pub(crate) fn entry_salts_in(
         self,

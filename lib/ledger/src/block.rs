@@ -292,6 +292,24 @@ impl Block {
         self.header.hash()
     }
 
+    /// The length of an encoded block's header and blinding.
+    ///
+    /// # Errors
+    /// They are malformed.
+    pub fn prefix_len(bytes: &[u8]) -> Result<usize, DecodeError> {
+        let mut reader = Reader(bytes);
+        read_prefix(&mut reader).map(|_| bytes.len() - reader.0.len())
+    }
+
+    /// Decodes only the header and the blinding, and leaves the entries empty.
+    ///
+    /// # Errors
+    /// They are malformed.
+    pub fn decode_prefix(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let (header, blinding) = read_prefix(&mut Reader(bytes))?;
+        Ok(Self { header, blinding, entries: Vec::new() })
+    }
+
     /// The seed of a blinded block.
     pub fn seed(&self) -> Option<Seed> {
         self.blinding.map(|blinding| blinding.seed)

@@ -83,7 +83,9 @@ pub use members::{
 };
 pub use merkle::MerkleError;
 pub use movement::{Movement, accounts_named, movements, postings};
-pub use movement_tree::{LEVEL_MOVEMENTS, MovementLeaf, MovementPath, MovementRecord, MovementTree, Subject};
+pub use movement_tree::{
+    LEVEL_MOVEMENTS, MovementLeaf, MovementPath, MovementPaths, MovementRecord, MovementTree, Subject,
+};
 pub use names::{Account, Author, NameError, NodeName, RequestId};
 pub use outcome::{Outcome, Refusal};
 pub use outline::{EntryOutline, Outline};

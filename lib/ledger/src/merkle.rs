@@ -77,23 +77,35 @@ pub fn inclusion<E>(index: u64, size: u64, mut read: impl FnMut(u8, u64) -> Resu
 /// # Panics
 /// If `index` is not below the number of leaves.
 pub fn inclusion_of(index: usize, leaves: &[Hash]) -> Vec<Hash> {
-    let mut rest = leaves;
-    let mut at = index;
-    let mut path = Vec::new();
     assert!(index < leaves.len(), "leaf {index} of {}", leaves.len());
-    while rest.len() > 1 {
-        let (left, right) = rest.split_at(rest.len().next_power_of_two() / 2);
-        if at < left.len() {
-            path.push(root(right));
-            rest = left;
-        } else {
-            at -= left.len();
-            path.push(root(left));
-            rest = right;
+    Levels::of(leaves.to_vec()).path(index)
+}
+
+/// All hashes of a tree, from the leaves up, so that each further inclusion proof needs no hashing.
+#[derive(Clone, Debug)]
+pub struct Levels(pub(crate) Vec<Vec<Hash>>);
+
+impl Levels {
+    /// Builds the tree over these leaf hashes.
+    pub fn of(leaves: Vec<Hash>) -> Self {
+        let mut levels = vec![leaves];
+        while let Some(below) = levels.last().filter(|level| level.len() > 1) {
+            let mut above = Vec::new();
+            put_level(below, &mut above);
+            levels.push(above);
         }
+        Self(levels)
     }
-    path.reverse();
-    path
+
+    /// The siblings on the way from a leaf to the root.
+    pub fn path(&self, index: usize) -> Vec<Hash> {
+        (0..).zip(&self.0).filter_map(|(depth, level)| level.get((index >> depth) ^ 1).copied()).collect()
+    }
+
+    /// The memory that its hashes take.
+    pub fn bytes(&self) -> usize {
+        self.0.iter().map(|level| size_of_val(&level[..])).sum()
+    }
 }
 
 /// The consistency proof of RFC 6962 §2.1.2 between the trees of sizes `old` and `new`; empty if they are equal.

@@ -8,6 +8,7 @@
 
 mod leaf;
 
+use std::hash::{DefaultHasher, Hasher};
 use std::ops::Range;
 
 pub use self::leaf::{MovementLeaf, MovementRecord, Subject};
@@ -16,6 +17,7 @@ use crate::blinding::{Blinding, Salt};
 use crate::block::{Block, Entry};
 use crate::hash::Hash;
 use crate::holds::Pending;
+use crate::merkle::Levels;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
 use crate::request::{Operation, Request};
@@ -79,6 +81,41 @@ impl MovementPath {
     }
 }
 
+/// The hashes of a movement tree, from which the proof of any leaf is read.
+#[derive(Clone, Debug)]
+pub struct MovementPaths {
+    blinding: Blinding,
+    levels: Levels,
+    /// Of each leaf. Its hash cannot be used to find it, because its salt depends on its position.
+    fingerprints: Vec<u64>,
+}
+
+impl MovementPaths {
+    /// The proof of a leaf, if the tree has it.
+    pub fn path(&self, leaf: &MovementLeaf) -> Option<MovementPath> {
+        let bytes = leaf.encode();
+        let wanted = fingerprint(&bytes);
+        let candidates = self.fingerprints.iter().enumerate().filter(|(_, found)| **found == wanted);
+        let (position, salt) = candidates
+            .map(|(position, _)| (position, self.blinding.seed.of_movements().entry_salt(position)))
+            .find(|(position, salt)| Hash::of(&[LEAF_TAG, &salt.0, &bytes]) == self.levels.0[0][*position])?;
+        let mut siblings = self.levels.path(position);
+        siblings.push(self.blinding.hash());
+        Some(MovementPath { salt, siblings })
+    }
+
+    /// The memory that it takes.
+    pub fn bytes(&self) -> usize {
+        self.levels.bytes() + size_of_val(&self.fingerprints[..])
+    }
+}
+
+fn fingerprint(leaf: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(leaf);
+    hasher.finish()
+}
+
 /// The leaves of one block, in order.
 #[derive(Debug, Default)]
 pub struct MovementTree {
@@ -136,15 +173,16 @@ impl MovementTree {
 
     /// The proof of a leaf, if the tree has it.
     pub fn path(&self, blinding: &Blinding, leaf: &MovementLeaf) -> Option<MovementPath> {
-        let wanted = leaf.encode();
-        let mut position = self.leaves.iter().position(|leaf| self.bytes[leaf.clone()] == wanted)?;
-        let (salt, mut siblings) = (blinding.seed.of_movements().entry_salts(position + 1).pop()?, Vec::new());
-        self.reduce(blinding, |level| {
-            siblings.push(level[position ^ 1]);
-            position /= 2;
-        });
-        siblings.push(blinding.hash());
-        Some(MovementPath { salt, siblings })
+        self.paths(blinding)?.path(leaf)
+    }
+
+    /// The proofs of all leaves, unless there are none.
+    pub fn paths(&self, blinding: &Blinding) -> Option<MovementPaths> {
+        self.leaves.first()?;
+        let mut levels = Vec::new();
+        self.reduce(blinding, |level| levels.push(level.to_vec()));
+        let fingerprints = self.leaves.iter().map(|leaf| fingerprint(&self.bytes[leaf.clone()])).collect();
+        Some(MovementPaths { blinding: *blinding, levels: Levels(levels), fingerprints })
     }
 
     /// Computes the root, and shows `visit` each level from the leaves up, padded to an even length.

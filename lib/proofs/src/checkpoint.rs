@@ -5,7 +5,7 @@ use std::fmt;
 
 use raftbank_ledger::Hash;
 
-use crate::error::ProofError;
+use crate::error::{OTHER_KEYS, ProofError};
 use crate::key::{KeyKind, SignerKey, VerifierKey, origin};
 use crate::keys::Keys;
 use crate::text::{self, Lines};
@@ -110,7 +110,7 @@ impl Checkpoint {
     pub fn check<'a>(&self, keys: &'a Keys) -> Result<Vec<&'a str>, ProofError> {
         if self.head.cluster_id != keys.cluster_id() {
             return Err(ProofError::Keys(format!(
-                "the checkpoint is for {}, but the keys file is for {}",
+                "{OTHER_KEYS}: the checkpoint is for {}, but the keys file is for {}",
                 origin(&self.head.cluster_id),
                 keys.origin()
             )));
@@ -148,17 +148,16 @@ impl Checkpoint {
         }
         let (of, quorum) = (voters.len(), voters.len() / 2 + 1);
         if nodes < quorum {
-            let mut why = format!("{nodes} of {of} nodes have signed; {quorum} are needed");
+            let mut why = format!("{OTHER_KEYS}: {nodes} of {of} nodes have signed; {quorum} are needed");
             if unknown > 0 {
-                why += ". Other signatures are from keys that the keys file does not list for that height. If the membership \
-                        has changed, update the file with `bankctl keys --since`";
+                why += ". Other signatures are from keys that the keys file does not list for that height";
             }
             return Err(ProofError::Signature(why));
         }
         let of = all_witnesses.len();
         if witnesses < required {
             let needed = if required < of { format!("; it requires {required}") } else { String::new() };
-            let why = format!("{witnesses} of {of} witnesses in the keys file have signed{needed}");
+            let why = format!("{OTHER_KEYS}: {witnesses} of {of} witnesses in the keys file have signed{needed}");
             return Err(ProofError::Signature(why));
         }
         Ok(names)

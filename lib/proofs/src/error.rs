@@ -4,6 +4,8 @@ use raftbank_ledger::{DecodeError, MerkleError, StateProofError};
 
 /// Characters kept at each end of a long reason.
 const KEPT_CHARS: usize = 120;
+/// Begins the reason if other keys may accept the proof.
+pub(crate) const OTHER_KEYS: &str = "not checkable with these keys";
 
 /// The reason why a proof, checkpoint or key is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -52,6 +54,11 @@ impl ProofError {
     /// A later version may accept the file, so it is no evidence of forgery.
     pub fn is_newer(&self) -> bool {
         matches!(self, Self::Newer(_))
+    }
+
+    /// Nothing is known to be altered, but too few of the given keys have signed.
+    pub fn needs_other_keys(&self) -> bool {
+        matches!(self, Self::Keys(why) | Self::Signature(why) if why.starts_with(OTHER_KEYS))
     }
 
     pub(crate) fn undecodable(what: &'static str, error: DecodeError) -> Self {

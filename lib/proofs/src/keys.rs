@@ -44,6 +44,13 @@ struct VoterChange {
     proof: VotersProof,
 }
 
+impl VoterChange {
+    /// No block that the previous voters have signed is dated later.
+    fn time_ms(&self) -> u64 {
+        self.proof.header.time_ms
+    }
+}
+
 impl Keys {
     /// Creates a set of keys without voter changes.
     ///
@@ -142,6 +149,29 @@ impl Keys {
         since.map_or(&self.first, |change| &change.voters)
     }
 
+    /// Checks that the voters who sign a checkpoint of this size were still in office at a block's time. Their keys may
+    /// survive on old disks, and would otherwise sign new payments on a fork of the old chain.
+    ///
+    /// # Errors
+    /// The block is dated after the change that replaced them.
+    pub fn check_in_office(&self, size: u64, time_ms: u64) -> Result<(), ProofError> {
+        let next = self.changes.iter().find(|change| size <= change.height + 1);
+        match next.filter(|change| change.time_ms() < time_ms) {
+            None => Ok(()),
+            Some(VoterChange { height, .. }) => Err(ProofError::Signature(format!(
+                "its block is dated after the voters who signed it were replaced, in block {height}"
+            ))),
+        }
+    }
+
+    /// When a signer of a checkpoint of this size left: the time of the change after which its key never voted again.
+    /// `None` for a current voter or a witness.
+    pub fn left_at(&self, signer: &str, size: u64) -> Option<u64> {
+        let key = self.voters_of(size).iter().find(|key| key.name() == signer)?;
+        let last = self.changes.iter().rposition(|change| change.voters.contains(key));
+        self.changes.get(last.map_or(0, |last| last + 1)).map(VoterChange::time_ms)
+    }
+
     /// The proofs of the voter changes, oldest first.
     pub fn voter_changes(&self) -> impl Iterator<Item = &VotersProof> {
         self.changes.iter().map(|change| &change.proof)
@@ -161,6 +191,12 @@ impl Keys {
     #[must_use]
     pub fn without_witnesses(self) -> Self {
         Self { witnesses: Vec::new(), threshold: None, ..self }
+    }
+
+    /// Replaces its witnesses, and their required number, with those of `other`.
+    #[must_use]
+    pub fn with_witnesses_of(self, other: &Self) -> Self {
+        Self { witnesses: other.witnesses.clone(), threshold: other.threshold, ..self }
     }
 
     /// The quorum: the number of nodes that must sign.

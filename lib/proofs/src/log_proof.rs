@@ -48,7 +48,10 @@ impl LogProof {
         if root != head.root {
             return Err(ProofError::NotProven("the block is not in the checkpoint's tree".to_owned()));
         }
-        keys.map_or_else(|| Ok(Vec::new()), |keys| self.checkpoint.check(keys))
+        let Some(keys) = keys else { return Ok(Vec::new()) };
+        let signers = self.checkpoint.check(keys)?;
+        keys.check_in_office(head.size, header.time_ms)?;
+        Ok(signers)
     }
 }
 

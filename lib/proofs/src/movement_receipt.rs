@@ -33,6 +33,11 @@ pub struct MovementReceipt {
 }
 
 impl MovementReceipt {
+    /// Creates it from its parts.
+    pub fn new(leaf: MovementLeaf, header: Header, path: MovementPath, log: LogProof) -> Self {
+        Self { leaf, header, path, log }
+    }
+
     /// The receipt of a leaf, if the block has it. For `holds`, see [`MovementTree::of`].
     pub fn of<'a>(
         block: &Block,

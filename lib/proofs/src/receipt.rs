@@ -69,12 +69,13 @@ impl Receipt {
     /// If the block has no such entry.
     pub fn of(block: &Block, index: u32, log: LogProof) -> Self {
         let position = index as usize;
-        let salt = block.seed().and_then(|seed| seed.entry_salts(position + 1).pop());
+        let salt = block.seed().map(|seed| seed.entry_salt(position));
         let hashes = merkle::inclusion_of(position, &block.entry_leaves());
         Self::salted(block.entries[position].clone(), index, block.header.clone(), salt, hashes, log)
     }
 
-    pub(crate) fn salted(
+    /// Like [`Receipt::new`], with the entry's salt if its block is blinded.
+    pub fn salted(
         entry: Entry,
         index: u32,
         header: Header,

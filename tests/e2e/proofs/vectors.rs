@@ -50,7 +50,7 @@ fn the_worked_examples_of_the_format_are_vectors() -> Result<()> {
 }
 
 /// Verifies an export line by line, optionally against a checkpoint.
-fn export(text: &str, checkpoint: Option<&Checkpoint>) -> Result<()> {
+fn export(text: &str, checkpoint: Option<(&Checkpoint, &Keys)>) -> Result<()> {
     let (mut verifier, mut log, mut seen) = (None::<Verifier>, LogTree::default(), false);
     let mut blocks = Export::new(text.as_bytes());
     while let Some(block) = blocks.next_with(|block| verifier.as_ref()?.state().check(block).err()) {
@@ -60,10 +60,11 @@ fn export(text: &str, checkpoint: Option<&Checkpoint>) -> Result<()> {
             Some(verifier) => verifier.push(&block.encode())?,
         }
         log.push(block.hash());
-        if let Some(Checkpoint { head, .. }) = checkpoint
+        if let Some((Checkpoint { head, .. }, keys)) = checkpoint
             && head.size == log.size()
         {
             ensure!(head.root == log.root(), "another chain");
+            keys.check_in_office(head.size, block.header.time_ms)?;
             seen = true;
         }
     }
@@ -104,9 +105,9 @@ fn every_case_has_its_expected_verdict() -> Result<()> {
         let keys = flag("--keys")?.map(|text| Keys::parse(&text)).transpose();
         let verdict = match (case.args[0].as_str(), keys.as_ref().unwrap_or(&None)) {
             _ if keys.is_err() => keys.clone().map(drop).map_err(Into::into),
-            ("export", _) => {
+            ("export", keys) => {
                 let checkpoint = flag("--checkpoint")?.map(|text| Checkpoint::parse(&text)).transpose()?;
-                export(&raw(&case.args[1])?, checkpoint.as_ref())
+                export(&raw(&case.args[1])?, checkpoint.as_ref().zip(keys.as_ref()))
             }
             ("consistency", Some(keys)) => Checkpoint::parse(&read(&case.args[1])?)
                 .map_err(Into::into)

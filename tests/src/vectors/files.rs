@@ -87,6 +87,7 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     super::two_phase::all(&mut vectors)?;
     super::money::all(&mut vectors)?;
     super::members::all(&mut vectors)?;
+    super::retired::all(&mut vectors)?;
     super::witnesses::all(&ledger, &mut vectors)?;
     super::levels::all(&mut vectors)?;
     super::attestations::all(&mut vectors)?;

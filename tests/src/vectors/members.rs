@@ -10,7 +10,7 @@ use super::{SampleLedger, public};
 /// The size of this chain's newest checkpoint.
 const SIZE: usize = 14;
 
-fn request(id: &str, change: MemberChange) -> Result<Request> {
+pub(super) fn request(id: &str, change: MemberChange) -> Result<Request> {
     Ok(Request::new(RequestId::parse(id)?, Operation::Member(change))?)
 }
 
@@ -51,7 +51,7 @@ impl SampleLedger {
     }
 
     /// Records that these members have signed the last block. Returns the resulting proof of the voters.
-    fn sign(&mut self, id: &str, signers: &[usize]) -> Result<VotersProof> {
+    pub(super) fn sign(&mut self, id: &str, signers: &[usize]) -> Result<VotersProof> {
         let checkpoint = self.signed_by(self.blocks.len(), signers);
         let number = self.blocks.len() as u64;
         let proof = self.voters(checkpoint.clone())?;

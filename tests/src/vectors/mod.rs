@@ -10,6 +10,7 @@ mod members;
 mod money;
 mod movements;
 mod random;
+mod retired;
 mod two_phase;
 mod wallet;
 mod witnesses;

@@ -216,6 +216,15 @@ fn on_day(time_ms: u64, date: Option<Day>) -> String {
     format!("on {}, with the {word} value date {}", long_date(day), long_date(date))
 }
 
+/// The notice for signers who have left, each with the time at which it did.
+pub fn of_signers_left(left: &[(String, u64)]) -> String {
+    let each = Vec::from_iter(left.iter().map(|(name, time_ms)| format!("{name} {}", on_day(*time_ms, None))));
+    format!(
+        "Signed by members who have since left: {}. A fresh receipt or proof rules out backdating.",
+        each.join(", ")
+    )
+}
+
 fn long_date(date: Day) -> String {
     let (year, month, day) = date.parts();
     format!("{day} {} {year}", MONTHS.split(' ').nth(month as usize - 1).expect("a month"))

@@ -58,3 +58,23 @@ fn hash_only_receipt_needs_its_request() {
     let failure = check(Path::new("f"), &read("checkpoint-9.txt"), Some(&request), &keys()).expect_err("no receipt");
     assert_eq!(failure.exit_code(), 2);
 }
+
+#[test]
+fn rejection_says_whether_the_proof_was_damaged_or_altered_or_needs_other_keys() {
+    let genuine = read("receipt-r1.txt");
+    let wrapped = Vec::from_iter(genuine.lines().map(|line| line.replacen(" n", "\nn", 1).replacen('+', "\n+", 1)));
+    let history = Keys::parse(&read("retired-keys.txt")).expect("keys");
+    for (text, keys, words) in [
+        (wrapped.join("\n") + "\n", keys(), "damaged in transit"),
+        (genuine.replace('\u{2014}', "ΓÇö"), keys(), "damaged in transit"),
+        (format!("{genuine}\nKind regards\n"), keys(), "damaged in transit"),
+        (format!("{}\n", serde_json::json!({ "receipt": genuine })), keys(), "damaged in transit"),
+        (genuine.replace("\"5\"", "\"50\""), keys(), "altered or forged"),
+        (read("bad-retired-receipt.txt"), history, "altered or forged"),
+        (read("retired-receipt-after.txt"), keys(), "f: not checkable with these keys"),
+        (read("receipt-r1.txt"), Keys::parse(&read("keys-other.txt")).expect("keys"), "f: not checkable"),
+    ] {
+        let failure = check(Path::new("f"), &text, None, &keys).expect_err("not valid");
+        assert!(failure.exit_code() == 6 && failure.message.starts_with(words), "{failure:?} for {text}");
+    }
+}
