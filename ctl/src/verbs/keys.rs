@@ -11,7 +11,7 @@ use raftbank_proofs::{KEYS_BYTES_MAX, Keys, VotersProof};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::{self, not_valid};
-use crate::output::{json_line, note, progress_bar, to_object};
+use crate::output::{json_line, note, progress, to_object};
 
 /// `keys`.
 #[derive(Clone, Debug, Args)]
@@ -19,10 +19,14 @@ use crate::output::{json_line, note, progress_bar, to_object};
 The keys file is the root of trust for every proof. Obtain it over a trusted channel and keep it.
 
 Examples:
-  bankctl keys > keys.txt
+  bankctl keys --history > keys.txt
   bankctl keys --since keys.txt > new-keys.txt          # after a membership change
   bankctl verify-receipt invoice-17.txt --keys keys.txt")]
 pub struct KeysArgs {
+    /// Include the former voters and every change, so that the file also verifies old proofs. Without this, it has only
+    /// today's voters.
+    #[arg(long, conflicts_with = "since")]
+    history: bool,
     /// Extend this keys file, or the cluster's genesis file, with every later membership change, each signed by a
     /// quorum of the previous members. If you trust the old file you can trust the result, whichever node served it.
     #[arg(long, value_name = "FILE")]
@@ -34,6 +38,7 @@ pub struct KeysArgs {
 
 pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     let keys = match &args.since {
+        None if args.history => context.node.key_history(progress("blocks")).await?,
         None => keys_of(&context.node.status().await?)?,
         Some(path) => follow(&context.node, trusted_keys(path, args.out.as_deref())?).await?,
     };
@@ -88,15 +93,8 @@ pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> 
     if same_voters(&keys, &current) {
         return Ok(keys);
     }
-    let bar = progress_bar("blocks");
-    let proofs = node.voters(|done, total| {
-        bar.set_length(total);
-        bar.set_position(done);
-    });
-    let proofs = proofs.await;
-    bar.finish_and_clear();
     let mut changes = Vec::new();
-    for proof in proofs? {
+    for proof in node.voters(progress("blocks")).await? {
         changes.push(VotersProof::parse(&proof).map_err(|error| not_valid("malformed", error.to_string()))?);
     }
     // Skip the changes that precede these keys.

@@ -490,4 +490,9 @@ pub enum NodeRequest {
         /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
+    /// A block without its entries: its header and blinding. Response: `Block`.
+    BlockPrefix {
+        /// Its height.
+        height: u64,
+    },
 }

@@ -743,6 +743,7 @@ fn report_requests() {
 fn short_reads() {
     let variant = Golden::variant;
     check(NodeRequest::EntryAt { height: 1, index: 2 }, variant(58).long(1).short(2));
+    check(NodeRequest::BlockPrefix { height: 1 }, variant(70).long(1));
     check(NodeRequest::Entries { ids: vec!["a".into()] }, variant(59).long(1).text("a"));
     check(NodeRequest::Details { id: "a".into() }, variant(60).text("a"));
     let query = HistoryQuery { account: "a".into(), is_reverse: true, after: Some((2, 3)), limit: 4 };

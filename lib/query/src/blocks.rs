@@ -13,6 +13,15 @@ pub fn block(source: &impl Source, height: u64, head: u64) -> Result<NodeReply, 
     Ok(NodeReply::Block { bytes: source.block(height)? })
 }
 
+pub fn prefix(source: &impl Source, height: u64, head: u64) -> Result<NodeReply, Error> {
+    if height > head {
+        return Err(Error::unknown_block(height, head));
+    }
+    let bytes = source.block(height)?;
+    let length = Block::prefix_len(&bytes).map_err(|error| Error::Corrupt(format!("block {height}: {error}")))?;
+    Ok(NodeReply::Block { bytes: bytes[..length].to_vec() })
+}
+
 pub fn stream(
     source: &impl Source,
     from: When,

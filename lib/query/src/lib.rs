@@ -79,6 +79,7 @@ pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Res
         IndexQuery::Entries(ids) => lookup::entries(source, ids),
         IndexQuery::Details(id) => lookup::details(source, &parse_id(id)?),
         IndexQuery::Block(height) => blocks::block(source, *height, head),
+        IndexQuery::BlockPrefix(height) => blocks::prefix(source, *height, head),
         IndexQuery::Blocks { from, to } => blocks::stream(source, *from, *to, head, sink),
         IndexQuery::Inclusion { height, size } => proofs::inclusion(source, *height, *size, head),
         IndexQuery::Consistency { old, new } => proofs::consistency(source, *old, *new, head),

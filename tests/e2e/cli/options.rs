@@ -74,7 +74,8 @@ bankctl backup copy --rotate 30d: keep state
 bankctl backup verify copy: keys record
 bankctl restore copy --config node.toml: to keys dry-run
 bankctl import chain --config node.toml:
-bankctl keys: since out
+bankctl keys: history since out
+bankctl keys --history: out
 bankctl checkpoint: min-height
 bankctl receipt paid: account request-out checkpoint
 bankctl verify-receipt receipt: keys request

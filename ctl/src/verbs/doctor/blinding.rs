@@ -21,7 +21,7 @@ pub enum Blinded {
 impl Blinded {
     /// Queries the state as of the node's last block.
     pub async fn ask(node: &NodeClient) -> Result<Self, ApiError> {
-        Ok(Self::after(&node.block(node.status().await?.height).await?))
+        Ok(Self::after(&node.block_prefix(node.status().await?.height).await?))
     }
 
     fn after(block: &Block) -> Self {

@@ -111,6 +111,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::Watch(_)
         | NodeRequest::Find { .. }
         | NodeRequest::EntryAt { .. }
+        | NodeRequest::BlockPrefix { .. }
         | NodeRequest::Entries { .. }
         | NodeRequest::Details { .. }
         | NodeRequest::HistoryPage { .. }

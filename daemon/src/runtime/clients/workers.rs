@@ -166,7 +166,9 @@ impl Workers {
             Q::BalanceProof { account, height, is_salted } => {
                 return self.prove(account, height.unwrap_or(head), is_salted, responder, state);
             }
-            Q::Block(_) | Q::Blocks { .. } | Q::Inclusion { .. } | Q::Consistency { .. } => &self.block_reads,
+            Q::Block(_) | Q::BlockPrefix(_) | Q::Blocks { .. } | Q::Inclusion { .. } | Q::Consistency { .. } => {
+                &self.block_reads
+            }
             Q::ResolveRefund(_) => &self.point_reads,
             Q::EntryAt { .. } | Q::Details(_) => &self.point_reads,
             Q::Entries(ref ids) if ids.len() == 1 => &self.point_reads,

@@ -100,6 +100,7 @@ impl Question for NodeRequest {
             | Self::Explain { .. }
             | Self::ExplainedDryRun { .. } => 3,
             Self::LeaderStatus { .. } => 4,
+            Self::BlockPrefix { .. } => 5,
             Self::Settings { .. } | Self::ExecuteUnless { .. } | Self::ExecuteManyUnless { .. } => settings::LEVEL,
         }
     }

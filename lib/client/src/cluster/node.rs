@@ -2,11 +2,11 @@
 
 use raftbank_api::{
     ApiError, BackupVerification, Diagnosis, FailKind, Interest, KeysReply, NodeReply, NodeRequest, QueueReply,
-    StatusReply, StorageReply, ValueReply, VerifiedReply, WatchEvent, When,
+    StatusReply, StorageReply, UNSUPPORTED, ValueReply, VerifiedReply, WatchEvent, When,
 };
 use raftbank_ledger::{Block, Hash};
 
-use crate::transport::{answer, newer, unexpected};
+use crate::transport::{answer, damaged, newer, unexpected};
 use crate::{NodeClient, Stream};
 
 /// Unless stated otherwise, these fail as [`Client::ask`](crate::Client::ask) does. With `local`, the node responds at
@@ -108,6 +108,15 @@ impl NodeClient {
             return Ok(block);
         }
         Err(bad_block(format!("requested block {height}, but the node sent block {}", block.header.height)))
+    }
+
+    /// A block without its entries.
+    pub async fn block_prefix(&self, height: u64) -> Result<Block, ApiError> {
+        let reply = match self.ask(NodeRequest::BlockPrefix { height }).await {
+            Err(error) if error.code == UNSUPPORTED => self.ask(NodeRequest::Block { height }).await?,
+            reply => reply?,
+        };
+        Block::decode_prefix(&answer!(reply, NodeReply::Block { bytes } => bytes)?).map_err(damaged)
     }
 
     /// Streams the blocks between two heights or times. Without `to`, up to the node's current head.

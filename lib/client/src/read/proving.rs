@@ -1,7 +1,10 @@
 //! Assembles proofs from a node's responses. The node is not trusted: each proof is checked before it is returned.
 
+use std::borrow::Cow;
+
 use raftbank_api::{ApiError, FailKind, MemberPart, StatusReply};
-use raftbank_ledger::{Account, Hash, NodeName};
+use raftbank_ledger::merkle::Levels;
+use raftbank_ledger::{Account, Block, Hash, Header, NodeName};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, Head, KeyKind, Keys, LogProof, ProofError, Receipt, VerifierKey,
     node_key_name,
@@ -77,11 +80,33 @@ impl NodeClient {
     /// Proves that a request is in the chain, and its outcome. The receipt is anchored to this checkpoint, which must
     /// cover the request's block, or else to the node's latest. [`NodeClient::receipt_for`] proves more of a capture.
     pub async fn receipt(&self, found: &Found, checkpoint: Option<Checkpoint>) -> Result<Receipt, ApiError> {
-        let whole = if found.block.entries.is_empty() { Some(self.with_block(found.clone()).await?) } else { None };
-        let Found { block, index, entry } = whole.as_ref().unwrap_or(found);
-        let receipt = Receipt::of(block, *index, self.anchor(block.header.height, checkpoint).await?);
-        receipt.check(Some(entry), None).map_err(|error| invalid_proof(&error))?;
+        let Found { block: Block { header, .. }, index, entry } = found;
+        let trees = self.trees.of(header.hash());
+        let build = async {
+            let block = self.whole_block(found).await?;
+            Ok::<_, ApiError>((Levels::of(block.entry_leaves()), block.seed()))
+        };
+        let (levels, seed) = trees.entries.get_or_try_init(|| build).await?;
+        let position = *index as usize;
+        let salt = seed.map(|seed| seed.entry_salt(position));
+        let log = self.anchor(header.height, checkpoint).await?;
+        let receipt = Receipt::salted(entry.clone(), *index, header.clone(), salt, levels.path(position), log);
+        receipt.check(Some(entry), None).map_err(|error| self.invalid_receipt(header, &error))?;
         Ok(receipt)
+    }
+
+    /// The block of a request with all its entries.
+    pub(super) async fn whole_block<'a>(&self, found: &'a Found) -> Result<Cow<'a, Block>, ApiError> {
+        if found.block.entries.is_empty() {
+            return Ok(Cow::Owned(self.with_block(found.clone()).await?.block));
+        }
+        Ok(Cow::Borrowed(&found.block))
+    }
+
+    /// The fault may lie in the cached trees, so the next receipt builds them anew.
+    pub(super) fn invalid_receipt(&self, header: &Header, error: &ProofError) -> ApiError {
+        self.trees.forget(header.hash());
+        invalid_proof(error)
     }
 
     /// Proves an account's balance, or its absence, after a block: by default the last one that the checkpoint covers.
@@ -106,7 +131,7 @@ impl NodeClient {
             (None, None) => self.newest_checkpoint(self.newest_height().await?.saturating_add(1)).await?,
         };
         let height = height.unwrap_or(checkpoint.head.size - 1);
-        let header = self.block(height).await?.header;
+        let header = self.block_prefix(height).await?.header;
         let AccountProven { state, other, siblings, salt, .. } = match header.blinding_hash {
             Some(_) => self.salted_balance_at(account.as_str(), height, progress).await?,
             None => self.balance_at(account.as_str(), Some(height), progress).await?,

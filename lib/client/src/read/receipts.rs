@@ -1,7 +1,12 @@
 //! Chooses and assembles the receipt of a request, or of one account's part in it.
 
+use std::collections::BTreeMap;
+
 use raftbank_api::{ApiError, FailKind, UPGRADE_REQUIRED};
-use raftbank_ledger::{Account, LEVEL_MOVEMENTS, MovementLeaf, Operation, Outcome};
+use raftbank_ledger::{
+    Account, Block, Entry, LEVEL_MOVEMENTS, MovementLeaf, MovementPaths, MovementTree, Operation, Outcome, Pending,
+    RequestId,
+};
 use raftbank_proofs::{AnyReceipt, Checkpoint, MovementReceipt, ProofError};
 
 use super::proving::invalid_proof;
@@ -23,16 +28,10 @@ impl NodeClient {
         account: Option<&Account>,
         checkpoint: Option<Checkpoint>,
     ) -> Result<AnyReceipt, ApiError> {
-        let whole = if found.block.entries.is_empty() { Some(self.with_block(found.clone()).await?) } else { None };
-        let found = whole.as_ref().unwrap_or(found);
-        let Found { block, entry, .. } = found;
+        let entry = &found.entry;
         let operation = &entry.request.operation;
         let is_from_tree = match account {
-            None => {
-                matches!(operation, Operation::Post { .. })
-                    && entry.has_movement_leaves()
-                    && block.movement_root().is_some()
-            }
+            None => matches!(operation, Operation::Post { .. }) && entry.has_movement_leaves(),
             Some(_) if entry.has_movement_leaves() => true,
             Some(account) => {
                 let is_party = entry.lines(&[]).iter().any(|line| line.accounts().contains(&account));
@@ -42,43 +41,65 @@ impl NodeClient {
                 false
             }
         };
-        Ok(match is_from_tree {
-            true => AnyReceipt::Movements(Box::new(self.movement_receipt(found, account, checkpoint).await?)),
-            false => AnyReceipt::Request(Box::new(self.receipt(found, checkpoint).await?)),
-        })
+        if is_from_tree {
+            match self.movement_receipt(found, account, checkpoint.clone()).await? {
+                Some(receipt) => return Ok(AnyReceipt::Movements(Box::new(receipt))),
+                None if account.is_some() => return Err(below_level(found)),
+                None => {}
+            }
+        }
+        Ok(AnyReceipt::Request(Box::new(self.receipt(found, checkpoint).await?)))
     }
 
+    /// `None` if the block has no movement tree.
     #[boxed(Sync)]
     async fn movement_receipt(
         &self,
         found: &Found,
         account: Option<&Account>,
         checkpoint: Option<Checkpoint>,
-    ) -> Result<MovementReceipt, ApiError> {
-        let Found { block, index, entry } = found;
-        let height = block.header.height;
-        let ids = Vec::from_iter(block.entries.iter().filter_map(ended_by_single_verb).map(ToString::to_string));
-        let holds = self.holds_at_least_at(&ids, height).await?;
-        let missing = || invalid_proof(&ProofError::NotProven(format!("a hold of block {height} is missing")));
-        if holds.len() < ids.len() {
-            return Err(missing());
-        }
-        let hold = ended_by_single_verb(entry).and_then(|id| holds.get(id));
-        let Some(leaf) = MovementLeaf::of(*index, entry, hold, account) else {
-            return Err(account.map_or_else(missing, |account| no_movements(found, account)));
+    ) -> Result<Option<MovementReceipt>, ApiError> {
+        let Found { block: Block { header, .. }, index, entry } = found;
+        let holds = self.ended_holds(std::slice::from_ref(entry), header.height).await?;
+        let missing = || ProofError::NotProven(format!("block {} does not have these movements", header.height));
+        let Some(leaf) = MovementLeaf::of(*index, entry, holds.values().next(), account) else {
+            return Err(account.map_or_else(|| invalid_proof(&missing()), |account| no_movements(found, account)));
         };
-        if block.movement_root().is_none() {
-            let message = format!(
-                "request {} was recorded below feature level {LEVEL_MOVEMENTS}, so only the whole request has a receipt",
-                entry.request.id
-            );
-            return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, message));
-        }
-        let log = self.anchor(height, checkpoint).await?;
-        let receipt = MovementReceipt::of(block, leaf, |id| holds.get(id), log).ok_or_else(missing)?;
-        receipt.check(None).map_err(|error| invalid_proof(&error))?;
-        Ok(receipt)
+        let trees = self.trees.of(header.hash());
+        let Some(paths) = trees.movements.get_or_try_init(|| self.movement_paths(found)).await? else {
+            return Ok(None);
+        };
+        let path = paths.path(&leaf).ok_or_else(|| self.invalid_receipt(header, &missing()))?;
+        let receipt = MovementReceipt::new(leaf, header.clone(), path, self.anchor(header.height, checkpoint).await?);
+        receipt.check(None).map_err(|error| self.invalid_receipt(header, &error))?;
+        Ok(Some(receipt))
     }
+
+    /// Rebuilds the movement tree of a request's block, if it has one.
+    async fn movement_paths(&self, found: &Found) -> Result<Option<MovementPaths>, ApiError> {
+        let block = self.whole_block(found).await?;
+        let Some(blinding) = block.movement_root().and(block.blinding) else { return Ok(None) };
+        let holds = self.ended_holds(&block.entries, block.header.height).await?;
+        Ok(MovementTree::of(&block, |id| holds.get(id)).paths(&blinding))
+    }
+
+    /// The holds that the single captures and voids among these entries of a block have ended.
+    async fn ended_holds(&self, entries: &[Entry], height: u64) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
+        let ids = Vec::from_iter(entries.iter().filter_map(ended_by_single_verb).map(ToString::to_string));
+        let holds = self.holds_at_least_at(&ids, height).await?;
+        if holds.len() < ids.len() {
+            return Err(invalid_proof(&ProofError::NotProven(format!("a hold of block {height} is missing"))));
+        }
+        Ok(holds)
+    }
+}
+
+fn below_level(Found { entry, .. }: &Found) -> ApiError {
+    let id = &entry.request.id;
+    let message = format!(
+        "request {id} was recorded below feature level {LEVEL_MOVEMENTS}, so only the whole request has a receipt"
+    );
+    ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, message)
 }
 
 fn no_movements(Found { entry, .. }: &Found, account: &Account) -> ApiError {

@@ -15,6 +15,7 @@ use super::pin::{ClusterPin, OTHER_CLUSTER, is_other_cluster};
 use super::retry::{Heard, Next, Retry};
 use super::stream::Stream;
 use crate::boxed;
+use crate::read::block_trees::BlockTrees;
 
 /// The pause between attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -43,6 +44,7 @@ pub struct Client<Q: Question> {
     author: Option<Arc<str>>,
     /// The key of a setting whose existence stops its writes.
     unless: Option<Arc<[u8]>>,
+    pub(crate) trees: Arc<BlockTrees>,
 }
 
 /// The timeout that the current daemon suggests, in milliseconds.
@@ -96,6 +98,7 @@ impl<Q: Question> Client<Q> {
             patient: false,
             author: None,
             unless: None,
+            trees: Arc::default(),
         }
     }
 
