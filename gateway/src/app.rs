@@ -15,6 +15,7 @@ use tokio::time::timeout;
 use crate::assets::KnownAssets;
 use crate::config::Config;
 use crate::events::Feed;
+use crate::keys::KeyHistory;
 use crate::limits::Limits;
 use crate::metrics::Metrics;
 use crate::rights::Rights;
@@ -71,6 +72,8 @@ pub struct Parts {
     pub events: Arc<Feed>,
     /// The cached asset of each account.
     pub assets: KnownAssets,
+    /// The voters' keys with every change.
+    pub keys: KeyHistory,
     /// The witnesses that cosign checkpoints.
     pub witnesses: Witnesses,
     /// Pages of accounts in flight. Further ones wait here, where they cost a node nothing.
@@ -94,6 +97,7 @@ impl App {
             metrics: Metrics::new(),
             events: Feed::new(&client, &config.bank.nodes),
             assets: KnownAssets::new(client.clone()),
+            keys: KeyHistory::default(),
             witnesses: Witnesses::default(),
             pages: Semaphore::new(PAGES_MAX),
             client,

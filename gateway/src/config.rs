@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use axum::http::uri::Authority;
 use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
 use serde::{Deserialize, Deserializer};
@@ -47,6 +48,8 @@ pub struct Http {
     pub insecure_plaintext: bool,
     /// All requests come through a reverse proxy, even those that do not look like it.
     pub behind_proxy: bool,
+    /// The scheme and host at which customers reach `/check`; empty: links to receipts are relative.
+    pub public_url: String,
     /// The file with the tokens, which `raftbank-httpd token` writes.
     pub tokens: PathBuf,
     /// Accepts the cluster's tokens too, and has `token add` create such tokens.
@@ -114,6 +117,7 @@ impl Default for Http {
             key: PathBuf::new(),
             insecure_plaintext: false,
             behind_proxy: false,
+            public_url: String::new(),
             tokens: PathBuf::from("/var/lib/raftbank-httpd/tokens.toml"),
             cluster_tokens: false,
             token_requests_per_second: 0,
@@ -191,6 +195,23 @@ impl Http {
         (!self.certificate.as_os_str().is_empty()).then_some((&self.certificate, &self.key))
     }
 
+    /// The link to a path of this gateway.
+    pub fn url_of(&self, path: &str) -> String {
+        format!("{}{path}", self.public_url.trim_end_matches('/'))
+    }
+
+    /// The verifier trusts only the keys at the root of its host, so there is no path.
+    fn check_public_url(&self) -> Result<(), String> {
+        let url = &self.public_url;
+        let host = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
+        let host = host.trim_end_matches('/');
+        if url.is_empty() || (host.parse::<Authority>().is_ok() && !host.contains('@')) {
+            return Ok(());
+        }
+        Err("http.public_url must be a scheme and a host without a path, such as \"https://receipts.example.com\""
+            .to_owned())
+    }
+
     /// Whether it listens beyond loopback without TLS.
     pub fn is_exposed(&self) -> bool {
         self.tls().is_none() && !self.listen.ip().is_loopback()
@@ -223,6 +244,7 @@ impl Settings for Config {
             }
             sockets.iter().try_for_each(|socket| check_socket(key, socket))?;
         }
+        self.http.check_public_url()?;
         self.witness.check()
     }
 }
@@ -257,6 +279,8 @@ mod tests {
             ("[http]\ncertificate = \"a.pem\"", "must be set together"),
             ("[http]\ntokens = \"\"", "http.tokens"),
             ("[http]\nport = 1", "port"),
+            ("[http]\npublic_url = \"bank.example\"", "http.public_url"),
+            ("[http]\npublic_url = \"https://bank.example/ledger\"", "http.public_url"),
             ("[witness]\nurls = [\"https://w.example\"]", "a space"),
             ("[witness]\nurls = [\"w w.example\"]", "https://"),
             ("[witness]\nurls = [\"w http://a\", \"w http://b\"]", "entry 2"),

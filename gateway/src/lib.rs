@@ -6,9 +6,9 @@
 //! 2. [`router`] mounts the handlers, and measures their responses.
 //! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests, and
 //!    [`streaming`] sends their long responses.
-//! 4. Shared state: [`app`] holds [`tokens`], [`limits`], [`assets`], [`events`] and [`metrics`];
+//! 4. Shared state: [`app`] holds [`tokens`], [`limits`], [`assets`], [`keys`], [`events`] and [`metrics`];
 //!    [`leader`] tracks which node to send requests to, and [`witness`] gets checkpoints cosigned.
-//! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`] and [`position`].
+//! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`], [`link`] and [`position`].
 //!
 //! The gateway stores only its tokens and submission key. Like `bankctl`, it talks to nodes over their Unix sockets
 //! through `raftbank-client`, so instances can be killed, restarted and added at any time.
@@ -25,8 +25,10 @@ pub mod assets;
 pub mod caller;
 pub mod config;
 pub mod events;
+pub mod keys;
 pub mod leader;
 pub mod limits;
+pub mod link;
 pub mod listen;
 pub mod metrics;
 pub mod monitoring;

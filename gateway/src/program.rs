@@ -149,6 +149,7 @@ impl Gateway {
             () = self.poll_tokens() => {}
             () = self.app.token_follower.follow() => {}
             () = self.app.events.follow() => {}
+            () = self.app.keys.follow(&self.app.client) => {}
             () = self.app.witnesses.submit(&self.app.client, &self.app.metrics.witnesses) => {}
             () = leader::follow(&self.app.client, &self.app.config.bank.nodes) => {}
         }

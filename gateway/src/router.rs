@@ -76,6 +76,10 @@ impl Routes {
 /// The secret that authenticates a request: the API reads the header, and the web UI its cookie.
 fn secret_of(request: &Request) -> Option<String> {
     let path = request.uri().path();
+    // Checking a secret may poll the nodes, and these pages are public.
+    if matches!(path, "/check" | "/keys.txt") {
+        return None;
+    }
     let is_api = path.starts_with("/v1/") || path == "/metrics";
     let secret = if is_api { bearer_secret(request.headers()) } else { ui::session::secret(request.headers()) };
     secret.map(str::to_owned)

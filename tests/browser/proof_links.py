@@ -84,7 +84,7 @@ class ProofLinks(Case):
         self.browser.keys("#keys-file", str(self.keys))
         self.browser.click("#check button.main")
         self.browser.says(words, f"#result.{tone}")
-        self.assertEqual(WITNESS in self.browser.text("#result"), tone != "bad")
+        self.assertIn(WITNESS, self.browser.text("#result"))
         self.fits(words)
 
     def test_a_customer_proves_a_purchase_without_its_fee_and_a_balance(self) -> None:
@@ -104,7 +104,10 @@ class ProofLinks(Case):
             self.follow(f"/request?id={request}", "#receipts a.button", request)
             self.verdict(tone, words)
         self.go("/receipt?id=capture&witnessed=false")
-        self.verdict("bad", "0 of 1 witnesses have signed")
+        self.browser.says("0 of 1 witnesses have signed", "#result.open")
+        self.shoot("links-unwitnessed")
+        self.browser.click("#result button")
+        self.browser.says("No witness was checked", "#result.open")
 
     def test_an_attestation_leads_to_whether_an_account_was_counted(self) -> None:
         browser, folder = self.browser, Path(self.browser.folder.name) / "proofs"

@@ -2,25 +2,20 @@
 import { need } from "../js/errors.mjs";
 import { visible } from "../js/facts.mjs";
 import { INPUT_MAX, textOfFile } from "../js/text.mjs";
+import { IS_ON_SITE, known, loadKeys, remember, rememberIfProven, sourceOf } from "./trust.mjs";
 import { standsOut, unverified, verdictOf } from "./verdict.mjs";
 
-const FIELDS = ["receipt", "keys", "attestation", "request"], PINNED = "raftbank keys";
-/** Only the web UI remembers keys. Pages on disk can share their storage, so another file could plant keys there. */
-const IS_WEB_UI = location.protocol.startsWith("http") && location.pathname === "/check";
+const FIELDS = ["receipt", "keys", "attestation", "request"];
 const byId = id => document.getElementById(id);
 /** Rises with every change, which outdates a running verification. */
 let revision = 0;
 /** For each field, the reading of the file that is to fill it. */
 const loading = new Map();
 
-function pinned(keys) {
-  if (!IS_WEB_UI) return "";
-  try {
-    return keys === undefined ? localStorage.getItem(PINNED) ?? "" : localStorage.setItem(PINNED, keys);
-  } catch {
-    return ""; // the user has blocked storage
-  }
-}
+/** Until the keys are in their field. */
+const keysLoaded = loadKeys().then(() => {
+  byId("keys").value ||= known.remembered;
+});
 
 const element = (tag, text, properties) =>
   Object.assign(document.createElement(tag), { textContent: visible(text) }, properties);
@@ -33,10 +28,12 @@ function table({ heading, rows }) {
   return [element("h3", heading), list];
 }
 
-function show({ tone, title, notes, tables = [] }) {
+function show({ tone, warning, title, notes, tables = [] }, buttons = []) {
   const result = Object.assign(byId("result"), { className: `says ${tone}`, hidden: false });
   const paragraphs = notes.map(note => element("p", note));
-  result.replaceChildren(element("h2", title, { id: "title" }), ...paragraphs, ...tables.flatMap(table));
+  const above = warning ? [element("p", warning, { className: "notice", role: "alert" })] : [];
+  const heading = element("h2", title, { id: "title" });
+  result.replaceChildren(...above, heading, ...paragraphs, ...buttons, ...tables.flatMap(table));
   // On a phone, the button is a screen below the verdict.
   result.focus({ preventScroll: true });
   result.scrollIntoView();
@@ -61,15 +58,48 @@ function fill(id, text) {
   changed(id);
 }
 
-async function check() {
-  await Promise.allSettled(loading.values());
+async function check(skipsWitnesses = false) {
+  await Promise.allSettled([keysLoaded, ...loading.values()]);
   clearVerdict();
-  const started = revision, inputs = Object.fromEntries(FIELDS.map(id => [id, byId(id).value]));
-  const verdict = await verdictOf(inputs);
+  const started = revision;
+  const inputs = Object.fromEntries(FIELDS.map(id => [id, byId(id).value]));
+  const reference = known.site || known.remembered;
+  const trusted = reference.trim() === inputs.keys.trim() ? "" : reference;
+  const verdict = await verdictOf(inputs, { trusted, skipsWitnesses });
+  const usedKeys = verdict.tables || verdict.lacks;
+  if (IS_ON_SITE && verdict.tables) await rememberIfProven(inputs.keys);
   if (revision !== started) return;
   for (const id of FIELDS) if (inputs[id] || id === verdict.wants) unfold(id);
-  if (verdict.tables) pinned(inputs.keys);
-  show(verdict);
+  if (IS_ON_SITE && usedKeys) verdict.notes.push(whoseKeys(inputs.keys));
+  if (IS_ON_SITE && !inputs.keys) verdict.notes.push("This site’s keys could not be loaded. Reload to try again.");
+  show(verdict, usedKeys ? offers(verdict, inputs.keys) : []);
+}
+
+const whoseKeys = keys => ({
+  site: `Keys used: those that ${location.host} publishes.`,
+  remembered: "Keys used: those that this browser remembers.",
+  given: "Keys used: those that you provided.",
+})[sourceOf(keys)];
+
+/** The buttons below a verdict. */
+function offers({ tables, lacks, warning }, keys) {
+  const source = sourceOf(keys);
+  const button = (text, onclick) => element("button", text, { type: "button", onclick });
+  return [
+    lacks === "witnesses" && button("Check without witnesses", () => check(true)),
+    known.site && source !== "site" && (lacks || warning) && button("Use this site’s keys", () => trust(known.site)),
+    IS_ON_SITE && tables && source === "given" && button("Remember these keys", () => trust(keys)),
+  ].filter(Boolean);
+}
+
+/** Replaces the remembered keys by others that they do not prove. */
+function trust(keys) {
+  const whose = keys === known.site ? `that ${location.host} publishes now` : "that you provided";
+  const question = `From now on, trust the keys ${whose}? Those that this browser remembers do not vouch for them.`;
+  if (!confirm(question)) return;
+  remember(keys);
+  fill("keys", known.remembered);
+  check();
 }
 
 async function readOne(files) {
@@ -130,6 +160,5 @@ byId("check").addEventListener("submit", event => {
   check();
 });
 byId("save").addEventListener("click", save);
-byId("home").hidden = byId("remembered").hidden = !IS_WEB_UI;
-byId("keys").value ||= pinned();
+byId("home").hidden = byId("remembered").hidden = !IS_ON_SITE;
 followLink();

@@ -1,42 +1,95 @@
 // From the texts in the form to what the page says about them.
-import { Invalid, Newer, Usage } from "../js/errors.mjs";
-import { factsOf } from "../js/facts.mjs";
+import { Damaged, Invalid, Newer, OtherKeys, Usage } from "../js/errors.mjs";
+import { factsOf, utcTime } from "../js/facts.mjs";
 import { keysOf } from "../js/keys.mjs";
+import { sumOf } from "../js/money.mjs";
 import { paymentsOf, stillHeld } from "../js/movements.mjs";
 import { checkProof, kindOf } from "../js/proof.mjs";
-import { capitalized, onBothSides, summaryOf } from "../js/summary.mjs";
+import { capitalized, noticeOf, onBothSides, summaryOf } from "../js/summary.mjs";
 import { normalized } from "../js/text.mjs";
 import { counted } from "./counted.mjs";
+import { proofsIn } from "./extract.mjs";
 
 const NOUNS = { receipt: "receipt", balance: "balance proof" };
+const AROUND = "The text around the proof was ignored. None of it is proven.";
+const UNWITNESSED = "No witness was checked, although these keys require it.";
+const ASK_FOR_THE_FILE = "Nothing was verified. Mail programs wrap lines and change characters: ask for the original "
+  + "file as an attachment, or for its link.";
+const OTHER_KEYS = {
+  ledger: "It is from another ledger, or from before this one was restored. It needs that ledger’s keys.",
+  voters: "These keys do not list enough of its signers. Get the ledger’s keys with their whole history: its site has "
+    + "them at /keys.txt.",
+  witnesses: "These keys require witnesses, and too few have cosigned it. Ask for a witnessed one.",
+};
 
 /**
  * Returns { tone, title, notes }, with `tables` if all proofs are valid, and with `wants` if a field should be opened.
- * The tone is "good", "open" (valid, but read it carefully; or incomplete) or "bad".
+ * The tone is "good", "open" (valid, but read it carefully; or no verdict) or "bad". `lacks` is that of `OtherKeys`.
+ *
+ * `trusted` is the keys file of the site that shows the page, if there is one. If the proof is not one of that ledger,
+ * the verdict has a `warning`.
  */
-export async function verdictOf(inputs) {
+export async function verdictOf(inputs, { trusted, skipsWitnesses } = {}) {
   let subject = "input";
-  try {
-    const given = id => inputs[id].trim() ? normalized(inputs[id]) : undefined;
-    const texts = [given("receipt"), given("attestation")].filter(Boolean);
-    if (!texts.length) return incomplete("Provide a receipt or a balance proof.");
-    if (!texts.every(kindOf)) {
-      return unverified('a proof begins with "raftbank receipt" or "raftbank balance", and this text does not');
-    }
-    if (!given("keys")) return incomplete("Provide the ledger’s public keys below, then press Verify.");
+  let texts = [];
+  const given = id => inputs[id].trim() ? normalized(inputs[id]) : undefined;
+  const check = async keysText => {
     subject = "keys file";
-    const keys = await keysOf(given("keys")), proofs = [];
-    for (const text of texts) {
-      subject = NOUNS[kindOf(text)];
-      proofs.push(await checkProof(text, keys, kindOf(text) === "receipt" ? given("request") : undefined));
+    const keys = { ...await keysOf(keysText), ...skipsWitnesses && { required: 0 } };
+    const proofs = [];
+    for (const { text, request } of texts) {
+      subject = NOUNS[kindOf(text)] ?? "receipt";
+      proofs.push(await checkProof(text, keys, kindOf(text) === "receipt" ? given("request") ?? request : undefined));
     }
-    return proofs.length === 1 ? ofOneProof(proofs[0]) : ofTwoProofs(proofs);
+    return proofs;
+  };
+  try {
+    const fields = [given("receipt"), given("attestation")].filter(Boolean).map(proofsIn);
+    if (!fields.length) return incomplete("Provide a receipt or a balance proof.");
+    if (fields.some(found => found.length > 1)) return unverified("this text has several proofs. Verify one at a time");
+    if (fields.some(found => !found.length)) {
+      return unverified('a proof begins with a line "raftbank receipt" or "raftbank balance", and this text has none');
+    }
+    texts = fields.flat();
+    if (!given("keys")) return incomplete("Provide the ledger’s public keys below, then press Verify.");
+    const proofs = await check(given("keys"));
+    const verdict = proofs.length === 1 ? ofOneProof(proofs[0]) : ofTwoProofs(proofs);
+    const hasSurroundings = texts.some(each => each.hasSurroundings);
+    const cautions = [hasSurroundings && AROUND, ...new Set(proofs.map(noticeOf)), skipsWitnesses && UNWITNESSED];
+    const warning = trusted && await check(trusted).then(() => undefined, error => foreign(error, proofs[0]));
+    const tone = (warning || skipsWitnesses) && verdict.tone === "good" ? "open" : verdict.tone;
+    return { ...verdict, tone, warning, notes: [...verdict.notes, ...cautions.filter(Boolean)] };
   } catch (error) {
-    if (error instanceof Invalid) return { ...unverified(error.message), title: `The ${subject} is not valid.` };
+    if (error instanceof Invalid) {
+      const verdict = rejection(error, subject, texts[0]?.text);
+      const isOfSite = verdict.lacks && trusted && await check(trusted).then(() => true, () => false);
+      return isOfSite ? { ...verdict, warning: "This site publishes other keys, which accept this proof." } : verdict;
+    }
     if (error instanceof Newer) return unverified(error.message);
     if (error instanceof Usage) return { ...incomplete(`${capitalized(error.message)}.`), wants: "request" };
     return unverified(browserFault(error));
   }
+}
+
+function rejection(error, subject, text) {
+  const notes = [`Reason: ${error.message}`];
+  if (error instanceof Damaged) {
+    return { tone: "open", title: `The ${subject} seems damaged in transit.`, notes: [ASK_FOR_THE_FILE] };
+  }
+  if (!(error instanceof OtherKeys) || subject === "keys file") {
+    return { tone: "bad", title: `The ${subject} is not valid.`, notes };
+  }
+  const { lacks } = error;
+  const warning = lacks === "ledger" && `Another ledger: ${/^raftbank\/[0-9a-f]{64}$/m.exec(text)?.[0] ?? "unknown"}`;
+  const title = `The ${subject} cannot be checked with these keys.`;
+  return { tone: "open", title, warning, lacks, notes: [`Nothing was verified. ${OTHER_KEYS[lacks]}`, ...notes] };
+}
+
+/** The warning for a valid proof that the site's own keys refuse. Anybody can put a ledger's name on their own keys. */
+function foreign({ lacks }, { checkpoint: { origin } }) {
+  if (lacks === "witnesses") return undefined;
+  return lacks === "ledger" ? `Another ledger than this site’s: ${origin}`
+    : "The keys of this site’s ledger do not accept this proof.";
 }
 
 export const unverified = reason => ({ tone: "bad", title: "Nothing was verified.", notes: [`Reason: ${reason}`] });
@@ -48,7 +101,12 @@ export const standsOut = (label, text) => label === "value date" ? /LATER|EARLIE
   : /^(not executed: )?FORCED \S+ /.test(text);
 
 function ofOneProof(proven) {
-  const caveat = caveatOf(proven), notes = [`The ${NOUNS[proven.kind]} is valid${caveat ? `, but ${caveat}` : ""}.`];
+  const caveat = caveatOf(proven);
+  const notes = [`The ${NOUNS[proven.kind]} is valid${caveat ? `, but ${caveat}` : ""}.`];
+  if (proven.kind === "receipt") {
+    const limits = paymentsOf(proven.movements).length ? " Later refunds and money passed on are not shown." : "";
+    notes.unshift(`Id ${proven.request.id}, recorded ${utcTime(proven.header.time)}.${limits}`);
+  }
   if (isAttestation(proven)) {
     notes.push(`To see whether you were counted, get your balance proof at block ${proven.request.as_of}, `
       + "and add it under “Was I counted?” below.");
@@ -78,11 +136,17 @@ function caveatOf(proven) {
   if (movements.some(each => each.force)) return "the payment was forced";
   if (flowsBack(payments)) return "money went back in the same request";
   // One account's receipt would not show the middle of a cycle.
-  if (onBothSides(payments).includes(proven.account)) {
+  if (onBothSides(payments).includes(proven.account) && !keepsMost(proven.account, payments)) {
     return `${proven.account} both paid and was paid, so read the net amount`;
   }
   return (stillHeld(movements).length || movements.some(each => each.kind === "void"))
     && "not all of these amounts were paid";
+}
+
+/** Whether an account keeps more than it passes on, as a shop does that pays a fee. */
+function keepsMost(account, payments) {
+  const total = side => sumOf(payments.filter(each => each[side] === account));
+  return total("to") > 2n * total("from");
 }
 
 /** Whether the payments form a cycle. If not, dropping those whose payee pays nobody leaves none in the end. */

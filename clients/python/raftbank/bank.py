@@ -99,6 +99,7 @@ class Bank:
     period = blocking(AsyncBank.period)
     request = blocking(AsyncBank.request)
     receipt = blocking(AsyncBank.receipt)
+    receipt_link = blocking(AsyncBank.receipt_link)
     receipt_request = blocking(AsyncBank.receipt_request)
     keys = blocking(AsyncBank.keys)
     proof = blocking(AsyncBank.proof)

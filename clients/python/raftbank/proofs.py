@@ -14,7 +14,7 @@ from .errors import BankError, WrongUsage
 
 
 class InvalidProof(BankError):
-    """The proof is altered or malformed, or the given keys have not signed it."""
+    """The proof was altered, was damaged in transit, or is not checkable with these keys. The message says which."""
 
 
 @dataclass(frozen=True)
@@ -47,6 +47,7 @@ class Verdict:
     balance: Optional[Decimal] = None  # also None if the account did not exist
     asset: Optional[str] = None  # of the balance
     fields: Mapping[str, Any] = field(default_factory=dict, repr=False)  # all of `bankctl -o json verify-receipt`
+    notice: Optional[str] = None  # a sentence, if signers have since left and could have backdated the proof
 
 
 def verify(proof: Union[str, bytes], keys: Union[str, bytes], request: Union[str, bytes, None] = None) -> Verdict:

@@ -21,7 +21,7 @@ from .answers import (
     read,
 )
 from .client import Client, segment, target
-from .errors import WrongUsage
+from .errors import NotExecuted, WrongUsage
 from .events import AsyncEvents
 from .inputs import Amount, Metadata, When, amount_text, metadata_json, when_text
 
@@ -167,14 +167,35 @@ class Reports(Client):
             raise WrongUsage("this gateway is too old to issue an account's receipt", "unsupported")
         return text
 
+    async def receipt_link(self, id: str, *, witnessed: bool = False, account: Optional[str] = None) -> str:
+        """Returns a link that shows the receipt verified, without a login. The arguments are those of `receipt`.
+
+        It is relative to the gateway unless its `http.public_url` is set.
+        """
+        query = {"account": account, "witnessed": "true" if witnessed else None}
+        body = await self._ask(f"requests/{segment(id)}/receipt", query)
+        if "link" not in body:
+            raise WrongUsage("this gateway is too old to give a receipt's link", "unsupported")
+        if body["link"] is None:
+            raise WrongUsage("this receipt is too long for a link: send it as a file", "reply_too_long")
+        return str(body["link"])
+
     async def receipt_request(self, id: str) -> str:
         """Returns the `request` that `verify` needs if a receipt has only the hash of a long request."""
         request = (await self._ask(f"requests/{segment(id)}/receipt"))["request"]
         return json.dumps(request, ensure_ascii=False, sort_keys=True, separators=(",", ":")) + "\n"
 
-    async def keys(self) -> str:
-        """Returns the members' public keys for `verify`. Confirm them over a channel that you trust, and store them."""
-        return str((await self._ask("keys"))["keys"])
+    async def keys(self, *, history: bool = False) -> str:
+        """Returns the members' public keys for `verify`. Confirm them over a channel that you trust, and store them.
+
+        With `history`, they also verify proofs from before a change of members, and require the gateway's witnesses.
+        """
+        body = await self._ask("keys")
+        if history and "history" not in body:
+            raise WrongUsage("this gateway is too old to give the history of its keys", "unsupported")
+        if history and body["history"] is None:
+            raise NotExecuted("the gateway does not have the history of its keys yet; retry", "lagging")
+        return str(body["history" if history else "keys"])
 
     async def proof(self, account: str, *, at: Optional[int] = None, witnessed: bool = False) -> str:
         """Returns the text of a proof of an account's balance, now or after the block `at`, verifiable offline."""

@@ -65,6 +65,7 @@ ABILITIES = [
     ("asset list", "GET /assets", "assets", ""),
     ("show", "GET /requests/{id}", "request", "- id id"),
     ("receipt", "GET /requests/{id}/receipt", "receipt", f"- id id, account account account, {WITNESSED}"),
+    ("receipt", "GET /requests/{id}/receipt", "receipt_link", f"- id id, account account account, {WITNESSED}"),
     ("receipt", "GET /requests/{id}/receipt", "receipt_request", "- id id"),
     ("checkpoint", "GET /checkpoint", "checkpoint", f"min-height - -, {WITNESSED}"),
     ("consistency", "GET /consistency", "consistency", f"- old old_size, keys - -, {WITNESSED}"),

@@ -1,9 +1,10 @@
 """Receipts and balance proofs, from the gateway to a verdict."""
 import unittest
 from decimal import Decimal
+from urllib.parse import parse_qs
 
-from cluster import Cluster, needs_programs
-from raftbank import Bank, InvalidProof, ProvenMovement, Refused, Transfer, WrongUsage, verify
+from cluster import ROOT, Cluster, needs_programs
+from raftbank import Bank, InvalidProof, NotExecuted, ProvenMovement, Refused, Transfer, WrongUsage, verify
 from server import Server, answer, problem
 
 
@@ -17,6 +18,9 @@ class Proofs(unittest.TestCase):
             self.assertRaises(Refused, bank.transfer, "ada", "shop", 500, id="declined")
             keys, own, whole = bank.keys(), bank.receipt("sale", account="ada"), bank.receipt("sale")
             request, declined, balance = bank.receipt_request("sale"), bank.receipt("declined"), bank.proof("ada")
+            self.assertEqual(bank.keys(history=True), keys)
+            path, fragment = bank.receipt_link("sale", account="ada").split("#")
+            self.assertEqual((path, verify(parse_qs(fragment)["receipt"][0], keys).account), ("/check", "ada"))
             self.assertEqual(bank.export("chain"), cluster.bankctl("export"))
         verdict = verify(own, keys)
         self.assertEqual((verdict.id, verdict.outcome, verdict.account), ("sale", "committed", "ada"))
@@ -39,3 +43,17 @@ class Proofs(unittest.TestCase):
         for step in [whole, problem(422, "upgrade_required")]:
             with Server(step) as server, Bank(server.url, "secret") as bank:
                 self.assertRaises(WrongUsage, bank.receipt, "sale", account="ada")
+
+    def test_a_missing_history_or_link_is_an_error(self) -> None:
+        for body, error in [({}, WrongUsage), ({"history": None}, NotExecuted)]:
+            with Server(answer(200, {"keys": "today"} | body)) as server, Bank(server.url, "secret") as bank:
+                self.assertRaises(error, bank.keys, history=True)
+        for body in [{}, {"link": None}]:
+            with Server(answer(200, body)) as server, Bank(server.url, "secret") as bank:
+                self.assertRaises(WrongUsage, bank.receipt_link, "sale")
+
+    def test_the_verdict_names_signers_who_have_left(self) -> None:
+        names = ("receipt-before", "receipt-after", "keys")
+        before, after, keys = ((ROOT / f"tests/vectors/retired-{name}.txt").read_bytes() for name in names)
+        self.assertIn("have since left: n1", verify(before, keys).notice)
+        self.assertIsNone(verify(after, keys).notice)

@@ -118,9 +118,17 @@ export class Reports {
     return this.#proof("consistency", "proof", options, QUERIES.consistency);
   }
 
-  /** The cluster's public keys. They are the trust anchor of `verify`, so confirm them once and store them. */
+  /** The public keys of today's members. They are the trust anchor of `verify`, so confirm them and store them. */
   keys(options?: CallOptions): Promise<Schemas["KeysBody"]> {
     return this.#get("keys", options);
+  }
+
+  /** The keys file with every change of members and the gateway's witnesses. It also verifies old proofs. */
+  async keyHistory(options?: CallOptions): Promise<string> {
+    const { history } = await this.keys(options);
+    if (history === undefined) throw new WrongUsage("this gateway is too old to give the keys' history", "unsupported");
+    if (history === null) throw new NotExecuted("the gateway does not have the keys' history yet; retry", "lagging");
+    return history;
   }
 
   /** The blocks, in order. */

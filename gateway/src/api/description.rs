@@ -21,6 +21,10 @@ const CODES: &str = "\
 /// The verbs that only events have.
 const EVENT_VERBS: &str = "expire draw partial_post adjust";
 const HOLD_STATUSES: &str = "pending posted voided expired";
+const LINK: &str = "Opens the receipt in the gateway's verifier, without a login. Relative unless `http.public_url` is \
+    set. `null` if the receipt or its request is too long for a link.";
+const HISTORY: &str = "The keys file with every change of voters, and with the gateway's witnesses. `null` until the \
+    gateway has read it after its start or a change of the members: retry.";
 
 /// The part of the document that belongs to no route.
 #[derive(utoipa::OpenApi)]
@@ -91,6 +95,10 @@ pub fn document(description: &OpenApi) -> String {
     ] {
         let property = property(&mut schemas[schema], field).expect("the schema has this field");
         property["enum"] = values.split(' ').collect();
+    }
+    // The gateway adds these to bodies of `raftbank-client`, whose released types cannot grow.
+    for (schema, field, description) in [("ReceiptBody", "link", LINK), ("KeysBody", "history", HISTORY)] {
+        schemas[schema]["properties"][field] = json!({ "type": ["string", "null"], "description": description });
     }
     // Generators name a variant after its title, or else by its number.
     for variant in schemas["NewStep"]["oneOf"].as_array_mut().into_iter().flatten() {

@@ -112,7 +112,7 @@ pub async fn balance_proof(
     let _permit = caller.long_read().await?;
     if let Some(height) = at {
         reach(&client, height).await?;
-        let block = client.block(height).await.map_err(|error| Problem::from(error).of_lookup())?;
+        let block = client.block_prefix(height).await.map_err(|error| Problem::from(error).of_lookup())?;
         if !rights.sees_all() && !rights.covers_all() {
             caller.see_blinded(&block)?;
         }
@@ -124,7 +124,7 @@ pub async fn balance_proof(
     };
     let proof = client.balance_proof(account, at, checkpoint, |_, _| {}).await?;
     if at.is_none() && rights.is_confined() {
-        caller.see_blinded(&client.block(proof.header.height).await?)?;
+        caller.see_blinded(&client.block_prefix(proof.header.height).await?)?;
     }
     Ok(BalanceProofBody::from(&proof))
 }
@@ -201,7 +201,7 @@ async fn consistency(
     if old < size {
         reach(&client, size - 1).await?;
         if caller.token.rights.is_confined() {
-            caller.see_block_hashes(&client.block(old).await?)?;
+            caller.see_block_hashes(&client.block_prefix(old).await?)?;
         }
         proof.hashes = client.consistency(old, size).await?;
     }
@@ -209,13 +209,27 @@ async fn consistency(
     Ok(Json(ConsistencyBody { old_size: old, size, root, proof: proof.to_string(), stale }))
 }
 
+/// The response of `/v1/keys`. `description` adds `history` to the schema of `KeysBody`.
+#[derive(Serialize)]
+struct KeysWithHistory {
+    #[serde(flatten)]
+    current: KeysBody,
+    history: Option<String>,
+}
+
 /// Get the voters' public keys.
 ///
-/// These keys are the trust anchor for receipts and proofs, so confirm them over a channel that you trust.
+/// These keys are the trust anchor for receipts and proofs, so confirm them over a channel that you trust. `keys` has
+/// only today's voters. Store `history`, which also verifies the proofs from before a change of voters.
 #[utoipa::path(get, path = "/v1/keys", tag = "proofs",
     responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
-async fn keys(caller: Caller, _: NoQuery) -> Result<Json<KeysBody>, Problem> {
-    Ok(Json(KeysBody::from(&keys_of(&caller.client().status().await?)?)))
+async fn keys(State(app): State<Arc<App>>, caller: Caller, _: NoQuery) -> Result<Json<KeysWithHistory>, Problem> {
+    let status = caller.client().status().await?;
+    let current = KeysBody::from(&keys_of(&status)?);
+    // The other fields do not depend on it, so its absence is no error.
+    let is_ready = status.change_under_way || app.keys.reach(status.members_version).await;
+    let history = app.keys.file(&app.witnesses).ok().filter(|_| is_ready);
+    Ok(Json(KeysWithHistory { current, history }))
 }
 
 /// A witnessed checkpoint that covers this block, and whose blocks the node has.

@@ -9,6 +9,7 @@ use axum::http::request::Parts;
 use raftbank_client::bodies::ReceiptBody;
 use raftbank_client::ledger::{Account, MovementRecord, Operation};
 use raftbank_client::{Found, account, request_id};
+use serde::Serialize;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -20,11 +21,20 @@ use super::query::{flag, only};
 use super::responses::Receipts;
 use crate::app::App;
 use crate::caller::Caller;
+use crate::link::Link;
 use crate::problem::Problem;
 use crate::rights::Denied;
 
 /// The most accounts that a denial lists, so that it fits into a problem's `detail`.
 const NAMED_MAX: usize = 6;
+
+/// The response of the route. `description` adds `link` to the schema of `ReceiptBody`.
+#[derive(Serialize)]
+struct ReceiptWithLink {
+    #[serde(flatten)]
+    receipt: ReceiptBody,
+    link: Option<String>,
+}
 
 /// The route of receipts.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -66,7 +76,7 @@ pub async fn issue(app: &App, caller: &Caller, id: &str, query: ReceiptQuery) ->
     let height = found.block.header.height;
     let witnessed = if query.witnessed { Some(witnessed_checkpoint(app, height).await?) } else { None };
 
-    // The movement tree is rebuilt from the whole block and the holds of all its single captures.
+    // Unless it is cached, the movement tree is rebuilt from the whole block and the holds of all its single captures.
     let is_capture = matches!(found.entry.request.operation, Operation::Post { .. });
     let needs_tree = found.entry.has_movement_leaves() && (account.is_some() || is_capture);
     let _turn = if needs_tree { Some(caller.long_read().await?) } else { None };
@@ -94,7 +104,7 @@ pub async fn accounts_with_receipts(caller: &Caller, found: &Found) -> Result<Ve
     }
     let (client, _turn) = (caller.client(), caller.short_read().await?);
     // A header alone does not tell feature level 4 from 3.
-    if client.current(|| client.block(block.header.height)).await?.movement_root().is_none() {
+    if client.current(|| client.block_prefix(block.header.height)).await?.movement_root().is_none() {
         return Ok(Vec::new());
     }
     let hold = ended_hold(caller, &entry.request).await?;
@@ -116,8 +126,10 @@ async fn receipt(
     caller: Caller,
     query: ReceiptQuery,
     Segment(id): Segment,
-) -> Result<Json<ReceiptBody>, Problem> {
-    issue(&app, &caller, &id, query).await.map(Json)
+) -> Result<Json<ReceiptWithLink>, Problem> {
+    let receipt = issue(&app, &caller, &id, query).await?;
+    let link = Link::of_receipt(&receipt).complete().map(|path| app.config.http.url_of(&path));
+    Ok(Json(ReceiptWithLink { receipt, link }))
 }
 
 /// The account whose receipt takes the place of the whole request's, which was `denied`.

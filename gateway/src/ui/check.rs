@@ -1,18 +1,26 @@
-//! Serves `verifier/verify.html` unchanged, so that anyone can compare it with a copy from another source.
+//! The two public pages. `/check` is `verifier/verify.html` unchanged, so that anyone can compare it with a copy from
+//! another source. `/keys.txt` has the keys that it uses.
 
 use std::sync::Arc;
 
 use axum::Router;
+use axum::extract::State;
 use axum::http::header::CONTENT_SECURITY_POLICY;
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 
+use super::document::download;
 use crate::app::App;
+use crate::problem::Problem;
 
 const PAGE: &str = include_str!("../../../verifier/verify.html");
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/check", get(check))
+    Router::new().route("/check", get(check)).route("/keys.txt", get(keys))
+}
+
+async fn keys(State(app): State<Arc<App>>) -> Result<Response, Problem> {
+    Ok(download("keys.txt", app.keys.file(&app.witnesses)?))
 }
 
 /// Needs no login, because it contains no ledger data.
@@ -43,8 +51,8 @@ mod tests {
         };
         let (script, style) = (hash("<script>", "</script>"), hash("<style>", "</style>"));
         let expected = format!(
-            "default-src 'none'; script-src 'sha256-{script}'; style-src 'sha256-{style}'; base-uri 'none'; \
-             form-action 'none'; frame-ancestors 'none'"
+            "default-src 'none'; script-src 'sha256-{script}'; style-src 'sha256-{style}'; connect-src 'self'; \
+             base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
         );
         assert_eq!(policy(), expected);
     }

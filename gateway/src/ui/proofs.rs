@@ -1,4 +1,4 @@
-//! Receipts and balance proofs as downloads or as links to the verifier, and the keys that verify them.
+//! Receipts and balance proofs as downloads or as links to the verifier.
 //!
 //! Where there are witnesses, the published keys file requires them, so proofs are witnessed by default.
 
@@ -22,12 +22,9 @@ use crate::api::lookup::unredacted;
 use crate::api::proofs::{balance_proof, proof_height};
 use crate::api::receipts::{ReceiptQuery, issue};
 use crate::app::App;
+use crate::link::{Link, request_line};
 use crate::problem::Problem;
 
-/// The maximum size of a link to the verifier. Firefox follows none above 1 MiB.
-const LINK_BYTES_MAX: usize = 1_000_000;
-/// The maximum size of a request that a link carries beside its receipt.
-const REQUEST_BYTES_MAX: usize = 16 << 10;
 /// The maximum size of a `Location` header. By default, nginx responds with 502 if the headers exceed 4 KiB.
 const LOCATION_BYTES_MAX: usize = 3 << 10;
 
@@ -35,7 +32,7 @@ const LOCATION_BYTES_MAX: usize = 3 << 10;
 struct ReceiptParams {
     id: String,
     account: Option<String>,
-    /// `receipt` or `request` to download that; empty to verify the receipt.
+    /// `receipt` or `request` to download that, `link` to copy its link; empty to verify the receipt.
     #[serde(default)]
     file: String,
     witnessed: Option<bool>,
@@ -53,7 +50,7 @@ struct ProofParams {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/receipt", get(receipt)).route("/proof", get(proof)).route("/keys.txt", get(keys))
+    Router::new().route("/receipt", get(receipt)).route("/proof", get(proof))
 }
 
 /// The section of an account's page.
@@ -96,17 +93,17 @@ async fn receipt(
         let dash = if name.is_empty() { "" } else { "-" };
         return Ok(download(&format!("{id}{dash}{name}.txt"), body.receipt));
     }
-    let request = body.request_apart.then(|| request_line(&body.request));
-    let request = request.filter(|line| line.len() < REQUEST_BYTES_MAX).unwrap_or_default();
-    let to = verifier_link(&body.receipt, &request);
-    if to.len() > LINK_BYTES_MAX {
+    let to = Link::of_receipt(&body);
+    let is_too_long = to.is_too_long();
+    let path = if file == "link" { to.complete() } else { Some(to.path).filter(|_| !is_too_long) };
+    let Some(path) = path else {
         let advice = html! { p {
             "This receipt is too long for a link. " a href={ (link("receipt")) "&witnessed=" (witnessed) } { "Download it" }
             ", and choose the file in the " a href="/check" { "verifier" } "."
         } };
         return Ok(page(&visitor, "/payments", "Long receipt", &advice).into_response());
-    }
-    Ok(redirect(&to))
+    };
+    Ok(if file == "link" { link_page(&visitor, &app.config.http.url_of(&path)) } else { redirect(&path) })
 }
 
 async fn proof(
@@ -119,7 +116,7 @@ async fn proof(
     let witnessed = witnessed.unwrap_or_else(|| app.witnesses.are_configured());
     match balance_proof(&app, &visitor.caller, account, height, witnessed).await {
         Ok(body) if file == "proof" => Ok(download(&format!("balance-{account}-{}.txt", body.height), body.proof)),
-        Ok(body) => Ok(redirect(&verifier_link(&body.proof, ""))),
+        Ok(body) => Ok(redirect(&Link::of_proof(&body.proof).path)),
         Err(problem) => {
             let again = url("/proof", &[("account", account), ("at", at), ("file", &file)]);
             failure(&visitor, problem, "balance proof", &again)
@@ -127,10 +124,15 @@ async fn proof(
     }
 }
 
-async fn keys(State(app): State<Arc<App>>, visitor: Visitor) -> Result<Response, ErrorPage> {
-    let _turn = visitor.caller.long_read().await?;
-    let keys = app.witnesses.keys(&visitor.caller.client()).await?;
-    Ok(download("keys.txt", keys.to_string()))
+/// The page from which a receipt's link is copied.
+fn link_page(visitor: &Visitor, url: &str) -> Response {
+    let body = html! {
+        p { "Whoever opens this link sees the receipt verified, without logging in. The receipt is part of the link, so "
+            "give it only to those who may read it." }
+        p { a #link href=(url) { "Open the link" } }
+        div.row { button.main #copy type="button" hidden { "Copy link" } span #copied role="status" {} }
+    };
+    page(visitor, "/payments", "Link to the receipt", &body).into_response()
 }
 
 /// Missing cosignatures get a page of their own, because the ledger is not unavailable. `again` repeats the request.
@@ -149,16 +151,6 @@ fn failure(visitor: &Visitor, problem: Problem, what: &str, again: &str) -> Resu
         p.faint { "Without them, the " (what) " is not valid under a keys file that requires witnesses." }
     };
     Ok((problem.code(), page(visitor, "", "Not witnessed yet", &body)).into_response())
-}
-
-/// With its keys in the order in which they are hashed.
-fn request_line(request: &EntryBody) -> String {
-    serde_json::to_value(request).map(|value| format!("{value}\n")).unwrap_or_default()
-}
-
-/// The proof is in the fragment, which stays in the browser.
-fn verifier_link(proof: &str, request: &str) -> String {
-    format!("/check#{}", serde_urlencoded::to_string([("receipt", proof), ("request", request)]).unwrap_or_default())
 }
 
 fn redirect(to: &str) -> Response {

@@ -28,6 +28,7 @@ pub async fn section(app: &App, visitor: &Visitor, id: &RequestId) -> Result<Mar
             p { "The receipt proves that this request is in the ledger, and shows all of it. Anyone can verify it offline." }
             div.row {
                 a.button href=(link("", "")) { "Verify in this browser" }
+                a href=(link("link", "")) { "Get link" }
                 a href=(link("receipt", "")) { "Download" }
                 a href=(link("request", "")) { "Download request (JSON)" }
             }
@@ -44,6 +45,7 @@ pub async fn section(app: &App, visitor: &Visitor, id: &RequestId) -> Result<Mar
                     p.name { strong { (account) } }
                     div.row role="group" aria-label=(account) {
                         a.button href=(link("", account.as_str())) { "Verify in this browser" }
+                        a href=(link("link", account.as_str())) { "Get link" }
                         a href=(link("receipt", account.as_str())) { "Download" }
                     }
                 }
@@ -52,6 +54,7 @@ pub async fn section(app: &App, visitor: &Visitor, id: &RequestId) -> Result<Mar
                     (hidden(&[("id", id.as_str())]))
                     label { "Account" select name="account" { @for account in &accounts { option { (account) } } } }
                     (buttons("receipt"))
+                    button name="file" value="link" { "Get link" }
                 }
             }
         }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use raftbank_client::{NodeClient, keys_of};
+use raftbank_client::NodeClient;
 use raftbank_proofs::{AnyReceipt, Checkpoint, Keys, RECEIPT_BYTES_MAX};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
@@ -82,15 +82,15 @@ impl Witnesses {
         self.setup.borrow().is_some()
     }
 
-    /// The configured keys file with the voter changes since, or without witnesses the current voters' keys.
+    /// Adds the witnesses of the configured keys file, if there is one.
     ///
     /// # Errors
-    /// No node responds, or the file belongs to another cluster.
-    pub async fn keys(&self, client: &NodeClient) -> Result<Keys, Problem> {
-        let configured = self.setup.borrow().as_ref().map(|setup| setup.keys.clone());
-        let Some(mut keys) = configured else { return Ok(keys_of(&client.status().await?)?) };
-        let followed = rounds::follow_voters(client, &mut keys).await;
-        followed.map(|()| keys).map_err(|why| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "not_witnessed", why))
+    /// That file belongs to another cluster.
+    pub fn add_to(&self, keys: Keys) -> Result<Keys, Problem> {
+        let Some(setup) = self.setup.borrow().clone() else { return Ok(keys) };
+        rounds::check_cluster(&setup.keys, &keys)
+            .map_err(|why| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "not_witnessed", why))?;
+        Ok(keys.with_witnesses_of(&setup.keys))
     }
 
     /// The newest witnessed checkpoint, if there is one.

@@ -167,17 +167,23 @@ async fn verified_checkpoint(client: &NodeClient, keys: &mut Keys) -> Result<Che
     Ok(checkpoint)
 }
 
-/// Adds the signed voter changes that `keys` lack.
-pub async fn follow_voters(client: &NodeClient, keys: &mut Keys) -> Result<(), String> {
-    let voters = client.status().await.and_then(|status| keys_of(&status)).map_err(|error| error.message)?;
-    if voters.cluster_id() != keys.cluster_id() {
-        return Err(format!(
-            "witness.keys is for {}, but the cluster is {}. After a restore or --refound, register anew (audit.md, \
-             Add witnesses)",
-            keys.origin(),
-            voters.origin()
-        ));
+/// Checks that the configured keys are those of the cluster with these voters.
+pub fn check_cluster(configured: &Keys, voters: &Keys) -> Result<(), String> {
+    if voters.cluster_id() == configured.cluster_id() {
+        return Ok(());
     }
+    Err(format!(
+        "witness.keys is for {}, but the cluster is {}. After a restore or --refound, register anew (audit.md, Add \
+         witnesses)",
+        configured.origin(),
+        voters.origin()
+    ))
+}
+
+/// Adds the signed voter changes that `keys` lack.
+async fn follow_voters(client: &NodeClient, keys: &mut Keys) -> Result<(), String> {
+    let voters = client.status().await.and_then(|status| keys_of(&status)).map_err(|error| error.message)?;
+    check_cluster(keys, &voters)?;
     if voters.nodes().len() != keys.nodes().len() || voters.nodes().iter().any(|key| !keys.nodes().contains(key)) {
         for proof in client.voters(|_, _| {}).await.map_err(|error| error.message)? {
             // The list begins with changes that are older than the keys.

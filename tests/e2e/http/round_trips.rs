@@ -5,6 +5,7 @@ use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::Ctl;
 use raftbank_tests::gateway::Gateway;
 use raftbank_tests::tap::Tap;
+use raftbank_tests::wait::eventually;
 use serde_json::{Value, json};
 
 use super::{Api, hold, linked, op, steps, transfer, with};
@@ -16,6 +17,7 @@ async fn tapped() -> (Api, Tap) {
     let tap = Tap::start(&cluster.socket(0)).unwrap();
     let gateway = Gateway::start_at(&cluster, std::slice::from_ref(&tap.socket)).await.unwrap();
     let token = gateway.token(&["add", "app", "--role", "pay,cash,operate"]).unwrap();
+    eventually("the gateway has read the keys", || gateway.ask("", "GET /keys.txt", &[], None).unwrap().status == 200);
     (Api { cluster, gateway, token }, tap)
 }
 
@@ -126,4 +128,26 @@ async fn a_node_that_is_behind_pays_no_file_whose_ids_it_cannot_check() {
     let output = ctl.run_with(&["transfer", "--batch", "-"], b"from,to,amount,id\na0,a1,5.00,1017\n").unwrap();
     assert_eq!(output.status.code(), Some(4), "{output:?}");
     assert!(!tap.take().contains(&"ExecuteMany".to_owned()));
+}
+
+#[tokio::test]
+async fn receipts_download_their_block_once_and_the_public_keys_cost_nothing() {
+    let (api, tap) = tapped().await;
+    let get = |token: &str, path: &str| {
+        let cookie = format!("raftbank={token}");
+        let answer = api.gateway.ask(token, &format!("GET {path}"), &[("cookie", &cookie)], None).unwrap();
+        assert_eq!(answer.status, 200, "{path}: {}", answer.text);
+        (answer.json, tap.take())
+    };
+    api.commit("/v1/transfers/linked", "legs", &linked(&[("a0", "a1", "2"), ("a1", "a2", "1")]));
+    tap.take();
+    assert_eq!(get("", "/keys.txt").1, [""; 0]);
+    let downloads = |path: &str| get(&api.token, path).1.iter().filter(|name| *name == "Block").count();
+    assert_eq!(downloads("/request?id=legs"), 0);
+    let queries = ["", "", "?account=a0", "?account=a1", "?account=a2"];
+    assert_eq!(queries.map(|query| downloads(&format!("/v1/requests/legs/receipt{query}"))), [1, 0, 1, 0, 0]);
+
+    let body = get(&api.token, "/v1/requests/legs/receipt?account=a0").0;
+    let fragment = body["link"].as_str().unwrap().strip_prefix("/check#receipt=raftbank+receipt+v2%0A").unwrap();
+    assert!(!fragment.contains(['&', ' ', '\n']), "{body}");
 }

@@ -33,6 +33,8 @@ async fn customers_and_staff_get_account_receipts_and_balance_proofs() {
         let page = market.send(&buyer, what, "");
         assert!(page.location.starts_with("/check#receipt=raftbank"), "{page:?}");
     }
+    let page = market.get_as(&buyer, "/receipt?file=link&id=capture-17").html;
+    assert!(page.contains("href=\"/check#receipt=raftbank"), "{page}");
     for (path, status) in [
         ("/receipt?file=request&id=capture-17&account=buyer", 403),
         ("/receipt?id=capture-17&account=seller", 403),

@@ -1,4 +1,4 @@
-// Refreshes the overview, continues searches and checks downloads. Every page also works without this.
+// Refreshes the overview, continues searches, checks downloads and copies links. Every page also works without this.
 "use strict";
 
 const live = document.getElementById("live"), lost = document.getElementById("lost");
@@ -140,3 +140,12 @@ document.querySelector("form[action='/export']")?.addEventListener("submit", eve
   const form = event.target;
   download(event, form, new URL(`${form.action}?${new URLSearchParams(new FormData(form))}`));
 });
+
+// Browsers offer the clipboard only on https pages and localhost. Elsewhere, the link's own menu copies it.
+const copy = document.getElementById("copy");
+if (copy && navigator.clipboard) {
+  const say = text => document.getElementById("copied").replaceChildren(text);
+  copy.hidden = false;
+  copy.onclick = () => navigator.clipboard.writeText(document.getElementById("link").href)
+    .then(() => say("Copied"), error => say(`Not copied: ${error.message}`));
+}
