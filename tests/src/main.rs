@@ -1,6 +1,6 @@
 //! The long suites, each a subcommand: `cargo run --release -p raftbank-tests -- sim --help`.
 
-use std::num::NonZeroU32;
+use std::num::{NonZeroU32, NonZeroU64};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -87,6 +87,9 @@ enum Suite {
     Holds {
         /// A node's socket
         socket: PathBuf,
+        /// Holds per batch; 4,000 by default
+        #[arg(long)]
+        batch: Option<NonZeroU64>,
         /// Number of holds
         #[arg(long)]
         count: u64,
@@ -209,8 +212,8 @@ async fn main() -> Result<ExitCode> {
             println!("{}", serde_json::to_string(&fill::fill(&dir, options, progress)?)?);
             true
         }
-        Suite::Holds { socket, count, accounts } => {
-            fill::holds::run(socket, count, accounts).await?;
+        Suite::Holds { socket, batch, count, accounts } => {
+            fill::holds::run(socket, count, accounts, batch).await?;
             true
         }
         Suite::Orders { socket, count, accounts } => {

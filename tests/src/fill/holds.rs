@@ -1,5 +1,6 @@
 //! Fills a running node with finished holds, which `bankctl bench` has no mode for.
 
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -18,14 +19,15 @@ const EXPIRY_MS: u64 = 3_600_000;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Places `count` holds and posts each in a later block.
-pub async fn run(socket: PathBuf, count: u64, accounts: u64) -> Result<()> {
+pub async fn run(socket: PathBuf, count: u64, accounts: u64, batch: Option<NonZeroU64>) -> Result<()> {
     ensure!(accounts >= 2, "a hold needs two accounts");
+    let batch = batch.map_or(BATCH, NonZeroU64::get);
     let client = NodeClient::new(socket, TIMEOUT);
     // New ids in every run, so that a second run adds to the first.
     let (run, mut rng) = (rand::random::<u64>(), ChaCha8Rng::seed_from_u64(1));
-    for first in (0..count).step_by(BATCH as usize) {
+    for first in (0..count).step_by(batch as usize) {
         let (mut holds, mut posts) = (Many::default(), Many::default());
-        for number in first..count.min(first + BATCH) {
+        for number in first..count.min(first + batch) {
             let (from, to) = pair(&mut rng, accounts);
             let (from, to, amount) = (account(from)?, account(to)?, Amount::new(1)?.into());
             let hold =
