@@ -27,6 +27,8 @@ balancer_start() {
   cat "$STAGE"/bank[123].crt >"$dir/gateways-ca.pem"
   cat "$STAGE"/bank*.crt >"$STAGE/ca.pem"
   sed -n '/^    frontend raftbank/,/^[^ ]/s/^    //p' "$REPO/docs/guide/gateway.md" >>"$dir/haproxy.cfg"
+  cp "$dir/bank.pem" "$dir/receipts.pem"
+  sed -n '/^    frontend receipts/,/^[^ ]/s/^    //p' "$REPO/docs/guide/receipts.md" >>"$dir/haproxy.cfg"
   root=$(host root n1) || return 1
   # shellcheck disable=SC2016 # expanded by the inner shell
   host near n1 nsenter --pid="${root%/root}/ns/pid" unshare -m sh -ec '
@@ -39,6 +41,10 @@ balanced() { balancer_curl "https://10.0.0.11$1" -f "${@:2}"; }
 balancer_curl() {
   host near "${CLIENT:-n3}" curl -sS -m 10 --noproxy '*' --cacert "$STAGE/ca.pem" \
     -H "Authorization: Bearer $(cat "$STAGE/token.${TOKEN:-app}")" "$@"
+}
+only_the_verifier_is_public() {
+  balanced :8443/check -o /dev/null && balanced :8443/keys.txt | grep -q '^raftbank/' &&
+    refused balanced :8443/v1/status && refused balanced :8443/login
 }
 # readiness_is STATUS NAME...
 readiness_is() {
@@ -79,6 +85,7 @@ balancer_suite() {
   must "the gateways listen with TLS" in_parallel balancer_gateway n1 n2 n3
   must "HAProxy starts with the guide's configuration" balancer_start
   must "it serves" until_true balancer_serves before 3
+  check "its frontend for receipts serves only the verifier and the keys" until_true only_the_verifier_is_public
   check "it does not buffer events" until_true balancer_streams
 
   hung=$(leader)
