@@ -1975,6 +1975,10 @@ class Keys(namedtuple("Keys", "origin first witnesses changes threshold", defaul
         """The keys of those who voted before the last block of a head of this size."""
         return next((voters for height, voters, _ in reversed(self.changes) if height < size - 1), self.first)
 
+    def former_voters(self, size: int) -> list[tuple[Key, ...]]:
+        """Each set of voters before the one that counts for a head of this size."""
+        return [self.first, *(voters for height, voters, _ in self.changes if height < size - 1)][:-1]
+
     def need_in_office(self, size: int, time: int) -> None:
         """The keys of former voters may survive on old disks, and would otherwise sign new payments on a fork."""
         height, _, end = next((change for change in self.changes if change[0] >= size - 1), (0, (), U64))
@@ -1993,6 +1997,8 @@ class Checkpoint(namedtuple("Checkpoint", "origin size root signers witnesses sp
         seen = f", witnessed by {', '.join(self.witnesses)}" if self.witnesses else ""
         return f"head of size {self.size} signed by {', '.join(self.signers)}{seen}"
 
+CUT_OFF = ". Its last lines may also have been cut off"
+
 def check_checkpoint(text, signatures, keys):
     """The checkpoint with these lines of text and of signatures; it counts."""
     need(len(text) == 3, f"a checkpoint's text must have 3 lines, not {len(text)}")
@@ -2002,6 +2008,7 @@ def check_checkpoint(text, signatures, keys):
     body = f"{text[0]}\n{size}\n{b64(root)}\n"
     spelled, signers, witnesses, voters = body + "\n", [], [], keys.voters_of(size)
     known, seen = {(key.name, key.id): key for key in (*voters, *keys.witnesses)}, []
+    ids: set[tuple[str, bytes]] = set()
     need(len(signatures) <= 32, "a checkpoint has more than 32 signatures")
     for line in signatures:
         words = line.split(" ")
@@ -2009,6 +2016,7 @@ def check_checkpoint(text, signatures, keys):
         data = unb64(words[2], "a signature")
         need(len(data) >= 4, f"the signature of {show(words[1])} has no key ID")
         spelled += f"\u2014 {words[1]} {b64(data)}\n"
+        ids.add((words[1], data[:4]))
         key = known.get((words[1], data[:4]))
         if key is None:  # C2SP: signatures of unknown keys must be ignored
             continue
@@ -2024,8 +2032,12 @@ def check_checkpoint(text, signatures, keys):
         (witnesses if key.kind == 4 else signers).append(show(key.name)[1:-1].removeprefix(keys.origin + "/"))
     nodes, missing = len(voters), [key.name for key in keys.witnesses if key not in seen]
     hint = (". Other signatures are from keys that are not valid for this head. Get the keys with their history: "
-            "bankctl keys --history, or /keys.txt of a gateway") if len(seen) < len(signatures) else ""
+            "bankctl keys --history, or /keys.txt of a gateway") if len(seen) < len(signatures) else CUT_OFF
     if len(signers) <= nodes // 2:
+        for former in keys.former_voters(size):
+            signed = {key for key in former if (key.name, key.id) in ids}
+            is_quorum = len(signed) > len(former) // 2
+            need(not is_quorum or signed <= set(voters), "it is signed by voters who had been replaced at its height")
         raise OtherKeys(f"signed by {len(signers)} of {nodes} nodes: no quorum{hint}")
     if keys.threshold is None and missing:
         raise OtherKeys(f"the cosignature of {show(missing[0])} is missing")

@@ -1,5 +1,5 @@
 // The ending of every proof: its block is in a log that the nodes and witnesses have signed.
-import { Bytes, I63, U64, base64, decimal, same, utf8 } from "./bytes.mjs";
+import { Bytes, I63, U64, base64, decimal, hex, same, utf8 } from "./bytes.mjs";
 import { OtherKeys, need, shown } from "./errors.mjs";
 import { field, hashes } from "./text.mjs";
 import { leaf, rootBy } from "./trees.mjs";
@@ -21,10 +21,12 @@ async function checkpointOf(text, signatures, { origin, witnesses, required, vot
   const { keys } = voters[term];
   need(signatures.length <= 32, "a checkpoint has more than 32 signatures");
   const signers = [];
+  const ids = new Set();
   for (const line of signatures) {
     const [, name, data] = /^\u2014 ([^ ]+) ([^ ]+)$/.exec(line) ?? [];
     need(name, `${shown(line)} is not a valid signature line`);
     const what = `the signature of ${shown(name)}`, from = new Bytes(base64(data, what), what), id = from.take(4);
+    ids.add(`${name} ${hex(id)}`);
     const signer = [...keys, ...witnesses].find(key => key.name === name && same(key.id, id));
     if (!signer) continue; // C2SP: signatures of unknown keys must be ignored
     need(!signers.includes(signer), `${name} has signed twice`);
@@ -40,7 +42,13 @@ async function checkpointOf(text, signatures, { origin, witnesses, required, vot
   }
   const votes = signers.filter(({ kind }) => kind === 1).length;
   if (2 * votes <= keys.length) {
-    const hint = signers.length < signatures.length ? ". The other signers are not in the keys file" : "";
+    const hasSigned = key => ids.has(`${key.name} ${hex(key.id)}`);
+    const hasLeft = key => !keys.some(each => each.name === key.name && same(each.id, key.id));
+    const isByFormer = ({ keys: former }) =>
+      2 * former.filter(hasSigned).length > former.length && former.filter(hasSigned).some(hasLeft);
+    need(!voters.slice(0, term).some(isByFormer), "it is signed by voters who had been replaced at its height");
+    const hint = signers.length < signatures.length ? ". The keys file does not list the other signers for that height"
+      : ". Its last lines may also have been cut off";
     throw new OtherKeys("voters", `${votes} of ${keys.length} nodes have signed, which is not a quorum${hint}`);
   }
   const cosigned = signers.length - votes;

@@ -66,7 +66,7 @@ async function check(skipsWitnesses = false) {
   const reference = known.site || known.remembered;
   const trusted = reference.trim() === inputs.keys.trim() ? "" : reference;
   const verdict = await verdictOf(inputs, { trusted, skipsWitnesses });
-  const usedKeys = verdict.tables || verdict.lacks;
+  const usedKeys = verdict.tables || verdict.lacks || verdict.isRejected;
   if (IS_ON_SITE && verdict.tables) await rememberIfProven(inputs.keys);
   if (revision !== started) return;
   for (const id of FIELDS) if (inputs[id] || id === verdict.wants) unfold(id);
@@ -160,5 +160,7 @@ byId("check").addEventListener("submit", event => {
   check();
 });
 byId("save").addEventListener("click", save);
-byId("home").hidden = byId("remembered").hidden = !IS_ON_SITE;
+byId("remembered").hidden = !IS_ON_SITE;
+// A customer who followed a link has no login, and the site may publish nothing but this page.
+byId("home").hidden = !IS_ON_SITE || !document.referrer.startsWith(`${location.origin}/`);
 followLink();

@@ -15,10 +15,15 @@ const AROUND = "The text around the proof was ignored. None of it is proven.";
 const UNWITNESSED = "No witness was checked, although these keys require it.";
 const ASK_FOR_THE_FILE = "Nothing was verified. Mail programs wrap lines and change characters: ask for the original "
   + "file as an attachment, or for its link.";
+const SITE_HAS_OTHER_KEYS = {
+  warning: "This site publishes other keys, which accept this proof.",
+  notes: ["Nothing was verified. A ledger gets new keys when it is restored from a backup. If you trust this site, "
+    + "use its keys with the button below."],
+};
 const OTHER_KEYS = {
   ledger: "It is from another ledger, or from before this one was restored. It needs that ledger’s keys.",
-  voters: "These keys do not list enough of its signers. Get the ledger’s keys with their whole history: its site has "
-    + "them at /keys.txt.",
+  voters: "These keys do not list enough of its signers. Check that it is complete, and that you have the ledger’s keys "
+    + "with their whole history, which its site has at /keys.txt.",
   witnesses: "These keys require witnesses, and too few have cosigned it. Ask for a witnessed one.",
 };
 
@@ -63,7 +68,7 @@ export async function verdictOf(inputs, { trusted, skipsWitnesses } = {}) {
     if (error instanceof Invalid) {
       const verdict = rejection(error, subject, texts[0]?.text);
       const isOfSite = verdict.lacks && trusted && await check(trusted).then(() => true, () => false);
-      return isOfSite ? { ...verdict, warning: "This site publishes other keys, which accept this proof." } : verdict;
+      return isOfSite ? { ...verdict, ...SITE_HAS_OTHER_KEYS } : verdict;
     }
     if (error instanceof Newer) return unverified(error.message);
     if (error instanceof Usage) return { ...incomplete(`${capitalized(error.message)}.`), wants: "request" };
@@ -77,7 +82,7 @@ function rejection(error, subject, text) {
     return { tone: "open", title: `The ${subject} seems damaged in transit.`, notes: [ASK_FOR_THE_FILE] };
   }
   if (!(error instanceof OtherKeys) || subject === "keys file") {
-    return { tone: "bad", title: `The ${subject} is not valid.`, notes };
+    return { tone: "bad", title: `The ${subject} is not valid.`, notes, isRejected: subject !== "keys file" };
   }
   const { lacks } = error;
   const warning = lacks === "ledger" && `Another ledger: ${/^raftbank\/[0-9a-f]{64}$/m.exec(text)?.[0] ?? "unknown"}`;

@@ -119,7 +119,7 @@ class Heads(Case):
                 for signers in itertools.combinations("1234", count):
                     head = bank.checkpoint(size, [f"n{n}" for n in signers])
                     if len(set(signers) & set(voters)) <= len(voters) // 2:
-                        self.refused("no quorum", verify.checkpoint_file, head, keys)
+                        self.refused("no quorum|had been replaced", verify.checkpoint_file, head, keys)
                     else:
                         verify.checkpoint_file(head, keys)
 

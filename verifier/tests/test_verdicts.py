@@ -28,6 +28,7 @@ def rejections() -> list[tuple[str, str, str]]:
     """A proof, keys, and the words that the reason begins with."""
     keys = vector("keys")
     cases = [(vector("bad-retired-receipt"), vector("retired-keys"), ALTERED),
+             (vector("bad-retired-long-receipt"), vector("retired-keys"), ALTERED),
              (vector("retired-receipt-before"), vector("retired-keys-today"), OTHER_KEYS),
              (vector("retired-receipt-after"), keys, OTHER_KEYS),
              (vector("receipt-r1"), vector("keys-other"), OTHER_KEYS),

@@ -115,7 +115,22 @@ impl Checkpoint {
                 keys.origin()
             )));
         }
-        self.signed_by(keys.voters_of(self.head.size), keys.witnesses(), keys.witnesses_required())
+        let voters = keys.voters_of(self.head.size);
+        self.signed_by(voters, keys.witnesses(), keys.witnesses_required()).map_err(|error| {
+            if self.is_signed_by_former_voters(keys) && self.signed_by(voters, &[], 0).is_err() {
+                return ProofError::Signature("it is signed by voters who had been replaced at its height".to_owned());
+            }
+            error
+        })
+    }
+
+    /// Whether a quorum of earlier voters has signed, of whom some had left. No other keys file would help then.
+    fn is_signed_by_former_voters(&self, keys: &Keys) -> bool {
+        let voters = keys.voters_of(self.head.size);
+        keys.former_voters(self.head.size).any(|former| {
+            let has_left = |name: &&str| former.iter().any(|key| key.name() == *name && !voters.contains(key));
+            self.signed_by(former, &[], 0).is_ok_and(|signers| signers.iter().any(has_left))
+        })
     }
 
     /// Checks that a quorum of `voters` and `required` witnesses signed it.
@@ -151,6 +166,8 @@ impl Checkpoint {
             let mut why = format!("{OTHER_KEYS}: {nodes} of {of} nodes have signed; {quorum} are needed");
             if unknown > 0 {
                 why += ". Other signatures are from keys that the keys file does not list for that height";
+            } else {
+                why += ". Its last lines may also have been cut off";
             }
             return Err(ProofError::Signature(why));
         }

@@ -149,6 +149,12 @@ impl Keys {
         since.map_or(&self.first, |change| &change.voters)
     }
 
+    /// Each set of voters before the one that counts for a checkpoint of this size.
+    pub(crate) fn former_voters(&self, size: u64) -> impl Iterator<Item = &[VerifierKey]> {
+        let ended = self.changes.iter().filter(|change| change.height + 1 < size).count();
+        [&self.first[..]].into_iter().chain(self.changes.iter().map(|change| &change.voters[..])).take(ended)
+    }
+
     /// Checks that the voters who sign a checkpoint of this size were still in office at a block's time. Their keys may
     /// survive on old disks, and would otherwise sign new payments on a fork of the old chain.
     ///

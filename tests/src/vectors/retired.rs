@@ -84,5 +84,9 @@ fn forks(vectors: &mut Vectors) -> Result<()> {
         let chain = vectors.file(&format!("{prefix}-chain.jsonl"), lines);
         vectors.case(exit, why, &["export", &chain, "--checkpoint", &checkpoint, "--keys", KEYS]);
     }
+    let mut fork = SampleLedger::new("pepper")?;
+    fork.grow(20)?;
+    let receipt = vectors.file("bad-retired-long-receipt.txt", fork.pay("forged", 3_000, &[0, 1])?);
+    vectors.case(6, "signed by the founders, at a height after their term", &["receipt", &receipt, "--keys", KEYS]);
     Ok(())
 }

@@ -70,7 +70,8 @@ fn rejection_says_whether_the_proof_was_damaged_or_altered_or_needs_other_keys()
         (format!("{genuine}\nKind regards\n"), keys(), "damaged in transit"),
         (format!("{}\n", serde_json::json!({ "receipt": genuine })), keys(), "damaged in transit"),
         (genuine.replace("\"5\"", "\"50\""), keys(), "altered or forged"),
-        (read("bad-retired-receipt.txt"), history, "altered or forged"),
+        (read("bad-retired-receipt.txt"), history.clone(), "altered or forged"),
+        (read("bad-retired-long-receipt.txt"), history, "altered or forged"),
         (read("retired-receipt-after.txt"), keys(), "f: not checkable with these keys"),
         (read("receipt-r1.txt"), Keys::parse(&read("keys-other.txt")).expect("keys"), "f: not checkable"),
     ] {
