@@ -63,7 +63,7 @@ growth_suite() {
   must "n1 gets a new machine" eval 'disk_unmount n1 && blank_with_package n1'
   must "n1 replaces n2, which is running" add_member n3 n1 replace n2 n1=10.77.0.11
   must "n2 is removed" quietly on n3 bankctl member remove n2
-  check "n3 has learned both new relays" until_true relays_are n3 10.77.0.11 10.77.0.14 "[fd77::12]"
+  check "n3 has learned both new relays, and left that of n2" until_true relays_are n3 10.77.0.11 10.77.0.14
   must "n2 is retired, and n4 and its relay are lost" eval 'host lose n2 && host lose n4'
   check "the others serve through the relay of n1" until_true has_balance n3 alice 12.50
 }
