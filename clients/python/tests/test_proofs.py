@@ -48,7 +48,7 @@ class Proofs(unittest.TestCase):
         for body, error in [({}, WrongUsage), ({"history": None}, NotExecuted)]:
             with Server(answer(200, {"keys": "today"} | body)) as server, Bank(server.url, "secret") as bank:
                 self.assertRaises(error, bank.keys, history=True)
-        for body in [{}, {"link": None}]:
+        for body in [{"receipt": "text"}, {"receipt": "text", "link": None}]:
             with Server(answer(200, body)) as server, Bank(server.url, "secret") as bank:
                 self.assertRaises(WrongUsage, bank.receipt_link, "sale")
 
