@@ -204,6 +204,10 @@ impl Peers {
             let is_announced = software.split(' ').any(|word| word == CHECKS_PROMISES);
             peer.promises.is_supported = Some(is_announced && cx.config().level_max >= PROMISES_LEVEL);
         }
+        // The peer may have been upgraded since the last beacon that arrived.
+        if let (Body::ConsensusAt { level, .. }, Some(software)) = (&body, &mut peer.software) {
+            software.level = software.level.max(*level);
+        }
         Some(Inbound::Message(body))
     }
 

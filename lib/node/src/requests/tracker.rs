@@ -187,7 +187,9 @@ impl RequestTracker {
         }
         if !tracked.origin.is_client() {
             self.return_to_sender(ticket, cx);
-        } else if let Some(leader) = leader {
+        } else if let Some(leader) = leader
+            && (tracked.unless.is_none() || rules::can_forward_conditional(peers.level(leader), cx.level()))
+        {
             tracked.forward(ticket, leader, peers.level(leader), cx);
         } else {
             tracked.stage = Stage::Waiting;

@@ -10,6 +10,7 @@ use crate::message::CallId;
 use crate::relay_list::Origin;
 use crate::requests::kind::RequestKind;
 use crate::rules::plain;
+pub use crate::rules::plain::can_forward_conditional;
 
 // Responses.
 

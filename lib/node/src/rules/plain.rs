@@ -28,6 +28,11 @@ pub fn is_for_this_process(call: CallId, process: u64) -> bool {
     call.process == process
 }
 
+/// A node that lags cannot tell a leader that is too old for conditions from one whose beacon has yet to arrive.
+pub fn can_forward_conditional(leaders_level: Option<u32>, applied_level: u32) -> bool {
+    leaders_level.is_some() || applied_level >= LEVEL_SETTINGS
+}
+
 /// Whether a forwarded write keeps its condition. This node's own level may lag, and the leader's may be unknown.
 pub fn forwards_condition(leaders_level: Option<u32>, applied_level: u32) -> bool {
     leaders_level.unwrap_or(LEVEL_MIN).max(applied_level) >= LEVEL_SETTINGS
