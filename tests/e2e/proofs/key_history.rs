@@ -84,6 +84,10 @@ async fn after_a_refound_the_history_begins_with_the_survivor() {
             let key = restart_after(&mut cluster, "--new-key").await;
             ctl.text(&["member", "rekey", "n1", &key]).unwrap();
         } else {
+            // It still serves the former identity.
+            cluster.kill_relay().unwrap();
+            std::fs::remove_file(cluster.file("relay").join("members")).unwrap();
+            cluster.start_relay().await.unwrap();
             cluster.add_member(0).await.unwrap();
         }
         let keys = Keys::parse(&history(&ctl)).unwrap();
