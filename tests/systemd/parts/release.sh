@@ -94,7 +94,7 @@ forward_again() {
 
 finalize() {
   local name
-  until_true upgrade_says n1 supported 4 >/dev/null && upgrade_says n1 level 1 || return 1
+  until_true upgrade_says n1 supported 5 >/dev/null && upgrade_says n1 level 1 || return 1
   ctl n1 upgrade finalize >"$STAGE/said" || { cat "$STAGE/said"; return 1; }
   for name in $NODES; do until_true upgrade_says "$name" level 5 >/dev/null || return 1; done
 }
