@@ -15,7 +15,7 @@ use crate::witness::Witnesses;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Reading the history is expensive for a node, so the pause after a failure doubles up to this.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
-/// How long an API request waits for the history after a change of the members.
+/// How long a request waits for the history after the start or a change of the members.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The voters' keys with every change.

@@ -20,6 +20,8 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 async fn keys(State(app): State<Arc<App>>) -> Result<Response, Problem> {
+    // Just after its start, the gateway is still reading them.
+    app.keys.reach(0).await;
     Ok(download("keys.txt", app.keys.file(&app.witnesses)?))
 }
 

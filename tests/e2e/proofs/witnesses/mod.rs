@@ -182,7 +182,7 @@ async fn witnessed_proofs_verify_across_a_member_change() {
     let followed = ctl.save("new-keys.txt", &["keys", "--since", "keys.txt"]).unwrap();
     assert!(followed.contains("\nwitnesses 2\n") && followed.contains("\nchange "), "{followed}");
     assert!(fixture.verifies("receipt", "new-keys.txt"));
-    assert_eq!(fixture.browse("/keys.txt").text, followed);
+    eventually("the gateway has polled the change", || fixture.browse("/keys.txt").text == followed);
     assert_eq!(fixture.save(&format!("/v1/consistency?old={old}&witnessed=true"), "proof")["old_size"], old);
     ctl.text(&["verify-consistency", "note", "proof", "--keys", "new-keys.txt"]).unwrap();
 
