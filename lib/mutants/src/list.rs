@@ -321,6 +321,8 @@ mutants! {
         "The leader executes a write with a revoked token."
     ConditionNotForwarded "condition-not-forwarded"
         "A follower forwards a write without its condition, so a gateway that was cut off pays with a revoked token."
+    ConditionForwardedBlindly "condition-forwarded-blindly"
+        "A lagging follower drops a write's condition, because it does not know its leader's level yet."
     ConditionCheckedEarly "condition-checked-early"
         "A new leader checks a write's condition before it has applied its predecessor's blocks."
 

@@ -148,6 +148,9 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::FinalizeWhileUnsigned => vec![Named("node", "finalize_waits_for_a_removed_voter_to_sign")],
         Mutant::StopWithoutProof => vec![Named("node", "removed_node_asks_to_be_stopped_only_on_proof")],
         Mutant::ConditionIgnored | Mutant::ConditionNotForwarded => vec![ClusterSim],
+        Mutant::ConditionForwardedBlindly => {
+            vec![Named("node", "follower_that_missed_the_upgrade_keeps_the_condition")]
+        }
         Mutant::ConditionCheckedEarly => {
             vec![Named("node", "new_leader_applies_a_setting_before_it_checks_a_condition")]
         }

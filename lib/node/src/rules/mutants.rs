@@ -10,7 +10,6 @@ use crate::message::CallId;
 use crate::relay_list::Origin;
 use crate::requests::kind::RequestKind;
 use crate::rules::plain;
-pub use crate::rules::plain::can_forward_conditional;
 
 // Responses.
 
@@ -26,6 +25,10 @@ pub fn is_own_proposal(proposed: Term, committed: Term) -> bool {
 
 pub fn is_for_this_process(call: CallId, process: u64) -> bool {
     plain::is_for_this_process(call, process) || mutant!(LateAnswerTaken)
+}
+
+pub fn can_forward_conditional(leaders_level: Option<u32>, applied_level: u32) -> bool {
+    plain::can_forward_conditional(leaders_level, applied_level) || mutant!(ConditionForwardedBlindly)
 }
 
 pub fn forwards_condition(leaders_level: Option<u32>, applied_level: u32) -> bool {

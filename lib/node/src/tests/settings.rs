@@ -2,11 +2,13 @@
 
 use raftbank_api::Question;
 use raftbank_api::settings::{SETTING_EXISTS, SettingsReply};
+use raftbank_api::software::Software;
 use raftbank_ledger::{LEVEL_SETTINGS, VALUE_BYTES_MAX};
 
 use super::batches::pack;
-use super::cluster::request;
+use super::cluster::{decode, request};
 use super::*;
+use crate::testing::TICK_MS;
 
 const KEY: &[u8] = b"raftbank/settings/revoked/a";
 
@@ -96,6 +98,43 @@ fn new_leader_applies_a_setting_before_it_checks_a_condition() {
     let waiting = followers.map(|at| (at, cluster.send(at, conditional(&format!("at-{at}")))));
     cluster.run_ms(3_000);
     assert!(waiting.iter().all(|(at, token)| is_refused(&cluster.replies[*at][token])));
+}
+
+/// Runs for a second, in which only the leader's timers fire and the follower loses the messages that `is_lost` picks.
+fn run_losing(cluster: &mut Cluster, leader: usize, follower: usize, is_lost: fn(&Body) -> bool) {
+    for _ in 0..1_000 / TICK_MS {
+        cluster.mono_ms += TICK_MS;
+        cluster.event(leader, Event::Tick);
+        while let Some((from, to, payload)) = cluster.wire.pop_front() {
+            if to != follower || !is_lost(&decode(&payload).body) {
+                cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
+            }
+        }
+    }
+}
+
+#[test]
+fn follower_that_missed_the_upgrade_keeps_the_condition() {
+    for has_old_beacon in [false, true] {
+        let (mut cluster, leader) = Cluster::with_leader(3);
+        let follower = (leader + 1) % 3;
+        let finalize = NodeRequest::Finalize { id: "up".into(), level: LEVEL_SETTINGS, force: false, timeout_ms: 900 };
+        cluster.send(leader, finalize);
+        run_losing(&mut cluster, leader, follower, |body| matches!(body, Body::ConsensusAt { .. }));
+        cluster.isolate(follower);
+        assert!(is_committed(&cluster.execute(leader, "revoke", put(KEY, 0))));
+        cluster.restart(follower, |_| ());
+        if has_old_beacon {
+            let software = Software::announce("0.5.0", LEVEL_SETTINGS - 1);
+            cluster.inject(leader, follower, Body::Beacon { height: 1, software, members: 1 });
+        }
+        let write = cluster.send(follower, conditional("late"));
+        // It learns who leads before any beacon arrives.
+        run_losing(&mut cluster, leader, follower, |body| matches!(body, Body::Beacon { .. }));
+        cluster.blocked.clear();
+        cluster.run_ms(3_000);
+        assert!(is_refused(&cluster.replies[follower][&write]), "{has_old_beacon}");
+    }
 }
 
 #[test]
