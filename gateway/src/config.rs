@@ -273,6 +273,13 @@ mod tests {
     }
 
     #[test]
+    fn links_are_absolute_with_a_public_url() {
+        let link = |text| read(text, &[]).unwrap().http.url_of("/check");
+        assert_eq!(link(""), "/check");
+        assert_eq!(link("[http]\npublic_url = \"https://bank.example/\""), "https://bank.example/check");
+    }
+
+    #[test]
     fn errors_name_the_file_and_the_key() {
         for (text, word) in [
             ("[http]\nlisten = \"0.0.0.0:80\"", "http.certificate"),

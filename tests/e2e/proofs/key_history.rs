@@ -97,3 +97,33 @@ async fn after_a_refound_the_history_begins_with_the_survivor() {
         assert_eq!(ctl.fails(6, &["verify-receipt", "founder", "--keys", "history"]).unwrap(), "wrong_keys");
     }
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_backup_that_a_former_key_signed_later_is_untrusted() {
+    let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    cluster.leader().await.unwrap();
+    let ctl = cluster.ctl(0);
+    let old = cluster.file("old-copy");
+    assert!(cluster.stop_node(0).await.unwrap().success());
+    assert!(Command::new("cp").arg("-a").args([&cluster.data(0), &old]).status().unwrap().success());
+    cluster.start_node(0).unwrap();
+    cluster.leader().await.unwrap();
+    // The old key counts up to the height of the change, so the fork must stay below that.
+    (0..9).for_each(|number| pay(&ctl, &format!("genuine-{number}")));
+    ctl.text(&["backup", "genuine"]).unwrap();
+    let key = restart_after(&mut cluster, "--new-key").await;
+    ctl.text(&["member", "rekey", "n1", &key]).unwrap();
+    history(&ctl);
+
+    assert!(cluster.stop_node(0).await.unwrap().success());
+    cluster.kill_relay().unwrap();
+    std::fs::remove_dir_all(cluster.data(0)).unwrap();
+    std::fs::rename(old, cluster.data(0)).unwrap();
+    cluster.start_node(0).unwrap();
+    cluster.leader().await.unwrap();
+    pay(&ctl, "forged");
+    ctl.text(&["backup", "fork"]).unwrap();
+    ctl.text(&["backup", "verify", "genuine", "--keys", "history"]).unwrap();
+    assert_eq!(ctl.fails(6, &["backup", "verify", "fork", "--keys", "history"]).unwrap(), "backup_untrusted");
+}
