@@ -153,11 +153,19 @@ impl Caller {
     /// Counts the payments of a batch against the token's rate limit.
     ///
     /// # Errors
-    /// The limit is exceeded.
+    /// The token has reached its limit for now, or the batch alone exceeds it.
     pub fn send_many(&self, payments: usize) -> Result<(), Problem> {
-        let more = u32::try_from(payments).unwrap_or(u32::MAX).saturating_sub(1);
-        let fits = self.app.limits.count(&self.token.name, more);
-        if fits { Ok(()) } else { Err(too_many("this batch exceeds the token's rate limit")) }
+        let payments = u32::try_from(payments).unwrap_or(u32::MAX);
+        let max = self.app.limits.requests_per_second();
+        if payments > max {
+            let why = format!(
+                "this batch has {payments} transfers, but a token may send {max} per second; send at most {max} at a time"
+            );
+            let problem = Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "batch_too_large", why);
+            return Err(Problem { transfers_max: Some(max), ..problem });
+        }
+        let fits = self.app.limits.count_batch(&self.token.name, payments);
+        if fits { Ok(()) } else { Err(too_many("this token has reached its rate limit; retry in a second")) }
     }
 
     /// Checks that the token has a role.

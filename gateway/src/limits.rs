@@ -88,12 +88,21 @@ impl Limits {
 
     /// Acquires a permit for a request of this token.
     pub fn begin(&self, token: &Author) -> Option<Permit<Author>> {
-        self.count(token, 1).then(|| self.in_flight.take(token.clone())).flatten()
+        self.count(token, 0, 1).then(|| self.in_flight.take(token.clone())).flatten()
     }
 
-    /// Counts the payments of a batch as requests of this token. Returns false if that exceeds its rate limit.
-    pub fn count(&self, token: &Author, more: u32) -> bool {
-        self.requests.max == u32::MAX || self.requests.count(token, more)
+    /// The rate limit per token, which no batch may exceed.
+    pub fn requests_per_second(&self) -> u32 {
+        self.requests.max
+    }
+
+    /// Counts the transfers of a batch that has begun as requests. Returns false if the token has reached its limit.
+    pub fn count_batch(&self, token: &Author, transfers: u32) -> bool {
+        self.count(token, 1, transfers)
+    }
+
+    fn count(&self, token: &Author, counted: u32, total: u32) -> bool {
+        self.requests.max == u32::MAX || self.requests.count(token, counted, total, Instant::now())
     }
 
     /// Acquires a permit for a download of this token.
@@ -113,7 +122,7 @@ impl Limits {
 
     /// Counts an invalid secret. Returns false if that exceeds the address's rate limit.
     pub fn wrong_secret(&self, address: IpAddr) -> bool {
-        self.wrong.count(&address, 1)
+        self.wrong.count(&address, 0, 1, Instant::now())
     }
 }
 
@@ -190,15 +199,25 @@ impl<K: Eq + Hash + Clone> Rate<K> {
         Self { max, counts: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
-    /// Adds `more` events. Returns false if that exceeds the limit.
-    fn count(&self, key: &K, more: u32) -> bool {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        if counts.0.elapsed() >= SECOND {
-            *counts = (Instant::now(), HashMap::new());
+    /// Adds `total` events, `counted` of which were added before. Returns false if the limit had been reached.
+    ///
+    /// An excess is carried into the next second. Were it refused, single requests could starve a batch for good.
+    fn count(&self, key: &K, counted: u32, total: u32, now: Instant) -> bool {
+        let mut guard = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let (since, counts) = &mut *guard;
+        let elapsed = now.saturating_duration_since(*since);
+        if elapsed >= SECOND {
+            let allowed = self.max.saturating_mul(u32::try_from(elapsed.as_secs()).unwrap_or(u32::MAX));
+            let excess = counts.drain().filter(|(_, count)| *count > allowed);
+            *counts = excess.map(|(key, count)| (key, count - allowed)).collect();
+            *since = now;
         }
-        let count = counts.1.entry(key.clone()).or_default();
-        *count = count.saturating_add(more);
-        *count <= self.max
+        let count = counts.entry(key.clone()).or_default();
+        let others = count.saturating_sub(counted);
+        if others < self.max {
+            *count = others.saturating_add(total);
+        }
+        others < self.max
     }
 }
 
@@ -227,6 +246,17 @@ mod tests {
         assert!(permits.take(token.clone()).is_none());
         drop(rest);
         assert!(permits.take(token).is_some());
+    }
+
+    #[test]
+    fn batch_fits_beside_other_requests_and_its_excess_is_carried_over() {
+        let rate = Rate::new(10);
+        let start = Instant::now();
+        let singles = |second: u32| (0..20).filter(|_| rate.count(&(), 0, 1, start + SECOND * second)).count();
+        assert!((0..5).all(|_| rate.count(&(), 0, 1, start)));
+        assert!(rate.count(&(), 1, 10, start));
+        assert!(!rate.count(&(), 1, 10, start));
+        assert_eq!([0, 1, 2].map(singles), [0, 6, 10]);
     }
 
     #[test]

@@ -47,6 +47,9 @@ pub struct Problem {
     /// The account at fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
+    /// With `batch_too_large`: the most transfers that this gateway takes in one batch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transfers_max: Option<u32>,
 }
 
 /// Longest `detail`, in characters. Messages quote the caller's input, which can be megabytes.
@@ -75,6 +78,7 @@ impl Problem {
             step: None,
             dry_run: None,
             account: None,
+            transfers_max: None,
         }
     }
 

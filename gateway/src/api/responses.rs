@@ -56,7 +56,7 @@ impl IntoResponses for Problems {
             (401, "The token is missing, unknown, expired or revoked."),
             (403, "The token lacks permission."),
             (408, "Timed out reading the request body."),
-            (413, "The request body is too large."),
+            (413, "The request body is too large, or a batch is larger than the rate limit."),
             (429, "A rate or concurrency limit was exceeded. Retry later."),
             (503, "This attempt was not executed. Retry after the delay in `Retry-After`."),
             (504, "Timed out. Transfers of a batch may still commit: resend the batch unchanged."),
