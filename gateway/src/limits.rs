@@ -1,5 +1,6 @@
 //! Concurrency and rate limits per token and per address, so that no client starves the others.
 
+mod connections;
 mod queue;
 
 use std::collections::HashMap;
@@ -11,6 +12,8 @@ use std::time::{Duration, Instant};
 use axum::body::Bytes;
 use raftbank_client::ledger::Author;
 
+use self::connections::Connections;
+pub use self::connections::{Busy, Connection};
 use self::queue::Queue;
 pub use self::queue::Turn;
 
@@ -42,7 +45,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The limits and their current usage.
 #[derive(Debug)]
 pub struct Limits {
-    connections: Arc<Permits<IpAddr>>,
+    /// The open connections.
+    pub connections: Arc<Connections>,
     in_flight: Arc<Permits<Author>>,
     /// The queue of short reads.
     pub reads: Queue,
@@ -62,7 +66,7 @@ impl Limits {
     pub fn new(requests_per_second: u32) -> Self {
         let requests_max = if requests_per_second == 0 { u32::MAX } else { requests_per_second };
         Self {
-            connections: Permits::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
+            connections: Connections::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
             in_flight: Permits::new(IN_FLIGHT_PER_TOKEN_MAX, usize::MAX),
             reads: Queue::new(READS_PER_TOKEN_MAX, READS_MAX),
             // No lower total: a client that does not read its response keeps its turn.
@@ -74,16 +78,6 @@ impl Limits {
             wrong: Rate::new(WRONG_PER_SECOND),
             requests: Rate::new(requests_max),
         }
-    }
-
-    /// Acquires a permit for a connection from this address.
-    pub fn connect(&self, address: IpAddr) -> Option<Permit<IpAddr>> {
-        self.connections.take(address)
-    }
-
-    /// The number of open connections.
-    pub fn connections(&self) -> usize {
-        self.connections.taken.lock().unwrap_or_else(PoisonError::into_inner).1
     }
 
     /// Acquires a permit for a request of this token.

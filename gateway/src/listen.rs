@@ -4,17 +4,19 @@ mod repoll;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use axum::body::Body;
+use axum::body::{Body, Bytes, HttpBody};
 use futures_util::FutureExt;
 use hyper::Request;
-use hyper::body::Incoming;
+use hyper::body::{Frame, Incoming, SizeHint};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use rustix::io::Errno;
 use rustix::net::sockopt::{set_socket_linger, set_tcp_user_timeout};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -24,6 +26,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
 use crate::app::App;
+use crate::limits::{Busy, Connection};
 use crate::router::Routes;
 
 /// The timeout of a TLS handshake.
@@ -35,6 +38,8 @@ const HEAD_BYTES_MAX: usize = 32 << 10;
 /// How long a client may accept nothing, in milliseconds. Slow readers take data in bursts: `curl --limit-rate 10k`
 /// reads a megabyte and then pauses for 100 s.
 const UNREAD_MS_MAX: u32 = 120_000;
+/// The time for an evicted connection to release its file descriptor.
+const EVICTION_PAUSE: Duration = Duration::from_millis(1);
 /// The delay after a failed `accept`.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -49,20 +54,26 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, routes: Route
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                // For example out of file descriptors, which is temporary.
+                let is_out_of_files = matches!(Errno::from_io_error(&error), Some(Errno::MFILE | Errno::NFILE));
+                if is_out_of_files && app.limits.connections.make_room() {
+                    sleep(EVICTION_PAUSE).await;
+                    continue;
+                }
                 tracing::warn!("cannot accept a connection: {error}");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
-        let Some(permit) = app.limits.connect(peer.ip()) else {
-            tracing::warn!(peer = %peer.ip(), "connection rejected: too many open connections");
+        let Some(place) = app.limits.connections.admit(peer.ip()) else {
+            tracing::warn!(peer = %peer.ip(), "connection rejected: too many busy connections");
             continue;
         };
         let (routes, tls, stopping) = (Arc::clone(&routes), tls.borrow().clone(), app.stopping.subscribe());
         tokio::spawn(async move {
-            let _permit = permit;
-            serve_connection(stream, peer, tls, &routes, stopping).await;
+            tokio::select! {
+                () = serve_connection(stream, peer, &place, tls, &routes, stopping) => {}
+                () = place.evicted() => tracing::debug!(%peer, "idle connection closed to make room"),
+            }
         });
     }
 }
@@ -70,6 +81,7 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, routes: Route
 async fn serve_connection(
     mut stream: TcpStream,
     peer: SocketAddr,
+    place: &Arc<Connection>,
     tls: Option<Arc<ServerConfig>>,
     routes: &Routes,
     stopping: watch::Receiver<bool>,
@@ -82,9 +94,9 @@ async fn serve_connection(
     // reset tells that it was cut off, so that is the default: it also holds if this process is killed.
     let _ = set_socket_linger(&stream, Some(Duration::ZERO));
     let ended = match tls {
-        None => serve_http(&mut stream, peer, routes, stopping).await,
+        None => serve_http(&mut stream, peer, place, routes, stopping).await,
         Some(config) => match timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(config).accept(&mut stream)).await {
-            Ok(Ok(stream)) => serve_http(stream, peer, routes, stopping).await,
+            Ok(Ok(stream)) => serve_http(stream, peer, place, routes, stopping).await,
             Ok(Err(error)) => {
                 tracing::debug!(%peer, "TLS handshake failed: {error}");
                 Ok(())
@@ -108,11 +120,14 @@ async fn serve_connection(
 async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     peer: SocketAddr,
+    place: &Arc<Connection>,
     routes: &Routes,
     mut stopping: watch::Receiver<bool>,
 ) -> hyper::Result<()> {
     let service = service_fn(move |request: Request<Incoming>| {
-        routes.respond(request.map(Body::new), peer.ip()).map(Ok::<_, Infallible>)
+        let busy = place.begin();
+        let response = routes.respond(request.map(Body::new), peer.ip());
+        response.map(|response| Ok::<_, Infallible>(response.map(|body| Sending { body, _busy: busy })))
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -127,5 +142,28 @@ async fn serve_http(
             connection.as_mut().graceful_shutdown();
             connection.await
         }
+    }
+}
+
+/// The body of a response. Its connection is busy until the body has been sent.
+struct Sending {
+    body: Body,
+    _busy: Busy,
+}
+
+impl HttpBody for Sending {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(cx)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }
