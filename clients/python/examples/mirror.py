@@ -20,9 +20,8 @@ from raftbank import Bank, Event, NotExecuted, Posting, Request
 BATCH_EVENTS = 1_000
 POLL_S = 1.0
 
-SCHEMA = """
-SELECT pg_advisory_xact_lock(hashtext('raftbank mirror'));  -- IF NOT EXISTS alone fails when two copies race
-CREATE TABLE IF NOT EXISTS movements (
+MOVEMENTS = """
+CREATE TABLE movements (
     request text NOT NULL,
     step integer NOT NULL,
     leg integer NOT NULL,
@@ -39,7 +38,13 @@ CREATE TABLE IF NOT EXISTS movements (
     metadata jsonb NOT NULL,
     PRIMARY KEY (request, step, leg)
 );
-CREATE TABLE IF NOT EXISTS mirror_cursor AS SELECT NULL::text AS cursor;
+"""
+CURSOR = "CREATE TABLE mirror_cursor AS SELECT NULL::text AS cursor"
+# Without a replica identity, a table that is part of a publication cannot be updated.
+IDENTIFY_CURSOR = "ALTER TABLE mirror_cursor REPLICA IDENTITY FULL"
+# Only the owner may alter it, and the mirror needs the identity only under a publication.
+CAN_IDENTIFY_CURSOR = """
+SELECT 1 FROM pg_class WHERE oid = 'mirror_cursor'::regclass AND relreplident = 'd' AND pg_has_role(relowner, 'USAGE')
 """
 # The captures and refunds that `link` has yet to complete.
 UNLINKED = "verb IN ('post', 'partial_post', 'reverse') AND hold IS NULL AND refunds IS NULL"
@@ -60,6 +65,19 @@ ORDER BY verb = 'reverse', leg
 LINK = "UPDATE movements SET hold = %s, refunds = %s, metadata = %s WHERE (request, step, leg) = (%s, %s, %s)"
 INSERT = "INSERT INTO movements VALUES (%s, %s, %s, %s, to_timestamp(%s / 1000.0), %s, %s, %s, %s, %s, %s, %s, %s, %s)"
 ADVANCE = "UPDATE mirror_cursor SET cursor = %s WHERE cursor IS NOT DISTINCT FROM %s"
+
+
+def create_schema(database: psycopg.Connection) -> None:
+    """Changes only what is missing. Even CREATE TABLE IF NOT EXISTS needs the right to create tables."""
+    with database.transaction():
+        database.execute("SELECT pg_advisory_xact_lock(hashtext('raftbank mirror'))")  # two copies may race
+        for table, definition in [("movements", MOVEMENTS), ("mirror_cursor", CURSOR)]:
+            if database.execute("SELECT 1 WHERE to_regclass(%s) IS NULL", (table,)).fetchone():
+                database.execute(definition)
+        if database.execute(CAN_IDENTIFY_CURSOR).fetchone():
+            database.execute(IDENTIFY_CURSOR)
+        if not database.execute(HAS_LINKS).fetchone():
+            database.execute(ADD_LINKS)
 
 
 def storable(text: str) -> str:
@@ -147,10 +165,7 @@ def main() -> None:
     args = parser.parse_args()
     token = os.environ.get("RAFTBANK_TOKEN") or sys.exit("set RAFTBANK_TOKEN to a token with the read role")
     with Bank(args.gateway, token) as bank, psycopg.connect(args.database, autocommit=True) as database:
-        with database.transaction():
-            database.execute(SCHEMA)
-            if not database.execute(HAS_LINKS).fetchone():
-                database.execute(ADD_LINKS)
+        create_schema(database)
         while True:
             try:
                 while copy_batch(bank, database):

@@ -109,6 +109,20 @@ class Mirror(unittest.TestCase):
             copy.kill()
         self.check_links()
 
+    def test_it_works_under_a_publication_and_without_the_right_to_create(self) -> None:
+        self.database.execute("CREATE PUBLICATION everything FOR ALL TABLES")
+        self.catch_up()
+        # As an earlier version left it.
+        self.database.execute("ALTER TABLE mirror_cursor REPLICA IDENTITY DEFAULT")
+        self.bank.transfer("alice", "shop", 1)
+        self.catch_up()
+        self.database.execute("REVOKE CREATE ON SCHEMA public FROM PUBLIC; CREATE ROLE copier LOGIN;"
+                              "GRANT SELECT, INSERT, UPDATE ON movements, mirror_cursor TO copier")
+        self.command[2] += " user=copier"
+        self.bank.refund(self.bank.transfer("alice", "shop", 2).id, 1)
+        self.catch_up()
+        self.assert_same_balances()
+
     def check_links(self) -> None:
         """Captures and refunds name their hold, payment and order, also in a table that predates those columns."""
         bank = self.bank
