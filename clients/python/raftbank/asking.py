@@ -3,7 +3,7 @@ import random
 import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, Optional, Union, cast
+from typing import Any, Optional, Union
 
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
 from .gateways import Gateways
@@ -22,7 +22,7 @@ async def ask(gateways: Gateways, timeout: float, method: str, path: str, body: 
     # HTTP strips blanks and the gateway strips quotes: it would pay under another id than the caller keeps.
     if id is not None and not re.fullmatch(r"[A-Za-z0-9._:-]{1,64}", id):
         raise WrongUsage(f"invalid id {id[:80]!r}: use 1 to 64 characters from a-z A-Z 0-9 . _ : -", "bad_id", id)
-    asked = _Asked(id, dry_run)
+    asked = Asked(id, dry_run)
     headers = {} if id is None else {"Idempotency-Key": id}
 
     async def attempt(left: float) -> None:
@@ -32,44 +32,16 @@ async def ask(gateways: Gateways, timeout: float, method: str, path: str, body: 
             asked.lost(error)
         else:
             asked.heard(answer.status, answer.body)
-            asked.wait = _retry_after(answer)
+            asked.wait = retry_after(answer)
 
     # A file takes as long as it is large, and a second attempt would be no quicker.
-    await _retry(gateways, timeout, [asked], timeout if is_file else _share(gateways, timeout), attempt)
+    await retry(gateways, timeout, [asked], timeout if is_file else attempt_s(gateways, timeout), attempt)
     if isinstance(asked.outcome, BankError):
         raise asked.outcome
     return asked.outcome
 
 
-async def ask_many(gateways: Gateways, timeout: float, path: str, rows: Sequence[Json], *,
-                   dry_run: bool = False) -> list[Union[Json, Refused]]:
-    """The same for payments that travel together: what the bank decided for each of them, in their order."""
-    all = [_Asked(row["id"], dry_run) for row in rows]
-
-    async def attempt(left: float) -> None:
-        waiting = [(asked, row) for asked, row in zip(all, rows) if not asked.is_settled]
-        try:
-            answer = await gateways.ask("POST", path, {"transfers": [row for _, row in waiting]}, {}, left)
-        except (NotSent, NoAnswer) as error:
-            for asked, _ in waiting:
-                asked.lost(error)
-            return
-        results = answer.body.get("results", [])
-        for at, (asked, _) in enumerate(waiting):
-            # What is said of the whole batch is said of each row.
-            result = results[at] if at < len(results) else answer.body
-            asked.heard(result.get("status", answer.status), result)
-            asked.wait = _retry_after(answer)
-
-    await _retry(gateways, timeout, all, _share(gateways, timeout), attempt)
-    outcomes = [asked.outcome for asked in all]
-    errors = [outcome for outcome in outcomes if isinstance(outcome, (Unknown, WrongUsage, NotExecuted))]
-    if errors:
-        raise next((error for error in errors if isinstance(error, Unknown)), errors[0])
-    return [cast(Union[Json, Refused], outcome) for outcome in outcomes]
-
-
-class _Asked:
+class Asked:
     """A payment or a question, and what is known of it."""
 
     def __init__(self, id: Optional[str], dry_run: bool) -> None:
@@ -91,6 +63,10 @@ class _Asked:
         else:
             self._again(Unknown, "connection_lost", str(error))
 
+    def skipped(self) -> None:
+        """Its batch has stopped before it."""
+        self._again(NotExecuted, "not_sent", "not sent, because an earlier part of the batch failed")
+
     def heard(self, status: int, body: Json) -> None:
         """The answer to an attempt."""
         # Without a code it does not come from the gateway, but from a proxy before it. That knows nothing of payments.
@@ -102,7 +78,7 @@ class _Asked:
         elif code == "upgrade_required" and self.id is None:  # of a receipt: its payment was not declined
             self._wrong(code, message)
         elif code and status == 422:
-            self._end(Refused, code, message)
+            self._refused(code, message, body.get("duplicate") is True and not self._is_unsure)
         elif code and status == 409:
             self._end(IdReused, code, f"the id {self.id} was already used for a different request: fix the caller")
         elif status == 429 or (code and status == 503):  # a proxy that limits the rate has not passed it on
@@ -114,6 +90,13 @@ class _Asked:
         if code and isinstance(self.outcome, BankError):
             self.outcome.leg, self.outcome.account = body.get("leg"), body.get("account")
             self.outcome.step = body.get("step")
+
+    def _refused(self, code: str, message: str, duplicate: bool) -> None:
+        if duplicate:
+            message += " (refused by an earlier attempt with this id: a new attempt needs a new id)"
+        self.is_settled = True
+        self.outcome = Refused(message, code, self.id)
+        self.outcome.duplicate = duplicate
 
     def _wrong(self, code: str, message: str) -> None:
         """Nothing that another attempt would mend. It speaks of this one alone."""
@@ -134,13 +117,13 @@ class _Asked:
             self.outcome = NotExecuted(message, code, self.id)
 
 
-def _share(gateways: Gateways, timeout: float) -> float:
+def attempt_s(gateways: Gateways, timeout: float) -> float:
     """The longest attempt. A gateway that hangs must leave time for the others."""
     return min(ATTEMPT_S, timeout / len(gateways))
 
 
-async def _retry(gateways: Gateways, timeout: float, all: Sequence[_Asked], attempt_s: float,
-                 attempt: Callable[[float], Awaitable[None]]) -> None:
+async def retry(gateways: Gateways, timeout: float, all: Sequence[Asked], longest_s: float,
+                attempt: Callable[[float], Awaitable[None]]) -> None:
     """Calls `attempt` with the seconds that it may take, as long as something is open and there is time."""
     until = time.monotonic() + timeout
     # One that begins shortly before the end would only make unknown what was not executed.
@@ -148,7 +131,7 @@ async def _retry(gateways: Gateways, timeout: float, all: Sequence[_Asked], atte
     pause = PAUSE_S
     async with gateways.transport.turn(last - time.monotonic()) as is_admitted:
         while is_admitted:
-            await attempt(min(until - time.monotonic(), attempt_s))
+            await attempt(min(until - time.monotonic(), longest_s))
             waits = [asked.wait for asked in all if not asked.is_settled]
             wait = max([pause * random.uniform(0.5, 1), *waits])
             if not waits or time.monotonic() + wait >= last:
@@ -157,6 +140,6 @@ async def _retry(gateways: Gateways, timeout: float, all: Sequence[_Asked], atte
             pause = min(2 * pause, PAUSE_MAX_S)
 
 
-def _retry_after(answer: Answer) -> float:
+def retry_after(answer: Answer) -> float:
     text = answer.headers.get("retry-after", "")
     return float(text) if text.isascii() and text.isdigit() and len(text) < 10 else 0.0

@@ -1,11 +1,10 @@
 """The asynchronous client, with its writes. Its reads are in `reports`. `Bank` runs the same methods."""
-import json
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, Optional, Union
+from collections.abc import Iterable
+from typing import Optional, Union
 
-from .answers import Committed, read
-from .asking import ask_many
-from .client import guarded, segment, write_target
+from .answers import Committed
+from .batch import Batch
+from .client import segment
 from .errors import Refused
 from .inputs import (
     Amount,
@@ -25,10 +24,6 @@ from .inputs import (
     when_text,
 )
 from .reports import Reports
-
-# The most transfers in one request of a batch, and their size, which leaves room below the gateway's limit of 8 MiB.
-BATCH_MAX = 1_000
-BATCH_BYTES_MAX = 4 << 20
 
 
 class AsyncBank(Reports):
@@ -76,15 +71,14 @@ class AsyncBank(Reports):
                         dry_run: bool = False) -> list[Union[Committed, Refused]]:
         """Submits a batch and returns each transfer's outcome, in order. Much faster than one call per transfer.
 
-        Any error other than a refusal is raised, and the other transfers may have committed. Retry the whole batch;
-        after a `WrongUsage`, first fix the transfer that it names. A dry run takes up to 128 transfers.
+        Any error other than a refusal is raised. Its class describes the row with its `id`, and its `results` has the
+        outcome of every row: after a bad row, all the others have been executed. It is safe to retry the whole batch.
+        A dry run takes up to 128 transfers.
         """
-        batch, path = list(transfers), write_target("transfers/batch", dry_run)
-        answers = []
-        for part in await self._convert(len(batch), lambda: _requests(batch, dry_run)):
-            answers += await ask_many(self._gateways, self._timeout, path, part, dry_run=dry_run)
-        return await self._convert(
-            len(answers), lambda: [each if isinstance(each, Refused) else read(Committed, each) for each in answers])
+        rows = list(transfers)
+        batch = await self._convert(len(rows), lambda: Batch(rows, dry_run))
+        await batch.send(self._gateways, self._timeout)
+        return await self._convert(len(rows), batch.results)
 
     async def linked(self, transfers: Iterable[Transfer], *, id: Optional[str] = None, date: Optional[Day] = None,
                      metadata: Optional[Metadata] = None, dry_run: bool = False) -> Committed:
@@ -219,27 +213,3 @@ class AsyncBank(Reports):
         The receipt of its id is the quorum's statement of them, and `proof(account, at=as_of)` shows what was counted.
         """
         return await self._write("attestations", {"prefix": prefix}, id, metadata, dry_run)
-
-
-def _requests(batch: Sequence[Transfer], dry_run: bool) -> list[list[dict[str, Any]]]:
-    """The rows of each request of a batch."""
-    rows = [guarded(transfer_json(unforced(each)), dry_run) for each in batch]
-    if any("id" not in row for row in rows):
-        raise ValueError("every transfer in a batch needs an id")
-    # One part of a dry run would not see what the parts before it did.
-    return [rows] if dry_run and rows else list(_parts(rows))
-
-
-def _parts(rows: Sequence[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:
-    """Splits a batch into requests that the gateway accepts."""
-    part: list[dict[str, Any]] = []
-    size = 0
-    for row in rows:
-        row_size = len(json.dumps(row))
-        if part and (len(part) == BATCH_MAX or size + row_size > BATCH_BYTES_MAX):
-            yield part
-            part, size = [], 0
-        part.append(row)
-        size += row_size
-    if part:
-        yield part

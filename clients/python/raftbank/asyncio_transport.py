@@ -1,8 +1,6 @@
-"""The transport of `AsyncBank`: asyncio's sockets, with h11 for HTTP.
-
-A full HTTP client would bring a pool and retries of its own, and only `link` may decide whether a request was sent.
-"""
+"""The transport of `AsyncBank`: asyncio's sockets, with h11 for HTTP."""
 import asyncio
+import socket
 import ssl
 import threading
 import time
@@ -12,7 +10,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from http.client import HTTPException
 from typing import Optional, TypeVar, cast
 
-from .transport import CHUNK_BYTES, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
+from .transport import CHUNK_BYTES, AddressInfo, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
 
 try:
     import h11
@@ -31,11 +29,17 @@ class AsyncioTransport:
         self._tls, self._tls_lock = tls, threading.Lock()
         self._turns: Optional[_Turns] = None
 
-    async def connect(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> Connection:
+    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> AddressInfo:
+        lookup = asyncio.get_running_loop().getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
+        return await _within(timeout, lookup, lambda _: None, interrupt)
+
+    async def connect(self, endpoint: Endpoint, address: str, timeout: float,
+                      interrupt: Optional[Interrupt]) -> Connection:
         async def connect() -> _Connection:
             tls = (self._tls or await self.compute(self._default_tls)) if endpoint.is_tls else None
             _, connection = await asyncio.get_running_loop().create_connection(
-                lambda: _Connection(endpoint), endpoint.host, endpoint.port, ssl=tls)
+                lambda: _Connection(endpoint, address), address, endpoint.port, ssl=tls,
+                server_hostname=endpoint.host if tls else None)
             return connection
 
         return await _within(timeout, connect(), _Connection.close, interrupt)
@@ -111,7 +115,8 @@ class _Connection(asyncio.Protocol):
 
     _socket: asyncio.Transport
 
-    def __init__(self, endpoint: Endpoint) -> None:
+    def __init__(self, endpoint: Endpoint, address: str) -> None:
+        self.address = address
         host = f"[{endpoint.host}]" if ":" in endpoint.host else endpoint.host.encode("idna").decode()
         self._host = host if endpoint.port == (443 if endpoint.is_tls else 80) else f"{host}:{endpoint.port}"
         self._loop = asyncio.get_running_loop()

@@ -13,7 +13,7 @@ from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, suppress
 from typing import Any, Optional, TypeVar, cast
 
-from .transport import CHUNK_BYTES, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
+from .transport import CHUNK_BYTES, AddressInfo, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
 
 T = TypeVar("T")
 
@@ -24,11 +24,16 @@ class BlockingTransport:
     def __init__(self, tls: Optional[ssl.SSLContext]) -> None:
         self._tls = tls
 
-    async def connect(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> Connection:
+    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> AddressInfo:
+        lookup = functools.partial(socket.getaddrinfo, endpoint.host, endpoint.port, 0, socket.SOCK_STREAM)
+        return _in_thread(lookup, lambda _: None, timeout, interrupt or Interrupt())
+
+    async def connect(self, endpoint: Endpoint, address: str, timeout: float,
+                      interrupt: Optional[Interrupt]) -> Connection:
         if endpoint.is_tls and self._tls is None:
             self._tls = ssl.create_default_context()
-        connect = functools.partial(_Connection, endpoint, self._tls, timeout)
-        return connect() if interrupt is None else _connect_in_thread(connect, interrupt)
+        connect = functools.partial(_Connection, endpoint, address, self._tls, timeout)
+        return connect() if interrupt is None else _in_thread(connect, _Connection.close, timeout, interrupt)
 
     async def sleep(self, seconds: float, interrupt: Optional[Interrupt] = None) -> None:
         if interrupt is not None:
@@ -55,40 +60,51 @@ class _Admitted:
         pass
 
 
-def _connect_in_thread(connect: Callable[[], Connection], interrupt: Interrupt) -> Connection:
-    """A name lookup cannot be interrupted, so the caller leaves it behind."""
-    result: Future[Connection] = Future()
+def _in_thread(work: Callable[[], T], undo: Callable[[T], None], timeout: float, interrupt: Interrupt) -> T:
+    """For work that cannot be interrupted, so the caller leaves it behind. `undo` gets a result that nobody takes."""
+    result: Future[T] = Future()
     finished: queue.SimpleQueue[bool] = queue.SimpleQueue()
 
     def run() -> None:
         try:
-            result.set_result(connect())
+            result.set_result(work())
         except Exception as error:
             result.set_exception(error)
         finished.put(True)
 
     try:
         with interrupt.calling(lambda: finished.put(False)):
-            threading.Thread(target=run, name="raftbank-connect", daemon=True).start()
-            if not finished.get():
+            try:
+                threading.Thread(target=run, name="raftbank-connect", daemon=True).start()
+            except RuntimeError:  # in an `atexit` handler, or at the limit of threads
+                run()
+            if not finished.get(timeout=timeout):
                 raise Interrupted
-    except BaseException:
-        result.add_done_callback(lambda late: None if late.exception() else late.result().close())
+    except BaseException as error:
+        result.add_done_callback(lambda late: None if late.exception() else undo(late.result()))
+        if isinstance(error, queue.Empty):
+            raise TimeoutError("timed out") from None
         raise
     return result.result()
 
 
 class _Connection:
-    def __init__(self, endpoint: Endpoint, tls: Optional[ssl.SSLContext], timeout: float) -> None:
+    def __init__(self, endpoint: Endpoint, address: str, tls: Optional[ssl.SSLContext], timeout: float) -> None:
         host, port, is_tls = endpoint
-        self._http = (http.client.HTTPSConnection(host, port, timeout=timeout, context=tls) if is_tls
-                      else http.client.HTTPConnection(host, port, timeout=timeout))
+        until = time.monotonic() + timeout
+        self.address = address
+        self._http = (http.client.HTTPSConnection(host, port, context=tls) if is_tls
+                      else http.client.HTTPConnection(host, port))
+        self._sock = socket.create_connection((address, port), timeout)
         try:
-            self._http.connect()
+            self._sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if is_tls and tls:
+                self._sock.settimeout(max(until - time.monotonic(), 0.001))
+                self._sock = tls.wrap_socket(self._sock, server_hostname=host)
         except BaseException:
-            self._http.close()
+            self._sock.close()
             raise
-        self._sock: socket.socket = self._http.sock
+        self._http.sock = self._sock
         self._response: Optional[_Response] = None
         # After a fork both processes have the same socket, and would read each other's answers.
         self._owner = os.getpid()

@@ -1,5 +1,7 @@
 """The exceptions that calls raise."""
-from typing import Optional
+from typing import Optional, Union
+
+from .answers import Committed
 
 
 class BankError(Exception):
@@ -7,11 +9,15 @@ class BankError(Exception):
 
     `account`, the `leg` of linked transfers and the `step` of a transaction locate the error. They count from 0, and
     are None if unknown.
+
+    From `transfers`, the class describes only the row with that `id`, and others may have committed. `results` then has
+    the outcome of each row, unless none was sent.
     """
 
     leg: Optional[int] = None
     step: Optional[int] = None
     account: Optional[str] = None
+    results: Optional[list[Union[Committed, "BankError"]]] = None
 
     def __init__(self, message: str, code: str, id: Optional[str] = None) -> None:
         # All of them go to Exception, so that an error can be pickled and reach another process.
@@ -25,7 +31,12 @@ class BankError(Exception):
 
 
 class Refused(BankError):
-    """The ledger refused the request. This is final for this id; a new attempt needs a new id."""
+    """The ledger refused the request. This is final for this id; a new attempt needs a new id.
+
+    With `duplicate`, an earlier call was refused, and this is a repeat of its outcome.
+    """
+
+    duplicate: bool = False
 
 
 class NotExecuted(BankError):

@@ -32,7 +32,8 @@ class AsyncEvents(AsyncIterator[Event]):
         self._gateways, self._path, self._after, self._silence, self._timeout = gateways, path, after, silence, timeout
         self._connection: Optional[Connection] = None
         self._parser = _Parser()
-        self._attempt = 0
+        # The gateway that has responded to the present attempt.
+        self._gateway: Optional[int] = None
         self._closed = Interrupt()
         self._is_waiting = False
 
@@ -87,7 +88,8 @@ class AsyncEvents(AsyncIterator[Event]):
             failing_since = failing_since or time.monotonic()
             if self._timeout is not None and time.monotonic() - failing_since >= self._timeout:
                 raise NotExecuted(f"the event stream did not catch up: {why}", "unreachable")
-            self._attempt += 1
+            if self._gateway is not None:
+                self._gateways.leave(self._gateway)
             log.info("reconnecting the event stream: %s", why)
             await self._gateways.transport.sleep(pause * random.uniform(0.5, 1), self._closed)
             pause = min(2 * pause, PAUSE_MAX_S)
@@ -129,7 +131,9 @@ class AsyncEvents(AsyncIterator[Event]):
         headers = {"Accept": "text/event-stream", "Event-Stream-Version": "2"}
         if cursor:
             headers["Last-Event-ID"] = cursor
-        head, connection = await self._gateways.stream(self._attempt, self._path, headers, self._silence, self._closed)
+        self._gateway = None
+        self._gateway, (head, connection) = await self._gateways.stream(
+            self._path, headers, self._silence, self._closed)
         self._connection, self._parser = connection, _Parser()
         if head.status == 200 and head.content_type == "text/event-stream":
             return connection

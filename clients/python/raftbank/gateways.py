@@ -4,7 +4,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Optional, TypeVar
 
-from .link import Answer, Link, NoAnswer, NotSent, Untrusted
+from .link import Answer, Link, Untrusted
 from .transport import Connection, Head, Interrupt, Transport
 
 T = TypeVar("T")
@@ -28,44 +28,44 @@ class Gateways:
                   timeout: float, *, is_file: bool = False) -> Answer:
         """One attempt, as `Link.ask`."""
         until = time.monotonic() + timeout
-
-        async def send(used: int) -> tuple[int, Answer]:
-            left = max(until - time.monotonic(), 0.001)
-            try:
-                return used, await self._links[used].ask(method, path, body, headers, left, is_file=is_file)
-            except (NotSent, NoAnswer):
-                self._leave(used)
-                raise
-
-        used, answer = await self._first_trusted(self._current, send)
+        used, answer = await self._first_trusted(
+            lambda link: link.ask(method, path, body, headers, until - time.monotonic(), is_file=is_file))
         # A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row.
         statuses = [answer.status, *(row.get("status", 200) for row in answer.body.get("results", []))]
         if max(statuses) >= 500:
-            self._leave(used)
+            self.leave(used)
         return answer
 
-    async def stream(self, attempt: int, path: str, headers: Mapping[str, str], timeout: float,
-                     interrupt: Interrupt) -> tuple[Head, Connection]:
-        """As `Link.stream`. Each attempt of a stream goes to the next gateway."""
-        return await self._first_trusted(
-            attempt, lambda used: self._links[used].stream(path, headers, timeout, interrupt))
+    async def stream(self, path: str, headers: Mapping[str, str], timeout: float,
+                     interrupt: Interrupt) -> tuple[int, tuple[Head, Connection]]:
+        """As `Link.stream`, with the gateway to `leave` if the stream fails."""
+        return await self._first_trusted(lambda link: link.stream(path, headers, timeout, interrupt))
 
     def close(self) -> None:
         """As `Link.close`."""
         for link in self._links:
             link.close()
 
-    async def _first_trusted(self, first: int, send: Callable[[int], Awaitable[T]]) -> T:
-        """Passes over gateways with an expired or unknown certificate. Raises `Untrusted` only if all have one."""
-        *others, last = ((first + offset) % len(self._links) for offset in range(len(self._links)))
-        for used in others:
-            try:
-                return await send(used)
-            except Untrusted as error:
-                log.warning("trying the next gateway: %s", error)
-        return await send(last)
-
-    def _leave(self, failed: int) -> None:
+    def leave(self, failed: int) -> None:
         # Threads that see the same failure must not skip the healthy gateway between them.
         if self._current == failed:
             self._current = (failed + 1) % len(self._links)
+
+    async def _first_trusted(self, send: Callable[[Link], Awaitable[T]]) -> tuple[int, T]:
+        """Passes over gateways with an expired or unknown certificate. Raises `Untrusted` only if all have one."""
+        first = self._current
+        *others, last = ((first + offset) % len(self._links) for offset in range(len(self._links)))
+        for used in others:
+            try:
+                return await self._use(used, send)
+            except Untrusted as error:
+                log.warning("trying the next gateway: %s", error)
+        return await self._use(last, send)
+
+    async def _use(self, used: int, send: Callable[[Link], Awaitable[T]]) -> tuple[int, T]:
+        try:
+            return used, await send(self._links[used])
+        except BaseException:
+            # Also if the caller cancels: with short timeouts, a gateway that hangs would otherwise get every call.
+            self.leave(used)
+            raise

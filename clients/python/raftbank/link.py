@@ -9,12 +9,15 @@ from http.client import HTTPException
 from typing import Any, Optional
 from urllib.parse import urlsplit
 
+from .addresses import Addresses
 from .transport import CHUNK_BYTES, Connection, Endpoint, Head, Interrupt, Transport
 
 ANSWER_BYTES_MAX = 64 << 20
 FILE_BYTES_MAX = 1 << 30
 FILE_TYPES = ("text/plain", "text/csv")
 FRAME_BEGIN, FRAME_END = b"; raftbank begin ", b"; raftbank end "
+# Half of the gateway's idle timeout, so that no request races with it.
+IDLE_S = 30.0
 LOOPBACK = ("localhost", "127.0.0.1", "::1")
 
 
@@ -47,12 +50,15 @@ class Link:
     """
 
     def __init__(self, url: str, token: str, transport: Transport, insecure_plaintext: bool) -> None:
+        # With the time since when each is idle, by the wall clock, which also runs while the machine is suspended.
+        self._idle: list[tuple[Connection, float]] = []
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.username or parts.query:
             raise ValueError(f"{url!r} is not a gateway URL such as https://bank.example:8645")
         if parts.scheme == "http" and parts.hostname not in LOOPBACK and insecure_plaintext is not True:
             raise ValueError(f"{url!r} would send the token in cleartext: use https or, for a development ledger, "
                              "pass insecure_plaintext=True")
+        token = (token or "").strip("\ufeff \t\r\n")  # as read from a file
         if not token or not token.isascii() or not token.isprintable():
             raise ValueError("the token is empty, or is not one printed by `raftbank-httpd token add`")
         # Without a port, http.client would look for one behind the last colon of an IPv6 address.
@@ -61,8 +67,11 @@ class Link:
         self._path, self._transport = parts.path.rstrip("/"), transport
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json",
                          "User-Agent": "raftbank-python"}
-        self._idle: list[Connection] = []
+        self._addresses = Addresses(self._endpoint, transport)
         self._times_closed = 0
+
+    def __del__(self) -> None:
+        self._close_idle()  # an event loop would keep them open for good
 
     async def ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
                   timeout: float, *, is_file: bool = False) -> Answer:
@@ -79,26 +88,39 @@ class Link:
     async def stream(self, path: str, headers: Mapping[str, str], timeout: float,
                      interrupt: Interrupt) -> tuple[Head, Connection]:
         """Begins an answer that has no end, on a connection that the caller must close."""
-        connection = await self._connect(timeout, interrupt)
+        connection = await self._connect(time.monotonic() + timeout, interrupt)
         try:
             with interrupt.calling(connection.abort):
                 return await self._send(connection, "GET", path, None, headers, time.monotonic() + timeout), connection
         except BaseException:
-            connection.close()
+            self._give_up(connection)
             raise
 
     def close(self) -> None:
         """Closes the idle connections now, and the others when they have their answers."""
         self._times_closed += 1
+        self._close_idle()
+
+    def _close_idle(self) -> None:
         with suppress(IndexError):
             while True:
-                self._idle.pop().close()
+                self._idle.pop()[0].close()
+
+    def _give_up(self, connection: Connection) -> None:
+        """Whatever has silenced one connection has probably silenced the idle ones too, and each would cost an attempt."""
+        connection.close()
+        self._close_idle()
+        self._addresses.demote(connection.address)
 
     async def _ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
                    until: float, is_file: bool) -> Answer:
-        data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
+        # Half of a surrogate pair becomes an escape, which the gateway rejects like any other bad text.
+        data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
         times_closed = self._times_closed
-        connection = self._kept() or await self._connect(max(until - time.monotonic(), 0.001))
+        connection = self._kept() or await self._connect(until)
+        if time.monotonic() >= until:
+            connection.close()
+            raise NotSent(f"timed out before the request was sent to {self._endpoint.host}")
         try:
             head = await self._send(connection, method, path, data, headers, until)
             is_text = is_file and head.status == 200 and head.content_type in FILE_TYPES
@@ -108,14 +130,14 @@ class Link:
                 raise HTTPException("the response was cut off")
         except BaseException as error:
             # Also when the caller is interrupted or cancelled: the next request must not read this one's answer.
-            connection.close()
+            self._give_up(connection)
             if isinstance(error, (OSError, HTTPException)):
                 raise NoAnswer(f"connection lost: {str(error) or type(error).__name__}") from error
             raise
         if 300 <= answer.status < 400:
             answer.body["detail"] = f"redirected to {head.headers.get('location')}: check the gateway URL"
         if times_closed == self._times_closed:
-            self._idle.append(connection)
+            self._idle.append((connection, time.time()))
         else:
             connection.close()
         return answer
@@ -125,20 +147,20 @@ class Link:
         return await connection.send(method, self._path + path, {**self._headers, **headers}, data, until)
 
     def _kept(self) -> Optional[Connection]:
-        """An idle connection that the gateway has not closed."""
+        """An idle connection that is recent, and that the gateway has not closed."""
         while True:
             try:
-                connection = self._idle.pop()
+                connection, since = self._idle.pop()
             except IndexError:
                 return None
-            if connection.is_reusable():
+            if abs(time.time() - since) < IDLE_S and connection.is_reusable():
                 return connection
             connection.close()
 
-    async def _connect(self, timeout: float, interrupt: Optional[Interrupt] = None) -> Connection:
+    async def _connect(self, until: float, interrupt: Optional[Interrupt] = None) -> Connection:
         host = self._endpoint.host
         try:
-            return await self._transport.connect(self._endpoint, timeout, interrupt)
+            return await self._addresses.connect(until, interrupt)
         except ssl.SSLCertVerificationError as error:
             raise Untrusted(f"the certificate of {host} is not trusted: {error.verify_message}. To trust a "
                             "private CA, pass `tls`") from error

@@ -6,12 +6,14 @@ blocks instead, so they run to their end without an event loop.
 import selectors
 import socket
 import ssl
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager
-from typing import NamedTuple, Optional, Protocol, TypeVar
+from typing import Any, NamedTuple, Optional, Protocol, TypeVar
 
 T = TypeVar("T")
 CHUNK_BYTES = 1 << 16
+# What `socket.getaddrinfo` returns.
+AddressInfo = Sequence[tuple[Any, ...]]
 
 
 class Endpoint(NamedTuple):
@@ -64,6 +66,8 @@ class Interrupt:
 class Connection(Protocol):
     """HTTP/1.1, one request at a time. `until` is a `time.monotonic()`. Failures are `OSError` or `HTTPException`."""
 
+    address: str
+
     async def send(self, method: str, target: str, headers: Mapping[str, str], data: Optional[bytes],
                    until: float) -> Head:
         """Sends a request, and waits for its response to begin."""
@@ -86,8 +90,12 @@ class Transport(Protocol):
 
     def __init__(self, tls: Optional[ssl.SSLContext]) -> None: ...
 
-    async def connect(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> Connection:
-        """Raises `OSError` or `Interrupted`."""
+    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> AddressInfo:
+        """Looks up the endpoint's name. Raises `OSError` or `Interrupted`."""
+
+    async def connect(self, endpoint: Endpoint, address: str, timeout: float,
+                      interrupt: Optional[Interrupt]) -> Connection:
+        """Connects to one of its IP addresses. Raises `OSError` or `Interrupted`."""
 
     async def sleep(self, seconds: float, interrupt: Optional[Interrupt] = None) -> None:
         """Returns early, or raises `Interrupted`, if it is interrupted."""

@@ -5,7 +5,7 @@ from decimal import Decimal
 
 from server import Server, answer, done, lose
 
-from raftbank import Bank, Committed, IdReused, Refused, Transfer, Unknown, WrongUsage
+from raftbank import Bank, Committed, IdReused, NotExecuted, Refused, Transfer, Unknown, WrongUsage
 
 
 def row(id, status=200, **more):
@@ -48,8 +48,10 @@ class Batches(unittest.TestCase):
     def test_what_is_not_decided_is_raised(self):
         for results, error, id in [([row("a", 503), row("b", 504)], Unknown, "b"),
                                    ([row("a"), row("b", 400)], WrongUsage, "b"),
+                                   ([row("a", 400), row("b", 503)], NotExecuted, "b"),
                                    ([row("a", 422), row("b", 409)], IdReused, "b")]:
-            with Server(answer(200, {"results": results})) as server, Bank(server.url, "secret", timeout=1) as bank:
+            step = answer(200, {"results": results}, Retry_After="3600")
+            with Server(step) as server, Bank(server.url, "secret") as bank:
                 with self.subTest(error=error), self.assertRaises(error) as caught:
                     bank.transfers(batch("a", "b"))
                 self.assertEqual(caught.exception.id, id)
