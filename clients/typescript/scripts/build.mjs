@@ -1,27 +1,54 @@
 // Builds dist/ from src/, the OpenAPI document and the JavaScript verifier. Nothing that it writes is committed.
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-
-import openapiTS, { astToString } from "openapi-typescript";
-import ts from "typescript";
 
 const OPENAPI = "../../docs/reference/openapi.json";
 const VERIFIER = "../../verifier/js";
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
+// npm does not install the development dependencies of a folder that another project installs.
+if (!existsSync("node_modules/openapi-typescript")) {
+  const install = "npm ci --include=dev --ignore-scripts --global=false --prefix .";
+  // The standard output may be that of `npm pack`, which scripts read.
+  const { status } = spawnSync(install, { shell: true, stdio: ["ignore", 2, 2] });
+  if (status !== 0) process.exit(status ?? 1);
+}
+const { default: openapiTS, astToString } = await import("openapi-typescript");
+const { default: ts } = await import("typescript");
+
 for (const dir of ["dist", "src/generated"]) rmSync(dir, { recursive: true, force: true });
-mkdirSync("src/generated/verifier", { recursive: true });
+mkdirSync("src/generated", { recursive: true });
 
 const api = JSON.parse(readFileSync(OPENAPI, "utf8"));
 writeFileSync("src/generated/fields.ts", fieldTables(api));
 writeFileSync("src/generated/api.d.ts", astToString(await openapiTS(api, { defaultNonNullable: false })));
-for (const name of readdirSync(VERIFIER)) copyAsCommonJs(name);
+copyVerifier("src/generated/verifier", "commonjs");
 
+// CommonJS, with the types. Node loads it for `import` too, so that a process has one copy of each error class.
 cpSync("src/generated", "dist/generated", { recursive: true, filter: (path) => !path.endsWith("fields.ts") });
 for (const name of ["LICENSE-APACHE", "LICENSE-MIT"]) cpSync(`../../${name}`, `dist/${name}`);
-process.exitCode = spawnSync(process.execPath, ["node_modules/typescript/bin/tsc"], { stdio: "inherit" }).status ?? 1;
+compile();
+
+// ES modules, for bundlers.
+compile("--outDir", "dist/esm", "--module", "es2022", "--moduleResolution", "bundler", "--declaration", "false",
+  "--stripInternal", "false", "--noCheck");
+copyVerifier("dist/esm/generated/verifier", "es2022");
+writeFileSync("dist/esm/package.json", '{ "type": "module" }\n');
+const dirname = 'import { fileURLToPath } from "node:url";\n'
+  + 'const __dirname = fileURLToPath(new URL(".", import.meta.url));\n';
+writeFileSync("dist/esm/testing.js", dirname + readFileSync("dist/esm/testing.js", "utf8"));
+
+// The same for runtimes that have only `fetch`.
+cpSync("dist/esm", "dist/fetch", { recursive: true, filter: (path) => basename(path) !== "node" });
+writeFileSync("dist/fetch/runtime.js", 'export { runtime } from "./fetch-runtime.js";\n');
+
+function compile(...flags) {
+  const { status } = spawnSync(process.execPath, ["node_modules/typescript/bin/tsc", ...flags], { stdio: "inherit" });
+  if (status !== 0) process.exit(status ?? 1);
+}
 
 /** The fields of each request body, step and query, and whether they are required, for the checks at run time. */
 function fieldTables({ paths, components: { schemas } }) {
@@ -40,9 +67,12 @@ function fieldTables({ paths, components: { schemas } }) {
     .join("");
 }
 
-function copyAsCommonJs(name) {
-  const source = readFileSync(`${VERIFIER}/${name}`, "utf8").replaceAll('.mjs"', '.js"');
-  const options = { fileName: "module.js", compilerOptions: { module: "commonjs", target: "es2022" } };
-  const text = name.endsWith(".mjs") ? ts.transpileModule(source, options).outputText : source;
-  writeFileSync(`src/generated/verifier/${name.replace(/\.m([jt]s)$/, ".$1")}`, text);
+function copyVerifier(dir, module) {
+  mkdirSync(dir, { recursive: true });
+  for (const name of readdirSync(VERIFIER)) {
+    const source = readFileSync(`${VERIFIER}/${name}`, "utf8").replaceAll('.mjs"', '.js"');
+    const options = { fileName: "module.js", compilerOptions: { module, target: "es2022" } };
+    const text = name.endsWith(".mjs") ? ts.transpileModule(source, options).outputText : source;
+    writeFileSync(`${dir}/${name.replace(/\.m([jt]s)$/, ".$1")}`, text);
+  }
 }

@@ -1,4 +1,5 @@
 // The client, with its writes. Its reads are in reports.ts.
+import { Batch } from "./batch.js";
 import type { Refused } from "./errors.js";
 import { BODIES } from "./generated/fields.js";
 import {
@@ -39,14 +40,16 @@ export class Bank extends Reports {
   /**
    * Submits independent transfers and returns the outcome of each, in order. Much faster than one call for each.
    *
-   * Any error other than a refusal is thrown. It speaks of the transfer with its `id`, and others may have committed:
-   * retry the whole batch. A dry run takes up to 128 transfers.
+   * Any error other than a refusal is thrown. Its class describes the row with its `id`, and its `results` has the
+   * outcome of every row: after a bad row, all the others have been executed. It is safe to retry the whole batch.
+   * A dry run takes up to 128 transfers.
    */
   async transfers(
     transfers: readonly BatchTransfer[], options: Omit<WriteOptions, "id"> = {},
   ): Promise<(Committed | Refused)[]> {
-    const rows = list("transfers", transfers).map((row) => writeValues(row, BODIES.Row));
-    return this.client.batch(rows, values(options, { dry_run: false, ...CALL_FIELDS }));
+    const { dry_run = false, ...limits }: WriteOptions = values(options, { dry_run: false, ...CALL_FIELDS });
+    const batch = new Batch(list("transfers", transfers), (row) => writeValues(row, BODIES.Row), dry_run);
+    return this.client.batch(batch, limits);
   }
 
   /** Executes several transfers atomically. Each sees the balances left by the previous ones. */

@@ -1,5 +1,5 @@
 // The errors of a call. The class says what became of the request, and `code` says why.
-import type { Schemas } from "./types.js";
+import type { Committed, Schemas } from "./types.js";
 
 /** The gateway's codes and the client's own. A newer gateway may send others. */
 export type ErrorCode = Schemas["Problem"]["code"] | "aborted" | "untrusted_certificate" | `http_${number}`;
@@ -20,6 +20,11 @@ export class BankError extends Error {
   declare readonly step?: number;
   /** The leg of linked transfers at fault, from 0. */
   declare readonly leg?: number;
+  /**
+   * From `transfers`: the outcome of each row, unless none was sent. The class of this error then describes only the
+   * row with its `id`, and others may have committed.
+   */
+  declare readonly results?: (Committed | BankError)[];
 
   constructor(message: string, code: ErrorCode, { cause, ...details }: ErrorDetails = {}) {
     super(message, cause === undefined ? {} : { cause });
@@ -32,6 +37,8 @@ export class BankError extends Error {
 /** The ledger declined the request. This is final for this id; a new attempt needs a new id. */
 export class Refused extends BankError {
   override readonly name = "Refused";
+  /** An earlier call was refused, and this is a repeat of its outcome. */
+  duplicate = false;
 }
 
 /** The outcome is unknown: the request may have committed, or still may. Retry with the same `id` to find out. */

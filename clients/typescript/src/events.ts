@@ -1,35 +1,51 @@
 // The event stream, resumed across reconnects.
-import type { IncomingMessage } from "node:http";
-import { debuglog } from "node:util";
-
 import { type ErrorCode, NotExecuted, WrongUsage } from "./errors.js";
 import type { Gateways } from "./gateways.js";
 import { target } from "./inputs.js";
-import { NoResponse, reason, type Request, Untrusted } from "./link.js";
+import type { Link, Request } from "./link.js";
 import { mediaType, readResponse } from "./response.js";
+import { runtime } from "./runtime.js";
 import { serverSentEvents } from "./sse.js";
+import { type Incoming, NoResponse, reason, Untrusted } from "./transport.js";
 import type { EventOptions, LedgerEvent } from "./types.js";
 import { backoff, onAbort, sleep } from "./waiting.js";
 
 const SILENCE_MS = 30_000;
-const debug = debuglog("raftbank");
 
 type Options = EventOptions & { timeout_ms: number };
 type Events = AsyncGenerator<LedgerEvent, void>;
 
-/** Events until the caller's signal is aborted, the client is `closed`, or the iterator is ended. */
-export function subscribe(gateways: Gateways, options: Options, closed: AbortSignal): Events {
-  const stop = new AbortController();
-  async function* untilStopped(): Events {
-    const subscriptions = [options.signal, closed].map((signal) => onAbort(signal, () => stop.abort(signal?.reason)));
+/** The streams of one client. It has no AbortSignal, because an edge function's requests cannot share one. */
+export class Subscriptions {
+  readonly #running = new Set<AbortController>();
+  #isClosed = false;
+
+  /** Events until the caller's signal is aborted, the client is closed, or the iterator is ended. */
+  add(gateways: Gateways, options: Options): Events {
+    const stop = new AbortController();
+    return stoppable(this.#run(gateways, options, stop), stop);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const stop of this.#running) stop.abort();
+  }
+
+  async *#run(gateways: Gateways, options: Options, stop: AbortController): Events {
+    const forget = onAbort(options.signal, () => stop.abort(options.signal?.reason));
+    this.#running.add(stop);
+    if (this.#isClosed) stop.abort();
     try {
       for await (const event of resumed(gateways, options, stop.signal)) yield event;
     } finally {
-      for (const forget of subscriptions) forget();
+      this.#running.delete(stop);
+      forget();
     }
   }
+}
+
+function stoppable(events: Events, stop: AbortController): Events {
   // A generator would queue these behind a `next()` that waits for an event, possibly forever.
-  const events = untilStopped();
   const [end, fail] = [events.return.bind(events), events.throw.bind(events)];
   events.return = (value) => {
     stop.abort();
@@ -49,11 +65,15 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
   let cursor = options.after;
   let failures = 0;
   let failingSince: number | undefined;
-  for (let attempt = 0; !signal.aborted; attempt++) {
+  while (!signal.aborted) {
+    let used: Link | undefined;
     let why = "the gateway closed the stream";
     let retryAfterMs = 0;
     try {
-      const response = await connect(gateways, attempt, { path, signal, expects: "stream" }, cursor, connectMs);
+      const response = await gateways.firstTrusted((link) => {
+        used = link;
+        return connect(link, { path, signal, expects: "stream" }, cursor, connectMs);
+      });
       for await (const { name, id, data } of serverSentEvents(response, silence_ms, signal)) {
         if (signal.aborted) break;
         if (name === "caught_up") return;
@@ -72,11 +92,12 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
       why = reason(error);
     }
     if (signal.aborted) break;
+    if (used) gateways.leave(used);
     failingSince ??= performance.now();
     if (!follow && performance.now() + retryAfterMs - failingSince >= timeout_ms) {
       throw new NotExecuted(`the event stream did not catch up: ${why}`, "unreachable");
     }
-    debug("reconnecting the event stream: %s", why);
+    runtime.debug(`reconnecting the event stream: ${why}`);
     await sleep(Math.max(backoff(failures++), Math.min(retryAfterMs, silence_ms)), signal);
   }
   // A regular end would say that the caller has seen everything.
@@ -90,15 +111,14 @@ class Unavailable extends NoResponse {
   }
 }
 
-/** Each attempt goes to the next gateway. */
 async function connect(
-  gateways: Gateways, attempt: number, request: Request, cursor: EventOptions["after"], timeoutMs: number,
-): Promise<IncomingMessage> {
+  link: Link, request: Request, cursor: EventOptions["after"], timeoutMs: number,
+): Promise<Incoming> {
   const headers: Record<string, string> = { "Accept": "text/event-stream", "Event-Stream-Version": "2" };
   if (cursor) headers["Last-Event-ID"] = cursor;
-  const read = async (response: IncomingMessage) =>
-    response.statusCode === 200 && mediaType(response) === "text/event-stream" ? response : readResponse(response);
-  const response = await gateways.firstTrusted(attempt, (link) => link.send({ ...request, headers }, timeoutMs, read));
+  const read = async (response: Incoming) =>
+    response.status === 200 && mediaType(response) === "text/event-stream" ? response : readResponse(response);
+  const response = await link.send({ ...request, headers }, timeoutMs, read);
   if (!("retryAfterMs" in response)) return response;
 
   const { status, body, retryAfterMs } = response;
@@ -107,8 +127,8 @@ async function connect(
   // Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
   const position = cursor?.match(/^(\d+-\d+)-[0-9a-f]{64}$/)?.[1];
   if (body.code === "bad_cursor" && position) {
-    process.emitWarning("raftbank: the gateway is too old to check the cursor's block hash: resuming by height alone");
-    return connect(gateways, attempt, request, position, timeoutMs);
+    runtime.warn("raftbank: the gateway is too old to check the cursor's block hash: resuming by height alone");
+    return connect(link, request, position, timeoutMs);
   }
   throw new WrongUsage(message, (body.code ?? `http_${status}`) as ErrorCode);
 }

@@ -2,8 +2,6 @@
 //
 // The API reads a missing amount as "everything", and JSON.stringify drops `undefined` and writes `NaN` as null. So no
 // object of the caller is sent as it is: each field is checked and copied, and an unknown one is an error.
-import { inspect } from "node:util";
-
 import { WrongUsage } from "./errors.js";
 import { BODIES, STEPS } from "./generated/fields.js";
 import type { Steps } from "./types.js";
@@ -178,6 +176,10 @@ function isDate(value: unknown): value is Date {
   return Object.prototype.toString.call(value) === "[object Date]" && Number.isFinite(Number(value));
 }
 
+/** An object is shown only by its kind, because it may hold a token. */
 function shown(value: unknown): string {
-  return inspect(value, { depth: 0, maxStringLength: 80, maxArrayLength: 4, breakLength: Infinity }).slice(0, 200);
+  if (isString(value)) return JSON.stringify(value.slice(0, 80));
+  if (typeof value === "bigint") return `${value}n`;
+  if (Object(value) !== value) return String(value);
+  return `a value of type ${Object.prototype.toString.call(value).slice("[object ".length, -1)}`;
 }

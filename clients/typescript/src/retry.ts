@@ -4,8 +4,9 @@ import {
 } from "./errors.js";
 import type { Gateways } from "./gateways.js";
 import type { Values } from "./inputs.js";
-import { NoResponse, NotSent, type Request, Untrusted } from "./link.js";
-import { rowsOf, TooLong } from "./response.js";
+import type { Request } from "./link.js";
+import { type Response, rowsOf, TooLong } from "./response.js";
+import { NoResponse, NotSent, Untrusted } from "./transport.js";
 import type { Schemas } from "./types.js";
 import { backoff, sleep } from "./waiting.js";
 
@@ -17,9 +18,13 @@ export interface Limits {
   signal?: AbortSignal;
 }
 
-/** Makes attempts until every call is settled or time is up. `build` makes the request for those that are not. */
+/**
+ * Makes attempts until every call is settled or time is up. `build` makes the request for those that are not, and
+ * `inspect` sees each response before they do.
+ */
 export async function settle(
   gateways: Gateways, calls: readonly Call[], { timeoutMs, signal }: Limits, build: (open: readonly Call[]) => Request,
+  inspect?: (response: Response) => void,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
   // An attempt that begins shortly before the end would only make unknown what was not executed.
@@ -32,6 +37,7 @@ export async function settle(
     let pauseMs = backoff(failures);
     try {
       const response = await gateways.send(request, Math.min(shareMs, deadline - performance.now()));
+      inspect?.(response);
       const rows = rowsOf(response);
       // What is said of a whole batch is said of each row.
       open.forEach((call, at) => call.received(Number(rows[at]?.status ?? response.status), rows[at] ?? response.body));
@@ -50,6 +56,8 @@ export async function settle(
 /** A read, a write or a row of a batch, and what is known of its outcome. */
 export class Call {
   isSettled = false;
+  /** It may have reached a gateway. */
+  wasSent = false;
   /** The response, unless there is an `error`. */
   body: Values = {};
   error?: BankError;
@@ -64,6 +72,7 @@ export class Call {
   }
 
   received(status: number, body: Values): void {
+    this.wasSent = true;
     const isSuccess = status === 200 || status === 201;
     if (isSuccess && Object.keys(body).length > 0 && (this.#id === undefined || this.#id === body.id)) {
       // What an earlier attempt of this call did is no duplicate.
@@ -80,7 +89,7 @@ export class Call {
     const details = (ownCode ? { account: problem.account, step: problem.step, leg: problem.leg } : {}) as ErrorDetails;
     // A receipt that cannot be issued is also a 422, and must not pass for a declined payment.
     if (ownCode && status === 422 && this.#id !== undefined) {
-      this.#end(Refused, code, message, details);
+      this.#refused(code, message, details, problem.duplicate === true && !this.#isInDoubt);
     } else if (ownCode && status === 409) {
       this.#end(IdReused, code, `the id ${this.#id} was already used for a different request: fix the caller`, details);
     } else if (status === 429 || (ownCode && status === 503)) {
@@ -95,6 +104,7 @@ export class Call {
 
   lost(error: Error): void {
     const { message, cause } = error;
+    this.wasSent ||= error instanceof NoResponse;
     if (error instanceof Untrusted) this.#rejected("untrusted_certificate", message, {});
     else if (cause instanceof TooLong && !this.#isWrite) this.#rejected("reply_too_long", cause.message, {});
     else if (error instanceof NotSent) this.#again(NotExecuted, "unreachable", message, { cause });
@@ -103,6 +113,17 @@ export class Call {
 
   aborted(cause: unknown): void {
     this.#again(NotExecuted, "aborted", "the call was aborted", { cause });
+  }
+
+  /** Its batch has stopped before it. */
+  skipped(): void {
+    this.#again(NotExecuted, "not_sent", "not sent, because an earlier part of the batch failed", {});
+  }
+
+  #refused(code: ErrorCode, message: string, details: ErrorDetails, duplicate: boolean): void {
+    const note = duplicate ? " (refused by an earlier attempt with this id: a new attempt needs a new id)" : "";
+    this.error = Object.assign(new Refused(message + note, code, { id: this.#id, ...details }), { duplicate });
+    this.isSettled = true;
   }
 
   /** Another attempt would fail in the same way. That says nothing of earlier ones. */

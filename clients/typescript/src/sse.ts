@@ -1,13 +1,13 @@
 // Server-sent events from one connection. It reads only while the consumer waits, so a slow one fills no buffer.
-import type { IncomingMessage } from "node:http";
-
+import { runtime } from "./runtime.js";
+import type { Incoming } from "./transport.js";
 import { onAbort } from "./waiting.js";
 
 const EVENT_CHARS_MAX = 16 << 20;
 
 /** An empty line ends an event; one that is cut off is dropped. Throws after `silenceMs` without any data. */
 export async function* serverSentEvents(
-  response: IncomingMessage, silenceMs: number, signal: AbortSignal,
+  response: Incoming, silenceMs: number, signal: AbortSignal,
 ): AsyncGenerator<{ name: string; id: string; data: string }, void> {
   let [name, id, data, rest] = ["message", "", "", ""];
   for await (const chunk of chunks(response, silenceMs, signal)) {
@@ -28,21 +28,26 @@ export async function* serverSentEvents(
   }
 }
 
-async function* chunks(response: IncomingMessage, silenceMs: number, signal: AbortSignal): AsyncGenerator<string> {
-  const watch = () => setTimeout(() => response.destroy(new Error(`no data for ${silenceMs} ms`)), silenceMs);
-  // Only the timer keeps the process alive, so an iterator that nobody waits for does not.
-  response.socket?.unref();
+async function* chunks(response: Incoming, silenceMs: number, signal: AbortSignal): AsyncGenerator<string> {
+  const decoder = runtime.decoder();
+  let isSilent = false;
+  const watch = () => setTimeout(() => {
+    isSilent = true;
+    response.close();
+  }, silenceMs);
   let timer = watch();
-  const forget = onAbort(signal, () => response.destroy());
+  const forget = onAbort(signal, () => response.close());
   try {
-    for await (const chunk of response.setEncoding("utf8")) {
+    for await (const chunk of response.body) {
       clearTimeout(timer);
-      yield chunk;
+      yield decoder.decode(chunk, { stream: true });
       timer = watch();
     }
+  } catch (cause) {
+    throw isSilent ? new Error(`no data for ${silenceMs} ms`, { cause }) : cause;
   } finally {
     clearTimeout(timer);
     forget();
-    response.destroy();
+    response.close();
   }
 }

@@ -44,6 +44,11 @@ export async function verify(proof: unknown, keys: unknown, request?: unknown): 
 function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
   if (!isObject(value)) return JSON.stringify(value);
-  const keys = Object.keys(value).sort((one, other) => Buffer.compare(Buffer.from(one), Buffer.from(other)));
+  const keys = Object.keys(value).sort((one, other) => (codePoints(one) < codePoints(other) ? -1 : 1));
   return `{${keys.map((key) => `${JSON.stringify(key)}:${canonical(value[key])}`).join(",")}}`;
+}
+
+/** Text that sorts like the UTF-8 of `text`. Its UTF-16 does not. */
+function codePoints(text: string): string {
+  return Array.from(text, (character) => character.codePointAt(0)!.toString(16).padStart(6, "0")).join("");
 }

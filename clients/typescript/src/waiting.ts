@@ -12,7 +12,7 @@ export function backoff(failures: number): number {
 
 /** Resolves after `ms`, or as soon as the signal is aborted. */
 export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
+  let timer: ReturnType<typeof setTimeout> | undefined;
   let forget = () => {};
   await new Promise<void>((resolve) => {
     timer = setTimeout(resolve, ms);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:https";
+import process from "node:process";
 import { test } from "node:test";
 
 import { Bank, Refused } from "raftbank";
@@ -86,6 +87,34 @@ test("what an older gateway leaves out or ignores is an error", async (t) => {
   await assert.rejects(bank.draw(PAYMENT), { name: "Unknown" });
   await assert.rejects(bank.balance("ada", { at: 0 }), { code: "unsupported" });
   await assert.rejects(bank.receipt("x", { witnessed: true }), { code: "unsupported" });
+});
+
+test("the keys' history is never missing from a success", async (t) => {
+  const { bank } = await serve(t, json(200, { keys: "k" }), json(200, { history: null }), json(200, { history: "h" }));
+  await assert.rejects(bank.keyHistory(), { name: "WrongUsage", code: "unsupported" });
+  await assert.rejects(bank.keyHistory(), { name: "NotExecuted", code: "lagging" });
+  assert.equal(await bank.keyHistory(), "h");
+});
+
+test("a batch that stops is not blamed on its bad row", async (t) => {
+  const results = [{ status: 400, code: "bad_amount" }, { id: "1" }, { status: 503, code: "no_leader" }];
+  const { bank, stop } = await serve(t, json(200, { results }, LATER));
+  const rows = ["0", "1", "2"].map((id) => ({ ...PAYMENT, id }));
+  const error = await bank.transfers(rows).catch((error) => error);
+  assert.deepEqual([error.name, error.id], ["NotExecuted", "2"]);
+  assert.deepEqual(error.results.map(({ name }) => name), ["WrongUsage", undefined, "NotExecuted"]);
+  stop();
+  bank.close();
+  await assert.rejects(bank.transfers(rows, { timeout_ms: 40 }), (error) => error.results === undefined);
+});
+
+test("the build for fetch rejects what it cannot honour", () => {
+  const program = `import { Bank } from "raftbank";
+    const options = { url: "http://127.0.0.1:1", token: "secret" };
+    console.log(await new Bank(options).refundAll({ payment: ".." }).catch(({ code }) => code));
+    try { new Bank({ ...options, tls: { ca: "" } }) } catch ({ name }) { console.log(name) }`;
+  const printed = execFileSync(process.execPath, ["--conditions=workerd", "--input-type=module", "-e", program]);
+  assert.equal(String(printed), "bad_request\nTypeError\n");
 });
 
 test("a response has a size limit", async (t) => {

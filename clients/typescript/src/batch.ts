@@ -1,0 +1,131 @@
+// Batches of transfers. They travel in parts, and a bad row does not keep the others from being paid.
+import { BankError, NotExecuted, Refused, Unknown } from "./errors.js";
+import type { Gateways } from "./gateways.js";
+import type { Values } from "./inputs.js";
+import { BODY_BYTES_MAX, byteLength, committed, encoded, post } from "./requests.js";
+import { type Response, rowsOf } from "./response.js";
+import { Call, type Limits, settle } from "./retry.js";
+import type { Committed } from "./types.js";
+
+/** The most transfers in one request. */
+const BATCH_MAX = 1_000;
+
+/** The gateway has rejected a part as a whole, and may take smaller ones. */
+class Split extends Error {
+  constructor(readonly rowsMax: number) {
+    super();
+  }
+}
+
+/** One call of `transfers`. */
+export class Batch {
+  /** With the JSON of each row. */
+  readonly #calls = new Map<Call, string>();
+  readonly #isDryRun: boolean;
+
+  /** Checks the rows, and sends nothing. */
+  constructor(transfers: unknown[], check: (transfer: unknown) => Values, isDryRun: boolean) {
+    this.#isDryRun = isDryRun;
+    for (const [at, transfer] of transfers.entries()) {
+      try {
+        const row = check(transfer);
+        this.#calls.set(new Call(String(row.id), isDryRun), encoded(row, String(row.id), isDryRun));
+      } catch (error) {
+        throw naming(error as Error, at, (transfer as Values | undefined)?.id);
+      }
+    }
+  }
+
+  /** Each part has the whole timeout, so that a rate limit can slow a long batch down. */
+  async send(gateways: Gateways, limits: Limits): Promise<(Committed | Refused)[]> {
+    const calls = [...this.#calls.keys()];
+    // One part of a dry run would not see what the parts before it did.
+    const parts = this.#isDryRun && calls.length > 0 ? [calls] : this.#parts(calls, BATCH_MAX);
+    let bystander: Call | undefined;
+    for (let part = parts.shift(); part; part = parts.shift()) {
+      try {
+        bystander = await this.#sendPart(gateways, limits, part);
+      } catch (error) {
+        if (!(error instanceof Split)) throw error;
+        parts.unshift(...this.#parts(part.filter(isOpen), error.rowsMax));
+        continue;
+      }
+      if (bystander || part.some(isOpen)) break;
+    }
+    for (const call of parts.flat()) call.skipped();
+    const results = calls.map(({ error, body }) => error ?? committed(body));
+    if (calls.some(hasFailed)) throw this.#error(calls, results, bystander);
+    return results as (Committed | Refused)[];
+  }
+
+  /** Returns one of the rows if the part was rejected as a whole, for no row's fault. */
+  async #sendPart(gateways: Gateways, limits: Limits, part: Call[]): Promise<Call | undefined> {
+    let sent: readonly Call[] = [];
+    let isOfRows = false;
+    const build = (open: readonly Call[]) => {
+      sent = open;
+      isOfRows = false;
+      const rows = open.map((call) => this.#calls.get(call));
+      return post("transfers/batch", `{"transfers":[${rows.join(",")}]}`, this.#isDryRun);
+    };
+    const inspect = (response: Response) => {
+      // The gateway does not say which row it cannot parse, so halving finds it.
+      const blamesContent = response.status === 413 || response.body.code === "bad_json";
+      if (blamesContent && sent.length > 1 && !this.#isDryRun) {
+        const rowsMax = Number(response.body.transfers_max);
+        throw new Split(rowsMax > 0 && rowsMax < sent.length ? rowsMax : Math.ceil(sent.length / 2));
+      }
+      isOfRows = rowsOf(response).length > 0 || (blamesContent && sent.length === 1);
+    };
+    await settle(gateways, part, limits, build, inspect);
+    return sent[0]?.isSettled && !isOfRows ? sent[0] : undefined;
+  }
+
+  #parts(calls: readonly Call[], rowsMax: number): Call[][] {
+    const parts: Call[][] = [];
+    let size = 0;
+    for (const call of calls) {
+      if (parts.length === 0 || parts.at(-1)!.length === rowsMax || size >= BODY_BYTES_MAX) {
+        parts.push([]);
+        size = 0;
+      }
+      parts.at(-1)!.push(call);
+      size += byteLength(this.#calls.get(call)!);
+    }
+    return parts;
+  }
+
+  /** A bad row is named only once every good one is decided. */
+  #error(calls: Call[], results: (Committed | BankError)[], bystander: Call | undefined): BankError {
+    const failed = calls.filter(hasFailed);
+    const unknown = failed.find(({ error }) => error instanceof Unknown);
+    const blamed = unknown ?? (bystander && hasFailed(bystander) ? bystander : undefined)
+      ?? failed.find(({ error }) => error instanceof NotExecuted) ?? failed[0]!;
+    const { message, code, id, account, cause, constructor: Kind } = blamed.error!;
+    const namesRow = blamed === unknown || blamed !== bystander;
+    const wasSent = calls.some((call) => call.wasSent);
+    const paid = calls.filter(({ error }) => !error).length;
+    const prefix = namesRow ? `transfer ${calls.indexOf(blamed)} (${id}): ` : "";
+    const suffix = wasSent && !this.#isDryRun
+      ? `. ${paid} of the ${calls.length} transfers are committed; see \`results\`` : "";
+    const error = new (Kind as typeof BankError)(prefix + message + suffix, code, {
+      id: namesRow ? id : undefined, account, cause,
+    });
+    // Not enumerable, so that a logger does not write out the whole batch.
+    return wasSent ? Object.defineProperty(error, "results", { value: results }) : error;
+  }
+}
+
+function isOpen(call: Call): boolean {
+  return !call.isSettled;
+}
+
+function hasFailed({ error }: Call): boolean {
+  return error !== undefined && !(error instanceof Refused);
+}
+
+function naming(error: Error, at: number, id: unknown): Error {
+  const hasId = typeof id === "string";
+  error.message = `transfer ${at}${hasId ? ` (${id.slice(0, 80)})` : ""}: ${error.message}`;
+  return error instanceof BankError && hasId ? Object.assign(error, { id }) : error;
+}
