@@ -1,37 +1,39 @@
-// Lets scenarios.py use the TypeScript client. The protocol is described in driver.py.
-import { stdin } from "node:process";
+// Lets scenarios.py use the TypeScript client in Node, and adds the commands that play tricks on that runtime.
+import dns from "node:dns";
+import { existsSync, writeFileSync } from "node:fs";
+import process from "node:process";
 import { createInterface } from "node:readline";
 
-import { Bank, BankError } from "raftbank";
+import { commands, execute } from "./commands.mjs";
 
-let bank, events;
-const commands = {
-  connect(url, token, timeoutS) {
-    bank?.close();
-    bank = new Bank({ url, token, timeout_ms: timeoutS * 1000 });
-  },
-  pay: async (id, to, amount) => (await bank.transfer({ id, from: "payer", to, amount })).duplicate,
-  async pay_many(ids, to) {
-    const outcomes = await bank.transfers(ids.map((id) => ({ id, from: "payer", to, amount: "1" })));
-    return outcomes.map(({ duplicate }) => duplicate);
-  },
-  export: () => bank.export({ format: "csv" }),
-  subscribe(account, from) {
-    events = bank.events({ account, from });
-  },
-  next_event: async () => (await events.next()).value?.id,
-  close_soon() {
-    setTimeout(() => bank.close(), 100);
-  },
-};
+const block = (seconds) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, seconds * 1000);
+const { now } = Date;
+const tcp = process.binding("tcp_wrap").TCP.prototype;
+const { connect } = tcp;
 
-for await (const line of createInterface({ input: stdin })) {
-  const [name, ...args] = JSON.parse(line);
-  try {
-    console.log(JSON.stringify((await commands[name](...args)) ?? null));
-  } catch (error) {
-    if (!(error instanceof BankError)) throw error;
-    console.log(JSON.stringify({ error: error.name, id: error.id }));
-  }
-}
-bank?.close();
+Object.assign(commands, {
+  resolve(addresses, seconds) {
+    dns.lookup = (_name, _options, done) => {
+      block(seconds);
+      process.nextTick(done, null, addresses.map((address) => ({ address, family: 4 })));
+    };
+  },
+  delay_connecting(far, seconds) {
+    tcp.connect = function (request, address, port) {
+      if (address !== far) return connect.call(this, request, address, port);
+      setTimeout(() => connect.call(this, request, address, port), seconds * 1000);
+      return 0;
+    };
+  },
+  skip_time(seconds) {
+    Date.now = () => now() + seconds * 1000;
+  },
+  pay_after_freezing(file, ...payment) {
+    writeFileSync(file, "");
+    while (existsSync(file)) block(0.01);
+    return commands.pay(...payment);
+  },
+});
+
+for await (const line of createInterface({ input: process.stdin })) console.log(await execute(line));
+commands.close();

@@ -9,9 +9,17 @@ from __future__ import annotations
 import asyncio
 import inspect
 import json
+import signal
+import socket
 import sys
 import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import raftbank
 
@@ -22,12 +30,32 @@ async def result(value: Any) -> Any:
     return await value if inspect.isawaitable(value) else value
 
 
+class Impatience(BaseException):
+    """Like a task queue's time limit, or Ctrl-C."""
+
+
+def interrupt(*_: object) -> None:
+    raise Impatience
+
+
+async def impatiently(call: Callable[[], Any], seconds: float) -> None:
+    with suppress(Impatience, asyncio.TimeoutError):
+        if IS_ASYNC:
+            await asyncio.wait_for(call(), seconds)
+        else:
+            signal.signal(signal.SIGALRM, interrupt)
+            signal.setitimer(signal.ITIMER_REAL, seconds)
+            call()
+            signal.setitimer(signal.ITIMER_REAL, 0)
+
+
 class Commands:
     bank: Any = None
 
     async def connect(self, urls: list[str], token: str, timeout_s: float) -> None:
         await self.close()
-        self.bank = getattr(raftbank, sys.argv[1])(urls, token, timeout=timeout_s)
+        self.new_client = lambda: getattr(raftbank, sys.argv[1])(urls, token, timeout=timeout_s)
+        self.bank = self.new_client()
 
     async def pay(self, id: str, to: str, amount: str) -> bool:
         return (await result(self.bank.transfer("payer", to, amount, id=id))).duplicate
@@ -35,6 +63,61 @@ class Commands:
     async def pay_many(self, ids: list[str], to: str) -> list[bool]:
         outcomes = await result(self.bank.transfers([raftbank.Transfer("payer", to, 1, id=id) for id in ids]))
         return [each.duplicate for each in outcomes]
+
+    async def fail_batch(self, rows: list[dict[str, Any]]) -> dict[str, Any] | None:
+        try:
+            await result(self.bank.transfers([raftbank.Transfer("payer", **row) for row in rows]))
+        except Exception as error:
+            results = getattr(error, "results", None)
+            return {"error": type(error).__name__, "id": getattr(error, "id", None), "message": str(error),
+                    "results": results and [(each.id, type(each).__name__) for each in results]}
+        return None
+
+    async def overdraw(self, id: str, to: str) -> tuple[bool | None, str] | None:
+        try:
+            await self.pay(id, to, "999999")
+        except raftbank.Refused as error:
+            return getattr(error, "duplicate", None), str(error)
+        return None
+
+    async def pay_impatiently(self, id: str, to: str, seconds: float) -> None:
+        await impatiently(lambda: self.bank.transfer("payer", to, 1, id=id), seconds)
+
+    async def listen_impatiently(self, seconds: float) -> None:
+        events = self.bank.events()
+        await impatiently(events.__anext__ if IS_ASYNC else events.__next__, seconds)
+
+    async def read_concurrently(self, count: int) -> None:
+        with ThreadPoolExecutor(count) as threads:
+            await asyncio.gather(*map(result, list(threads.map(self.bank.balance, ["payer"] * count))))
+
+    async def read_with_new_clients(self, count: int) -> None:
+        for _ in range(count):
+            await result(self.new_client().balance("payer"))
+
+    async def resolve(self, addresses: list[str], seconds: float) -> None:
+        def look_up(host: str, port: int, *_: object, **__: object) -> list[Any]:
+            time.sleep(seconds if host == "localhost" else 0)
+            found = addresses if host == "localhost" else [host]
+            return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (address, port)) for address in found]
+
+        mock.patch("socket.getaddrinfo", look_up).start()
+
+    async def delay_connecting(self, far: str, seconds: float) -> None:
+        def delayed(sock: socket.socket, address: tuple[str, int], connect: Any = socket.socket.connect) -> None:
+            time.sleep(seconds if address[0] == far else 0)
+            connect(sock, address)
+
+        mock.patch("socket.socket.connect", delayed).start()
+
+    async def skip_time(self, seconds: float) -> None:
+        mock.patch("time.time", lambda now=time.time: now() + seconds).start()
+
+    async def pay_after_freezing(self, file: str, *payment: str) -> bool:
+        Path(file).touch()
+        while Path(file).exists():
+            time.sleep(0.01)
+        return await self.pay(*payment)
 
     async def export(self) -> str:
         return await result(self.bank.export("csv"))

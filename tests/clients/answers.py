@@ -1,0 +1,170 @@
+"""Scenarios for every client in every runtime: what it reports is true."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import time
+from collections.abc import Callable
+from typing import Any
+
+from harness import Harness, wait_for
+
+
+class Answers(Harness):
+    def test_lost_reply_pays_once(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        proxy.replies_to_lose = 1
+        self.assertIs(self.pay("a"), False)
+        self.assertIs(self.pay("a"), True)
+        proxy.replies_to_lose = 1
+        self.assertEqual(self.call("pay_many", [self.key("b"), self.key("c")], self.payee), [False, False])
+        self.assertEqual(proxy.replies_to_lose, 0)
+        self.assert_received(3)
+
+    def test_lost_refusal_is_still_a_refusal(self) -> None:
+        self.through_proxy(self.cluster.url).replies_to_lose = 1
+        self.assertEqual(self.pay("a", "999999"), {"error": "Refused", "id": self.key("a")})
+        self.assertEqual(self.pay("a"), {"error": "IdReused", "id": self.key("a")})
+        self.assert_received(0)
+
+    def test_only_lost_replies_are_unknown_until_a_retry(self) -> None:
+        proxy = self.through_proxy(self.cluster.url, timeout_s=0.3)
+        proxy.replies_to_lose = sys.maxsize
+        # On a busy machine, the timeout can expire before anything is sent.
+        wait_for("an unknown outcome", lambda: self.pay("a") == {"error": "Unknown", "id": self.key("a")})
+        self.connect(self.cluster.url)
+        self.assertIsInstance(self.pay("a"), bool)
+        self.assert_received(1)
+
+    def test_killed_gateway(self) -> None:
+        gateway, url = self.start_gateway()
+        self.connect(url, self.cluster.url)
+        self.pay_and_follow_while_killing(gateway.pid, gateway.kill)
+
+    def test_killed_leader(self) -> None:
+        self.connect(self.cluster.url)
+        leader = wait_for("a leader", lambda: self.bankctl("status")["leader"])
+        pid = next(node["pid"] for node in self.cluster.description()["nodes"] if node["id"] == leader)
+        node = leader, "--dir", self.cluster.dir
+        self.addCleanup(self.cluster.bankctl, "dev", "start", *node)
+        self.pay_and_follow_while_killing(pid, lambda: self.cluster.bankctl("dev", "kill", *node))
+
+    def test_rate_limit_is_waited_out(self) -> None:
+        proxy = self.through_proxy(self.start_gateway("token_requests_per_second = 1")[1])
+        paid = 0
+        while 429 not in proxy.statuses and paid < 100:
+            self.assertIs(self.pay(str(paid)), False)
+            paid += 1
+        # A client that ignored Retry-After would get about five.
+        self.assertIn(proxy.statuses.count(429), (1, 2))
+        self.assert_received(paid)
+
+    def test_cut_off_stream_resumes_without_gap_or_repeat(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        ids = [self.key(name) for name in "abc"]
+        self.call("pay_many", ids, self.payee)
+        proxy.cut_at = ids[1]
+        self.call("subscribe", self.payee, self.height)
+        self.assertEqual([self.call("next_event") for _ in ids], ids)
+        self.assertIsNone(proxy.cut_at)
+
+    def test_cut_off_export_is_fetched_again(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        self.pay("a")
+        whole = self.call("export")
+        proxy.cut_at = self.key("a")
+        self.assertEqual(self.call("export"), whole)
+        self.assertIsNone(proxy.cut_at)
+
+    def test_close_ends_an_idle_stream(self) -> None:
+        self.connect(self.cluster.url)
+        self.follow_one_payment()
+        self.call("close_soon")
+        self.assertIsNone(self.call("next_event"))
+
+    def test_request_without_a_response_is_unknown(self) -> None:
+        silent = self.forwarder(None)
+        self.connect(silent.url, timeout_s=0.3)
+        error = wait_for("a request", lambda: (error := self.pay("a")) and silent.used and error)
+        self.assertEqual(error, {"error": "Unknown", "id": self.key("a")})
+
+    def test_replayed_refusal_says_so(self) -> None:
+        self.through_proxy(self.cluster.url).replies_to_lose = 1
+        for duplicate in (False, True):
+            flag, message = self.call("overdraw", self.key("a"), self.payee)
+            self.assertEqual((flag, "earlier attempt" in message), (duplicate, duplicate))
+
+    def test_token_from_a_file_is_trimmed(self) -> None:
+        self.call("connect", [self.cluster.url], f"{self.cluster.token}\r\n", 60)
+        self.assertIs(self.pay("a"), False)
+
+    def test_bad_rows_keep_no_other_from_being_paid(self) -> None:
+        self.connect(self.cluster.url)
+        rows = self.rows(1_500)
+        self.pay("7", "2")
+        # The gateway rejects the first in its row, and the other two with the whole request.
+        rows[5]["amount"] = "0"
+        rows[900]["memo"] = "thanks \ud83c"
+        rows[1_200]["to"] = 17
+        failure = self.call("fail_batch", rows)
+        self.assertEqual((failure["error"], failure["id"]), ("WrongUsage", self.key("5")))
+        errors = {5: "WrongUsage", 7: "IdReused", 900: "WrongUsage", 1_200: "WrongUsage"}
+        self.assertEqual(failure["results"], [[row["id"], errors.get(at, "Committed")] for at, row in enumerate(rows)])
+        self.assertIn("1496 of the 1500", failure["message"])
+        self.assert_received(1_496 + 2)
+
+    def test_error_of_a_batch_names_the_row_at_fault_or_none(self) -> None:
+        self.connect(self.cluster.url)
+        rows = self.rows(3)
+        rows[2]["amount"] = 0.1
+        failure = self.call("fail_batch", rows)
+        self.assertEqual((failure["error"], failure["results"]), ("TypeError", None))
+        self.assertIn(self.key("2"), failure["message"])
+        self.assert_received(0)
+        rows[2] |= {"amount": "1", "memo": "\ud83c"}
+        self.assertEqual(self.call("fail_batch", rows)["id"], self.key("2"))
+        self.call("connect", [self.cluster.url], "revoked", 60)
+        failure = self.call("fail_batch", self.rows(1_001))
+        self.assertEqual((failure["error"], failure["id"]), ("WrongUsage", None))
+        self.assertEqual([kind for _, kind in failure["results"]], ["WrongUsage"] * 1_000 + ["NotExecuted"])
+
+    def test_batch_above_the_rate_limit_is_paid_at_that_rate(self) -> None:
+        self.connect(self.start_gateway("token_requests_per_second = 100")[1], timeout_s=20)
+        start = time.monotonic()
+        self.assertEqual(self.call("pay_many", [row["id"] for row in self.rows(301)], self.payee), [False] * 301)
+        self.assertGreater(time.monotonic() - start, 1)
+        self.assert_received(301)
+
+    def test_callers_timeout_leaves_a_silent_gateway(self) -> None:
+        for command in [("pay_impatiently", self.key("a"), self.payee, 0.3), ("listen_impatiently", 0.3)]:
+            silent = self.forwarder(None)
+            self.connect(silent.url, self.cluster.url)
+            for _ in range(3):
+                self.call(*command)
+            self.assertIsInstance(self.pay("a"), bool)
+            self.assertLessEqual(len(silent.used), 1, command)
+        self.assert_received(1)
+
+    def rows(self, count: int) -> list[dict[str, Any]]:
+        return [{"id": self.key(str(at)), "to": self.payee, "amount": "1"} for at in range(count)]
+
+    def pay_and_follow_while_killing(self, pid: int, kill: Callable[[], object]) -> None:
+        self.follow_one_payment()
+        # Paused first, so that it dies with the payment in flight.
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            self.send("pay", self.key("b"), self.payee, "1")
+            time.sleep(0.05)
+        finally:
+            kill()
+        self.assertIs(self.receive(), False)
+        self.assertIs(self.pay("c"), False)
+        self.assertEqual([self.call("next_event") for _ in "bc"], [self.key("b"), self.key("c")])
+        self.assert_received(3)
+
+    def follow_one_payment(self) -> None:
+        self.assertIs(self.pay("a"), False)
+        self.call("subscribe", self.payee, self.height)
+        self.assertEqual(self.call("next_event"), self.key("a"))

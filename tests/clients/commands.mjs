@@ -1,0 +1,58 @@
+// What the scenarios do with the TypeScript client, in any runtime. The protocol is described in driver.py.
+import { Bank, BankError } from "raftbank";
+
+let options, bank, events;
+
+export const commands = {
+  connect(url, token, timeoutS) {
+    bank?.close();
+    options = { url, token, timeout_ms: timeoutS * 1000 };
+    bank = new Bank(options);
+  },
+  pay: async (id, to, amount) => (await bank.transfer({ id, from: "payer", to, amount })).duplicate,
+  async pay_many(ids, to) {
+    const outcomes = await bank.transfers(ids.map((id) => ({ id, from: "payer", to, amount: "1" })));
+    return outcomes.map(({ duplicate }) => duplicate);
+  },
+  async fail_batch(rows) {
+    const error = await bank.transfers(rows.map((row) => ({ from: "payer", ...row }))).catch((error) => error);
+    const results = error.results?.map((each) => [each.id, each.name ?? "Committed"]) ?? null;
+    return { error: error.name, id: error.id ?? null, message: error.message, results };
+  },
+  async overdraw(id, to) {
+    const error = await bank.transfer({ id, from: "payer", to, amount: "999999" }).catch((error) => error);
+    return [error.duplicate ?? null, error.message];
+  },
+  async pay_impatiently(id, to, seconds) {
+    const signal = AbortSignal.timeout(seconds * 1000);
+    await bank.transfer({ id, from: "payer", to, amount: "1", signal }).catch(() => {});
+  },
+  async listen_impatiently(seconds) {
+    await bank.events({ signal: AbortSignal.timeout(seconds * 1000) }).next();
+  },
+  async read_concurrently(count) {
+    await Promise.all(Array.from({ length: count }, () => bank.balance("payer")));
+  },
+  async read_with_new_clients(count) {
+    for (let done = 0; done < count; done++) await new Bank(options).balance("payer");
+  },
+  export: () => bank.export({ format: "csv" }),
+  subscribe(account, from) {
+    events = bank.events({ account, from });
+  },
+  next_event: async () => (await events.next()).value?.id,
+  close_soon() {
+    setTimeout(() => bank.close(), 100);
+  },
+  close: () => bank?.close(),
+};
+
+export async function execute(line) {
+  const [name, ...args] = JSON.parse(line);
+  try {
+    return JSON.stringify((await commands[name](...args)) ?? null);
+  } catch (error) {
+    if (!(error instanceof BankError)) throw error;
+    return JSON.stringify({ error: error.name, id: error.id });
+  }
+}
