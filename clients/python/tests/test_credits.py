@@ -1,0 +1,113 @@
+"""The prepaid credits example on a real cluster that loses its leader, and the guide that describes it."""
+import os
+import re
+import subprocess
+import sys
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from datetime import date, timedelta
+from decimal import Decimal
+
+from cluster import ROOT, TIMEOUT_S, Cluster, needs_programs
+from examples import credits
+from examples.credits import Call, account
+from raftbank import Bank, Refused
+
+GUIDE = (ROOT / "docs/guide/credits.md").read_text()
+ASSETS = ("--asset", "CRD", "--asset", "QUOTA")
+DAY = date(2025, 11, 30)
+CALLS = 240
+# For each: what is bought, and the daily cap. The first never runs out, the second of credit, the third of its cap.
+CUSTOMERS = {"rich": (500, 500), "poor": (20, 500), "capped": (500, 30)}
+
+
+class Credits(unittest.TestCase):
+    def test_the_guide_quotes_the_program(self) -> None:
+        program = [line.strip() for line in (ROOT / "clients/python/examples/credits.py").read_text().splitlines()]
+        quoted = "".join(re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)).splitlines()
+        self.assertTrue(quoted)
+        self.assertEqual([line for line in quoted if line.strip() not in program], [])
+
+    @needs_programs
+    def test_the_program_prints_what_the_guide_says_however_often_it_runs(self) -> None:
+        with Cluster("-n", "1", *ASSETS) as cluster:
+            for _ in range(2):
+                printed = subprocess.check_output([sys.executable, credits.__file__, cluster.dir], text=True,
+                                                  env={**os.environ, "PYTHONPATH": str(ROOT / "clients/python")},
+                                                  timeout=TIMEOUT_S)
+                self.assertEqual(printed, re.search(r"```text\n(.*?)```", GUIDE, re.DOTALL)[1])
+            self.check_a_reservation_across_midnight(cluster.bank)
+
+    def check_a_reservation_across_midnight(self, bank: Bank) -> None:
+        tomorrow = DAY + timedelta(1)
+        credits.grant(bank, "bob", "paid", Decimal(99), "invoice")
+        credits.start_day(bank, "bob", DAY, Decimal(5))
+        late = Call("late", "bob", "chat", DAY, Decimal(4))
+        credits.reserve(bank, late)
+        credits.start_day(bank, "bob", tomorrow, Decimal(5))
+        credits.settle(bank, late, Decimal(1))
+        self.assertEqual(bank.balance(credits.cap_account("bob", tomorrow)).available, 5)
+
+    @needs_programs
+    def test_concurrent_callers_beside_an_expiry_job_and_a_killed_leader(self) -> None:
+        with Cluster(*ASSETS) as cluster, Bank(cluster.url, cluster.token, timeout=TIMEOUT_S) as bank:
+            credits.set_up(bank, ["chat"])
+            for customer, (bought, _) in CUSTOMERS.items():
+                credits.grant(bank, customer, "paid", Decimal(bought), "invoice")
+            done = threading.Event()
+            with ThreadPoolExecutor(1) as job, ThreadPoolExecutor(16) as callers:
+                renewing = job.submit(self.renew_plans, bank, done)
+                try:
+                    outcomes = list(callers.map(lambda number: self.call(bank, cluster, number), range(CALLS)))
+                finally:
+                    done.set()
+                periods = renewing.result()
+
+            declined = {(customer, step) for customer, _, step in outcomes if step is not None}
+            self.assertLessEqual(declined, {("poor", 0), ("capped", 1)})
+            self.assertIn(("capped", 1), declined)
+            spent = {name: sum(cost for customer, cost, _ in outcomes if customer == name) for name in CUSTOMERS}
+            self.assertLessEqual(spent["capped"], 30)
+            self.assertEqual(credits.usage(bank, "chat"), sum(spent.values()))
+            for customer, (bought, _) in CUSTOMERS.items():
+                self.assertTrue(credits.collect(bank, customer))
+                expired = -sum(each.change for each in bank.history(account("lapsed", customer))
+                               if each.counterpart == credits.EXPIRED)
+                self.check_that_all_is_spendable(bank, customer, bought + 3 * periods - spent[customer] - expired)
+
+    def call(self, bank: Bank, cluster: Cluster, number: int) -> tuple:
+        """The customer, the cost, and the step that declined it. Each write is sent twice."""
+        customer = list(CUSTOMERS)[number % 3]
+        call = Call(str(number), customer, "chat", DAY, Decimal(3))
+        cost = Decimal(number % 4)
+        credits.start_day(bank, customer, DAY, Decimal(CUSTOMERS[customer][1]))
+        try:
+            credits.reserve(bank, call)
+        except Refused as refusal:
+            self.assertEqual(refusal.code, "insufficient_funds")
+            return customer, 0, refusal.step
+        if number == CALLS // 2:
+            cluster.kill_leader()
+        credits.settle(bank, call, cost)
+        credits.reserve(bank, call)
+        credits.settle(bank, call, cost)
+        return customer, cost, None
+
+    def renew_plans(self, bank: Bank, done: threading.Event) -> int:
+        """Returns how many it has granted. The last comes after all calls, so that everybody has credit left."""
+        period, is_last = 0, False
+        while not is_last:
+            period, is_last = period + 1, done.is_set()
+            for customer in CUSTOMERS:
+                credits.expire(bank, customer, "plan", str(period - 1))
+                credits.grant(bank, customer, "plan", Decimal(3), f"plan-{period}")
+        return period
+
+    def check_that_all_is_spendable(self, bank: Bank, customer: str, left: Decimal) -> None:
+        self.assertEqual(bank.balance(account("total", customer)).available, left)
+        last = Call("last", customer, "chat", DAY + timedelta(1), left)
+        credits.start_day(bank, customer, last.day, left)
+        credits.reserve(bank, last)
+        credits.settle(bank, last, left)
+        self.assertEqual({bank.balance(account(kind, customer)).balance for kind in ("total", *credits.GRANTS)}, {0})
