@@ -85,10 +85,13 @@ class Answers(Harness):
         self.assertIsNone(self.call("next_event"))
 
     def test_request_without_a_response_is_unknown(self) -> None:
-        silent = self.forwarder(None)
-        self.connect(silent.url, timeout_s=0.3)
-        error = wait_for("a request", lambda: (error := self.pay("a")) and silent.used and error)
+        error = self.without_a_response("pay", self.key("a"), self.payee, "1")
         self.assertEqual(error, {"error": "Unknown", "id": self.key("a")})
+
+    def test_error_of_a_batch_counts_the_rows_in_doubt(self) -> None:
+        failure = self.without_a_response("fail_batch", self.rows(2))
+        self.assertEqual(failure["error"], "Unknown")
+        self.assertIn("2 more may be", failure["message"])
 
     def test_replayed_refusal_says_so(self) -> None:
         self.through_proxy(self.cluster.url).replies_to_lose = 1
@@ -131,21 +134,30 @@ class Answers(Harness):
         self.assertEqual([kind for _, kind in failure["results"]], ["WrongUsage"] * 1_000 + ["NotExecuted"])
 
     def test_batch_above_the_rate_limit_is_paid_at_that_rate(self) -> None:
-        self.connect(self.start_gateway("token_requests_per_second = 100")[1], timeout_s=20)
+        proxy = self.through_proxy(self.start_gateway("token_requests_per_second = 100")[1], timeout_s=20)
         start = time.monotonic()
         self.assertEqual(self.call("pay_many", [row["id"] for row in self.rows(301)], self.payee), [False] * 301)
         self.assertGreater(time.monotonic() - start, 1)
         self.assert_received(301)
+        # The token was never at its limit, where its other calls would have been turned away.
+        self.assertNotIn(429, proxy.statuses)
 
     def test_callers_timeout_leaves_a_silent_gateway(self) -> None:
-        for command in [("pay_impatiently", self.key("a"), self.payee, 0.3), ("listen_impatiently", 0.3)]:
-            silent = self.forwarder(None)
-            self.connect(silent.url, self.cluster.url)
-            for _ in range(3):
-                self.call(*command)
-            self.assertIsInstance(self.pay("a"), bool)
-            self.assertLessEqual(len(silent.used), 1, command)
-        self.assert_received(1)
+        silent = self.forwarder(None)
+        self.connect(silent.url, self.cluster.url)
+        self.call("pay_impatiently", self.key("a"), self.payee, 0.3)
+        self.assertIs(self.pay("a"), False)
+        self.assertLessEqual(len(silent.used), 1)
+
+    def test_callers_timeout_on_a_stream_leaves_a_silent_gateway(self) -> None:
+        self.connect(self.cluster.url)
+        self.pay("a")
+        silent = self.forwarder(None)
+        self.connect(silent.url, self.cluster.url)
+        self.call("listen_impatiently", 0.3)
+        self.call("subscribe", self.payee, self.height)
+        self.assertEqual(self.call("next_event"), self.key("a"))
+        self.assertLessEqual(len(silent.used), 1)
 
     def rows(self, count: int) -> list[dict[str, Any]]:
         return [{"id": self.key(str(at)), "to": self.payee, "amount": "1"} for at in range(count)]

@@ -78,6 +78,17 @@ class Harness:
         self.addCleanup(forwarder.close)
         return forwarder
 
+    def without_a_response(self, *command: object) -> Any:
+        """On a busy machine, the timeout can expire before anything is sent. Then it tries again."""
+
+        def attempt() -> Any:
+            silent = self.forwarder(None)
+            self.connect(silent.url, timeout_s=0.3)
+            reply = self.call(*command)
+            return reply if silent.used else None
+
+        return wait_for("a request", attempt)
+
     def through_proxy(self, url: str, timeout_s: float = 60) -> Proxy:
         proxy = Proxy(url)
         self.addCleanup(proxy.close)

@@ -15,6 +15,8 @@ from .link import Answer, NoAnswer, NotSent
 # The most transfers in one request of a batch, and their size, which leaves room below the gateway's limit of 8 MiB.
 BATCH_MAX = 1_000
 BATCH_BYTES_MAX = 4 << 20
+# A batch that exceeds a token's rate limit takes this share of it, so that the token's other calls do not starve.
+RATE_SHARE = 0.9
 
 
 class _Row(NamedTuple):
@@ -37,6 +39,7 @@ class Batch:
         self._rows = [_row(at, transfer, dry_run) for at, transfer in enumerate(transfers)]
         self._dry_run = dry_run
         self._was_sent = False
+        self._rows_per_s: Optional[int] = None
         # A row of the part at which the batch stopped, if the gateway has rejected that part for no row's fault.
         self._bystander: Optional[Asked] = None
 
@@ -53,6 +56,8 @@ class Batch:
                 continue
             if _open(part):
                 break
+            if parts and self._rows_per_s:
+                await gateways.transport.sleep(len(part) / self._rows_per_s)
         for part in parts:
             for row in part:
                 row.asked.skipped()
@@ -90,8 +95,11 @@ class Batch:
         # The gateway does not say which row it cannot parse, so halving finds it.
         blames_content = answer.status == 413 or answer.body.get("code") == "bad_json"
         if blames_content and len(rows) > 1 and not self._dry_run:
-            rows_max = answer.body.get("transfers_max", 0)
-            raise _SplitError(rows_max if 0 < rows_max < len(rows) else (len(rows) + 1) // 2)
+            limit = answer.body.get("transfers_max", 0)
+            if not 0 < limit < len(rows):
+                raise _SplitError((len(rows) + 1) // 2)
+            self._rows_per_s = max(int(limit * RATE_SHARE), 1)
+            raise _SplitError(self._rows_per_s)
         results = answer.body.get("results", [])
         for at, row in enumerate(rows):
             # What is said of the whole batch is said of each row.
@@ -120,7 +128,9 @@ class Batch:
             error.results = results
         if self._was_sent and not self._dry_run:
             committed = sum(isinstance(each, Committed) for each in results)
-            error.message += f". {committed} of the {len(results)} transfers are committed; see `results`"
+            unknown = sum(isinstance(each, Unknown) for each in results)
+            error.message += (f". In the whole batch, {committed} of the {len(results)} transfers are committed"
+                              f"{f' and {unknown} more may be' if unknown else ''}; see `results`")
         return error
 
 

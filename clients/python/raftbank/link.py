@@ -58,7 +58,7 @@ class Link:
         if parts.scheme == "http" and parts.hostname not in LOOPBACK and insecure_plaintext is not True:
             raise ValueError(f"{url!r} would send the token in cleartext: use https or, for a development ledger, "
                              "pass insecure_plaintext=True")
-        token = (token or "").strip("\ufeff \t\r\n")  # as read from a file
+        token = token.strip("\ufeff \t\r\n") if isinstance(token, str) else ""  # as read from a file
         if not token or not token.isascii() or not token.isprintable():
             raise ValueError("the token is empty, or is not one printed by `raftbank-httpd token add`")
         # Without a port, http.client would look for one behind the last colon of an IPv6 address.

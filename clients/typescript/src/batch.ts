@@ -6,9 +6,12 @@ import { BODY_BYTES_MAX, byteLength, committed, encoded, post } from "./requests
 import { type Response, rowsOf } from "./response.js";
 import { Call, type Limits, settle } from "./retry.js";
 import type { Committed } from "./types.js";
+import { sleep } from "./waiting.js";
 
 /** The most transfers in one request. */
 const BATCH_MAX = 1_000;
+/** A batch that exceeds a token's rate limit takes this share of it, so that the token's other calls do not starve. */
+const RATE_SHARE = 0.9;
 
 /** The gateway has rejected a part as a whole, and may take smaller ones. */
 class Split extends Error {
@@ -22,6 +25,7 @@ export class Batch {
   /** With the JSON of each row. */
   readonly #calls = new Map<Call, string>();
   readonly #isDryRun: boolean;
+  #rowsPerSecond?: number;
 
   /** Checks the rows, and sends nothing. */
   constructor(transfers: unknown[], check: (transfer: unknown) => Values, isDryRun: boolean) {
@@ -51,6 +55,7 @@ export class Batch {
         continue;
       }
       if (bystander || part.some(isOpen)) break;
+      if (parts.length > 0 && this.#rowsPerSecond) await sleep(1000 * part.length / this.#rowsPerSecond, limits.signal);
     }
     for (const call of parts.flat()) call.skipped();
     const results = calls.map(({ error, body }) => error ?? committed(body));
@@ -72,8 +77,10 @@ export class Batch {
       // The gateway does not say which row it cannot parse, so halving finds it.
       const blamesContent = response.status === 413 || response.body.code === "bad_json";
       if (blamesContent && sent.length > 1 && !this.#isDryRun) {
-        const rowsMax = Number(response.body.transfers_max);
-        throw new Split(rowsMax > 0 && rowsMax < sent.length ? rowsMax : Math.ceil(sent.length / 2));
+        const limit = Number(response.body.transfers_max);
+        if (!(limit > 0 && limit < sent.length)) throw new Split(Math.ceil(sent.length / 2));
+        this.#rowsPerSecond = Math.max(Math.floor(limit * RATE_SHARE), 1);
+        throw new Split(this.#rowsPerSecond);
       }
       isOfRows = rowsOf(response).length > 0 || (blamesContent && sent.length === 1);
     };
@@ -104,10 +111,8 @@ export class Batch {
     const { message, code, id, account, cause, constructor: Kind } = blamed.error!;
     const namesRow = blamed === unknown || blamed !== bystander;
     const wasSent = calls.some((call) => call.wasSent);
-    const paid = calls.filter(({ error }) => !error).length;
     const prefix = namesRow ? `transfer ${calls.indexOf(blamed)} (${id}): ` : "";
-    const suffix = wasSent && !this.#isDryRun
-      ? `. ${paid} of the ${calls.length} transfers are committed; see \`results\`` : "";
+    const suffix = wasSent && !this.#isDryRun ? `. ${summary(calls)}` : "";
     const error = new (Kind as typeof BankError)(prefix + message + suffix, code, {
       id: namesRow ? id : undefined, account, cause,
     });
@@ -124,8 +129,16 @@ function hasFailed({ error }: Call): boolean {
   return error !== undefined && !(error instanceof Refused);
 }
 
+function summary(calls: Call[]): string {
+  const paid = calls.filter(({ error }) => !error).length;
+  const unknown = calls.filter(({ error }) => error instanceof Unknown).length;
+  const doubt = unknown > 0 ? ` and ${unknown} more may be` : "";
+  return `In the whole batch, ${paid} of the ${calls.length} transfers are committed${doubt}; see \`results\``;
+}
+
 function naming(error: Error, at: number, id: unknown): Error {
   const hasId = typeof id === "string";
-  error.message = `transfer ${at}${hasId ? ` (${id.slice(0, 80)})` : ""}: ${error.message}`;
+  const why = error.message.replace(/(\. Nothing was sent)?$/, ". Nothing was sent");
+  error.message = `transfer ${at}${hasId ? ` (${id.slice(0, 80)})` : ""}: ${why}`;
   return error instanceof BankError && hasId ? Object.assign(error, { id }) : error;
 }
