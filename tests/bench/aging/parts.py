@@ -270,7 +270,7 @@ def metadata(bench: Bench) -> None:
         figures = {"transfers": count, "rate": count / (time.monotonic() - begun), "disk_bytes": cluster.disk()}
         cluster.restart()
         for offset, (name, more) in enumerate((("unique_s", []), ("with_common_s", ["--meta", "channel=web"]))):
-            orders = [count * (run + 1) // (runs + 1) + offset * 10_000 for run in range(runs)]
+            orders = [(count * (run + 1) // (runs + 1) + offset * 10_000) % count for run in range(runs)]
             found = [queries.timed(cluster, "find", *more, "--meta", f"order={n}", rows="payments") for n in orders]
             if any(rows != 1 for _, rows in found):
                 raise RuntimeError(f"a search for one order did not find exactly one: {found}")

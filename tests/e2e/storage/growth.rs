@@ -42,7 +42,7 @@ fn extended_every_part_runs_at_a_tiny_size() -> Result<()> {
     program("bankctl")?;
     let programs = Path::new(env!("CARGO_BIN_EXE_raftbank-tests")).parent().context("a directory")?;
     let sizes = "--sizes 1e3 --verify-at 1e3 --accounts 50 --batch 100 --singles 300 --hot 1e3 --holds 400 \
-                 --many-accounts 200,400 --runs 1 --seconds 1 --reserve-gb 0";
+                 --movements 1e3 --listed 1e3 --orders 1e3 --many-accounts 200,400 --runs 1 --seconds 1 --reserve-gb 0";
     let tables =
         age(|command| command.args(sizes.split_whitespace()).arg("--from").arg(programs).arg("--out").arg(dir.path()))?;
     let results: Value = serde_json::from_slice(&std::fs::read(dir.path().join("age.json"))?)?;
