@@ -73,6 +73,11 @@ class OneTap(Case):
         self.browser.says("Copy link")
         self.fits("link")
         self.shoot("tap-link")
+        self.browser.devtools("Browser.grantPermissions", permissions=["clipboardReadWrite", "clipboardSanitizedWrite"])
+        self.browser.click("#copy")
+        self.browser.says("Copied", "#copied")
+        self.assertEqual(self.browser.run("return navigator.clipboard.readText()"),
+                         self.browser.run("return document.getElementById('link').href"))
         self.browser.click("#link")
         self.browser.says("30.00 EUR paid from ada to shop", "#result.good")
 
