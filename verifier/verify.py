@@ -1176,6 +1176,7 @@ def block_of(line, read_entry=None):
 MEMBERS, ASSETS = b"raftbank/members", b"raftbank/assets"  # the keys whose values are these lists
 LEVEL = b"raftbank/level"
 SETTINGS = b"raftbank/settings/"  # from level 5 on, keys that start with this can be written
+TIME_ZONE = SETTINGS + b"time-zone"
 VOTER, JOINING, LEARNER = 1, 2, 3
 
 Member = namedtuple("Member", "name key role")
@@ -1904,13 +1905,15 @@ class Format3Bank(Bank):
 # ---- Block 0
 
 def genesis_puts(header: Header, entries: list[Entry], counts: tuple[int, ...]) -> list[Entry]:
-    """Checks what block 0 has in every format. Returns its puts without the level record: one of `counts` many."""
+    """Checks what block 0 has in every format. Returns its puts up to the level record: one of `counts` many."""
     need((header.cluster_id, header.previous) == (ZEROS, ZEROS) and (header.term, header.nonce) == (0, 0)
          and header.proposer == "genesis", "cluster id, previous, term, nonce or proposer is wrong for block 0")
     for entry in entries:
         need_level(entry)
     verbs = [entry.verb for entry in entries]
     puts = entries[:verbs.count("put")]
+    if len(puts) > 1 and puts[-1].arguments[0] == TIME_ZONE and (level_of(puts[-2]) or 0) >= 5:
+        puts.pop()
     if puts and level_of(puts[-1]):
         puts.pop()
     known = ["put", "open", "credit", "transfer"]

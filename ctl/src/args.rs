@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
-use raftbank_api::When;
-use raftbank_client::{Span, when};
+use raftbank_client::{Calendar, Span, when};
 use raftbank_ledger::{Day, TIMEOUT_MS_MAX};
+
+use crate::typed::Moment;
 
 /// The `--id` flag of a write.
 #[derive(Clone, Debug, Default, Args)]
@@ -69,27 +70,29 @@ pub struct AssetArg {
 /// The value date of a write that moves money.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct DateArg {
-    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = when::day)]
     pub date: Option<Day>,
 }
 
 /// The `--from` and `--to` flags of a report.
-#[derive(Clone, Copy, Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[allow(clippy::doc_markdown)]
 pub struct SpanArg {
     /// Start of the range: a date (2026-11-01), a time ("2026-11-01 18:00"), a relative time (-7d) or a block height. A
     /// date selects by value date; the other forms select by block.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    pub from: Option<When>,
+    pub from: Option<Moment>,
     /// End of the range, inclusive. Default: now.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    pub to: Option<When>,
+    pub to: Option<Moment>,
 }
 
-impl From<SpanArg> for Span {
-    fn from(SpanArg { from, to }: SpanArg) -> Self {
-        Self { from, to }
+impl SpanArg {
+    /// The span on a ledger with this calendar.
+    pub fn on(&self, calendar: &Calendar) -> Span {
+        let [from, to] = [&self.from, &self.to].map(|end| end.as_ref().map(|end| end.on(calendar)));
+        Span { from, to }
     }
 }
 

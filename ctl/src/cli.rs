@@ -11,8 +11,8 @@ use crate::failure::Failure;
 use crate::verbs::{
     accounts, asset, backup, balance, blocks, checkpoint, consistency, controls, debug, diff, doctor, draw, export,
     faults, find, get, history, holds, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse,
-    show, statement, status, totals, transaction, transfer, upgrade, verify, verify_consistency, verify_receipt, watch,
-    witness, writes,
+    show, statement, status, time_zone, totals, transaction, transfer, turnover, upgrade, verify, verify_consistency,
+    verify_receipt, watch, witness, writes,
 };
 use crate::{bench, cluster, demo, dev};
 
@@ -117,6 +117,8 @@ Example:
     Unfreeze(controls::FreezeArgs),
     /// Show, close or reopen the accounting period
     Period(controls::PeriodArgs),
+    /// Show or set the ledger's time zone
+    TimeZone(time_zone::TimeZoneArgs),
     /// Set a key in the key-value store
     Put(writes::PutArgs),
     /// Read a key, or list keys
@@ -147,6 +149,8 @@ Example:
     History(history::HistoryArgs),
     /// Print an account statement
     Statement(statement::StatementArgs),
+    /// Sum money in and out by account, day, month or counterpart
+    Turnover(turnover::TurnoverArgs),
     /// Search payments by memo, account, amount or metadata
     #[command(visible_alias = "search")]
     Find(find::FindArgs),
@@ -295,6 +299,7 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Transaction(args) => transaction::run(context, args).await,
         Verb::Freeze(args) => controls::freeze(context, args).await,
         Verb::Unfreeze(args) => controls::unfreeze(context, args).await,
+        Verb::TimeZone(args) => time_zone::run(context, args).await,
         Verb::Period(args) => controls::period(context, args).await,
         Verb::Asset(args) => asset::run(context, args).await,
         Verb::Find(args) => find::run(context, args).await,
@@ -313,6 +318,7 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Void(args) => holds::void(context, args).await,
         Verb::Show(args) => show::run(context, args).await,
         Verb::History(args) => history::run(context, args).await,
+        Verb::Turnover(args) => turnover::run(context, args).await,
         Verb::Statement(args) => statement::run(context, args).await,
         Verb::Block(args) => blocks::block(context, args).await,
         Verb::Blocks(args) => blocks::blocks(context, args).await,

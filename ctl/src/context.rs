@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use raftbank_client::api::When;
-use raftbank_client::{ApiError, NodeClient, RelayClient};
+use raftbank_client::{ApiError, Calendar, NodeClient, RelayClient};
 use tokio::time::timeout;
 
 use crate::args::duration;
 use crate::local::sockets;
 use crate::output::{Format, Out, note, waiting};
+use crate::typed::Moment;
 
 /// The default timeout. It is extended for a cluster with slow timers.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -135,6 +136,20 @@ impl Context {
     pub async fn caught_up(&self, until: Option<When>) -> Result<Self, ApiError> {
         let is_final = matches!(until, Some(When::Height(height)) if height <= self.node.status().await?.height);
         if is_final || self.answer(self.node.catch_up()).await.is_ok() { Ok(self.clone()) } else { self.stale().await }
+    }
+
+    /// [`Context::caught_up`] for a report that ends at this moment, and the ledger's calendar.
+    pub async fn for_report(&self, until: Option<&Moment>) -> Result<(Self, Calendar), ApiError> {
+        let context = self.caught_up(until.map(|until| until.in_utc)).await?;
+        let calendar = context.node.calendar().await?;
+        Ok((context, calendar))
+    }
+
+    /// [`Context::for_report`] for past balances, with their point in the chain. Current ones need no preparation.
+    pub async fn for_balances(&self, at: Option<&Moment>) -> Result<(Self, Option<When>), ApiError> {
+        let Some(at) = at else { return Ok((self.clone(), None)) };
+        let (context, calendar) = self.for_report(Some(at)).await?;
+        Ok((context, Some(calendar.until_now(at.on(&calendar)))))
     }
 
     /// Warns that the node is behind, and returns a context whose JSON results say so.

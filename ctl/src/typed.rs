@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, stderr, stdin, stdout};
 
 use raftbank_api::When;
-use raftbank_client::{money, when};
+use raftbank_client::{Calendar, money, when};
 use raftbank_ledger::Asset;
 
 use crate::failure::Failure;
@@ -19,12 +19,30 @@ pub fn check_amount(text: &str, asset: Asset) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads a point in time for a report. A script may pad its heights with zeros, so `0928` is only warned about.
-pub fn moment(text: &str) -> Result<When, String> {
+/// A point in time for a report. Only the ledger knows which day `today` is.
+#[derive(Clone, Debug)]
+pub struct Moment {
+    text: String,
+    /// Its meaning on a ledger without a time zone.
+    pub in_utc: When,
+}
+
+impl Moment {
+    /// Its meaning on a ledger with this calendar.
+    pub fn on(&self, calendar: &Calendar) -> When {
+        match self.in_utc {
+            When::Day(_) => calendar.when(&self.text).unwrap_or(self.in_utc),
+            other => other,
+        }
+    }
+}
+
+/// Reads a [`Moment`]. A script may pad its heights with zeros, so `0928` is only warned about.
+pub fn moment(text: &str) -> Result<Moment, String> {
     if let Some(warning) = clock_without_colon(text) {
         note(&format!("warning: {warning}"));
     }
-    when::when(text)
+    Ok(Moment { text: text.to_owned(), in_utc: when::when(text)? })
 }
 
 /// Reads the point to restore to, where a misreading would drop or keep the wrong payments.

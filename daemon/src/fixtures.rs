@@ -17,6 +17,7 @@ pub fn n1() -> NodeName {
 /// Block 0, with the account `alice` and without proof of work.
 pub fn genesis() -> Block {
     let genesis = Genesis {
+        time_zone: None,
         name: "t".to_owned(),
         salt: "s".to_owned(),
         members: [(n1(), MemberKey([1; 32]))].into(),

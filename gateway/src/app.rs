@@ -4,11 +4,11 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::ops::Deref;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raftbank_client::api::{AccountQuery, FailKind};
-use raftbank_client::{AccountPage, ApiError, NodeClient, RelayClient};
+use raftbank_client::{AccountPage, ApiError, Calendar, NodeClient, RelayClient};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
@@ -24,6 +24,7 @@ use crate::witness::Witnesses;
 
 /// The default timeout of a call to a node. A node can extend it by reporting progress.
 const TIMEOUT: Duration = Duration::from_secs(5);
+const CALENDAR_TIMEOUT: Duration = Duration::from_millis(500);
 /// The most pages of accounts that are requested concurrently.
 const PAGES_MAX: usize = 8;
 
@@ -76,6 +77,8 @@ pub struct Parts {
     pub keys: KeyHistory,
     /// The witnesses that cosign checkpoints.
     pub witnesses: Witnesses,
+    /// The ledger's calendar as it was last read.
+    calendar: Mutex<Option<Calendar>>,
     /// Pages of accounts in flight. Further ones wait here, where they cost a node nothing.
     pages: Semaphore,
 }
@@ -99,11 +102,23 @@ impl App {
             assets: KnownAssets::new(client.clone()),
             keys: KeyHistory::default(),
             witnesses: Witnesses::default(),
+            calendar: Mutex::default(),
             pages: Semaphore::new(PAGES_MAX),
             client,
             config,
         };
         Arc::new(Self(Box::new(parts)))
+    }
+
+    /// The ledger's calendar for a page of the web UI. The status page must open in an outage, so without a prompt
+    /// response it is the last one that was read.
+    pub async fn calendar(&self) -> Calendar {
+        let read = timeout(CALENDAR_TIMEOUT, self.client.calendar()).await;
+        let mut last = self.calendar.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Ok(Ok(calendar)) = read {
+            *last = Some(calendar);
+        }
+        last.clone().unwrap_or_default()
     }
 
     /// One page of the accounts that `rights` may see, with every write acknowledged before the call.
@@ -118,27 +133,11 @@ impl App {
                 "timed out waiting to list the accounts; retry",
             ));
         };
-        let patterns = visible_patterns(&query.patterns, rights);
+        let patterns = rights.patterns_within(&query.patterns);
         let mut page = self.client.account_page(AccountQuery { patterns, ..query }).await?;
         // The node has filtered already, but access is this gateway's decision.
         page.rows.retain(|(name, _)| rights.sees(name));
         page.frozen.retain(|name| rights.sees(name));
         Ok(page)
     }
-}
-
-/// The patterns that match what both `wanted` and the token's scopes match. Each is a name, or a prefix and a star.
-fn visible_patterns(wanted: &[String], rights: &Rights) -> Vec<String> {
-    let scopes: Vec<String> =
-        rights.accounts.iter().filter(|_| !rights.sees_all()).cloned().map(String::from).collect();
-    if wanted.is_empty() || scopes.is_empty() {
-        return [wanted, &scopes].concat();
-    }
-    let includes =
-        |wide: &str, narrow: &str| wide.strip_suffix('*').map_or(wide == narrow, |prefix| narrow.starts_with(prefix));
-    let within = |some: &[String], others: &[String]| -> Vec<String> {
-        some.iter().filter(|one| others.iter().any(|other| includes(other, one))).cloned().collect()
-    };
-    // No pattern at all would mean every account. No account has the empty name.
-    [within(wanted, &scopes), within(&scopes, wanted), vec![String::new()]].concat()
 }

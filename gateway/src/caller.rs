@@ -245,10 +245,19 @@ impl Caller {
     /// # Errors
     /// No node responds.
     pub async fn created(&self, id: &RequestId, hold: &Pending) -> Result<bool, ApiError> {
+        let placing = if self.token.rights.has(Role::Spend) { Some(self.look_up(id).await?) } else { None };
+        Ok(self.is_creator(
+            hold,
+            placing.as_ref().map(|found| (found.entry.request.by.as_ref(), found.block.header.time_ms)),
+        ))
+    }
+
+    /// [`Caller::created`], given the author and the time of the request that placed the hold.
+    pub fn is_creator(&self, hold: &Pending, placed: Option<(Option<&Author>, u64)>) -> bool {
         if !self.token.rights.has(Role::Spend) {
-            return Ok(hold.not_by.as_ref() == Some(&self.token.name));
+            return hold.not_by.as_ref() == Some(&self.token.name);
         }
-        Ok(self.wrote(&self.look_up(id).await?))
+        placed.is_some_and(|(author, time_ms)| self.token.is_author(author, time_ms))
     }
 
     /// Whether it may learn that no request has this id. A write under an id that it may use would tell it anyway.

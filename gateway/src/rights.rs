@@ -152,6 +152,27 @@ impl Rights {
         }
     }
 
+    /// The patterns of the accounts that it may read, for a node's queries. Empty for all accounts.
+    pub fn patterns(&self) -> Vec<String> {
+        self.accounts.iter().filter(|_| !self.sees_all()).cloned().map(String::from).collect()
+    }
+
+    /// The patterns that match the accounts that it may read among those that `wanted` match.
+    pub fn patterns_within(&self, wanted: &[String]) -> Vec<String> {
+        let scopes = self.patterns();
+        if wanted.is_empty() || scopes.is_empty() {
+            return [wanted, &scopes].concat();
+        }
+        let includes = |wide: &str, narrow: &str| {
+            wide.strip_suffix('*').map_or(wide == narrow, |prefix| narrow.starts_with(prefix))
+        };
+        let within = |some: &[String], others: &[String]| -> Vec<String> {
+            some.iter().filter(|one| others.iter().any(|other| includes(other, one))).cloned().collect()
+        };
+        // No pattern at all would mean every account. No account has the empty name.
+        [within(wanted, &scopes), within(&scopes, wanted), vec![String::new()]].concat()
+    }
+
     /// The common prefix of all its accounts' names.
     pub fn common_prefix(&self) -> &str {
         let names = self.accounts.iter().map(|Scope(name)| name.trim_end_matches('*'));

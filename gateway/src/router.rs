@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use axum::Router;
-use axum::extract::Request;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use axum::extract::{Request, State};
+use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -37,7 +37,7 @@ impl Routes {
             .route("/openapi.json", get(async move || ([(CONTENT_TYPE, "application/json")], document.to_string())))
             .merge(monitoring::router())
             .merge(ui::router())
-            .fallback(async || Problem::new(StatusCode::NOT_FOUND, "not_found", "no such route; see /openapi.json"))
+            .fallback(not_found)
             .method_not_allowed_fallback(async || {
                 let why = "this route does not support that HTTP method; see /openapi.json";
                 Problem::new(StatusCode::METHOD_NOT_ALLOWED, "wrong_method", why)
@@ -71,6 +71,17 @@ impl Routes {
         let Ok(response) = handling.await.unwrap_or_else(|_| Ok(panicked()));
         response
     }
+}
+
+/// A page for a browser that has mistyped an address of the web UI, and JSON for any other client.
+async fn not_found(State(app): State<Arc<App>>, request: Request) -> Response {
+    let (parts, _) = request.into_parts();
+    let accept = parts.headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let is_browser = accept.contains("text/html") || ui::session::secret(&parts.headers).is_some();
+    if is_browser && !parts.uri.path().starts_with("/v1/") {
+        return ui::not_found(&app, parts).await;
+    }
+    Problem::new(StatusCode::NOT_FOUND, "not_found", "no such route; see /openapi.json").into_response()
 }
 
 /// The secret that authenticates a request: the API reads the header, and the web UI its cookie.

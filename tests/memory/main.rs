@@ -116,6 +116,7 @@ fn state() -> Vec<u8> {
 fn block() -> Block {
     let accounts = ["alice", "bob"].map(|name| GenesisAccount::new(Account::parse(name).unwrap(), 5));
     Genesis {
+        time_zone: None,
         name: "test".into(),
         salt: "salt".into(),
         members: founders(2),

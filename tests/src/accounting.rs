@@ -74,7 +74,7 @@ fn is_zero(number: &str) -> bool {
 }
 
 /// Runs a program in `ctl`'s directory and returns its output; `None` if it is not installed.
-fn run(ctl: &Ctl, program: &str, arguments: &[&str]) -> Result<Option<String>> {
+pub fn run(ctl: &Ctl, program: &str, arguments: &[&str]) -> Result<Option<String>> {
     // Haskell reads files in the encoding of the locale.
     let output = Command::new(program).args(arguments).current_dir(ctl.file("")).env("LC_ALL", "C.UTF-8").output();
     let output = match output {

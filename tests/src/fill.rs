@@ -65,6 +65,7 @@ pub fn fill(dir: &Path, options: Options, on_progress: impl FnMut(u64)) -> Resul
     ensure!(options.accounts >= 2, "a transfer needs two accounts");
     let time_ms = END_MS - options.days * DAY_MS;
     let genesis = Genesis {
+        time_zone: None,
         name: "made".to_owned(),
         salt: "made".to_owned(),
         members: members::founders(1),

@@ -61,3 +61,13 @@ pub fn avoid_midnight() {
         std::thread::sleep(Duration::from_secs(1));
     }
 }
+
+/// [`avoid_midnight`] in a zone that is this many hours ahead of UTC.
+pub fn avoid_midnight_at(offset_hours: i64) {
+    const DAY_S: i64 = 86_400;
+    let second_of_day =
+        || (UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed() + offset_hours * 3_600) % DAY_S;
+    while second_of_day() > DAY_S - 120 {
+        std::thread::sleep(Duration::from_secs(1));
+    }
+}

@@ -139,10 +139,9 @@ def low_balances(events: Iterable[Event], threshold: Decimal) -> Iterator[tuple[
                     yield moved.from_.removeprefix("total:"), event.id
 
 
-def usage(bank: Bank, product: str, first: date | None = None, last: date | None = None) -> Decimal:
-    """What a product earned in these days, after refunds."""
-    page = next(bank.statement_pages(f"usage:{product}", first, last, limit=1))
-    return page.in_ - page.out
+def usage(bank: Bank, first: date | None = None, last: date | None = None) -> dict[str, Decimal]:
+    """What each product earned in these days, after refunds."""
+    return {str(row.account).removeprefix("usage:"): row.in_ - row.out for row in bank.turnover("usage:", first, last)}
 
 
 def run(bank: Bank) -> Iterator[str]:
@@ -170,7 +169,7 @@ def run(bank: Bank) -> Iterator[str]:
 
     for customer, _ in low_balances(bank.events(follow=False), Decimal(3)):
         yield f"low balance: {customer}"
-    yield f"used: {usage(bank, 'chat')}"
+    yield f"used: {usage(bank)['chat']}"
     yield f"expired: {bank.balance(EXPIRED).balance}"
     yield f"left: {bank.balance(account('total', 'ada')).balance}"
 

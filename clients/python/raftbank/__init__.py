@@ -19,6 +19,7 @@ from .answers import (
     Status,
     Total,
     TrialBalance,
+    TurnoverRow,
 )
 from .async_bank import AsyncBank
 from .bank import Bank
@@ -33,5 +34,5 @@ __all__ = [
     "Effect", "Event", "Events", "Hold", "HoldChange", "IdReused", "InvalidProof", "Match", "Movement", "NewHold",
     "NotExecuted", "Open", "Page", "Post", "Posting", "ProvenMovement", "RecordedStep", "Refund", "Refundable",
     "Refused", "Request", "Statement", "StatementPage", "Status", "Step", "Sweep", "Total", "Transfer", "TrialBalance",
-    "Unknown", "Verdict", "Void", "WrongUsage", "verify",
+    "TurnoverRow", "Unknown", "Verdict", "Void", "WrongUsage", "verify",
 ]

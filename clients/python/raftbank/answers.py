@@ -40,6 +40,21 @@ class Total:
 
 
 @dataclass(frozen=True)
+class TurnoverRow:
+    """Money in and out of one group, in one asset. Only the field that is named after the report's group is set."""
+
+    in_: Decimal
+    out: Decimal  # positive
+    asset: Optional[str] = None
+    account: Optional[str] = None
+    day: Optional[str] = None  # "2026-11-30"
+    month: Optional[str] = None  # "2026-11"
+    counterpart: Optional[str] = None
+    opening: Optional[Decimal] = None  # of an account: its balance before the first day
+    closing: Optional[Decimal] = None  # and at the end of the last
+
+
+@dataclass(frozen=True)
 class Committed:
     """A durably committed request or, if `dry_run` is true, what a request would do."""
 

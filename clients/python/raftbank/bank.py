@@ -93,6 +93,7 @@ class Bank:
     history_page = blocking(AsyncBank.history_page)
     statement = blocking(AsyncBank.statement)
     statement_pages = iterating(AsyncBank.statement_pages)
+    turnover = iterating(AsyncBank.turnover)
     search = iterating(AsyncBank.search)
     search_page = blocking(AsyncBank.search_page)
     export = blocking(AsyncBank.export)

@@ -18,6 +18,7 @@ from .answers import (
     Status,
     Total,
     TrialBalance,
+    TurnoverRow,
     read,
 )
 from .client import Client, segment, target
@@ -111,6 +112,15 @@ class Reports(Client):
             after = page.next
             if after is None:
                 return
+
+    def turnover(self, prefix: str, from_: Optional[When] = None, to: Optional[When] = None, *,
+                 group: Literal["account", "day", "month", "counterpart"] = "account") -> AsyncIterator[TurnoverRow]:
+        """Iterates over the money in and out of the accounts whose names start with `prefix`, by `group` and asset.
+
+        `from_` and `to` are inclusive value dates such as "2026-11-30". Rows whose figures are all zero are left out.
+        """
+        query = {"prefix": prefix, "from": when_text(from_), "to": when_text(to), "group": group}
+        return _items(lambda after: self._page(TurnoverRow, "turnover", "rows", {"after": after, **query}))
 
     def search(self, text: Optional[str] = None, *, account: Optional[str] = None, amount: Optional[Amount] = None,
                by: Optional[str] = None, metadata: Optional[Metadata] = None, from_: Optional[When] = None,

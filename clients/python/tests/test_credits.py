@@ -69,7 +69,7 @@ class Credits(unittest.TestCase):
             self.assertIn(("capped", 1), declined)
             spent = {name: sum(cost for customer, cost, _ in outcomes if customer == name) for name in CUSTOMERS}
             self.assertLessEqual(spent["capped"], 30)
-            self.assertEqual(credits.usage(bank, "chat"), sum(spent.values()))
+            self.assertEqual(credits.usage(bank), {"chat": sum(spent.values())})
             for customer, (bought, _) in CUSTOMERS.items():
                 self.assertTrue(credits.collect(bank, customer))
                 expired = -sum(each.change for each in bank.history(account("lapsed", customer))

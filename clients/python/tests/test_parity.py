@@ -76,6 +76,7 @@ ABILITIES = [
     ("statement", "GET /accounts/{account}/statement", "statement", f"{ACCOUNT}, {SPAN}"),
     ("statement", "GET /accounts/{account}/statement", "statement_pages",
      f"{ACCOUNT}, {SPAN}, limit limit limit, after after after"),
+    ("turnover", "GET /turnover", "turnover", f"- prefix prefix, group group group, {SPAN}"),
     *[("find", "GET /search", method,
        f"- q text, account account account, amount amount amount, - by by, meta meta metadata, {SPAN}")
       for method in ("search", "search_page")],
@@ -87,7 +88,7 @@ ABILITIES = [
 # What is neither a payment nor a report: operating the cluster, the chain and its proofs, and the key-value store.
 OTHER_COMMANDS = set("""
     put get shell block blocks member asset lead upgrade queue doctor debug verify diff backup restore import keys
-    cluster verify-receipt verify-consistency witness partition link dev demo bench help
+    time-zone cluster verify-receipt verify-consistency witness partition link dev demo bench help
 """.split()) | {"asset add"}
 OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
 OTHER_METHODS = {"close", "reverse", "keys"}  # the connections; an alias of refund; see OTHER_ROUTES

@@ -71,6 +71,18 @@ class Reports(unittest.TestCase):
         self.assertEqual((bank.totals("al")[0].positive, bank.totals("nobody")), (70, []))
         self.assertRaises(WrongUsage, bank.attest, "al*")
 
+    def test_turnover(self):
+        bank = self.bank
+        bank.credit("alice", "7.50", date="2025-11-03")
+        bank.debit("alice", "0.50", date="2025-12-01")
+        rows = bank.turnover("al", datetime.date(2025, 12, 1), "2025-12-31")
+        self.assertEqual([(row.account, row.opening, row.in_, row.out, row.closing) for row in rows],
+                         [("alice", Decimal("7.50"), 0, Decimal("0.50"), 7)])
+        rows = bank.turnover("al", to="2025-12-31", group="month")
+        self.assertEqual([(row.month, row.asset, row.in_ - row.out) for row in rows],
+                         [("2025-11", "EUR", Decimal("7.50")), ("2025-12", "EUR", Decimal("-0.50"))])
+        self.assertRaises(WrongUsage, list, bank.turnover("al", 5))
+
     def test_reports_span_pages_and_match_bankctl(self):
         bank, ids = self.bank, [f"sale-{number}" for number in range(1_100)]
         bank.transfers(Transfer("alice", "shop", "0.01", "Käse", id=id, date="2025-11-05") for id in ids)

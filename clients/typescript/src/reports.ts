@@ -68,6 +68,11 @@ export class Reports {
       .pages();
   }
 
+  /** Money in and out of the accounts under a `prefix`, by account, day, month or counterpart. */
+  turnover(options?: Query<"turnover">): Paged<Schemas["TurnoverRowBody"], Schemas["TurnoverBody"]> {
+    return this.#paged("turnover", "rows", queryOf(options, QUERIES.turnover));
+  }
+
   /** The requests that match every criterion, newest first, including refused ones. A page can be empty. */
   search(
     options?: Omit<Query<"search">, "meta"> & { metadata?: Record<string, string> },

@@ -81,6 +81,10 @@ test("reports and pages", async () => {
   assert.equal((await bank.balance("ada", { at: found.height })).balance, "90.00");
   assert.equal((await all(bank.events({ from: found.height, follow: false })))[0].id, "..");
   assert.deepEqual((await bank.attest({ prefix: "a" })).totals, (await bank.totals({ prefix: "a" })).totals);
+  const turnover = await all(bank.turnover({ limit: 1 }));
+  const { opening, in: moneyIn, out, closing } = await bank.statement("ada");
+  assert.deepEqual(turnover[0], { account: "ada", asset: "EUR", opening, in: moneyIn, out, closing });
+  assert.deepEqual(turnover, await all(bank.turnover({ to: "today", group: "account" })));
   assert.deepEqual((await bank.assets()).assets, [{ asset: "EUR", decimals: 2 }]);
   assert.equal((await bank.status()).role, "leader");
   const chain = (await bank.export({ format: "chain" })).trimEnd().split("\n");

@@ -43,6 +43,9 @@ pub struct NewArgs {
     /// permanently counts whole units.
     #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = crate::args::asset_definition)]
     assets: Vec<Asset>,
+    /// The ledger's time zone, such as Europe/Berlin. Default: none, which means days in UTC.
+    #[arg(long, value_name = "ZONE", value_parser = raftbank_os::zone::checked_name)]
+    time_zone: Option<String>,
     /// The consensus engine: raft or paxos.
     #[arg(long, default_value = "raft")]
     engine: Engine,
@@ -181,6 +184,9 @@ fn genesis_file(args: &NewArgs, keys: &[SignerKey]) -> String {
     };
     let members: String = args.members.iter().zip(keys).map(member).collect();
     let assets: String = args.assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
+    let zone_lines =
+        |zone| format!("# The initial time zone. `bankctl time-zone` shows the current one.\ntime_zone = \"{zone}\"\n");
+    let time_zone = args.time_zone.as_ref().map(zone_lines).unwrap_or_default();
     format!(
         "\
 # The genesis file, written by `bankctl cluster new`. It is the same on every initial member. Never change a value:
@@ -196,7 +202,7 @@ engine = \"{engine}\"
 level = {LEVEL_MAX}
 # The timestamp of block 0, in Unix milliseconds.
 time_ms = {time_ms}
-
+{time_zone}
 # The initial members and their public keys. `bankctl member` shows the current ones.
 [members]
 {members}

@@ -14,7 +14,7 @@ use tokio::signal::ctrl_c;
 
 use self::tour::{Tour, step_failed};
 use crate::context::Context;
-use crate::dev::{Cluster, Options};
+use crate::dev::{Cluster, GenesisOptions, Options};
 use crate::failure::Failure;
 use crate::output::{Format, note};
 
@@ -40,7 +40,7 @@ pub async fn run(context: &Context, args: DemoArgs) -> Result<(), Failure> {
         nodes: Some(3),
         relays: Some(2),
         restart: true,
-        engine: Some(args.engine),
+        genesis: GenesisOptions { engine: Some(args.engine), ..GenesisOptions::default() },
         // Scripts have no use for the web UI.
         http: stdin().is_terminal() && stdout().is_terminal() && out.format == Format::Table,
         ..Options::default()

@@ -49,6 +49,9 @@ Examples:
         /// Initial accounts and balances of a new ledger. The asset defaults to the first --asset.
         #[arg(long, value_name = "NAME:AMOUNT[:ASSET],…", value_parser = accounts)]
         accounts: Option<Accounts>,
+        /// Time zone of a new ledger, such as Europe/Berlin. Default: none, which means days in UTC.
+        #[arg(long, value_name = "ZONE", value_parser = raftbank_os::zone::checked_name)]
+        time_zone: Option<String>,
         /// Consensus engine of a new cluster: raft (the default) or paxos.
         #[arg(long)]
         engine: Option<Engine>,

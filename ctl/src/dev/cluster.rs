@@ -5,13 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use raftbank_client::NodeClient;
-use raftbank_ledger::{Asset, Engine, LEVEL_MAX};
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use super::gateway::{self, Gateway};
-use super::genesis::{self, Accounts};
+use super::genesis::{self, GenesisOptions};
 use super::layout::{HTTP, Layout};
 use super::supervisor::Supervisor;
 use super::{add, control, migrate, process};
@@ -34,13 +33,7 @@ pub struct Options {
     pub nodes: Option<u8>,
     /// Default: 2 for a new cluster, otherwise as many as in the previous run.
     pub relays: Option<u8>,
-    /// Genesis assets and accounts. If not empty, they must match those of an existing cluster.
-    pub assets: Vec<Asset>,
-    pub accounts: Accounts,
-    /// Default: Raft. If set, it must match that of an existing cluster.
-    pub engine: Option<Engine>,
-    /// Initial feature level; default: the latest. If set, it must match that of an existing cluster.
-    pub level: Option<u32>,
+    pub genesis: GenesisOptions,
     /// Run the gateway (HTTP API and web UI).
     pub http: bool,
     /// The gateway's address. Default: loopback, on the previous port if that is free.
@@ -72,7 +65,7 @@ impl Cluster {
             let message = format!("another `bankctl dev up` is already running in {}", layout.dir.display());
             return Err(Failure::usage("in_use", message).hint("stop it first, or use another --dir"));
         }
-        layout.check_genesis(options.engine, options.level, &options.assets, &options.accounts)?;
+        layout.check_genesis(&options.genesis)?;
         let is_migration_due = migrate::is_due(&layout, options.migrate)?;
         process::stop_orphans(&layout).await;
         // After the orphans have released the port, and before a cluster is created.
@@ -84,8 +77,7 @@ impl Cluster {
         if migrate::is_old_cluster(&layout) {
             Self::join_missing(&layout, &daemon, &relay).await?;
         } else {
-            let (engine, level) = (options.engine.unwrap_or_default(), options.level.unwrap_or(LEVEL_MAX));
-            genesis::init(&daemon, &layout, engine, level, &options.assets, &options.accounts).await?;
+            genesis::init(&daemon, &layout, &options.genesis).await?;
         }
         let http = if options.http {
             Gateway::prepare(&layout, options.listen, options.token.as_deref()).await?

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use raftbank_ledger::{Account, Asset, Engine, Genesis, LEVEL_MIN};
+use raftbank_ledger::{Account, Asset, Engine, Genesis, LEVEL_MAX, LEVEL_MIN};
 use raftbank_os::time::now_ms;
 
 use super::layout::{Layout, write};
@@ -14,21 +14,26 @@ use crate::local;
 /// Initial accounts: the balance of each, and its asset code unless it uses the first asset.
 pub type Accounts = BTreeMap<Account, (String, Option<String>)>;
 
+/// The settings of a new ledger. Those that are set must match an existing cluster.
+#[derive(Clone, Debug, Default)]
+pub struct GenesisOptions {
+    pub assets: Vec<Asset>,
+    pub accounts: Accounts,
+    pub time_zone: Option<String>,
+    /// Default: Raft.
+    pub engine: Option<Engine>,
+    /// The initial feature level. Default: the latest.
+    pub level: Option<u32>,
+}
+
 /// Creates whichever of the keys, the genesis file and the data directories are missing.
-pub async fn init(
-    daemon: &Path,
-    layout: &Layout,
-    engine: Engine,
-    level: u32,
-    assets: &[Asset],
-    accounts: &Accounts,
-) -> Result<(), Failure> {
+pub async fn init(daemon: &Path, layout: &Layout, options: &GenesisOptions) -> Result<(), Failure> {
     if !layout.dir.join("genesis.toml").exists() {
         let mut members = Vec::new();
         for node in &layout.nodes {
             members.push(run(daemon, layout, node, &["--new-key"]).await?);
         }
-        layout.write_genesis(&members, engine, level, assets, accounts)?;
+        layout.write_genesis(&members, options)?;
     }
     for node in layout.nodes.iter().filter(|node| needs_init(layout, node)) {
         run(daemon, layout, node, &["--init"]).await?;
@@ -47,13 +52,8 @@ fn needs_init(layout: &Layout, node: &str) -> bool {
 
 impl Layout {
     /// Checks that an existing cluster was created with whichever of these settings the user specified.
-    pub fn check_genesis(
-        &self,
-        engine: Option<Engine>,
-        level: Option<u32>,
-        assets: &[Asset],
-        accounts: &Accounts,
-    ) -> Result<(), Failure> {
+    pub fn check_genesis(&self, options: &GenesisOptions) -> Result<(), Failure> {
+        let GenesisOptions { assets, accounts, time_zone, engine, level } = options;
         let genesis = self.dir.join("genesis.toml");
         if !genesis.exists() {
             return Ok(());
@@ -71,6 +71,11 @@ impl Layout {
         let found = table.get("level").and_then(toml::Value::as_integer).unwrap_or(LEVEL_MIN.into());
         if level.is_some_and(|level| i64::from(level) != found) {
             return other(&format!("that started at feature level {found}"), "--level");
+        }
+        let found = table.get("time_zone").and_then(toml::Value::as_str);
+        if time_zone.is_some() && time_zone.as_deref() != found {
+            let what = found.map_or("without a time zone".to_owned(), |zone| format!("with the time zone {zone}"));
+            return other(&format!("that started {what}; `bankctl time-zone` changes that"), "--time-zone");
         }
         let found: BTreeMap<String, toml::Value> =
             table.get("assets").and_then(|assets| assets.clone().try_into().ok()).unwrap_or_default();
@@ -95,21 +100,18 @@ impl Layout {
     }
 
     /// Writes the genesis file of a new cluster. `members` are lines printed by `raftbankd --new-key`.
-    pub fn write_genesis(
-        &self,
-        members: &[String],
-        engine: Engine,
-        level: u32,
-        assets: &[Asset],
-        accounts: &Accounts,
-    ) -> Result<(), Failure> {
-        let time_ms = now_ms();
+    pub fn write_genesis(&self, members: &[String], options: &GenesisOptions) -> Result<(), Failure> {
+        let GenesisOptions { assets, accounts, time_zone, .. } = options;
+        let engine = options.engine.unwrap_or_default();
+        let level = options.level.unwrap_or(LEVEL_MAX);
+        let time_ms = genesis_time_ms(time_zone.as_deref(), now_ms());
         let salt = format!("{:032x}", rand::random::<u128>());
         let parameters = format!(
             "name = \"raftbank-dev\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = 8\ntime_ms = {time_ms}\n"
         );
         // Omitted at level 1, so that binaries which predate the key can read the file.
         let level = if level > LEVEL_MIN { format!("level = {level}\n") } else { String::new() };
+        let time_zone = time_zone.as_ref().map(|zone| format!("time_zone = \"{zone}\"\n")).unwrap_or_default();
         let asset_table: String = assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
         let asset_table = if assets.is_empty() { asset_table } else { format!("\n[assets]\n{asset_table}") };
         let account = |(name, (balance, asset)): (&Account, &(String, Option<String>))| {
@@ -118,13 +120,20 @@ impl Layout {
             format!("\n[[accounts]]\nname = \"{name}\"\nbalance = \"{balance}\"\n{asset}")
         };
         let accounts: String = accounts.iter().map(account).collect();
-        let text = format!("{parameters}{level}\n[members]\n{}\n{asset_table}{accounts}", members.join("\n"));
+        let text =
+            format!("{parameters}{level}{time_zone}\n[members]\n{}\n{asset_table}{accounts}", members.join("\n"));
         // Once written, the file is never replaced, so one that the nodes refuse would block this directory.
         let parsed = toml::from_str::<Genesis>(&text).map_err(|error| error.message().to_owned());
         parsed.and_then(|genesis| genesis.block().map_err(|error| error.to_string())).map_err(|why| {
             Failure::usage("bad_genesis", format!("no cluster was created: {why}"))
-                .hint("correct --asset or --accounts")
+                .hint("correct --asset, --accounts or --level")
         })?;
         write(&self.dir.join("genesis.toml"), &text)
     }
+}
+
+/// The initial balances count on the UTC day of block 0. In the west, that must not be the ledger's tomorrow.
+fn genesis_time_ms(time_zone: Option<&str>, now_ms: u64) -> u64 {
+    let offset_s = time_zone.and_then(|zone| raftbank_os::zone::utc_offset_s(zone, now_ms)).unwrap_or(0);
+    now_ms.saturating_add_signed(i64::from(offset_s.min(0)) * 1_000)
 }

@@ -252,7 +252,7 @@ mod tests {
     use raftbank_ledger::{Account, Engine};
 
     use super::Layout;
-    use crate::dev::genesis::Accounts;
+    use crate::dev::genesis::{Accounts, GenesisOptions};
 
     #[test]
     fn existing_directory_is_resumed_with_its_members() {
@@ -263,13 +263,22 @@ mod tests {
         let line = |node: &String| format!("{node} = \"{}\"", node[1..].repeat(64));
         let accounts = |balance: u64| Accounts::from([(Account::parse("alice").unwrap(), (balance.to_string(), None))]);
         let members: Vec<String> = first.nodes.iter().map(line).collect();
-        let check = |engine, accounts: &Accounts| first.check_genesis(engine, None, &[], accounts);
+        let options = |engine, level, accounts: &Accounts| GenesisOptions {
+            engine,
+            level,
+            accounts: accounts.clone(),
+            ..Default::default()
+        };
+        let check = |engine, accounts: &Accounts| first.check_genesis(&options(engine, None, accounts));
         check(None, &accounts(100)).unwrap();
         let cents = Accounts::from([(Account::parse("alice").unwrap(), ("1.50".to_owned(), None))]);
-        assert_eq!(first.write_genesis(&members, Engine::Paxos, 1, &[], &cents).unwrap_err().code, "bad_genesis");
+        assert_eq!(
+            first.write_genesis(&members, &options(Some(Engine::Paxos), Some(1), &cents)).unwrap_err().code,
+            "bad_genesis"
+        );
         assert!(!dir.path().join("genesis.toml").exists());
-        first.write_genesis(&members, Engine::Paxos, 1, &[], &accounts(100)).unwrap();
-        assert!(first.check_genesis(None, Some(2), &[], &accounts(100)).unwrap_err().message.contains("level 1"));
+        first.write_genesis(&members, &options(Some(Engine::Paxos), Some(1), &accounts(100))).unwrap();
+        assert!(first.check_genesis(&options(None, Some(2), &accounts(100))).unwrap_err().message.contains("level 1"));
         check(Some(Engine::Paxos), &accounts(100)).unwrap();
         check(None, &Accounts::new()).unwrap();
         assert!(check(None, &accounts(99)).unwrap_err().message.contains("different accounts"));

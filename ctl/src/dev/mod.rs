@@ -24,6 +24,7 @@ pub use self::cluster::{Cluster, Options};
 pub use self::layout::RELAY;
 
 use self::events::MessageFilter;
+pub use self::genesis::GenesisOptions;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
@@ -37,6 +38,7 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
             dir,
             assets,
             accounts,
+            time_zone,
             engine,
             level,
             listen,
@@ -46,11 +48,11 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
             slow,
             migrate,
         } => {
-            let (accounts, http, restart) = (accounts.unwrap_or_default(), !no_http, !no_restart);
-            let level = level.map(u32::from);
+            let accounts = accounts.unwrap_or_default();
+            let genesis = GenesisOptions { assets, accounts, time_zone, engine, level: level.map(u32::from) };
+            let http = !no_http;
             let token = if token.is_none() && http { args::token_from_environment()? } else { token };
-            let options =
-                Options { nodes, relays, assets, accounts, engine, level, http, listen, token, restart, slow, migrate };
+            let options = Options { nodes, relays, genesis, http, listen, token, restart: !no_restart, slow, migrate };
             up(&dir, options).await
         }
         DevAction::Health { dir } => health::run(context, &dir).await,

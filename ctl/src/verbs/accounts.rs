@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, BufWriter, Seek, Write};
 
 use clap::Args;
-use raftbank_api::When;
 use raftbank_client::bodies::{AccountBody, AccountsBody};
 use raftbank_client::journal::csv::{cells, write_rows};
 use raftbank_client::text::write_row;
-use raftbank_client::{ScanAt, ScannedAccount, TrialBalance, when};
+use raftbank_client::{ScanAt, ScannedAccount, TrialBalance};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 use tempfile::SpooledTempFile;
 
@@ -17,6 +16,7 @@ use crate::csv;
 use crate::failure::Failure;
 use crate::output::{Format, progress, to_object};
 use crate::report::{ReportOutput, Table};
+use crate::typed::Moment;
 
 /// The last is present only if a listed account is frozen, so that other importers see no change.
 const COLUMNS: [&str; 6] = ["account", "balance", "asset", "overdraft", "closed", "frozen"];
@@ -39,14 +39,14 @@ pub struct AccountsArgs {
     /// Show past balances: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
     /// or after a block height.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    at: Option<When>,
+    at: Option<Moment>,
     /// Only accounts whose names start with this.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     prefix: Option<String>,
 }
 
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
-    let context = if args.at.is_some() { context.caught_up(args.at).await? } else { context.clone() };
+    let (context, at) = context.for_balances(args.at.as_ref()).await?;
     let (format, prefix) = (context.out.format, args.prefix.unwrap_or_default());
     // A table has a section for each asset.
     let mut sections = BTreeMap::<Option<Asset>, Spool>::new();
@@ -60,8 +60,8 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
         true => add(row),
         false => {}
     };
-    let (height, sums) = match args.at {
-        Some(at) => context.node.scan_accounts(ScanAt::Past(when::until_now(at)), progress("accounts"), visit).await?,
+    let (height, sums) = match at {
+        Some(at) => context.node.scan_accounts(ScanAt::Past(at), progress("accounts"), visit).await?,
         None => {
             let at = if args.local { ScanAt::Local } else { ScanAt::Latest };
             context.answer(context.node.scan_accounts(at, |_, _| {}, visit)).await?

@@ -14,6 +14,7 @@ use super::checkpoint;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::progress;
+use crate::typed::Moment;
 
 /// `balance`.
 #[derive(Clone, Debug, Args)]
@@ -34,7 +35,7 @@ pub struct BalanceArgs {
     /// Show a past balance: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
     /// or after a block height.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    at: Option<When>,
+    at: Option<Moment>,
     /// Print a proof of the balance, or of the account's absence, that can be verified offline.
     #[arg(long)]
     proof: bool,
@@ -54,14 +55,14 @@ pub async fn run(context: &mut Context, args: BalanceArgs) -> Result<(), Failure
     let account = account(&args.account)?;
     match args.at {
         None if args.proof => proof(context, account, None, args.checkpoint.as_deref()).await,
-        Some(When::Height(height)) if args.proof => {
+        Some(Moment { in_utc: When::Height(height), .. }) if args.proof => {
             proof(context, account, Some(height), args.checkpoint.as_deref()).await
         }
         Some(_) if args.proof => {
             let hint = "bankctl blocks --from WHEN lists blocks with their times";
             Err(Failure::usage("bad_range", "a balance proof needs a block height: use --at HEIGHT").hint(hint))
         }
-        Some(at) => past(context, &account, at).await,
+        Some(at) => past(context, &account, &at).await,
         None => now(context, &account, args.local).await,
     }
 }
@@ -92,10 +93,11 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
     Ok(())
 }
 
-async fn past(context: &mut Context, account: &Account, at: When) -> Result<(), Failure> {
-    let context = context.caught_up(Some(at)).await?;
+async fn past(context: &mut Context, account: &Account, at: &Moment) -> Result<(), Failure> {
+    let (context, calendar) = context.for_report(Some(at)).await?;
+    let at = at.on(&calendar);
     let (state, height) = context.node.balance_then(account, at, progress("blocks")).await?;
-    let (_, end) = Span { from: None, to: Some(at) }.in_words(0, height);
+    let (_, end) = calendar.in_words(Span { from: None, to: Some(at) }, 0, height);
     let body = BalanceThenBody { account: AccountBody::new(account, &state), height };
     context.out.result(body, || format!("{account}  {}  ({end})", state.asset.tell(state.balance)));
     Ok(())

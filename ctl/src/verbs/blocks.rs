@@ -77,9 +77,11 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
 
 /// Calls `show` for each block in `span`, and stops early if standard output is closed.
 pub async fn each(context: &mut Context, span: SpanArg, mut show: impl FnMut(&Block)) -> Result<(), Failure> {
-    let from = when::in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
-    let to = span.to.map(|to| when::in_blocks(to, false)).transpose()?;
-    let mut blocks = context.caught_up(to).await?.node.blocks(from, to).await?;
+    let (context, calendar) = context.for_report(span.to.as_ref()).await?;
+    let span = span.on(&calendar);
+    let from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
+    let to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
+    let mut blocks = context.node.blocks(from, to).await?;
     while !reader_has_gone()
         && let Some(block) = blocks.next().await?
     {
@@ -163,8 +165,19 @@ mod tests {
         let (name, salt) = ("bank".to_owned(), "salt".to_owned());
         let (engine, accounts, transfers) = (Engine::Raft, Vec::new(), Vec::new());
         let assets = BTreeMap::new();
-        let genesis =
-            Genesis { assets, name, salt, members, difficulty: 0, engine, level: 1, time_ms: 0, accounts, transfers };
+        let genesis = Genesis {
+            time_zone: None,
+            assets,
+            name,
+            salt,
+            members,
+            difficulty: 0,
+            engine,
+            level: 1,
+            time_ms: 0,
+            accounts,
+            transfers,
+        };
         let entry = |(id, memo, outcome): &(&str, &str, Outcome)| {
             let [from, to] = ["alice", "bob"].map(|name| Account::parse(name).unwrap());
             let transfer =

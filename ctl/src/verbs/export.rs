@@ -1,7 +1,7 @@
 //! `export`: the payments for an accounting program, or the chain itself.
 
 use clap::{Args, ValueEnum};
-use raftbank_client::{JournalFormat, Span};
+use raftbank_client::JournalFormat;
 use raftbank_proofs::block_json;
 
 use super::blocks;
@@ -48,8 +48,8 @@ pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure>
         ExportFormat::Beancount => JournalFormat::Beancount,
         ExportFormat::Csv => JournalFormat::Csv,
     };
-    let span = Span::from(args.span);
-    let context = context.caught_up(span.to).await?;
+    let (context, calendar) = context.for_report(args.span.to.as_ref()).await?;
+    let span = args.span.on(&calendar);
     let mut journal = context.node.journal_stream(format, span, csv::audience()).await?;
     // A journal is text, whatever the output format.
     let out = Out::new(if format == JournalFormat::Csv { Format::Csv } else { Format::Table });

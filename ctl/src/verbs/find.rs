@@ -3,9 +3,7 @@
 use clap::Args;
 use raftbank_client::bodies::{EntryBody, NewMetadata, PaymentBody};
 use raftbank_client::journal::CsvWriter;
-use raftbank_client::{
-    Moved, Part, Payment, PaymentFilter, PaymentStream, RequestStream, Search, Span, account, money,
-};
+use raftbank_client::{Moved, Part, Payment, PaymentFilter, PaymentStream, RequestStream, Search, account, money};
 use serde_json::{Value, json};
 
 use crate::args::{SpanArg, pair};
@@ -45,8 +43,8 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     let account = args.account.as_deref().map(account).transpose()?;
     args.amount.as_deref().map_or(Ok(()), money::check)?;
     NewMetadata(args.meta.clone()).check()?;
-    let span = Span::from(args.span);
-    let context = context.caught_up(span.to).await?;
+    let (context, calendar) = context.for_report(args.span.to.as_ref()).await?;
+    let span = args.span.on(&calendar);
     // Here the global `--by` selects whose payments are wanted.
     let (text, author) = (args.text.unwrap_or_default().to_lowercase(), context.by.clone());
     let filter = PaymentFilter { search: Search { text, account, author }, amount: args.amount, metadata: args.meta };

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use raftbank_client::bodies::HistoryBody;
-use raftbank_client::{PostingFilter, PostingStream, Span, account};
+use raftbank_client::{PostingFilter, PostingStream, account};
 
 use super::postings::PostingWriter;
 use crate::args::{SpanArg, number};
@@ -33,8 +33,9 @@ pub struct HistoryArgs {
 }
 
 pub async fn run(context: &mut Context, args: HistoryArgs) -> Result<(), Failure> {
-    let (account, span) = (account(&args.account)?, Span::from(args.span));
-    let context = context.caught_up(span.to).await?;
+    let account = account(&args.account)?;
+    let (context, calendar) = context.for_report(args.span.to.as_ref()).await?;
+    let span = args.span.on(&calendar);
     let stream = match args.limit {
         Some(limit) => context.node.newest_postings_stream(account, span, limit).await?,
         None => context.node.postings_stream(account, span, PostingFilter::All).await?,

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use clap::Args;
 use raftbank_client::bodies::StatementBody;
-use raftbank_client::{PostingFilter, PostingStream, Span, StatementHeader, StatementPage, account};
+use raftbank_client::{Calendar, PostingFilter, PostingStream, Span, StatementHeader, StatementPage, account};
 
 use super::postings::PostingWriter;
 use crate::args::{SpanArg, number};
@@ -44,6 +44,7 @@ pub struct StatementArgs {
 struct Frame {
     header: StatementHeader,
     span: Span,
+    calendar: Calendar,
     /// Absent unless this is a page.
     page: Option<PageBounds>,
 }
@@ -54,17 +55,18 @@ struct PageBounds {
 }
 
 pub async fn run(context: &mut Context, args: StatementArgs) -> Result<(), Failure> {
-    let (account, span) = (account(&args.account)?, Span::from(args.span));
-    let Context { node, out, .. } = context.caught_up(span.to).await?;
+    let account = account(&args.account)?;
+    let (Context { node, out, .. }, calendar) = context.for_report(args.span.to.as_ref()).await?;
+    let span = args.span.on(&calendar);
     let Some(limit) = args.limit else {
         let stream = node.postings_stream(account, span, PostingFilter::Movements).await?;
         let mut report = ReportOutput::new(out, "rows");
-        let result = write_whole(&mut report, out.format, span, stream).await;
+        let result = write_whole(&mut report, out.format, span, calendar, stream).await;
         return report.finish(result).await;
     };
     let StatementPage { header, postings, next } =
         node.statement_page(account, span, args.after.as_deref(), limit).await?;
-    let frame = Frame { header, span, page: Some(PageBounds { is_first: args.after.is_none(), next }) };
+    let frame = Frame { header, span, calendar, page: Some(PageBounds { is_first: args.after.is_none(), next }) };
     let mut report = ReportOutput::new(out, "rows");
     // Another page may have metadata, and all pages need the same columns.
     let mut writer = frame.begin(&mut report, out.format, true);
@@ -81,9 +83,10 @@ async fn write_whole(
     report: &mut ReportOutput,
     format: Format,
     span: Span,
+    calendar: Calendar,
     mut stream: PostingStream,
 ) -> Result<(), Failure> {
-    let frame = Frame { header: stream.header().clone(), span, page: None };
+    let frame = Frame { header: stream.header().clone(), span, calendar, page: None };
     let has_metadata = format == Format::Csv && stream.has_metadata().await?;
     let mut writer = frame.begin(report, format, has_metadata);
     writer.write_all(report, &mut stream).await?;
@@ -100,7 +103,12 @@ impl Frame {
             Format::Table => {
                 _ = writeln!(report.text, "account  {account}");
                 if is_first {
-                    _ = writeln!(report.text, "opening  {}  {}", asset.tell(opening), self.span.in_words(from, to).0);
+                    _ = writeln!(
+                        report.text,
+                        "opening  {}  {}",
+                        asset.tell(opening),
+                        self.calendar.in_words(self.span, from, to).0
+                    );
                 }
                 report.text.push('\n');
                 PostingWriter::table()
@@ -130,7 +138,12 @@ impl Frame {
                 }
             }
             PostingWriter::Csv(csv) if is_last => {
-                csv.closing(&mut report.text, self.span, self.header.asset, self.header.closing);
+                csv.closing_at(
+                    &mut report.text,
+                    self.calendar.bounds(self.span).1,
+                    self.header.asset,
+                    self.header.closing,
+                );
             }
             PostingWriter::Csv(_) => {}
             PostingWriter::JsonList | PostingWriter::JsonLines => report.end_object(self.body()),
@@ -139,7 +152,7 @@ impl Frame {
 
     fn write_totals(&self, out: &mut String) {
         let StatementHeader { asset, from, to, closing, ref turnover, .. } = self.header;
-        _ = writeln!(out, "\nclosing  {}  {}", asset.tell(closing), self.span.in_words(from, to).1);
+        _ = writeln!(out, "\nclosing  {}  {}", asset.tell(closing), self.calendar.in_words(self.span, from, to).1);
         _ = writeln!(out, "in       {}\nout      {}", asset.tell(turnover.money_in), asset.tell(turnover.money_out));
         // It explains why the closing balance differs from the current one.
         if let Some(sum) = self.header.dated_ahead() {

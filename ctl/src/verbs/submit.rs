@@ -219,7 +219,7 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         "account_closed" => Some("bankctl open NAME reopens a closed account"),
         "account_frozen" => Some("bankctl unfreeze NAME lets money leave the account again"),
         "period_closed" => Some("bankctl period shows the last closed day; use a later --date"),
-        "period_not_past" => Some("only days before today (UTC) can be closed"),
+        "period_not_past" => Some("only days before today can be closed; bankctl time-zone shows the date"),
         "hold_id_taken" => Some("give the hold step an id that no request or hold has"),
         "not_empty" => Some("bankctl balance NAME shows the remaining balance and the amount on hold"),
         "asset_mismatch" => Some("to exchange one asset for another, see bankctl linked --help"),

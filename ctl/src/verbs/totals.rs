@@ -1,9 +1,8 @@
 //! `totals` and `attest`: the sums of the balances under a prefix, read or recorded in the chain.
 
 use clap::Args;
-use raftbank_api::When;
 use raftbank_client::bodies::TotalsBody;
-use raftbank_client::{prefix, when};
+use raftbank_client::prefix;
 
 use super::submit::send;
 use super::totals_text::text;
@@ -11,6 +10,7 @@ use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::progress;
+use crate::typed::Moment;
 
 /// `totals`.
 #[derive(Clone, Debug, Args)]
@@ -27,14 +27,14 @@ pub struct TotalsArgs {
     /// Sum past balances: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
     /// or after a block height.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    at: Option<When>,
+    at: Option<Moment>,
 }
 
 pub async fn totals(context: &mut Context, args: TotalsArgs) -> Result<(), Failure> {
     let prefix = prefix(&args.prefix)?;
-    let context = if args.at.is_some() { context.caught_up(args.at).await? } else { context.clone() };
-    let read = match args.at {
-        Some(at) => context.node.local_totals(&prefix, Some(when::until_now(at)), 0, progress("accounts")).await?,
+    let (context, at) = context.for_balances(args.at.as_ref()).await?;
+    let read = match at {
+        Some(at) => context.node.local_totals(&prefix, Some(at), 0, progress("accounts")).await?,
         None => context.answer(context.node.totals(&prefix, None, |_, _| {})).await?,
     };
     let columns = ["asset", "accounts", "positive", "negative"];

@@ -61,7 +61,7 @@ fn unreachable_node_and_missing_file_errors_are_json() {
         reverse r;refund r 1;overdraft a 1;close a;find x;totals a;attest a;asset;upgrade;upgrade finalize;\
         draw a,b c 1;sweep a b;adjust p 1;annotate a --meta k=v;transfer a b 1 --force;reverse r --force;\
         transaction -;freeze a;unfreeze a;period;period close 2024-01-31;backup b;restore b --config c;\
-        cluster new d n1=a n1=b;cluster install f;cluster add n4=a";
+        time-zone;turnover a;cluster new d n1=a n1=b;cluster install f;cluster add n4=a";
     for line in lines.split(';').map(str::trim) {
         let words: Vec<&str> = ["-o", "json"].into_iter().chain(line.split(' ')).collect();
         let output = bankctl(&words, "a,b,1,x\nb,a,1,y\n");

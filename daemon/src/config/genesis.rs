@@ -70,6 +70,9 @@ impl GenesisBlock {
             Ok(file) if !file.members.is_empty() => fail(FORMAT_3.to_owned()),
             _ => fail(format!("is not valid: {}", describe_error(text, &error))),
         })?;
+        if let Some(Err(why)) = genesis.time_zone.as_deref().map(raftbank_os::zone::checked_name) {
+            return Err(fail(format!("is not valid: time_zone: {why}")));
+        }
         let block = genesis.block().map_err(|error| fail(format!("is not valid: {}", Private(error))))?;
         Self::of_block(block)
     }
@@ -101,7 +104,7 @@ impl GenesisBlock {
 }
 
 /// The keys that an error may quote. Their values are confidential.
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 17] = [
     "name",
     "salt",
     "members",
@@ -109,6 +112,7 @@ const KEYS: [&str; 16] = [
     "engine",
     "level",
     "time_ms",
+    "time_zone",
     "assets",
     "asset",
     "overdraft",
@@ -197,6 +201,8 @@ balance = 100
             (GOOD.replace("0303", "0101"), "n3"),
             (GOOD.replace("difficulty = 8", "level = 0"), "level 0"),
             (GOOD.replace("difficulty = 8", "level = 99\nnovelty = 1"), "written by a newer version"),
+            (GOOD.replace("difficulty = 8", "level = 5\ntime_zone = 'Europe/Berln'"), "Europe/Berln"),
+            (GOOD.replace("difficulty = 8", "time_zone = 'Europe/Berlin'"), "needs level = 5"),
             ("name =".to_owned(), "genesis.toml"),
         ] {
             let message = load(&text).expect_err("must be refused");

@@ -173,5 +173,6 @@ fn node_config(
         checkpoint_ms: config.checkpoints.interval_ms,
         software: SOFTWARE.to_owned(),
         level_max: LEVEL_MAX,
+        utc_offset_s: raftbank_os::zone::utc_offset_s,
     })
 }

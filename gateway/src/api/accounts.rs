@@ -11,13 +11,13 @@ use raftbank_client::bodies::{
     AccountBody, AccountsBody, Amount, BalanceBody, BalanceThenBody, NewMetadata, NewStep, PostingBody,
 };
 use raftbank_client::ledger::Account;
-use raftbank_client::{AccountPage, Form, ScanAt, TrialBalance, account, when};
+use raftbank_client::{AccountPage, Form, ScanAt, TrialBalance, account};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Body, Checked, Key, Segment, moment};
+use super::input::{Body, Checked, Key, Segment, past_moment};
 use super::json::json;
 use super::paging::limit;
 use super::query::{At, Mode};
@@ -134,7 +134,8 @@ async fn list(
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
     let after = query.after.as_deref().map(account).transpose()?.map(|name| name.to_string()).unwrap_or_default();
     let (limit, rights) = (u32::try_from(limit).unwrap_or(u32::MAX), &caller.token.rights);
-    let (at, prefix) = (moment(query.at.as_deref())?, query.prefix.filter(|prefix| !prefix.is_empty()));
+    let at = past_moment(&caller, query.at.as_deref()).await?;
+    let prefix = query.prefix.filter(|prefix| !prefix.is_empty());
     let prefix = prefix.as_deref().map(account).transpose()?;
     let query = AccountQuery {
         after,
@@ -162,7 +163,7 @@ async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: Wh
     client.catch_up().await?;
     let (mut rows, mut more) = (Vec::new(), 0);
     let scan = client.scan_accounts(
-        ScanAt::Past(when::until_now(at)),
+        ScanAt::Past(at),
         |_, _| {},
         |row| {
             let name = row.account.as_str();
@@ -192,7 +193,7 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
     let account = account(&name)?;
     caller.see(&account)?;
     let (client, lookup) = (caller.client(), |error| Problem::from(error).of_lookup());
-    let Some(at) = moment(at.as_deref())? else {
+    let Some(at) = past_moment(&caller, at.as_deref()).await? else {
         let mut body = BalanceBody::from(&client.account_details(&account, false).await.map_err(lookup)?);
         // An account's metadata comes from control requests.
         body.metadata.take_if(|_| caller.token.rights.is_confined());

@@ -60,7 +60,7 @@ pub struct Row<'a> {
     #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
     /// Up to 16 pairs of text.

@@ -64,7 +64,8 @@ pub struct Annotation {
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PeriodChange {
-    /// To close: the last closed day. To reopen: the first open day. It must be in the past, in UTC.
+    /// To close: the last closed day. To reopen: the first open day. It must have ended in UTC, and to close it also in the
+    /// ledger's time zone.
     #[schema(format = Date)]
     pub day: String,
     /// Up to 16 pairs of text.

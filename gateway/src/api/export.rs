@@ -79,7 +79,7 @@ struct Export {
 #[utoipa::path(get, path = "/v1/export", tag = "reports", params(Export),
     responses((status = 200, description = "The export, as a file.", content((String = "text/plain"), (String = "text/csv"))), Problems))]
 async fn export_journal(caller: Caller, Checked(Query(query)): Checked<Query<Export>>) -> Result<Response, Problem> {
-    let span = span(query.from.as_deref(), query.to.as_deref())?;
+    let span = span(&caller, query.from.as_deref(), query.to.as_deref()).await?;
     let body = export_body(caller, query.format, span, Audience::Program).await?;
     let body = if query.framed == Some(true) { frame::framed(body) } else { body };
     let content_type = match query.format {

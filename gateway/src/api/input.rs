@@ -12,13 +12,14 @@ use raftbank_client::api::When;
 pub use raftbank_client::bodies::Amount;
 use raftbank_client::bodies::NewMetadata;
 use raftbank_client::ledger::{Day, RequestId};
-use raftbank_client::{Span, request_id, when};
+use raftbank_client::{Calendar, Span, request_id, when};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 use utoipa::ToSchema;
 
+use crate::caller::Caller;
 use crate::problem::Problem;
 
 /// The maximum body size of a route without a [`BodyLimit`], in bytes. It fits a linked transfer with long memos.
@@ -177,20 +178,41 @@ pub fn day(text: Option<&str>) -> Result<Option<Day>, Problem> {
     text.map(when::day).transpose().map_err(|why| Problem::usage("bad_date", why))
 }
 
-/// Reads a date, a time, a relative time or a block height.
+/// Reads the parameter `at`: a date, a time, a relative time or a block height. A future day becomes today.
 ///
 /// # Errors
-/// `bad_range`.
-pub fn moment(text: Option<&str>) -> Result<Option<When>, Problem> {
-    text.map(when::when).transpose().map_err(|why| Problem::usage("bad_range", why))
+/// As [`span`].
+pub async fn past_moment(caller: &Caller, at: Option<&str>) -> Result<Option<When>, Problem> {
+    let (span, calendar) = span_and_calendar(caller, None, at).await?;
+    Ok(span.to.map(|at| calendar.until_now(at)))
 }
 
 /// Reads the parameters `from` and `to`.
 ///
 /// # Errors
+/// `bad_range`, or no node responds.
+pub async fn span(caller: &Caller, from: Option<&str>, to: Option<&str>) -> Result<Span, Problem> {
+    Ok(span_and_calendar(caller, from, to).await?.0)
+}
+
+/// Asks for the ledger's calendar only if the span is one of days.
+async fn span_and_calendar(caller: &Caller, from: Option<&str>, to: Option<&str>) -> Result<(Span, Calendar), Problem> {
+    let mut calendar = Calendar::default();
+    if span_on(&calendar, from, to)?.is_of_days() {
+        calendar = caller.client().calendar().await?;
+    }
+    Ok((span_on(&calendar, from, to)?, calendar))
+}
+
+/// [`span`] with a calendar that is already known.
+///
+/// # Errors
 /// `bad_range`.
-pub fn span(from: Option<&str>, to: Option<&str>) -> Result<Span, Problem> {
-    Ok(Span { from: moment(from)?, to: moment(to)? })
+pub fn span_on(calendar: &Calendar, from: Option<&str>, to: Option<&str>) -> Result<Span, Problem> {
+    let read = |text: Option<&str>| {
+        text.map(|text| calendar.when(text)).transpose().map_err(|why| Problem::usage("bad_range", why))
+    };
+    Ok(Span { from: read(from)?, to: read(to)? })
 }
 
 #[cfg(test)]

@@ -2,8 +2,8 @@
 //!
 //! Anyone can guess an id, so nothing is said about a request until the caller is known to have access to it.
 
-use raftbank_client::ledger::{Pending, Request, RequestId};
-use raftbank_client::{ApiError, Found, Shown, request_id};
+use raftbank_client::ledger::{Outcome, Pending, Request, RequestId};
+use raftbank_client::{ApiError, Found, PaymentDetails, Shown, request_id};
 
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -47,23 +47,71 @@ pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
     Ok(shown)
 }
 
+/// A request with the requests around it. Only [`PaymentDetails::found`] is not redacted, because receipts are made
+/// from it.
+///
+/// # Errors
+/// As [`found`], or no node is of 0.6.0.
+pub async fn payment(caller: &Caller, id: &str) -> Result<PaymentDetails, Problem> {
+    let id = request_id(id)?;
+    let client = caller.client();
+    let rights = &caller.token.rights;
+    let patterns = rights.patterns();
+    let _turn = caller.short_read().await?;
+    let found = unless_hidden(caller, &id, client.current(|| client.payment(&id, &patterns)).await)?;
+    let mut payment = found.ok_or_else(|| foreign(&id))?;
+    for row in payment.related.iter_mut().chain([&mut payment.request]) {
+        rights.redact_control(&mut row.entry.request);
+    }
+    let is_allowed = match access(caller, &payment.found) {
+        Access::Granted => true,
+        Access::ByRow => rights.sees_row(&payment.request),
+        Access::ByEntry => {
+            let hold = payment.hold.as_ref().and_then(|hold| payment.holds.get(hold));
+            caller.sees_entry(&id, &payment.found.entry, hold.cloned())
+        }
+    };
+    if !is_allowed {
+        return Err(foreign(&id).into());
+    }
+    rights.redact_drawn_parts(&payment.found.entry.request, &mut payment.refundable);
+    Ok(payment)
+}
+
 /// Whether the caller may see a request that was found under `id`: it is about one of its accounts, or its own.
 ///
 /// # Errors
 /// No node responds.
 pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Result<bool, Problem> {
-    let (request, rights) = (&found.entry.request, &caller.token.rights);
-    if rights.sees_all() || caller.wrote(found) {
-        return Ok(true);
+    match access(caller, found) {
+        Access::Granted => Ok(true),
+        Access::ByRow => {
+            let mut row = caller.client().resolved(found).await?;
+            caller.token.rights.redact_control(&mut row.entry.request);
+            Ok(caller.token.rights.sees_row(&row))
+        }
+        Access::ByEntry => Ok(caller.sees_entry(id, &found.entry, ended_hold(caller, &found.entry.request).await?)),
     }
-    // The steps of a refused transaction take their accounts from holds, and from draws that it may not see.
-    if request.transaction().is_some() && matches!(found.entry.outcome, raftbank_client::ledger::Outcome::Refused(_)) {
-        let mut row = caller.client().resolved(found).await?;
-        rights.redact_control(&mut row.entry.request);
-        return Ok(rights.sees_row(&row));
+}
+
+/// What decides whether a caller may see a request.
+enum Access {
+    Granted,
+    /// Its redacted lines. The steps of a refused transaction take their accounts from holds, and from draws that the
+    /// caller may not see.
+    ByRow,
+    /// Its entry, with the hold of a single capture or void.
+    ByEntry,
+}
+
+fn access(caller: &Caller, found: &Found) -> Access {
+    if caller.token.rights.sees_all() || caller.wrote(found) {
+        Access::Granted
+    } else if found.entry.request.transaction().is_some() && found.entry.outcome != Outcome::Committed {
+        Access::ByRow
+    } else {
+        Access::ByEntry
     }
-    let hold = ended_hold(caller, request).await?;
-    Ok(caller.sees_entry(id, &found.entry, hold))
 }
 
 /// The result of a lookup; `None` if the id is unused and the caller may not learn that.

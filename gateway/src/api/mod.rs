@@ -26,6 +26,7 @@ mod search_match;
 pub mod statement;
 pub mod totals;
 mod transactions;
+pub mod turnover;
 pub mod write;
 
 use std::sync::Arc;
@@ -48,6 +49,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .merge(controls::routes())
         .merge(search::routes())
         .merge(totals::routes())
+        .merge(turnover::routes())
         .merge(export::routes())
         .merge(chain::routes())
         .merge(proofs::routes())

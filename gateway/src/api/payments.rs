@@ -46,7 +46,7 @@ pub struct Transfer {
     #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
     /// If true, it may overdraw the payer, even a frozen one. Needs the `force` role and feature level 3.
@@ -84,7 +84,7 @@ pub struct Linked {
     /// The legs, in execution order. Each sees the balances left by the previous ones.
     #[schema(min_items = 2, max_items = 128)]
     pub transfers: Vec<LinkedLeg>,
-    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
     /// Up to 16 pairs of text.
@@ -107,7 +107,7 @@ pub struct Cash {
     #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
     /// Up to 16 pairs of text.
@@ -135,7 +135,7 @@ pub struct Reversal {
     #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
     /// Up to 16 pairs of text.

@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use raftbank_client::bodies::ReceiptBody;
-use raftbank_client::ledger::{Account, MovementRecord, Operation};
+use raftbank_client::ledger::{Account, Entry, MovementRecord, Operation, Pending};
 use raftbank_client::{Found, account, request_id};
 use serde::Serialize;
 use utoipa::IntoParams;
@@ -97,7 +97,7 @@ pub async fn issue(app: &App, caller: &Caller, id: &str, query: ReceiptQuery) ->
 ///
 /// # Errors
 /// No node responds, or the caller has too many reads in flight.
-pub async fn accounts_with_receipts(caller: &Caller, found: &Found) -> Result<Vec<Account>, Problem> {
+async fn accounts_with_receipts(caller: &Caller, found: &Found) -> Result<Vec<Account>, Problem> {
     let Found { block, entry, .. } = found;
     if !entry.has_movement_leaves() || block.header.blinding_hash.is_none() {
         return Ok(Vec::new());
@@ -108,9 +108,14 @@ pub async fn accounts_with_receipts(caller: &Caller, found: &Found) -> Result<Ve
         return Ok(Vec::new());
     }
     let hold = ended_hold(caller, &entry.request).await?;
-    let movements = MovementRecord::all_of(entry, hold.as_ref()).into_iter();
+    Ok(visible_parties(caller, entry, hold.as_ref()))
+}
+
+/// The accounts with movements in an entry that the caller may read. `hold` is that of a single capture.
+pub fn visible_parties(caller: &Caller, entry: &Entry, hold: Option<&Pending>) -> Vec<Account> {
+    let movements = MovementRecord::all_of(entry, hold).into_iter();
     let parties = BTreeSet::from_iter(movements.flat_map(|MovementRecord { leg, .. }| [leg.from, leg.to]));
-    Ok(parties.into_iter().filter(|account| caller.token.rights.sees(account)).collect())
+    parties.into_iter().filter(|account| caller.token.rights.sees(account)).collect()
 }
 
 /// Get a receipt.

@@ -100,7 +100,7 @@ async fn search(
     caller: Caller,
     Checked(Query(pairs)): Checked<Query<Vec<(String, String)>>>,
 ) -> Result<Response, Problem> {
-    let query = Criteria::of(pairs)?.query()?;
+    let query = Criteria::of(pairs)?.query(&caller).await?;
     let permit = caller.large()?;
     let SearchPage { rows, end } = find(&caller, query).await?;
     let results = SearchResults {
@@ -168,12 +168,12 @@ impl Criteria {
         Ok(Self { meta: Some(meta.collect()), ..criteria })
     }
 
-    fn query(self) -> Result<SearchQuery, Problem> {
+    async fn query(self, caller: &Caller) -> Result<SearchQuery, Problem> {
         let pair = |text: String| match text.split_once(':') {
             Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
             _ => Err(Problem::usage("bad_metadata", format!("meta must be KEY:VALUE, but is {text:?}"))),
         };
-        let span = span(self.from.as_deref(), self.to.as_deref())?;
+        let span = span(caller, self.from.as_deref(), self.to.as_deref()).await?;
         let after = self.after.as_deref().map(str::parse::<Position>).transpose()?;
         Ok(SearchQuery {
             text: self.q.unwrap_or_default(),

@@ -66,7 +66,8 @@ async fn statement(
     Segment(name): Segment,
     Checked(Query(query)): Checked<Query<StatementQuery>>,
 ) -> Result<Response, Problem> {
-    let (account, span) = (account(&name)?, span(query.from.as_deref(), query.to.as_deref())?);
+    let account = account(&name)?;
+    let span = span(&caller, query.from.as_deref(), query.to.as_deref()).await?;
     if query.limit.is_none() && query.after.is_none() {
         return Ok(([(CONTENT_TYPE, "application/json")], whole(caller, account, span).await?).into_response());
     }
@@ -99,6 +100,7 @@ async fn whole(caller: Caller, account: Account, span: Span) -> Result<Response,
 /// The caller may not read the account, it does not exist, too many downloads are in flight, or no node responds.
 pub async fn csv(caller: Caller, account: Account, span: Span) -> Result<Response, Problem> {
     let (download, postings) = open(caller, account, span).await?;
+    let end = download.caller().client().calendar().await?.bounds(span).1;
     let StatementHeader { asset, opening, closing, .. } = *postings.header();
     let (mut writer, mut start) =
         (CsvWriter::new(Audience::Spreadsheet, postings.has_metadata().await?), BOM.to_owned());
@@ -106,7 +108,7 @@ pub async fn csv(caller: Caller, account: Account, span: Span) -> Result<Respons
     writer.opening(&mut start, span, asset, opening);
     let pieces = pieces(download.caller(), postings, move |out, posting| match posting {
         Some(posting) => writer.posting(out, posting, asset),
-        None => writer.closing(out, span, asset, closing),
+        None => writer.closing_at(out, end, asset, closing),
     });
     download.respond(start.into(), pieces).await
 }

@@ -7,13 +7,13 @@ use axum::extract::Query;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{NewMetadata, TotalsBody};
 use raftbank_client::ledger::Prefix;
-use raftbank_client::{TotalsAt, prefix, when};
+use raftbank_client::{TotalsAt, prefix};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Body, Checked, Key, moment};
+use super::input::{Body, Checked, Key, past_moment};
 use super::query::Mode;
 use super::responses::{Problems, WriteParams, Writes};
 use super::write::{Done, Write};
@@ -59,7 +59,7 @@ pub async fn read(caller: &Caller, prefix: &Prefix, at: Option<When>) -> Result<
         return Err(caller.deny(Denied::Prefix(prefix.clone())));
     }
     let _permit = caller.long_read().await?;
-    Ok(caller.client().totals(prefix, at.map(when::until_now), |_, _| {}).await?)
+    Ok(caller.client().totals(prefix, at, |_, _| {}).await?)
 }
 
 /// Sum the balances under a prefix.
@@ -69,7 +69,8 @@ pub async fn read(caller: &Caller, prefix: &Prefix, at: Option<When>) -> Result<
 #[utoipa::path(get, path = "/v1/totals", tag = "reports", params(Summed),
     responses((status = 200, description = "The totals.", body = TotalsBody), Problems))]
 async fn totals(caller: Caller, Checked(Query(query)): Checked<Query<Summed>>) -> Result<Json<TotalsBody>, Problem> {
-    let (prefix, at) = (prefix(&query.prefix.unwrap_or_default())?, moment(query.at.as_deref())?);
+    let prefix = prefix(&query.prefix.unwrap_or_default())?;
+    let at = past_moment(&caller, query.at.as_deref()).await?;
     Ok(Json(TotalsBody::new(&prefix, &read(&caller, &prefix, at).await?)))
 }
 

@@ -4,8 +4,8 @@
 //! draw that would have moved only the money that it can see anyway, in the statements of its own accounts. The request
 //! itself is rewritten, so that no page or body made from it can show more.
 
-use raftbank_client::Shown;
 use raftbank_client::ledger::{Account, Amount, Effect, Money, Operation, Original, Request, Step, Transaction};
+use raftbank_client::{RefundablePart, Shown};
 
 use super::Rights;
 
@@ -90,15 +90,20 @@ impl Rights {
 
     /// Removes what a payment's draws took from accounts that the token may not see, and the totals that include it.
     pub fn redact_refundable(&self, Shown { found, refundable, returned, .. }: &mut Shown) {
-        let Some(transaction) = found.entry.request.transaction() else { return };
         let count = refundable.len();
-        refundable.retain(|part| {
-            let is_drawn = matches!(transaction.steps.get(usize::from(part.step)), Some(Step::Draw { .. }));
-            !is_drawn || self.sees(&part.from) || self.sees(&part.to)
-        });
+        self.redact_drawn_parts(&found.entry.request, refundable);
         if refundable.len() < count {
             *returned = None;
         }
+    }
+
+    /// Keeps those movements of a request's draws that concern an account which the token may see.
+    pub fn redact_drawn_parts(&self, request: &Request, parts: &mut Vec<RefundablePart>) {
+        let Some(transaction) = request.transaction() else { return };
+        parts.retain(|part| {
+            let is_drawn = matches!(transaction.steps.get(usize::from(part.step)), Some(Step::Draw { .. }));
+            !is_drawn || self.sees(&part.from) || self.sees(&part.to)
+        });
     }
 
     /// Whether this is a draw with a source that the token cannot read. `world` has no secrets, and so the author of a

@@ -9,11 +9,17 @@ use serde::{Deserialize, Serialize};
 pub struct Scope(pub(super) String);
 
 impl Scope {
-    pub(super) fn covers(&self, account: &str) -> bool {
+    /// Whether it matches the account with this name.
+    pub fn covers(&self, account: &str) -> bool {
         match self.0.strip_suffix('*') {
             Some(prefix) => account.starts_with(prefix),
             None => account == self.0,
         }
+    }
+
+    /// The account, unless it is a prefix.
+    pub fn account(&self) -> Option<Account> {
+        Account::parse(&self.0).ok()
     }
 
     /// As a payee, `world` stands for the `world` account of every asset.

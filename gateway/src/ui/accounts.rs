@@ -7,18 +7,20 @@ use axum::extract::{Query, State};
 use axum::response::Redirect;
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::api::AccountQuery;
+use raftbank_client::api::{AccountQuery, UNSUPPORTED};
 use raftbank_client::bodies::NewStep;
+use raftbank_client::ledger::Totals;
 use raftbank_client::{AccountPage, Form, account as name};
 use serde::Deserialize;
 
 use super::amounts::{balance, grouped};
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
-use super::layout::{account, badge, guard, page, url};
+use super::layout::{account, badge, count, guard, page, url};
 use super::session::{Submitted, Visitor};
 use crate::api::write::Write;
 use crate::app::App;
+use crate::problem::Problem;
 
 /// The page size.
 const ROWS_MAX: u32 = 200;
@@ -52,14 +54,15 @@ async fn list(
 ) -> Result<Markup, ErrorPage> {
     let rights = &visitor.caller.token.rights;
     let query = AccountQuery { after, contains: find.trim().to_owned(), limit: ROWS_MAX, ..AccountQuery::default() };
-    let found = app.accounts(query, rights).await?;
+    let found = app.accounts(query.clone(), rights).await?;
+    let totals = totals(&visitor, query, &found).await?;
     let body = html! {
         section.card {
             form.inline {
                 label { "Name contains" input name="find" value=(find); }
                 button { "Filter" }
             }
-            @if found.rows.is_empty() { p.faint { "No matching accounts." } } @else { (table(&visitor, &found)) }
+            @if found.rows.is_empty() { p.faint { "No matching accounts." } } @else { (totals) (table(&visitor, &found)) }
             @if let Some((last, _)) = found.rows.last() && found.more > 0 {
                 p {
                     a href=(url("/accounts", &[("find", &find), ("after", last.as_str())])) { "Next" }
@@ -94,6 +97,28 @@ async fn open(Submitted(visitor, OpenForm { id, account, asset }): Submitted<Ope
     let step = NewStep::Open { account: account.to_string(), asset, overdraft: None };
     Write::of(&visitor.caller, id, None, &[step], Form::Single).await?.send().await?;
     Ok(Redirect::to(&format!("/account?name={account}")))
+}
+
+/// The total of the accounts that match a query, on this page and all others.
+///
+/// # Errors
+/// No node responds.
+pub async fn totals(visitor: &Visitor, query: AccountQuery, page: &AccountPage) -> Result<Markup, Problem> {
+    let mut totals = Totals::default();
+    if page.more == 0 && query.after.is_empty() {
+        page.rows.iter().for_each(|(_, state)| totals.add(*state));
+    } else {
+        let query = AccountQuery { patterns: visitor.caller.token.rights.patterns(), ..query };
+        let _turn = visitor.caller.short_read().await?;
+        totals = match visitor.caller.client().account_totals(query, page.height).await {
+            Err(error) if error.code == UNSUPPORTED => return Ok(html! {}),
+            totals => totals?,
+        };
+    }
+    Ok(html! { dl.figures #total { @for total in totals.rows() { div {
+        dt { "Total of " (count(total.accounts, "account")) }
+        dd { (balance(total.asset, total.positive + total.negative)) }
+    } } } })
 }
 
 /// Accounts with their balances.

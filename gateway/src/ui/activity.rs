@@ -3,10 +3,11 @@
 use maud::{Markup, html};
 use raftbank_client::Moved;
 use raftbank_client::bodies::EntryBody;
-use raftbank_client::ledger::{Account, Day, Entry, EntryLine, LineKind, Operation, Outcome, Step, Verb};
+use raftbank_client::ledger::{Account, Entry, EntryLine, LineKind, Operation, Outcome, Step, Verb};
 
 use super::amounts::money;
 use super::layout::{account, badge, count, forced, note, request, text, time};
+use super::payment_summary::decline_reason;
 use super::session::Visitor;
 
 /// The most lines of one request that a list shows.
@@ -25,13 +26,12 @@ pub fn visible_lines<'a>(visitor: &Visitor, moved: &'a Moved) -> Vec<EntryLine<'
 pub fn kind(operation: &Operation) -> &'static str {
     match operation.kind() {
         Verb::Transaction if operation.steps().all(|step| step.kind == LineKind::Refund) => LineKind::Refund.label(),
-        Verb::Transaction => {
-            if let [only] = steps_of(operation) {
-                step_kind(only)
-            } else {
-                "Transaction"
-            }
-        }
+        Verb::Transaction => match steps_of(operation) {
+            [only] => step_kind(only),
+            _ if operation.steps().all(|step| step.kind == LineKind::Hold) => LineKind::Hold.label(),
+            _ if operation.steps().all(|step| step.kind.captures()) => LineKind::Capture.label(),
+            _ => "Transaction",
+        },
         Verb::Linked => "Linked transfer",
         Verb::Open => "Open account",
         Verb::Close => "Close account",
@@ -129,11 +129,12 @@ pub fn table(visitor: &Visitor, rows: &[Moved]) -> Markup {
 
 fn row(visitor: &Visitor, moved: &Moved) -> Markup {
     let Entry { request, outcome } = &moved.entry;
-    let memo = visible_lines(visitor, moved).into_iter().next().map_or("", |line| line.memo);
+    let lines = visible_lines(visitor, moved);
+    let memo = lines.first().map_or("", |line| line.memo);
     html! { tr {
         td.when {
-            (time(moved.time_ms))
-            @if let Some(date) = request.date.filter(|date| *date != Day::of(moved.time_ms)) {
+            (time(visitor, moved.time_ms))
+            @if let Some(date) = request.date.filter(|date| *date != visitor.calendar.day_of(moved.time_ms)) {
                 span.faint { "value date " time { (date) } }
             }
         }
@@ -145,7 +146,9 @@ fn row(visitor: &Visitor, moved: &Moved) -> Markup {
         td.details {
             (summary(visitor, moved))
             (note(request.id.as_str(), memo))
-            @if let Outcome::Refused(why) = outcome { span.faint.sentence { (why) } }
+            @if let Some(why) = decline_reason(&moved.entry, &lines, &visitor.caller.token.rights) {
+                span.faint.sentence { (why) }
+            }
         }
         td.name.wide { @if let Some(by) = &request.by { (by) } }
     } }

@@ -7,6 +7,9 @@ use raftbank_client::money::doubt;
 
 use crate::problem::Problem;
 
+/// The dinar has three.
+const DECIMALS_KEPT_MAX: usize = 3;
+
 /// A number such as `-1,250.00`.
 pub fn number(asset: Asset, units: Balance) -> String {
     grouped(&asset.show(units))
@@ -40,8 +43,17 @@ pub fn money(money: Money) -> String {
     balance(money.asset, money.into())
 }
 
-/// Puts a comma between the thousands of a decimal number. Any other text, such as `unlimited`, stays as it is.
+/// Puts a comma between the thousands of a decimal number. With more decimals than any currency has, whole cents get
+/// two, and other amounts keep all, so that they line up. Any other text, such as `unlimited`, stays as it is.
 pub fn grouped(number: &str) -> String {
+    let Some(point) = number.find('.').filter(|point| number.len() - point - 1 > DECIMALS_KEPT_MAX) else {
+        return with_commas(number);
+    };
+    let (cents, rest) = number.split_at(point + ".00".len());
+    with_commas(if rest.bytes().all(|digit| digit == b'0') { cents } else { number })
+}
+
+fn with_commas(number: &str) -> String {
     let (sign, rest) = number.split_at(usize::from(number.starts_with('-')));
     let (whole, fraction) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
     let mut text = sign.to_owned();
@@ -59,7 +71,7 @@ pub fn ungrouped(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     let plain = text.replace(',', "");
     let is_unambiguous = text.contains('.') || text.matches(',').count() > 1;
-    if is_unambiguous && grouped(&plain) == text { plain.into() } else { text.into() }
+    if is_unambiguous && with_commas(&plain) == text { plain.into() } else { text.into() }
 }
 
 #[cfg(test)]
@@ -73,6 +85,9 @@ mod tests {
             ("-999.99", "-999.99"),
             ("1000", "1,000"),
             ("-123456.7890", "-123,456.7890"),
+            ("1.500", "1.500"),
+            ("20.000000", "20.00"),
+            ("0.172607", "0.172607"),
             ("unlimited", "unlimited"),
         ] {
             assert_eq!(grouped(plain), shown);

@@ -51,7 +51,7 @@ pub fn draw(header: &StatementHeader, points: &[ChartPoint], first: Day, last: D
 }
 
 /// Two to six round values, equally spaced, that enclose the range and 0.
-fn ticks(low: Balance, high: Balance) -> Vec<Balance> {
+pub fn ticks(low: Balance, high: Balance) -> Vec<Balance> {
     let (low, high) = (low.min(0), high.max(0));
     let round = (0..37).flat_map(|power| [1, 2, 5].map(|digit| digit * Balance::pow(10, power)));
     let step = round.into_iter().find(|step| step * 4 >= high - low).unwrap_or(high - low);

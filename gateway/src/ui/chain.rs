@@ -58,7 +58,7 @@ async fn block(visitor: Visitor, Query(BlockParams { height, from }): Query<Bloc
     let body = html! {
         section.card {
             dl {
-                dt { "Proposed" } dd { (time(header.time_ms)) " by " (header.proposer) " in term " (header.term) }
+                dt { "Proposed" } dd { (time(&visitor, header.time_ms)) " by " (header.proposer) " in term " (header.term) }
                 dt { "Hash" } dd.hash { (block.hash()) }
                 @if height > 0 { dt { "Previous block" } dd.hash { (link(height - 1, &header.previous.to_string())) } }
                 dt { "State root" } dd.hash { (header.state_root) }

@@ -39,10 +39,10 @@ pub fn download(name: &str, body: impl IntoResponse) -> Response {
 
 /// A page without navigation, which needs no login.
 pub fn bare(title: &str, body: &Markup) -> Markup {
-    document(title, "/", &html! {}, body)
+    document(title, "/", &html! {}, &html! { h1 { (title) } (body) })
 }
 
-/// A complete page. `top` goes into the header bar, whose name leads to `home`.
+/// A complete page. `top` goes into the header bar, whose name leads to `home`. `body` has the heading.
 pub fn document(title: &str, home: &str, top: &Markup, body: &Markup) -> Markup {
     let asset = |name: &str| format!("/assets/{}/{name}", *VERSION);
     html! {
@@ -58,7 +58,7 @@ pub fn document(title: &str, home: &str, top: &Markup, body: &Markup) -> Markup 
             }
             body {
                 header.top { strong { a href=(home) { "raftbank" } } (top) }
-                main { h1 { (title) } (body) }
+                main { (body) }
             }
         }
     }

@@ -90,7 +90,7 @@ async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<
     };
     let (key, amount) = (fresh_id(&visitor), plain(pending.amount));
     let write = Write::of(caller, request_id(&key)?, None, &[capture(&id, Some(pending.amount))], Form::Single).await?;
-    let mut review = match Review::of(&write).await {
+    let mut review = match Review::of(&visitor, &write).await {
         Ok(review) => review,
         Err(problem) => {
             let body = html! { (problem_alert(&problem)) p { "Hold " (request(id.as_str())) " was not captured." } };
@@ -109,8 +109,8 @@ async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<
     let details = html! {
         dt { "Hold" } dd { (request(id.as_str())) }
         @if let Some(by) = &asked.by { dt { "Requested by" } dd { (by) } }
-        dt { "Requested" } dd { (time(asked_ms)) }
-        dt { "Expires" } dd { (time(pending.expires_ms)) }
+        dt { "Requested" } dd { (time(&visitor, asked_ms)) }
+        dt { "Expires" } dd { (time(&visitor, pending.expires_ms)) }
         @if pending.posted > 0 { dt { "Captured before" } dd { (balance(pending.amount.asset, pending.posted.into())) } }
         (metadata(&asked.metadata))
     };

@@ -1,22 +1,16 @@
 //! What has become of a hold: its captures, adjustments and end, as a sentence and as a table of the captures.
 
-use std::collections::BTreeMap;
-
 use maud::{Markup, html};
 use raftbank_client::ledger::{
     Balance, EntryLine, LineKind, Original, Pending, PendingStatus, RefundBalance, RequestId,
 };
-use raftbank_client::{ApiError, Moved};
+use raftbank_client::{Moved, PaymentDetails};
 
 use super::activity::{parties, visible_lines};
 use super::amounts::{balance, money};
 use super::layout::{request, text, time, url};
 use super::session::Visitor;
 
-/// The requests of one read, and the most captures on a page.
-const ROWS_MAX: usize = 50;
-/// The most reads that look for captures among adjustments.
-const READS_MAX: usize = 20;
 /// The most other movements that are listed with a capture.
 const LISTED_MAX: usize = 3;
 
@@ -24,51 +18,28 @@ const LISTED_MAX: usize = 3;
 pub struct HoldHistory<'a> {
     pub id: &'a RequestId,
     hold: &'a Pending,
-    /// Those that the visitor may see, oldest first.
-    pub rows: Vec<Moved>,
-    /// Older ones may be missing.
+    payment: &'a PaymentDetails,
+    /// Those that captured or ended it, oldest first. Empty if the visitor may not see the hold.
+    rows: Vec<&'a Moved>,
+    /// Older changes may be missing.
     pub is_cut: bool,
 }
 
 impl<'a> HoldHistory<'a> {
-    /// Reads the newest changes of a hold, and its older captures.
-    ///
-    /// # Errors
-    /// No node responds.
-    pub async fn read(visitor: &Visitor, id: &'a RequestId, hold: &'a Pending) -> Result<Self, ApiError> {
-        let (client, rights) = (visitor.caller.client(), &visitor.caller.token.rights);
-        let mut history = Self { id, hold, rows: Vec::new(), is_cut: false };
-        if !rights.sees(&hold.from) && !rights.sees(&hold.to) {
-            return Ok(history);
-        }
-        let mut before = None;
-        for _ in 0..READS_MAX {
-            let mut page = client.hold_steps(id, before, ROWS_MAX).await?;
-            let is_last = page.len() < ROWS_MAX;
-            let next = page.last().map(|row| (row.height, row.index));
-            page.retain(|row| before.is_none() || history.captured_by(row) > 0);
-            history.rows.append(&mut page);
-            (history.is_cut, before) = (history.is_cut || !is_last, next);
-            // A final capture that is not among these rows is looked up below.
-            let last = if history.ending().is_none() { hold.posted - hold.partial } else { 0 };
-            let has_all = history.captured() + Balance::from(last) >= Balance::from(hold.posted);
-            if is_last || has_all || history.captures().count() >= ROWS_MAX {
-                break;
-            }
-        }
-        history.rows.reverse();
-        if let Some(by) = hold.ended_by.as_ref().filter(|_| history.ending().is_none()) {
-            history.rows.push(client.resolved(&visitor.caller.look_up(by).await?).await?);
-        }
-        for row in &mut history.rows {
-            rights.redact_control(&mut row.entry.request);
-        }
-        Ok(history)
+    /// The history of one of a payment's holds.
+    pub fn of(payment: &'a PaymentDetails, id: &'a RequestId, hold: &'a Pending) -> Self {
+        let is_cut = payment.followed_holds.get(id).copied();
+        let mut history = Self { id, hold, payment, rows: Vec::new(), is_cut: is_cut == Some(true) };
+        let all = payment.related.iter().chain([&payment.request]).filter(|_| is_cut.is_some());
+        let is_ending = |row: &Moved| Some(&row.entry.request.id) == hold.ended_by.as_ref();
+        history.rows = all.filter(|row| is_ending(row) || history.captured_by(row) > 0).collect();
+        history.rows.sort_by_key(|row| (row.height, row.index));
+        history
     }
 
     /// The requests that captured some of it.
     pub fn captures(&self) -> impl Iterator<Item = &Moved> {
-        self.rows.iter().filter(|row| self.captured_by(row) > 0)
+        self.rows.iter().copied().filter(|row| self.captured_by(row) > 0)
     }
 
     /// Whether [`HoldHistory::captures`] is complete.
@@ -110,23 +81,17 @@ impl<'a> HoldHistory<'a> {
     }
 
     /// The captures, each with what else its request paid, such as a fee. `has_buttons`: each can be refunded from here.
-    ///
-    /// # Errors
-    /// No node responds.
-    pub async fn captures_table(&self, visitor: &Visitor, has_buttons: bool) -> Result<Markup, ApiError> {
-        let ids = Vec::from_iter(self.captures().map(|row| &row.entry.request.id).chain([self.id]).cloned());
-        let totals = visitor.caller.client().refund_totals(&ids).await?;
-        let totals = BTreeMap::from_iter(ids.iter().zip(&totals).filter_map(|(id, total)| Some((id, total.as_ref()?))));
+    pub fn captures_table(&self, visitor: &Visitor, has_buttons: bool) -> Markup {
+        let totals = &self.payment.totals;
         let left_of = |row: &Moved| -> Balance {
             let original = Original::of(&row.entry.request);
             let parts = original.refundable(None).into_iter().filter(|(_, part)| part.hold() == Some(self.id));
-            let left =
-                |part| RefundBalance::of(Some(&original), &part, |_| Some(self.hold), |id| totals.get(id).copied());
+            let left = |part| RefundBalance::of(Some(&original), &part, |_| Some(self.hold), |id| totals.get(id));
             parts.filter_map(left).map(|part| Balance::from(part.left)).sum()
         };
         let (asset, rights) = (self.hold.amount.asset, &visitor.caller.token.rights);
         let has_buttons = has_buttons && rights.may_refund(&self.hold.from, &self.hold.to);
-        Ok(html! {
+        html! {
             div.table { table.captures {
                 thead { tr { th { "Capture" } th.number { "Amount" } @if has_buttons { td {} } } }
                 tbody { @for row in self.captures() { tr {
@@ -148,7 +113,7 @@ impl<'a> HoldHistory<'a> {
                     a href=(url("/search", &[("q", self.id.as_str())])) { "Search for this hold" }
                 }
             }
-        })
+        }
     }
 
     fn described(&self, visitor: &Visitor, row: &Moved) -> Markup {
@@ -157,7 +122,7 @@ impl<'a> HoldHistory<'a> {
         html! {
             (request(row.entry.request.id.as_str()))
             @if let Some(line) = own.first().filter(|line| !line.memo.is_empty()) { " " (text(line.memo)) }
-            span.faint { (time(row.time_ms)) }
+            span.faint { (time(visitor, row.time_ms)) }
             @for line in others.iter().take(LISTED_MAX) { span.faint {
                 "Paid with it: " (money(line.amount)) ", " (parties(visitor, &line.from, &line.to))
                 @if !line.memo.is_empty() { " · " (text(line.memo)) }
@@ -167,7 +132,7 @@ impl<'a> HoldHistory<'a> {
     }
 
     fn is_captured_by(&self, line: &EntryLine<'_>) -> bool {
-        line.kind.captures() && line.hold == Some(self.id)
+        line.moved && line.kind.captures() && line.hold == Some(self.id)
     }
 
     fn captured_by(&self, row: &Moved) -> Balance {
@@ -179,7 +144,7 @@ impl<'a> HoldHistory<'a> {
     }
 
     fn ending(&self) -> Option<&Moved> {
-        self.rows.iter().find(|row| Some(&row.entry.request.id) == self.hold.ended_by.as_ref())
+        self.rows.iter().copied().find(|row| Some(&row.entry.request.id) == self.hold.ended_by.as_ref())
     }
 
     /// The hold between the same accounts that the transaction which ended this one left open, and its amount.

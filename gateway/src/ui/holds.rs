@@ -71,7 +71,7 @@ async fn list(
                             (note(id.as_str(), memo))
                         }
                         td.number { (money(hold.amount)) (captured(hold)) }
-                        td data-label="Expires" { (time(hold.expires_ms)) }
+                        td data-label="Expires" { (time(&visitor, hold.expires_ms)) }
                     } } }
                 } }
             }
@@ -107,7 +107,7 @@ async fn approvals(
                     (note(id.as_str(), memo))
                     p.faint {
                         @if let Some(by) = &hold.not_by { "Requested by " (by) " · " }
-                        "expires " (time(hold.expires_ms))
+                        "expires " (time(&visitor, hold.expires_ms))
                     }
                 }
                 (actions)

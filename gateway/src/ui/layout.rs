@@ -16,6 +16,15 @@ pub fn page(visitor: &Visitor, section: &str, title: &str, body: &Markup) -> Mar
 
 /// The same with `query` in the search box.
 pub fn page_with_query(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Markup) -> Markup {
+    frame(visitor, section, title, query, &html! { h1 { (title) } (body) })
+}
+
+/// A page whose body has its `h1`.
+pub fn page_with_own_heading(visitor: &Visitor, section: &str, title: &str, body: &Markup) -> Markup {
+    frame(visitor, section, title, "", body)
+}
+
+fn frame(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Markup) -> Markup {
     let rights = &visitor.caller.token.rights;
     let entries = [
         ("/payments", "Payments", true),
@@ -114,10 +123,7 @@ pub fn count(count: impl Into<u64>, noun: &str) -> String {
     format!("{} {noun}{}", super::amounts::grouped(&count.to_string()), if count == 1 { "" } else { "s" })
 }
 
-/// A timestamp in UTC, to the second.
-pub fn time(ms: u64) -> Markup {
-    let full = when::utc(ms);
-    // `2026-11-30T18:00:00.000Z`, unless a block's time is out of range.
-    let text = if full.len() == 24 { full[..19].replace('T', " ") } else { full.clone() };
-    html! { time datetime=(full) { (text) } }
+/// A timestamp to the second, with the ledger's time zone.
+pub fn time(visitor: &Visitor, ms: u64) -> Markup {
+    html! { time datetime=(when::utc(ms)) { (visitor.calendar.time(ms)) } }
 }

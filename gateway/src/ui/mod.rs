@@ -10,7 +10,7 @@
 //! - `receipts`, `proofs`, `check`: offering, issuing and verifying receipts and balance proofs.
 //! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
 //! - `pay`, `refund`, `review`, `holds`, `hold_actions`: moving money. `form_id`: the idempotency keys of forms.
-//! - `month_end`, `trial_balance`, `period`, `totals`: reports, closing the books, and attestations.
+//! - `month_end`, `turnover`, `trial_balance`, `period`, `totals`: reports, closing the books, and attestations.
 
 mod account;
 mod accounts;
@@ -51,12 +51,17 @@ mod timeline;
 mod topology;
 mod totals;
 mod trial_balance;
+mod turnover;
 
 use std::sync::Arc;
 
+use axum::extract::FromRequestParts;
 use axum::http::header::{CONTENT_SECURITY_POLICY, REFERRER_POLICY};
-use axum::http::{HeaderName, HeaderValue};
+use axum::http::request::Parts;
+use axum::http::{HeaderName, HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
 use axum::{Extension, Router};
+use maud::html;
 use tower_http::set_header::SetResponseHeaderLayer;
 
 use crate::app::App;
@@ -87,6 +92,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(refund::router())
         .merge(month_end::router())
         .merge(trial_balance::router())
+        .merge(turnover::router())
         .merge(period::router())
         .merge(totals::router())
         .merge(pay::router())
@@ -100,4 +106,16 @@ pub fn router() -> Router<Arc<App>> {
         .layer(header(CONTENT_SECURITY_POLICY, POLICY))
         // With `no-referrer`, browsers would also hide the `Origin` of the login form, which tells HTTP from HTTPS.
         .layer(header(REFERRER_POLICY, "same-origin"))
+}
+
+/// The page for an unknown address. It has the navigation if the visitor is logged in.
+pub async fn not_found(app: &Arc<App>, mut parts: Parts) -> Response {
+    let title = "Page not found";
+    let body =
+        html! { section.card { p { "There is no page at this address. " a href="/" { "Back to the overview" } } } };
+    let page = match session::Visitor::from_request_parts(&mut parts, app).await {
+        Ok(visitor) => layout::page(&visitor, "", title, &body),
+        Err(_) => document::bare(title, &body),
+    };
+    (StatusCode::NOT_FOUND, [(CONTENT_SECURITY_POLICY, POLICY), (REFERRER_POLICY, "same-origin")], page).into_response()
 }

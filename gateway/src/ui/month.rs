@@ -3,7 +3,6 @@
 use std::fmt;
 
 use raftbank_client::ledger::Day;
-use raftbank_client::when;
 
 use crate::problem::Problem;
 
@@ -24,11 +23,6 @@ impl Month {
     pub fn of(day: Day) -> Self {
         let (year, month, _) = day.parts();
         Self { year, month }
-    }
-
-    /// The current month, in UTC.
-    pub fn now() -> Self {
-        Self::of(when::today())
     }
 
     /// The previous month.

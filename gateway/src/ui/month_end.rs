@@ -7,9 +7,9 @@ use axum::extract::Query;
 use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
+use raftbank_client::Span;
 use raftbank_client::api::When;
 use raftbank_client::journal::Audience;
-use raftbank_client::{Span, when};
 use serde::Deserialize;
 
 use super::document::download;
@@ -19,6 +19,7 @@ use super::month::{Month, date_field};
 use super::period;
 use super::session::Visitor;
 use super::trial_balance::{self, TrialBalanceParams};
+use super::turnover::{self, TurnoverParams};
 use crate::api::export::{Format, export_body};
 use crate::app::App;
 
@@ -35,8 +36,13 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/month-end", get(show)).route("/export", get(export))
 }
 
-async fn show(visitor: Visitor, Query(params): Query<TrialBalanceParams>) -> Result<Markup, ErrorPage> {
+async fn show(
+    visitor: Visitor,
+    Query(params): Query<TrialBalanceParams>,
+    Query(turnover): Query<TurnoverParams>,
+) -> Result<Markup, ErrorPage> {
     let (day, trial_balance) = trial_balance::section(&visitor, &params).await?;
+    let turnover = turnover::section(&visitor, &turnover, day).await?;
     let period = period::section(&visitor, day).await?;
     let body = html! {
         div.two {
@@ -55,6 +61,7 @@ async fn show(visitor: Visitor, Query(params): Query<TrialBalanceParams>) -> Res
                 }
             }
         }
+        (turnover)
         (super::totals::section(&visitor, day))
         (trial_balance)
     };
@@ -64,7 +71,7 @@ async fn show(visitor: Visitor, Query(params): Query<TrialBalanceParams>) -> Res
 async fn export(visitor: Visitor, Query(Export { format, from, to }): Query<Export>) -> Result<Response, ErrorPage> {
     let (from, to) = (date_field(&from)?, date_field(&to)?);
     let first = from.map(|from| format!("{from}-")).unwrap_or_default();
-    let name = format!("journal-{first}to-{}.{}", to.unwrap_or_else(when::today), format.extension());
+    let name = format!("journal-{first}to-{}.{}", to.unwrap_or(visitor.calendar.today()), format.extension());
     let [from, to] = [from, to].map(|day| day.map(|day| When::Day(day.number())));
     Ok(download(&name, export_body(visitor.caller, format, Span { from, to }, Audience::Spreadsheet).await?))
 }

@@ -112,7 +112,7 @@ impl Movements<'_> {
             @if line.is_forced { " " (forced()) }
             @if let Some(place) = place { span.faint { (place) } }
             @if let Some(Step::Adjust { timeout_ms: Some(timeout_ms), .. }) = step {
-                span.faint { "New expiry " (time(self.moved.time_ms.saturating_add(*timeout_ms))) }
+                span.faint { "New expiry " (time(self.visitor, self.moved.time_ms.saturating_add(*timeout_ms))) }
             }
         };
         let accounts = html! {

@@ -118,7 +118,7 @@ async fn review_page(visitor: Visitor, Query(payment): Query<PaymentForm>) -> Re
     let label = if ["hold", "eyes"].contains(&&*payment.how) { "Confirm hold" } else { "Confirm transfer" };
     let fields = &payment.fields();
     let confirmation = Confirmation { action: "/pay", fields, label, back: ("Edit", &url("/pay", fields)) };
-    let review = async { Review::of(&payment.write(&visitor).await?).await };
+    let review = async { Review::of(&visitor, &payment.write(&visitor).await?).await };
     Ok(match review.await {
         Ok(review) => {
             page(&visitor, "/pay", "Review transfer", &review.draw(&visitor, &html! {}, &confirmation)).into_response()

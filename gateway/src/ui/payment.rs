@@ -8,21 +8,22 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::ledger::{EntryLine, LineKind, Operation, Outcome, Pending, RequestId};
-use raftbank_client::{ApiError, Shown};
+use raftbank_client::PaymentDetails;
+use raftbank_client::ledger::{EntryLine, LineKind, Metadata, Operation, Outcome, Pending, RequestId};
+use raftbank_client::text::visible;
 use serde::Deserialize;
 
 use super::activity::{self, kind, visible_lines};
 use super::amounts::money;
 use super::error_page::ErrorPage;
 use super::hold_history::HoldHistory;
-use super::layout::{count, forced, metadata, page, pairs, request, time, url};
+use super::layout::{count, forced, metadata, page_with_own_heading, pairs, request, text, time, url};
 use super::movements::Movements;
-use super::payment_summary::PaymentSummary;
+use super::payment_summary::{PaymentSummary, Progress, listed};
 use super::session::Visitor;
 use super::timeline::timeline;
 use super::{hold_actions, receipts, refund, totals};
-use crate::api::lookup::shown;
+use crate::api::lookup;
 use crate::app::App;
 use crate::rights::{Denied, Hold};
 
@@ -49,10 +50,10 @@ async fn payment(
     if let Some(key) = refund {
         return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
     }
-    let shown = shown(&visitor.caller, id).await?;
-    let moved = visitor.caller.client().resolved(&shown.found).await?;
+    let payment = lookup::payment(&visitor.caller, id).await?;
+    let moved = &payment.request;
     let (entry, own) = (&moved.entry, &moved.entry.request);
-    let mut lines = visible_lines(&visitor, &moved);
+    let mut lines = visible_lines(&visitor, moved);
     let hidden_lines = moved.lines().len() - lines.len();
     // The id of a hold that a transaction has placed: the page is about that hold alone.
     let is_step = own.id.as_str() != id;
@@ -63,37 +64,39 @@ async fn payment(
             return Err(Denied::Id(why).into());
         }
     }
-    let holds = holds_of(&visitor, &shown, &lines).await?;
-    let mut histories = Vec::new();
-    for (id, hold) in holds.iter().take(EXPLAINED_MAX) {
-        histories.push(HoldHistory::read(&visitor, id, hold).await?);
-    }
+    let holds = holds_of(&payment, &lines);
+    let histories =
+        Vec::from_iter(holds.iter().take(EXPLAINED_MAX).map(|(id, hold)| HoldHistory::of(&payment, id, hold)));
     let rights = &visitor.caller.token.rights;
-    let mut parts = shown.refundable.clone();
+    let mut parts = payment.refundable.clone();
     parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
-    let PaymentSummary { amounts, state, is_forced, .. } = PaymentSummary::read(&visitor, &moved, &lines).await?;
-    let timeline = timeline(&visitor, &shown, &moved, &holds, &histories).await?;
-    let receipts = receipts::section(&app, &visitor, &own.id).await?;
+    let summary = PaymentSummary::new(entry, &lines, &Progress::of(&payment), rights, visitor.calendar.today());
+    let PaymentSummary { amounts, state, is_forced, memo, .. } = summary;
     let is_committed = entry.outcome == Outcome::Committed;
     let mut actions = html! {};
     if is_committed && let [(id, hold)] = &holds[..] {
-        let hold = Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() };
+        let mut requests = payment.related.iter().chain([moved]);
+        let placing = requests.find(|row| row.entry.ids().any(|own| own == id));
+        let author = placing.map(|row| (row.entry.request.by.as_ref(), row.time_ms));
+        let hold = Hold { is_own: visitor.caller.is_creator(hold, author), pending: hold.clone() };
         actions = hold_actions::buttons(&visitor, id, &hold, false);
     }
-    let mut captures = None;
-    if let Some(own) = histories.iter().find(|history| history.id.as_str() == id && history.captures().next().is_some())
-    {
-        captures = Some(own.captures_table(&visitor, own.captures().count() > 1).await?);
-    }
-    let movements =
-        Movements { visitor: &visitor, moved: &moved, lines: &lines, parts: &parts, holds: &holds, is_step };
+    let own_history = histories.iter().find(|history| history.id.as_str() == id && history.captures().next().is_some());
+    let captures = own_history.map(|history| history.captures_table(&visitor, history.captures().count() > 1));
+    let kind = if is_step { "Hold" } else { kind(&own.operation) };
+    let movements = Movements { visitor: &visitor, moved, lines: &lines, parts: &parts, holds: &holds, is_step };
     let body = html! {
         section.card.state.(state.tone) {
+            h1.lead {
+                @for amount in &amounts { span.big.amount { (money(*amount)) } " " }
+                @if amounts.is_empty() { (kind) " " }
+                @if !memo.is_empty() { span.memo { (text(&memo)) } }
+            }
             div.headline {
-                @for amount in &amounts { p.big.amount { (money(*amount)) } }
+                @if !amounts.is_empty() { p.kind { (kind) } }
                 p.badge.(state.tone) #state { (state.name) }
                 @if is_forced { (forced()) }
-                @if is_committed { (refund::button(&visitor, id, &shown)) }
+                @if is_committed { (refund::button(&visitor, id, &payment)) }
             }
             @if !state.detail.is_empty() { p.sentence { (state.detail) } }
             @if is_committed { (explanation(&own.operation, &lines, id, &histories)) }
@@ -111,7 +114,7 @@ async fn payment(
         }
         @if let Some(attestation) = own.attestation() { (totals::attested(attestation)) }
         div.two {
-            (timeline)
+            (timeline(&visitor, &payment, &holds, &histories))
             section.card {
                 h2 { "Details" }
                 dl {
@@ -119,21 +122,22 @@ async fn payment(
                     @if is_step { dt { "Placed by" } dd { (request(own.id.as_str())) } }
                     @if lines.is_empty() { dt { "Subject" } dd { (activity::subject(&visitor, entry)) } }
                     @if let Some(by) = &own.by { dt { "Author" } dd { (by) } }
-                    dt { "Time" } dd { (time(moved.time_ms)) }
-                    @if own.operation.moves_money() { dt { "Value date" } dd { (shown.found.date()) } }
+                    dt { "Time" } dd { (time(&visitor, moved.time_ms)) }
+                    @if own.operation.moves_money() { dt { "Value date" } dd { (payment.found.date()) } }
                     dt { "Block" }
                     dd { @if rights.sees_all() {
                         a href={ "/block?height=" (moved.height) } { (moved.height) }
                     } @else { (moved.height) } }
                 }
                 @if !own.metadata.is_empty() { h2 { "Metadata" } dl { (metadata(&own.metadata)) } }
-                (inherited_metadata(&visitor, &lines))
+                (inherited_metadata(&visitor, &own.metadata, &lines))
             }
         }
-        (receipts)
+        (receipts::section(&app, &visitor, &payment))
     };
-    let title = format!("{} {id}", if is_step { "Hold" } else { kind(&own.operation) });
-    Ok(page(&visitor, "/payments", &title, &body).into_response())
+    let title = [listed(&amounts), visible(&memo).into_owned(), format!("{kind} {id}")];
+    let title = Vec::from_iter(title.into_iter().filter(|part| !part.is_empty())).join(" · ");
+    Ok(page_with_own_heading(&visitor, "/payments", &title, &body).into_response())
 }
 
 /// What the state leaves unsaid about a committed request. `id` is that of the page.
@@ -152,35 +156,28 @@ fn explanation(operation: &Operation, lines: &[EntryLine<'_>], id: &str, histori
 }
 
 /// The holds that these lines place, adjust or end, as they are now.
-async fn holds_of(
-    visitor: &Visitor,
-    shown: &Shown,
-    lines: &[EntryLine<'_>],
-) -> Result<Vec<(RequestId, Pending)>, ApiError> {
-    if let Some(hold) = &shown.hold {
-        return Ok(Vec::from_iter((!lines.is_empty()).then(|| (hold.id.clone(), hold.pending.clone()))));
-    }
-    let of_holds = lines.iter().filter(|line| line.refunds.is_none()).filter_map(|line| line.hold);
-    let mut ids = Vec::from_iter(of_holds.map(ToString::to_string));
-    // The hold of a declined transaction does not exist, and its id may be somebody else's by now.
-    if ids.is_empty() || shown.found.entry.outcome != Outcome::Committed {
-        return Ok(Vec::new());
-    }
-    ids.sort();
-    ids.dedup();
-    Ok(visitor.caller.client().held_by_id(ids).await?.rows)
+fn holds_of(payment: &PaymentDetails, lines: &[EntryLine<'_>]) -> Vec<(RequestId, Pending)> {
+    let is_named = |id: &RequestId| match &payment.hold {
+        Some(hold) => hold == id && !lines.is_empty(),
+        None => lines.iter().any(|line| line.refunds.is_none() && line.hold == Some(id)),
+    };
+    payment.holds.iter().filter(|(id, _)| is_named(id)).map(|(id, hold)| (id.clone(), hold.clone())).collect()
 }
 
-/// The pairs by which a search also finds this request, under the id of the hold or payment that they come from.
-fn inherited_metadata(visitor: &Visitor, lines: &[EntryLine<'_>]) -> Markup {
-    let mut sources: BTreeMap<&RequestId, BTreeSet<(&str, &str)>> = BTreeMap::new();
+/// The further pairs by which a search finds this request, under the holds or payments that they come from. Those that
+/// have the same pairs share a list.
+fn inherited_metadata(visitor: &Visitor, own: &Metadata, lines: &[EntryLine<'_>]) -> Markup {
+    let mut by_source: BTreeMap<&RequestId, BTreeSet<(&str, &str)>> = BTreeMap::new();
     for line in lines.iter().filter(|line| visitor.caller.token.rights.sees_line(line)) {
-        if let Some(id) = line.related().filter(|_| line.inherited().next().is_some()) {
-            sources.entry(id).or_default().extend(line.inherited());
-        }
+        let Some(id) = line.related() else { continue };
+        by_source.entry(id).or_default().extend(line.inherited().filter(|pair| own.iter().all(|known| known != *pair)));
     }
-    html! { @for (id, inherited) in sources {
-        h2 { "Metadata of " (request(id.as_str())) }
+    let mut by_pairs: BTreeMap<BTreeSet<(&str, &str)>, Vec<&RequestId>> = BTreeMap::new();
+    for (id, pairs) in by_source.into_iter().filter(|(_, pairs)| !pairs.is_empty()) {
+        by_pairs.entry(pairs).or_default().push(id);
+    }
+    html! { @for (inherited, ids) in by_pairs {
+        h2 { "Metadata of " (request(ids[0].as_str())) @if ids.len() > 1 { " and " (ids.len() - 1) " more" } }
         dl { (pairs(inherited)) }
     } }
 }

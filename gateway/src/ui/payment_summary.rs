@@ -6,16 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::api::HELD_ROWS_MAX;
 use raftbank_client::ledger::{
-    Account, Amount, Entry, EntryLine, LineKind, Money, Original, Outcome, Pending, RefundBalance, Refundable,
+    Account, Amount, Day, Entry, EntryLine, LineKind, Money, Original, Outcome, Pending, RefundBalance, Refundable,
     RequestId, Returned, SOURCES_MAX,
 };
 use raftbank_client::{
-    ApiError, Culprit, Moved, NodeClient, headline_amounts, is_refunded_in_full, main_line, principal_lines, when,
+    ApiError, Culprit, NodeClient, PaymentDetails, headline_amounts, is_refunded_in_full, main_line, principal_lines,
 };
 
 use super::amounts::money;
 use super::payment_state::{PaymentState, State};
-use super::session::Visitor;
 use crate::rights::Rights;
 
 /// What a request comes to, and what has become of it.
@@ -28,6 +27,8 @@ pub struct PaymentSummary {
     pub refunded: Vec<Money>,
     pub state: PaymentState,
     pub is_forced: bool,
+    /// The memo of its largest line, or else of another line of that payer.
+    pub memo: String,
     /// The position of its largest line among the given ones.
     pub main: Option<usize>,
     /// Whether it committed and adds nothing to other rows of a list: it moved no money, and every hold that it placed
@@ -40,11 +41,18 @@ pub struct PaymentSummary {
 pub struct Progress {
     holds: BTreeMap<RequestId, Pending>,
     totals: BTreeMap<RequestId, Returned>,
-    /// The unredacted form of the requests that [`is_ambiguous`] holds for. Nothing of it is shown.
+    /// The unredacted form of the requests, at least where [`is_ambiguous`] holds. Nothing of it is shown.
     recorded: BTreeMap<RequestId, Original>,
 }
 
 impl Progress {
+    /// That of a single request.
+    pub fn of(payment: &PaymentDetails) -> Self {
+        let request = &payment.found.entry.request;
+        let recorded = BTreeMap::from([(request.id.clone(), Original::of(request))]);
+        Self { holds: payment.holds.clone(), totals: payment.totals.clone(), recorded }
+    }
+
     /// Takes two reads for every thousand ids, however many requests they belong to, and one for each ambiguous draw.
     ///
     /// # Errors
@@ -133,17 +141,8 @@ fn is_ambiguous(total: &Returned, lines: &[EntryLine<'_>]) -> bool {
 }
 
 impl PaymentSummary {
-    /// The summary of these lines of one request.
-    ///
-    /// # Errors
-    /// No node responds.
-    pub async fn read(visitor: &Visitor, moved: &Moved, lines: &[EntryLine<'_>]) -> Result<Self, ApiError> {
-        let progress = Progress::read(&visitor.caller.client(), &[(&moved.entry, lines)]).await?;
-        Ok(Self::new(&moved.entry, lines, &progress, &visitor.caller.token.rights))
-    }
-
-    /// The same, from reads that several requests share.
-    pub fn new(entry: &Entry, lines: &[EntryLine<'_>], progress: &Progress, rights: &Rights) -> Self {
+    /// The summary of these lines of one request, on the ledger's day `today`.
+    pub fn new(entry: &Entry, lines: &[EntryLine<'_>], progress: &Progress, rights: &Rights, today: Day) -> Self {
         let (is_committed, nothing) = (entry.outcome == Outcome::Committed, Progress::default());
         let progress = if is_committed { progress } else { &nothing };
         let mut principal = principal_lines(lines);
@@ -163,23 +162,16 @@ impl PaymentSummary {
         let refunded = headline_amounts(&refunds);
         // An open hold comes first, because it still needs action.
         let open = principal.iter().filter_map(|line| progress.placed(line)).find(|hold| hold.is_open());
-        let state = if let Outcome::Refused(why) = entry.outcome {
-            let mut culprit = Culprit::of_transaction(entry);
-            let is_foreign_account = culprit.account.take_if(|account| !rights.sees(account)).is_some();
-            let is_hidden = |step: &mut usize| !lines.iter().any(|line| line.step == *step && rights.sees_line(line));
-            let is_foreign_step =
-                rights.is_confined() && !lines.is_empty() && culprit.step.take_if(is_hidden).is_some();
-            // Otherwise the cause would seem to be about the movements that are shown.
-            let whose = if is_foreign_account || is_foreign_step { " (not about your accounts)" } else { "" };
-            State::Declined.because(format!("{}{whose}. Nothing was changed.", culprit.describe(&why.to_string())))
+        let state = if let Some(why) = decline_reason(entry, lines, rights) {
+            State::Declined.because(format!("{why}. Nothing was changed."))
         } else if !refunded.is_empty() {
             let parts = principal.iter().zip(&balances).map(|(line, (paid, left))| (line.accounts(), *paid, *left));
             let is_all = open.is_none() && is_refunded_in_full(&Vec::from_iter(parts));
             let state = if is_all { State::Refunded } else { State::PartlyRefunded };
             // The amounts leave out money that was passed on, so they alone would suggest that nothing is left.
             let rest = if is_all || refunded == amounts { not_refunded(&principal, &balances) } else { String::new() };
-            state.because(format!("{} of {} was refunded.{rest}", listed(&refunded), listed(&amounts)))
-        } else if let Some(date) = entry.request.date.filter(|date| *date > when::today()) {
+            state.because(format!("{}.{rest}", refund_clauses(&refunded, &amounts)))
+        } else if let Some(date) = entry.request.date.filter(|date| *date > today) {
             State::FutureDated.because(format!("The money has moved. Statements show it on {date}."))
         } else {
             let state = match (open.or_else(|| progress.placed(main?)), main.map(|line| line.kind)) {
@@ -193,7 +185,11 @@ impl PaymentSummary {
         let is_live = |line: &EntryLine<'_>| {
             line.moved || progress.placed(line).is_some_and(|hold| hold.is_open() || hold.posted == 0)
         };
+        // The memo of a fee that the payee pays says nothing about the sale.
+        let of_payer = lines.iter().filter(|line| main.is_some_and(|main| main.from == line.from));
+        let memo = main.into_iter().chain(of_payer).map(|line| line.memo).find(|memo| !memo.is_empty());
         Self {
+            memo: memo.unwrap_or_default().to_owned(),
             main: main.and_then(|main| {
                 lines.iter().position(|line| line.step == main.step && line.accounts() == main.accounts())
             }),
@@ -205,6 +201,28 @@ impl PaymentSummary {
             state,
         }
     }
+}
+
+/// Why a request was declined, for a reader who is shown these of its lines. `None` if it committed.
+pub fn decline_reason(entry: &Entry, lines: &[EntryLine<'_>], rights: &Rights) -> Option<String> {
+    let Outcome::Refused(why) = entry.outcome else { return None };
+    let mut culprit = Culprit::of_transaction(entry);
+    let is_foreign_account = culprit.account.take_if(|account| !rights.sees(account)).is_some();
+    let is_hidden = |step: &mut usize| !lines.iter().any(|line| line.step == *step && rights.sees_line(line));
+    let is_foreign_step = rights.is_confined() && !lines.is_empty() && culprit.step.take_if(is_hidden).is_some();
+    // Otherwise the cause would seem to be about the movements that are shown.
+    let whose = if is_foreign_account || is_foreign_step { " (not about your accounts)" } else { "" };
+    Some(format!("{}{whose}", culprit.describe(&why.to_string())))
+}
+
+/// One clause for each currency, such as `5.00 EUR of 50.00 EUR was refunded, and nothing of 53.71 USD`.
+fn refund_clauses(refunded: &[Money], amounts: &[Money]) -> String {
+    let part_of = |whole: &Money| refunded.iter().find(|part| part.asset == whole.asset).copied();
+    let clause = |whole: &Money| Some(format!("{} of {} was refunded", money(part_of(whole)?), money(*whole)));
+    let untouched = amounts.iter().filter(|whole| part_of(whole).is_none());
+    let clauses =
+        amounts.iter().filter_map(clause).chain(untouched.map(|whole| format!("nothing of {}", money(*whole))));
+    Vec::from_iter(clauses).join(", and ")
 }
 
 /// Amounts in several currencies, in a sentence.

@@ -1,28 +1,32 @@
 //! The receipts that the page of a request offers.
 
 use maud::{Markup, html};
-use raftbank_client::Found;
-use raftbank_client::ledger::{Outcome, RequestId};
+use raftbank_client::ledger::Outcome;
+use raftbank_client::{Found, PaymentDetails};
 
-use super::error_page::ErrorPage;
 use super::layout::{hidden, url};
 use super::proofs::buttons;
 use super::session::Visitor;
-use crate::api::receipts::accounts_with_receipts;
+use crate::api::receipts::visible_parties;
 use crate::app::App;
 
 /// The most accounts that get a row each. More are chosen from a list.
 const ROWS_MAX: usize = 6;
 
 /// The section for a request that the visitor may see. If there is no receipt, it says why.
-pub async fn section(app: &App, visitor: &Visitor, id: &RequestId) -> Result<Markup, ErrorPage> {
-    let found = visitor.caller.look_up(id).await?;
-    let has_whole = visitor.caller.check_receipt(&found).is_ok();
-    let accounts = accounts_with_receipts(&visitor.caller, &found).await?;
+pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup {
+    let found = &payment.found;
+    let id = &found.entry.request.id;
+    let has_whole = visitor.caller.check_receipt(found).is_ok();
+    let hold = found.entry.request.operation.ended_hold_of_single_verb().and_then(|hold| payment.holds.get(hold));
+    let accounts = match payment.has_movement_receipts {
+        true => visible_parties(&visitor.caller, &found.entry, hold),
+        false => Vec::new(),
+    };
     let is_witnessed = app.witnesses.newest().is_some_and(|newest| newest.head.size > found.block.header.height);
     let link =
         |file: &str, account: &str| url("/receipt", &[("file", file), ("id", id.as_str()), ("account", account)]);
-    Ok(html! { section.card #receipts {
+    html! { section.card #receipts {
         h2 { "Receipt" }
         @if has_whole {
             p { "The receipt proves that this request is in the ledger, and shows all of it. Anyone can verify it offline." }
@@ -59,13 +63,13 @@ pub async fn section(app: &App, visitor: &Visitor, id: &RequestId) -> Result<Mar
             }
         }
         @if !has_whole && accounts.is_empty() {
-            p { "No receipt is available to you. " (why_none(&found)) " The operator can issue one for the whole request." }
+            p { "No receipt is available to you. " (why_none(found)) " The operator can issue one for the whole request." }
         } @else if is_witnessed {
             p.faint { "Cosigned by witnesses." }
         } @else if app.witnesses.are_configured() {
             p.faint { "Not cosigned by witnesses yet. They are asked when you get the receipt, which can take a few seconds." }
         }
-    } })
+    } }
 }
 
 fn why_none(Found { block, entry, .. }: &Found) -> &'static str {

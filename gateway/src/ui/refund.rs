@@ -13,7 +13,7 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::{Hold, Shown, request_id};
+use raftbank_client::{Hold, PaymentDetails, request_id};
 
 use self::form::{RefundForm, reviewed_amounts};
 use self::remainder::Remainder;
@@ -26,7 +26,7 @@ use super::layout::{page, request, text, url};
 use super::pay::refusal;
 use super::review::{Confirmation, Review, already_submitted};
 use super::session::{Submitted, Visitor};
-use crate::api::lookup::shown;
+use crate::api::lookup::{self, shown};
 use crate::app::App;
 use crate::problem::Problem;
 
@@ -35,8 +35,9 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 /// The link to the form, if the visitor may refund any part of a payment.
-pub fn button(visitor: &Visitor, payment: &str, shown: &Shown) -> Markup {
-    html! { @if Remainder::of(payment, shown, &visitor.caller.token.rights).offered().next().is_some() {
+pub fn button(visitor: &Visitor, payment: &str, details: &PaymentDetails) -> Markup {
+    let remainder = Remainder::of(payment, &details.request.entry, &details.refundable, &visitor.caller.token.rights);
+    html! { @if remainder.offered().next().is_some() {
         a.button href=(url("/refund", &[("payment", payment)])) { "Refund" }
     } }
 }
@@ -64,13 +65,14 @@ async fn open(visitor: &Visitor, form: RefundForm) -> Result<Result<(RefundForm,
     {
         return Ok(Err(response));
     }
-    let remainder = Remainder::of(&form.payment, &shown, &visitor.caller.token.rights);
+    let remainder = Remainder::of(&form.payment, &shown.found.entry, &shown.refundable, &visitor.caller.token.rights);
     Ok(Ok((form.with_id(id), remainder)))
 }
 
 /// A refund of the hold itself would keep whatever was paid along with a capture. `None` if it has no capture.
 async fn choose_capture(visitor: &Visitor, hold: &Hold) -> Result<Option<Response>, Problem> {
-    let history = HoldHistory::read(visitor, &hold.id, &hold.pending).await?;
+    let payment = lookup::payment(&visitor.caller, hold.id.as_str()).await?;
+    let history = HoldHistory::of(&payment, &hold.id, payment.holds.get(&hold.id).unwrap_or(&hold.pending));
     let captures = Vec::from_iter(history.captures().map(|row| row.entry.request.id.as_str()));
     match captures[..] {
         [] => return Ok(None),
@@ -79,7 +81,7 @@ async fn choose_capture(visitor: &Visitor, hold: &Hold) -> Result<Option<Respons
         }
         _ => {}
     }
-    let table = history.captures_table(visitor, true).await?;
+    let table = history.captures_table(visitor, true);
     let body = html! { section.card {
         p { "Hold " (request(hold.id.as_str())) " was captured in parts. Choose the one to refund." }
         (table)
@@ -97,10 +99,10 @@ async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result
     };
     let notice = html! { @if form.is_stale(&remainder) { (changed(&form.payment, &remainder)) } };
     form.seen = remainder.fingerprint();
-    let review = match async { Review::of(&form.write(&visitor, &remainder).await?).await }.await {
+    let review = match async { Review::of(&visitor, &form.write(&visitor, &remainder).await?).await }.await {
         Ok(review) => review,
         Err(problem) => {
-            let problem = form.renumbered(problem, &remainder);
+            let problem = form.explained(problem, &remainder);
             let notice = html! { (notice) (problem_alert(&problem)) };
             return Ok((problem.code(), form.draw(&visitor, &remainder, &notice)).into_response());
         }
@@ -108,8 +110,9 @@ async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result
     let (back, reviewed) = (url("/refund", &form.fields()), reviewed_amounts(&review.entry));
     let fields = &[form.fields(), vec![("reviewed", reviewed.as_str())]].concat();
     let confirmation = Confirmation { action: "/back", fields, label: "Confirm refund", back: ("Edit", &back) };
-    let body = html! { (notice) (review.draw(&visitor, &kept(&visitor, &remainder, &review), &confirmation)) };
-    Ok(page(&visitor, "/payments", &format!("Review refund of {}", form.payment), &body).into_response())
+    let details = html! { dt { "Refund of" } dd { (request(&form.payment)) } (kept(&visitor, &remainder, &review)) };
+    let body = html! { (notice) (review.draw(&visitor, &details, &confirmation)) };
+    Ok(page(&visitor, "/payments", "Review refund", &body).into_response())
 }
 
 fn changed(payment: &str, remainder: &Remainder) -> Markup {
@@ -138,7 +141,12 @@ fn kept(visitor: &Visitor, remainder: &Remainder, review: &Review) -> Markup {
 async fn refund(Submitted(visitor, form): Submitted<RefundForm>) -> Result<Response, ErrorPage> {
     let read = async || {
         let shown = shown(&visitor.caller, &form.payment).await?;
-        Ok::<_, Problem>(Remainder::of(&form.payment, &shown, &visitor.caller.token.rights))
+        Ok::<_, Problem>(Remainder::of(
+            &form.payment,
+            &shown.found.entry,
+            &shown.refundable,
+            &visitor.caller.token.rights,
+        ))
     };
     let remainder = read().await?;
     // A form that is sent twice has changed the remainder itself.
@@ -148,7 +156,7 @@ async fn refund(Submitted(visitor, form): Submitted<RefundForm>) -> Result<Respo
     let Err(problem) = async { form.write(&visitor, &remainder).await?.send().await }.await else {
         return Ok(Redirect::to(&url("/request", &[("id", &form.id)])).into_response());
     };
-    let problem = form.renumbered(problem, &remainder);
+    let problem = form.explained(problem, &remainder);
     // In an outage the form cannot be drawn, and what happened to the refund matters more than why.
     let Ok(remainder) = read().await else { return Err(problem.into()) };
     let retry = form.clone().with_id(id_after(&visitor, &form.id, &problem));

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use raftbank_client::api::UNSUPPORTED;
 use raftbank_client::ledger::{Account, Entry, Operation, Outcome, RelatedHold};
-use raftbank_client::{AccountAfter, Warning, when};
+use raftbank_client::{AccountAfter, Warning};
 
 use super::activity::parties;
 use super::amounts::{available, balance, money};
@@ -37,7 +37,7 @@ impl Review {
     ///
     /// # Errors
     /// The refusal that it would get.
-    pub async fn of(write: &Write<'_>) -> Result<Self, Problem> {
+    pub async fn of(visitor: &Visitor, write: &Write<'_>) -> Result<Self, Problem> {
         let unchecked = || Entry { request: write.request.clone(), outcome: Outcome::Committed };
         let (entry, balances, mut warnings) = match write.dry_run().await {
             Ok(report) => {
@@ -50,8 +50,8 @@ impl Review {
             }
             Err(problem) => return Err(problem),
         };
-        let today = when::today();
-        warnings.extend(entry.request.date.filter(|date| *date != today).map(|date| match date < today {
+        let today = visitor.calendar.today();
+        warnings.extend(write.request.date.filter(|date| *date != today).map(|date| match date < today {
             true => format!("this is back-dated: it changes statements from {date} on"),
             false => format!("the money moves now, but statements show it on {date}"),
         }));
@@ -80,7 +80,7 @@ impl Review {
                         dd { @if *four_eyes { "Hold that a second person must approve" } @else { "Hold" } }
                         dt { "Expires in" } dd { (count(timeout_ms / 86_400_000, "day")) }
                     } @else {
-                        dt { "Value date" } dd { (entry.request.date.unwrap_or_else(when::today)) }
+                        dt { "Value date" } dd { (entry.request.date.unwrap_or(visitor.calendar.today())) }
                     }
                     (details)
                 }

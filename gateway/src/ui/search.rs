@@ -119,7 +119,7 @@ async fn search(
 }
 
 async fn rows(visitor: &Visitor, requests: &[Moved]) -> Result<Vec<Row>, ApiError> {
-    Row::read(&visitor.caller.client(), &visitor.caller.token.rights, requests).await
+    Row::read(&visitor.caller.client(), &visitor.caller.token.rights, visitor.calendar.today(), None, requests).await
 }
 
 /// `head` is the height of the chain, if the scan stopped early.
@@ -134,8 +134,8 @@ fn scan(visitor: &Visitor, q: &str, rows: &[Row], end: &SearchEnd, head: Option<
         }
         div.row.pager {
             span.faint.grow.extent role="status" {
-                @if let Some(head) = head { (stopped_early(end, head)) } @else {
-                    "Searched back to " @if end.next.is_some() { (time(end.time_ms)) } @else { "the start of the ledger" } "."
+                @if let Some(head) = head { (stopped_early(visitor, end, head)) } @else {
+                    "Searched back to " @if end.next.is_some() { (time(visitor, end.time_ms)) } @else { "the start of the ledger" } "."
                 }
             }
             @if end.next.is_some() { a.button href=(further(q, "scanned", end)) { "Search further back" } }

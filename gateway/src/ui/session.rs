@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use maud::{DOCTYPE, Markup, html};
+use raftbank_client::Calendar;
 use raftbank_client::ledger::Hash;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -34,6 +35,8 @@ pub struct Visitor {
     pub caller: Caller,
     /// The CSRF token, which only the holder of the API token can derive.
     pub guard: String,
+    /// Pages show dates and times by the ledger's calendar.
+    pub calendar: Calendar,
 }
 
 /// A submitted form with a valid CSRF token, and its sender.
@@ -80,7 +83,7 @@ impl FromRequestParts<Arc<App>> for Visitor {
             return Err(to_log_in(if parts.method == Method::GET { here } else { "/" }));
         };
         match Caller::with_secret(app, secret, peer(parts.extensions.get())).await {
-            Ok(caller) => Ok(Self { caller, guard: guard(secret) }),
+            Ok(caller) => Ok(Self { caller, guard: guard(secret), calendar: app.calendar().await }),
             Err(problem) if problem.status == StatusCode::UNAUTHORIZED => Err(to_log_in(here)),
             Err(problem) => Err(ErrorPage(problem).into_response()),
         }

@@ -1,6 +1,6 @@
 //! An account's statement over a range of value dates: a page of its postings, and all of them as CSV.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Router;
@@ -9,8 +9,8 @@ use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::When;
-use raftbank_client::ledger::{Asset, Day, LineKind, Outcome, Pending, RequestId};
-use raftbank_client::{AccountSummary, ApiError, Posting, Span, StatementHeader, account as name, when};
+use raftbank_client::ledger::{Account, Asset, Day, LineKind, Outcome, Pending, Refusal, RequestId};
+use raftbank_client::{AccountSummary, ApiError, Calendar, Culprit, Posting, Span, StatementHeader, account as name};
 use serde::Deserialize;
 
 use super::amounts::{balance, change, grouped, number};
@@ -55,15 +55,14 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 impl Range {
-    fn of(StatementParams { month, from, to, .. }: &StatementParams) -> Result<Self, Problem> {
+    fn of(StatementParams { month, from, to, .. }: &StatementParams, today: Day) -> Result<Self, Problem> {
         let wrong = |why: String| Problem::usage("bad_range", why);
         let month = match (month.as_str(), date_field(from)?, date_field(to)?) {
-            ("", None, None) => Month::now(),
+            ("", None, None) => Month::of(today),
             ("", Some(first), Some(last)) if first > last => {
                 return Err(wrong(format!("the range starts on {first}, after its end on {last}")));
             }
             ("", first, last) => {
-                let today = when::today();
                 return Ok(Self { first, last: last.unwrap_or(first.map_or(today, |first| first.max(today))) });
             }
             _ => Month::parse(month).ok_or_else(|| wrong(format!("invalid month {month:?}; expected YYYY-MM")))?,
@@ -77,8 +76,8 @@ impl Range {
     }
 
     /// The last day in the statement: one that has begun ends today.
-    fn end(self) -> Day {
-        let Some(When::Day(number)) = self.span().bounds().1 else { return self.last };
+    fn end(self, calendar: &Calendar) -> Day {
+        let Some(When::Day(number)) = calendar.bounds(self.span()).1 else { return self.last };
         Day::of_number(number).unwrap_or(self.last)
     }
 
@@ -94,7 +93,8 @@ impl Range {
 /// # Errors
 /// The range is invalid, the visitor may not see the account, or no node responds.
 pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Markup, Problem> {
-    let range = Range::of(params)?;
+    let today = visitor.calendar.today();
+    let range = Range::of(params, today)?;
     let (caller, account) = (&visitor.caller, name(&params.name)?);
     caller.see(&account)?;
     let (client, _place) = (caller.client(), caller.long_read().await?);
@@ -105,14 +105,14 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
         summary.await.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut postings);
     let future = if header.ends_today {
-        future_dated(visitor, &header, range.end()).await?
+        future_dated(visitor, &header, range.end(&visitor.calendar)).await?
     } else {
         html! {}
     };
     let (total, start, end) = (header.turnover.lines, header.left_out, header.left_out + postings.len() as u64);
     let rows = rows(visitor, header.asset, &postings).await?;
     let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
-    let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end()));
+    let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end(&visitor.calendar)));
     let (from, to) = (range.first.map(|first| first.to_string()).unwrap_or_default(), range.last.to_string());
     let link = |path, until: &str| url(path, &[("name", &params.name), ("from", &from), ("to", &to), ("until", until)]);
     let in_month = |month: Month| url("/account", &[("name", &params.name), ("month", &month.to_string())]);
@@ -129,9 +129,9 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
                 h2 { "Statement" }
                 @if let Some(month) = range.month() {
                     @if let Some(before) = month.before() { a href=(in_month(before)) { "← " (before) } }
-                    @if month < Month::now() { a href=(in_month(month.next())) { (month.next()) " →" } }
+                    @if month < Month::of(today) { a href=(in_month(month.next())) { (month.next()) " →" } }
                 } @else {
-                    a href=(in_month(Month::now())) { "This month" }
+                    a href=(in_month(Month::of(today))) { "This month" }
                 }
                 a href=(link("/statement.csv", "")) { "Download CSV" }
             }
@@ -192,6 +192,7 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
     let ids = Vec::from_iter(placed.map(|posting| hold_id(posting).to_string()));
     let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.client().held_by_id(ids).await?.rows };
     let holds = BTreeMap::from_iter(holds);
+    let culprits = culprits(visitor, postings).await?;
     Ok(html! { div.table { table.postings {
         thead { tr { th { "Value date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
         tbody { @for posting in postings.iter().rev() { tr {
@@ -200,6 +201,9 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
             td.name {
                 @if let Some(other) = &posting.counterpart { (account(visitor, other)) " " }
                 (badges(posting, hold))
+                @if let Outcome::Refused(why) = posting.outcome {
+                    span.faint.sentence { (decline_reason(visitor, posting, why, culprits.get(&posting.id))) }
+                }
                 (note(posting.id.as_str(), &posting.memo))
             }
             td.number.change {
@@ -220,6 +224,30 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
             td.number.running { @if posting.change != 0 { (number(asset, posting.balance)) } }
         } } }
     } } })
+}
+
+/// The step and the account that failed in each declined transaction among these postings.
+async fn culprits(visitor: &Visitor, postings: &[Posting]) -> Result<BTreeMap<RequestId, Culprit>, ApiError> {
+    let declined =
+        postings.iter().filter(|posting| posting.verb == "transaction" && posting.outcome != Outcome::Committed);
+    let mut culprits = BTreeMap::new();
+    for id in BTreeSet::from_iter(declined.map(|posting| &posting.id)) {
+        culprits.insert(id.clone(), Culprit::of_transaction(&visitor.caller.look_up(id).await?.entry));
+    }
+    Ok(culprits)
+}
+
+/// The refusal is that of the whole request, so on its own it would seem to be about this account.
+fn decline_reason(visitor: &Visitor, posting: &Posting, why: Refusal, culprit: Option<&Culprit>) -> Markup {
+    let at_fault = culprit.and_then(|culprit| culprit.account.as_ref());
+    let is_other_step = culprit.is_some_and(|culprit| culprit.step.is_some() && culprit.step != posting.leg);
+    let is_visible = |name: &&Account| visitor.caller.token.rights.sees(name);
+    html! {
+        @if is_other_step { "another step failed: " } @else if posting.leg.is_some() && culprit.is_none() { "one of its transfers failed: " }
+        (why)
+        @if let Some(name) = at_fault.filter(is_visible) { ": " (account(visitor, name)) }
+        @else if at_fault.is_some() { " (not about your accounts)" }
+    }
 }
 
 /// The id of the hold that a posting places. That of a transaction's step is not the request's.
@@ -250,14 +278,14 @@ fn badges(posting: &Posting, hold: Option<&Pending>) -> Markup {
     html! {
         @if !kind.is_empty() { (badge("plain", kind)) " " }
         @if posting.is_forced { (forced()) " " }
-        @if let Outcome::Refused(why) = posting.outcome { (badge("bad", "Declined")) span.faint.sentence { (why) } }
+        @if !is_committed { (badge("bad", "Declined")) }
         @if let Some((amount, _)) = &posting.returned { (badge("open", &format!("{} refunded", grouped(amount)))) }
     }
 }
 
 /// The file that `bankctl -o csv --excel statement` writes.
 async fn csv(visitor: Visitor, Query(params): Query<StatementParams>) -> Result<Response, ErrorPage> {
-    let range = Range::of(&params)?;
+    let range = Range::of(&params, visitor.calendar.today())?;
     let body = statement::csv(visitor.caller, name(&params.name)?, range.span()).await?;
     let days = match (range.month(), range.first) {
         (Some(month), _) => month.to_string(),

@@ -1,10 +1,8 @@
 //! The requests around a payment, in order: its holds, their adjustments, captures and voids, and refunds.
 
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
-use raftbank_client::ledger::{Outcome, Pending, PendingStatus, RequestId};
-use raftbank_client::{ApiError, Moved, Shown};
+use raftbank_client::ledger::{LineKind, Outcome, Pending, PendingStatus, RequestId};
+use raftbank_client::{Moved, PaymentDetails};
 
 use super::activity::{kind, summary, visible_lines};
 use super::amounts::money;
@@ -12,49 +10,19 @@ use super::hold_history::HoldHistory;
 use super::layout::{badge, count, request, time, url};
 use super::session::Visitor;
 
-/// The most requests that are looked up for one page.
-const RELATED_MAX: usize = 50;
-
 /// The timeline, unless nothing else relates to the request. `holds` are those that it places or uses, and
 /// `histories` those of the first of them.
-///
-/// # Errors
-/// No node responds.
-pub async fn timeline(
+pub fn timeline(
     visitor: &Visitor,
-    shown: &Shown,
-    this: &Moved,
+    payment: &PaymentDetails,
     holds: &[(RequestId, Pending)],
     histories: &[HoldHistory<'_>],
-) -> Result<Markup, ApiError> {
-    let own = &this.entry.request;
-    let mut ids = Vec::from_iter(own.operation.ended_hold_of_single_verb().map(RequestId::as_str));
-    ids.extend(own.operation.refunded_ids().into_iter().map(RequestId::as_str));
-    ids.extend(holds.iter().flat_map(|(id, hold)| [Some(id), hold.ended_by.as_ref()]).flatten().map(RequestId::as_str));
-    // The newest refunds first, in case there are too many.
-    ids.extend(shown.returned.iter().flat_map(|returned| returned.parts.iter().rev()).map(|(id, _)| id.as_str()));
-    let changes = || histories.iter().flat_map(|history| &history.rows);
-    let mut seen = BTreeSet::from_iter(changes().chain([this]).flat_map(|row| row.entry.ids()).map(RequestId::as_str));
-    ids.retain(|id| seen.insert(id));
-
-    let (client, mut events) = (visitor.caller.client(), Vec::new());
-    let mut positions = BTreeSet::from([(this.height, this.index)]);
-    let mut add = |moved: &Moved| {
-        let is_visible = visitor.caller.token.rights.sees_all() || !visible_lines(visitor, moved).is_empty();
-        if is_visible && positions.insert((moved.height, moved.index)) {
-            events.push(((moved.time_ms, moved.height, moved.index), event(visitor, moved, false)));
-        }
-    };
-    changes().for_each(&mut add);
-    for id in ids.iter().take(RELATED_MAX).filter_map(|id| RequestId::parse(id).ok()) {
-        let mut found = match client.look_up_entry(&id).await {
-            // A declined request may name anything.
-            Err(error) if error.code == "unknown_request" => continue,
-            found => found?,
-        };
-        visitor.caller.token.rights.redact_control(&mut found.entry.request);
-        add(&client.resolved(&found).await?);
-    }
+) -> Markup {
+    let this = &payment.request;
+    let is_visible = |row: &&Moved| visitor.caller.token.rights.sees_all() || !visible_lines(visitor, row).is_empty();
+    let related = payment.related.iter().filter(is_visible);
+    let mut events =
+        Vec::from_iter(related.map(|row| ((row.time_ms, row.height, row.index), event(visitor, row, false))));
     for (id, hold) in holds {
         let what = match hold.status {
             PendingStatus::Pending => "Hold expires",
@@ -63,16 +31,16 @@ pub async fn timeline(
         };
         let item = html! { li.ahead[hold.is_open()] {
             div { strong { (what) } " " (request(id.as_str())) }
-            div.faint { (time(hold.expires_ms)) " · " (money(hold.amount)) }
+            div.faint { (time(visitor, hold.expires_ms)) " · " (money(hold.amount)) }
         } };
         events.push(((hold.expires_ms, u64::MAX, 0), item));
     }
     if events.is_empty() {
-        return Ok(html! {});
+        return html! {};
     }
     events.push(((this.time_ms, this.height, this.index), event(visitor, this, true)));
     events.sort_by_key(|(order, _)| *order);
-    Ok(html! { section.card {
+    html! { section.card {
         h2 { "Timeline" }
         ol.timeline { @for (_, item) in &events { (item) } }
         @for history in histories.iter().filter(|history| history.is_cut) {
@@ -81,24 +49,41 @@ pub async fn timeline(
                 a href=(url("/search", &[("q", history.id.as_str())])) { "Search for this hold" }
             }
         }
-        @if ids.len() > RELATED_MAX {
+        @if payment.left_out > 0 {
             p.faint {
-                "Not shown: " (count((ids.len() - RELATED_MAX) as u64, "related request")) ". "
-                a href=(url("/search", &[("q", own.id.as_str())])) { "Search for this id" }
+                "Not shown: " (count(payment.left_out, "related request")) ". "
+                a href=(url("/search", &[("q", this.entry.request.id.as_str())])) { "Search for this id" }
             }
         }
-    } })
+    } }
 }
 
 fn event(visitor: &Visitor, moved: &Moved, is_this: bool) -> Markup {
     let own = &moved.entry.request;
     html! { li aria-current=[is_this.then_some("true")] {
         div {
-            strong { (kind(&own.operation)) } " "
+            strong { (what_happened(visitor, moved)) } " "
             @if is_this { span.name { (own.id) } } @else { (request(own.id.as_str())) }
             @if moved.entry.outcome != Outcome::Committed { " " (badge("bad", "Declined")) }
         }
-        div.faint { (time(moved.time_ms)) @if let Some(by) = &own.by { " · by " (by) } }
+        div.faint { (time(visitor, moved.time_ms)) @if let Some(by) = &own.by { " · by " (by) } }
         (summary(visitor, moved))
     } }
+}
+
+/// A hold and its capture have the same lines, so only this word tells that the money moved once.
+fn what_happened(visitor: &Visitor, moved: &Moved) -> &'static str {
+    let lines = visible_lines(visitor, moved);
+    let are_all = |kind: LineKind| !lines.is_empty() && lines.iter().all(|line| line.kind == kind);
+    if moved.entry.outcome != Outcome::Committed {
+        kind(&moved.entry.request.operation)
+    } else if lines.iter().any(|line| line.kind.captures()) {
+        "Captured"
+    } else if are_all(LineKind::Hold) {
+        "Held"
+    } else if are_all(LineKind::Void) {
+        "Voided"
+    } else {
+        kind(&moved.entry.request.operation)
+    }
 }

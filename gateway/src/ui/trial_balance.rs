@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use raftbank_client::api::When;
 use raftbank_client::ledger::{Account, AccountState, Asset, Day};
 use raftbank_client::text::{BOM, text_cell, write_row};
-use raftbank_client::{ScanAt, ScannedAccount, when};
+use raftbank_client::{Calendar, ScanAt, ScannedAccount};
 use serde::Deserialize;
 
 use self::groups::{Section, Sections, Subtotal};
@@ -58,7 +58,7 @@ pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(
             sections.add(account, state);
         }
     };
-    let day = scan(&visitor.caller, &params.at, add).await?;
+    let day = scan(&visitor.caller, &visitor.calendar, &params.at, add).await?;
     let at = day.to_string();
     let link = |under: &str, asset: &str, after: &str| {
         url("/month-end", &[("at", &at), ("under", under), ("asset", asset), ("after", after)]) + "#trial-balance"
@@ -134,11 +134,17 @@ fn rows(
 }
 
 /// Calls `each` with the rows of the trial balance, in name order, and returns its day.
-async fn scan(caller: &Caller, at: &str, each: impl FnMut(ScannedAccount)) -> Result<Day, Problem> {
+async fn scan(
+    caller: &Caller,
+    calendar: &Calendar,
+    at: &str,
+    each: impl FnMut(ScannedAccount),
+) -> Result<Day, Problem> {
     caller.see_all()?;
-    let last_month = Month::now().before().unwrap_or(Month::now());
+    let this_month = Month::of(calendar.today());
+    let last_month = this_month.before().unwrap_or(this_month);
     let day = date_field(at)?.unwrap_or(last_month.days().1);
-    if when::until_now(When::Day(day.number())) != When::Day(day.number()) {
+    if calendar.until_now(When::Day(day.number())) != When::Day(day.number()) {
         return Err(Problem::usage("bad_range", format!("{day} is in the future; choose today or an earlier day")));
     }
     let (client, _place) = (caller.client(), caller.long_read().await?);
@@ -154,7 +160,7 @@ async fn csv(visitor: Visitor, Query(params): Query<TrialBalanceParams>) -> Resu
         write_row(&mut line, &[&*text_cell(account.as_str()), &state.asset.show(state.balance), state.asset.code()]);
         spool.push(&line);
     };
-    let day = scan(sending.caller(), &params.at, add).await?;
+    let day = scan(sending.caller(), &visitor.calendar, &params.at, add).await?;
     let body = sending.respond(format!("{BOM}account,balance,asset\n").into(), spool.into_pieces()).await?;
     Ok(download(&format!("trial-balance-{day}.csv"), body))
 }

@@ -57,22 +57,29 @@ impl AccountQuery {
         (values, more)
     }
 
+    /// All of `rows` that match, whatever the cursor and the limit.
+    pub fn matching<'a, T>(&self, rows: impl Iterator<Item = (&'a str, T)>) -> impl Iterator<Item = T> {
+        let patterns = Patterns::new(&self.patterns);
+        rows.filter(move |(name, _)| self.is_part_of(name) && patterns.allow(name)).map(|(_, value)| value)
+    }
+
     fn is_part_of(&self, name: &str) -> bool {
         let part = self.contains.as_bytes();
         part.is_empty() || name.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part))
     }
 }
 
-/// Indexed, so that the cost of a page does not grow with the number of patterns.
-#[derive(Default)]
-struct Patterns<'a> {
+/// [`AccountQuery::patterns`], indexed so that the cost of a page does not grow with their number.
+#[derive(Debug, Default)]
+pub struct Patterns<'a> {
     names: BTreeSet<&'a str>,
     prefixes: BTreeSet<&'a str>,
     prefix_lengths: BTreeSet<usize>,
 }
 
 impl<'a> Patterns<'a> {
-    fn new(patterns: &'a [String]) -> Self {
+    /// Indexes them.
+    pub fn new(patterns: &'a [String]) -> Self {
         let mut all = Self::default();
         for pattern in patterns {
             if let Some(prefix) = pattern.strip_suffix('*') {
@@ -85,7 +92,8 @@ impl<'a> Patterns<'a> {
         all
     }
 
-    fn allow(&self, name: &str) -> bool {
+    /// Whether a name matches one of them, or there are none.
+    pub fn allow(&self, name: &str) -> bool {
         let has_prefix = |length: &usize| name.get(..*length).is_some_and(|prefix| self.prefixes.contains(prefix));
         (self.names.is_empty() && self.prefixes.is_empty())
             || self.names.contains(name)

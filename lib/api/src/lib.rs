@@ -32,6 +32,7 @@ mod state;
 mod status;
 mod storage;
 mod tags;
+mod turnover;
 mod upgrade;
 mod watch;
 mod write;
@@ -42,7 +43,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-pub use account_page::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery};
+pub use account_page::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, Patterns};
 pub use diagnosis::{
     Diagnosis, Dropped, FolderFigures, MemberDiagnosis, Refused, RelayConnection, SOFTWARE_BYTES_MAX, SyncFigures,
     printable,
@@ -51,7 +52,9 @@ pub use execute::{ExecutedReply, FactsQuery, FactsReply};
 pub use finding::{Finding, Level};
 pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow};
 pub use history::{BalanceAtReply, HistoryReply, HistoryWindow, MovedReply, MovementRow, VerifiedReply, When};
-pub use lookup::{DetailsReply, EntriesReply, EntryRow, HistoryPageReply, HistoryQuery, HoldDetails};
+pub use lookup::{
+    DetailsReply, EntriesReply, EntryRow, HistoryPageReply, HistoryQuery, HoldDetails, PaymentQuery, PaymentReply,
+};
 pub use many::{MANY_BYTES_MAX, MANY_REQUESTS_MAX, Many, ManyError, unpack};
 pub use queue::{QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
 pub use refund::{RefundQuery, RefundReply};
@@ -73,6 +76,7 @@ pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysRe
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{BackupVerification, LastBackup, Scrub, StorageReply};
 pub use tags::{TAG_CLAUSES_MAX, TagClause, TaggedSearch, Tags};
+pub use turnover::{TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverReply, TurnoverSums};
 pub use upgrade::{
     ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, OLD_CLIENTS, OLD_CLIENTS_MAX, OldClient, RelayVersion,
     UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,

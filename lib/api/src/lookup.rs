@@ -77,3 +77,39 @@ pub struct HistoryPageReply {
     /// Height and index of the last row, if more follow.
     pub next: Option<(u64, u32)>,
 }
+
+/// A request with all that has become of it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PaymentQuery {
+    /// The id of the request, or of a hold that it placed.
+    pub id: String,
+    /// Whether to send the request and those around it. Otherwise the stream has the list of its refunds, and the newest
+    /// adjustments and partial captures of its hold.
+    pub with_related: bool,
+    /// Leaves out the related requests that concern none of these accounts, which are given as in
+    /// [`AccountQuery::patterns`](crate::AccountQuery::patterns).
+    pub patterns: Vec<String>,
+}
+
+/// The end of the response to a [`PaymentQuery`]. All of the response is from the state at the height of `details`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PaymentReply {
+    /// With the related requests, it also has every hold that the request names, and the refund totals of their captures.
+    pub details: DetailsReply,
+    /// The holds whose newest changes, older captures and end are among the related requests, each with whether older
+    /// changes were left out.
+    pub followed_holds: Vec<(String, bool)>,
+    /// The number of other related requests that were left out.
+    pub left_out: u64,
+    /// Whether the request's block has a movement tree. Only set with the related requests.
+    pub has_movement_tree: bool,
+}
+
+impl PaymentReply {
+    /// Creates one without related requests.
+    pub fn new(details: DetailsReply) -> Self {
+        Self { details, followed_holds: Vec::new(), left_out: 0, has_movement_tree: false }
+    }
+}

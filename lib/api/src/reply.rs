@@ -233,6 +233,17 @@ pub enum NodeReply {
     },
     /// The cluster's settings.
     Settings(crate::settings::SettingsReply),
+    /// The ledger's time zone and date.
+    Calendar(crate::settings::CalendarReply),
+    /// A page of a turnover.
+    Turnover(crate::TurnoverReply),
+    /// Some of a payment's refunds, in chain order.
+    RefundList {
+        /// The id of each, and how much of the payment it returned: a number, `all` or `part`.
+        rows: Vec<(String, String)>,
+    },
+    /// The end of the response to `Payment`.
+    Payment(Box<crate::PaymentReply>),
 }
 
 impl NodeReply {

@@ -495,4 +495,18 @@ pub enum NodeRequest {
         /// Its height.
         height: u64,
     },
+    /// The ledger's time zone and date, from this node's state. Response: `Calendar`.
+    Calendar,
+    /// One page of a turnover, from this node. Response: `Turnover`, after any number of `Progress`.
+    Turnover(Box<crate::TurnoverQuery>),
+    /// A request with its holds, captures and refunds, from one state of this node. A stream of `Progress`, `Movements`,
+    /// `RelatedHolds` and `RefundList`, then `Payment`.
+    Payment(Box<crate::PaymentQuery>),
+    /// The sums of all accounts that `AccountPage` would list on any page. Response: `Totals`.
+    AccountTotals {
+        /// Which accounts. Its cursor and limit are ignored.
+        query: crate::AccountQuery,
+        /// The request fails with `lagging` if the node has not applied this block.
+        height_min: u64,
+    },
 }

@@ -86,6 +86,7 @@ pub enum LocalRequest {
     RefundTotals(Vec<String>),
     DryRun { write: EncodedWrite, is_explained: bool },
     Settings { after: Option<Vec<u8>> },
+    Calendar,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -93,6 +94,7 @@ pub enum IndexQuery {
     EntryAt { height: u64, index: u32 },
     Entries(Vec<String>),
     Details(String),
+    Payment(Box<crate::PaymentQuery>),
     Block(u64),
     BlockPrefix(u64),
     Blocks { from: When, to: Option<When> },
@@ -116,6 +118,8 @@ pub enum Listing {
     Current,
     Past { at: When, is_stream: bool },
     Totals { prefix: String, at: Option<When> },
+    PageTotals(AccountQuery),
+    Turnover(Box<crate::TurnoverQuery>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -193,6 +197,7 @@ impl From<NodeRequest> for Routed {
             N::Diagnose => Local(L::Diagnose),
             N::Queue => Local(L::Queue),
             N::Settings { after } => Local(L::Settings { after }),
+            N::Calendar => Local(L::Calendar),
             N::Upgrade => Local(L::Upgrade),
             N::Watch(interest) => Local(L::Watch(interest)),
             N::Checkpoint { size_min, timeout_ms } => Local(L::Checkpoint { size_min, timeout_ms }),
@@ -212,6 +217,7 @@ impl From<NodeRequest> for Routed {
             N::EntryAt { height, index } => Index(I::EntryAt { height, index }),
             N::Entries { ids } => Index(I::Entries(ids)),
             N::Details { id } => Index(I::Details(id)),
+            N::Payment(query) => Index(I::Payment(query)),
             N::Block { height } => Index(I::Block(height)),
             N::BlockPrefix { height } => Index(I::BlockPrefix(height)),
             N::Blocks { from, to } => Index(I::Blocks { from, to }),
@@ -241,6 +247,8 @@ impl From<NodeRequest> for Routed {
                 at_height(height_min, Route::Listing(listing))
             }
             N::AccountPage { query, height_min } => at_height(height_min, Route::Listing(Listing::Page(query))),
+            N::AccountTotals { query, height_min } => at_height(height_min, Route::Listing(Listing::PageTotals(query))),
+            N::Turnover(query) => at_height(query.height.unwrap_or(0), Route::Listing(Listing::Turnover(query))),
             N::Totals { prefix, at, height_min } => {
                 at_height(height_min, Route::Listing(Listing::Totals { prefix, at }))
             }

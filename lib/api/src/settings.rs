@@ -15,6 +15,11 @@ pub const IDS_PREFIX: &str = "raftbank/settings/ids/";
 /// Error code: a conditional write was not executed, because its setting exists.
 pub const SETTING_EXISTS: &str = "setting_exists";
 
+/// Error code: a day cannot be closed before it has ended. Without a time zone, the chain records that refusal.
+pub const PERIOD_NOT_PAST: &str = "period_not_past";
+/// Error code: the node does not know the time zone.
+pub const UNKNOWN_TIME_ZONE: &str = "unknown_time_zone";
+
 /// A page ends with the setting that takes it beyond this size.
 pub const PAGE_BYTES: usize = 1 << 20;
 
@@ -51,4 +56,14 @@ pub struct SettingsReply {
     pub rows: Vec<Setting>,
     /// Whether more follow the last row.
     pub has_more: bool,
+}
+
+/// The ledger's time zone and date in a node's state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CalendarReply {
+    /// The zone's IANA name, if one is set.
+    pub time_zone: Option<String>,
+    /// The value date that a payment without one would get now, as `YYYYMMDD`.
+    pub today: u32,
 }

@@ -798,6 +798,46 @@ fn settings_and_conditional_writes() {
 }
 
 #[test]
+fn calendar_turnover_and_payment() {
+    use crate::settings::CalendarReply;
+    use crate::{PaymentQuery, TurnoverGroup, TurnoverQuery, TurnoverReply, TurnoverSums};
+
+    check(NodeRequest::Calendar, Golden::variant(71));
+    let calendar = CalendarReply { time_zone: Some("z".into()), today: 7 };
+    check(NodeReply::Calendar(calendar), Golden::variant(56).byte(1).text("z").short(7));
+
+    let query = TurnoverQuery {
+        prefix: "p".into(),
+        patterns: vec!["q".into()],
+        from: Some(1),
+        to: 2,
+        group: TurnoverGroup::Counterpart,
+        height: Some(4),
+        after: Some(("k".into(), "EUR".into())),
+        limit: 5,
+    };
+    let golden = Golden::variant(72).text("p").long(1).text("q").byte(1).short(1).short(2).short(3).byte(1).long(4);
+    check(NodeRequest::Turnover(Box::new(query)), golden.byte(1).text("k").text("EUR").short(5));
+    let row = TurnoverSums { key: "k".into(), asset: ("EUR".into(), 2), opening: Some(3), money_in: 4, money_out: 5 };
+    let golden = Golden::variant(57).long(1).long(1).text("k").text("EUR").byte(2).byte(1).huge(3).huge(4).huge(5);
+    check(NodeReply::Turnover(TurnoverReply { height: 1, rows: vec![row], has_more: true }), golden.byte(1));
+
+    let query = PaymentQuery { id: "r".into(), with_related: true, patterns: Vec::new() };
+    check(NodeRequest::Payment(Box::new(query)), Golden::variant(73).text("r").byte(1).long(0));
+    let rows = vec![("r".into(), "all".into())];
+    check(NodeReply::RefundList { rows }, Golden::variant(58).long(1).text("r").text("all"));
+    let entry = EntryRow { header: b"h".to_vec(), index: 2, entry: b"e".to_vec() };
+    let details = DetailsReply { height: 1, entry, holds: Vec::new(), totals: Vec::new(), hold: None };
+    let reply =
+        PaymentReply { details, followed_holds: vec![("h".into(), true)], left_out: 3, has_movement_tree: false };
+    let golden = Golden::variant(59).long(1).text("h").short(2).text("e").long(0).long(0).byte(0);
+    check(NodeReply::Payment(Box::new(reply)), golden.long(1).text("h").byte(1).long(3).byte(0));
+
+    let totals = NodeRequest::AccountTotals { query: AccountQuery::default(), height_min: 7 };
+    check(totals, Golden::variant(74).text("").text("").long(0).short(0).long(7));
+}
+
+#[test]
 fn report_replies() {
     let reply = |rows| NodeReply::Report(Box::new(ReportReply { height: 7, rows, next: None }));
     let rows = |number| Golden::variant(43).long(7).short(number);

@@ -42,7 +42,7 @@ use async_recursion::async_recursion as boxed;
 pub use cluster::node::{Blocks, Events};
 pub use input::names::{account, request_id};
 pub use input::request::{request, with_metadata};
-pub use input::when::Span;
+pub use input::when::{Calendar, Span};
 pub use input::{money, when};
 pub use output::journal::JournalFormat;
 pub use output::json_writer::{JsonStyle, JsonWriter};
@@ -51,9 +51,9 @@ pub use raftbank_api as api;
 pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
-    Around, Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, Report, STALE_FACTS,
-    Search, annotated, check_height, headline_amounts, is_refunded_in_full, main_line, matches_search, mistaken_height,
-    principal_lines,
+    Around, Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, RefundablePart, Report,
+    STALE_FACTS, Search, annotated, check_height, headline_amounts, is_refunded_in_full, main_line, matches_search,
+    mistaken_height, principal_lines,
 };
 pub use read::account_details::AccountDetails;
 pub use read::account_scan::{ScanAt, ScannedAccount};
@@ -63,14 +63,16 @@ pub use read::history::HistoryPage;
 pub use read::hold::{Hold, HoldChange};
 pub use read::listing::AccountPage;
 pub use read::lookup::Found;
+pub use read::payment::PaymentDetails;
 pub use read::proving::{keys_of, signer, voter_keys};
 pub use read::reports::{
     AccountStream, AccountSummary, ChartPoint, PaymentFilter, PaymentStream, PostingStream, RequestStream, SpanAccount,
     StatementHeader, StatementPage, payments_of,
 };
 pub use read::search::SearchPage;
-pub use read::shown::{RefundablePart, RequestDetails, Returned, Shown};
+pub use read::shown::{RequestDetails, Returned, Shown};
 pub use read::totals::{TotalsAt, attest, prefix};
+pub use read::turnover::{TurnoverPage, TurnoverReport, TurnoverRow};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
 pub use write::{
     Built, Culprit, Decided, Draft, DryRun, Execution, Form, LaterCapture, Prepared, PreparedRefund, StepError,

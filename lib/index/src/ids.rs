@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use raftbank_ledger::{
-    Archived, Entry, Fetched, IdRecord, Leaf, LineKind, Operation, Pending, Replay, RequestId, Returned,
+    Archived, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId, Returned,
 };
 use raftbank_query::Position;
 
@@ -51,10 +51,10 @@ impl View {
                         continue;
                     }
                     let request = self.find_between(id, segment.span.first, segment.span.last.min(as_of))?;
-                    let Some((position, _, entry)) = request else { continue };
+                    let Some((position, time_ms, entry)) = request else { continue };
                     // A transaction is decoded once for all its holds.
                     for id in entry.ids().filter(|own| *own == id || asked.contains(own)) {
-                        found.insert(id.clone(), self.archived_row(id, position, &entry, as_of)?);
+                        found.insert(id.clone(), self.archived_row(id, position, time_ms, &entry, as_of)?);
                     }
                 }
             }
@@ -67,8 +67,9 @@ impl View {
     pub(crate) fn fetch_indexed(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, Error> {
         let mut found = BTreeMap::new();
         for id in &ids {
-            if let Some((position, _, entry)) = self.find(id)?.filter(|(position, ..)| position.height() <= as_of) {
-                found.insert(id.clone(), self.archived_row(id, position, &entry, as_of)?);
+            if let Some((position, time_ms, entry)) = self.find(id)?.filter(|(position, ..)| position.height() <= as_of)
+            {
+                found.insert(id.clone(), self.archived_row(id, position, time_ms, &entry, as_of)?);
             }
         }
         Ok(Fetched { as_of, asked: ids, found })
@@ -78,6 +79,7 @@ impl View {
         &self,
         id: &RequestId,
         position: Position,
+        time_ms: u64,
         Entry { request, outcome }: &Entry,
         as_of: u64,
     ) -> Result<Archived, Error> {
@@ -96,7 +98,10 @@ impl View {
         Ok(Archived {
             record: match is_hold_step {
                 true => IdRecord::of_hold_step(height, index),
-                false => IdRecord { height, index, digest: request.digest(), outcome: *outcome },
+                false => {
+                    let local_date = LocalDate::of(request.date, time_ms);
+                    IdRecord { height, index, digest: request.digest(), outcome: *outcome, local_date }
+                }
             },
             hold: hold.map(|(_, row)| Pending::decode(&row)).transpose().map_err(|_| Error::malformed("hold"))?,
             refund,

@@ -4,9 +4,10 @@
 //! account, the history lines since then, and the day on which all of the row's blocks were booked.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use raftbank_ledger::{Account, AccountState, Balance, Day};
-use raftbank_query::{Mention, Mentions, Position};
+use raftbank_query::{EachAccount, Error as QueryError, Mention, Mentions, Position};
 
 use crate::digest::Digest;
 use crate::memtable::{Handle, Memtable};
@@ -200,6 +201,27 @@ impl View {
             }
             Ok(true)
         }))
+    }
+
+    /// See [`raftbank_query::Source::mentions_of_all`].
+    pub(crate) fn mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), QueryError> {
+        let through = Position::end_of(*heights.end());
+        let mut mentions = Vec::new();
+        self.scan_accounts(keys::POSTINGS, accounts, heights.clone(), |at, row| {
+            // No row spans two days, so one that starts before the first block also ends before it.
+            if !heights.contains(&Position(keys::suffix(&row.0)).height()) {
+                return Ok(());
+            }
+            mentions.clear();
+            decode(row, through, may_sum, |mention| mentions.push(mention))?;
+            each(at, &mentions)
+        })
     }
 
     /// The row that holds the account's last posting up to and including a position, decoded up to there.

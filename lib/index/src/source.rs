@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use raftbank_ledger::{
     Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
-use raftbank_query::{Error as QueryError, Mentions, Position, Seek, Source, TagClause};
+use raftbank_query::{EachAccount, Error as QueryError, Mentions, Position, Seek, Source, TagClause};
 
 use crate::postings::Reading;
 use crate::view::Scan;
@@ -94,6 +94,27 @@ impl Source for View {
         may_sum: bool,
     ) -> Result<Mentions<'_>, QueryError> {
         Ok(self.dated_mentions(account, first, last, heights, may_sum)?)
+    }
+
+    fn mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), QueryError> {
+        self.mentions_of_all(accounts, heights, may_sum, each)
+    }
+
+    fn dated_mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        days: RangeInclusive<u32>,
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), QueryError> {
+        self.dated_mentions_of_all(accounts, days, heights, may_sum, each)
     }
 
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, QueryError> {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
 
 use raftbank_ledger::{Account, Balance, Day};
-use raftbank_query::{Mention, Mentions, Position};
+use raftbank_query::{EachAccount, Error as QueryError, Mention, Mentions, Position};
 
 use crate::memtable::{Handle, Memtable};
 use crate::postings::ROW_BYTES;
@@ -130,22 +130,77 @@ impl View {
         let mut rows = merge::union(parts.into_iter().map(|part| self.rows_of(part, &start, &end, false)).collect())?;
         Ok(Box::new(move |batch| {
             let Some((key, row)) = rows.next().transpose()? else { return Ok(false) };
-            let mut read = || {
-                let day = Day::of_number(keys::suffix(key.get(..key.len().checked_sub(8)?)?).try_into().ok()?)?;
-                let (position, mut mentions) = (Position(keys::suffix(&key)), &row[..]);
-                let is_inside = |last: Position| {
-                    (day.number(), position) >= first
-                        && [position, last].iter().all(|end| heights.contains(&end.height()))
-                };
-                let digest = digest::take(&mut mentions)?.filter(|digest| may_sum && is_inside(digest.last));
-                mention::read_all(digest.map_or(mentions, |digest| digest.runs), position, day, |mention, _| {
-                    if (day.number(), mention.position) >= first && mention.position.height() <= self.height() {
-                        batch.push(Mention { date: Some(day), ..mention });
-                    }
-                })
+            let (day, position) = day_and_position(&key)?;
+            let is_inside = |last: Position| {
+                (day.number(), position) >= first && [position, last].iter().all(|end| heights.contains(&end.height()))
             };
-            read().ok_or_else(|| Error::malformed("value date"))?;
+            read_row(
+                &row,
+                day,
+                position,
+                |last| may_sum && is_inside(last),
+                |mention| {
+                    if (day.number(), mention.position) >= first && mention.position.height() <= self.height() {
+                        batch.push(mention);
+                    }
+                },
+            )?;
             Ok(true)
         }))
     }
+
+    /// See [`raftbank_query::Source::dated_mentions_of_all`].
+    pub(crate) fn dated_mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        days: RangeInclusive<u32>,
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), QueryError> {
+        let (split, head) = heights.into_inner();
+        let mut mentions = Vec::new();
+        self.scan_accounts(keys::DATED, accounts, 0..=head, |at, (key, row)| {
+            let (day, position) = day_and_position(key)?;
+            if !days.contains(&day.number()) {
+                return Ok(());
+            }
+            let is_on_one_side =
+                |last: Position| last.height() <= head && (position.height() < split) == (last.height() < split);
+            mentions.clear();
+            read_row(
+                row,
+                day,
+                position,
+                |last| may_sum && is_on_one_side(last),
+                |mention| {
+                    if mention.position.height() <= head {
+                        mentions.push(mention);
+                    }
+                },
+            )?;
+            each(at, &mentions)
+        })
+    }
+}
+
+/// The value date in the key of a list, and the position of its first request.
+fn day_and_position(key: &[u8]) -> Result<(Day, Position), Error> {
+    let day = || Day::of_number(keys::suffix(key.get(..key.len().checked_sub(8)?)?).try_into().ok()?);
+    Ok((day().ok_or_else(|| Error::malformed("value date"))?, Position(keys::suffix(key))))
+}
+
+/// Visits the requests of a list, or their sums if it has a digest and `may_sum` accepts its last position.
+fn read_row(
+    mut row: &[u8],
+    day: Day,
+    position: Position,
+    may_sum: impl FnOnce(Position) -> bool,
+    mut each: impl FnMut(Mention),
+) -> Result<(), Error> {
+    let malformed = || Error::malformed("value date");
+    let digest = digest::take(&mut row).ok_or_else(malformed)?.filter(|digest| may_sum(digest.last));
+    let mentions = digest.map_or(row, |digest| digest.runs);
+    mention::read_all(mentions, position, day, |mention, _| each(Mention { date: Some(day), ..mention }))
+        .ok_or_else(malformed)
 }

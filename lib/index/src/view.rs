@@ -4,6 +4,7 @@ use std::ops::{Bound, RangeInclusive};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use lsm_tree::Slice;
+use raftbank_ledger::Account;
 
 use crate::chunk::ChunkCache;
 use crate::group_filter::GroupFilter;
@@ -162,6 +163,37 @@ impl View {
             for row in self.rows_of(part, scan.keys.start(), scan.keys.end(), scan.is_reverse) {
                 if !each(row?)? {
                     return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Visits the rows of one kind about these accounts, which are sorted, with each account's index. It reads each part
+    /// in key order, and seeks only past the rows of other names.
+    pub(crate) fn scan_accounts<E: From<Error>>(
+        &self,
+        kind: u8,
+        accounts: &[&Account],
+        heights: RangeInclusive<u64>,
+        mut each: impl FnMut(usize, &Row) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let prefixes = Vec::from_iter(accounts.iter().map(|account| keys::named(kind, account.as_str())));
+        let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Ok(()) };
+        let end = [&last[..], &[0xff; 16]].concat();
+        for part in self.parts(&Scan { keys: &first[..]..=&end[..], heights, is_reverse: false }) {
+            let mut rows = self.rows_of(part, first, &end, false);
+            let mut at = 0;
+            while let Some(row) = rows.next().transpose()? {
+                if !row.0.starts_with(&prefixes[at]) {
+                    at += prefixes[at..].iter().take_while(|prefix| prefix[..] <= row.0[..]).count().saturating_sub(1);
+                }
+                if row.0.starts_with(&prefixes[at]) {
+                    each(at, &row)?;
+                } else {
+                    // The range ends with the last account's rows, so another account follows.
+                    at += 1;
+                    rows = self.rows_of(part, &prefixes[at], &end, false);
                 }
             }
         }

@@ -11,13 +11,14 @@ use crate::asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
 use crate::block::{Block, Entry, HEADER_VERSION, Header, transaction_root};
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
-use crate::ledger::{BlockContext, Ledger};
+use crate::ledger::{Adjustments, BlockContext, Ledger};
 use crate::level::{self, LEVEL_MAX, LEVEL_MIN};
 use crate::members::{MEMBERS_KEY, MemberKey, Members, VOTERS_MAX};
 use crate::names::{Account, NameError, NodeName, RequestId};
 use crate::outcome::Outcome;
 use crate::pow::DIFFICULTY_MAX;
 use crate::request::{Operation, Request};
+use crate::settings::{LEVEL_SETTINGS, TIME_ZONE_KEY};
 use crate::violation::Violation;
 
 /// Key of the value that holds the genesis parameters.
@@ -81,6 +82,9 @@ pub struct Genesis {
     pub level: u32,
     /// Time of block 0, in Unix milliseconds.
     pub time_ms: u64,
+    /// The IANA name of the initial time zone. Needs feature level 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
     /// Asset codes with their decimals. If empty, the ledger uses whole units permanently.
     #[serde(default)]
     pub assets: BTreeMap<String, u8>,
@@ -279,6 +283,9 @@ impl Genesis {
         if self.level > LEVEL_MIN {
             operations.push(("level".to_owned(), level::record(self.level)));
         }
+        if let Some(zone) = &self.time_zone {
+            operations.push(("time_zone".to_owned(), put(TIME_ZONE_KEY, zone.clone().into_bytes())));
+        }
         let mut account_assets = BTreeMap::new();
         let mut credits = Vec::new();
         for GenesisAccount { name, asset, balance, overdraft } in &self.accounts {
@@ -326,7 +333,7 @@ impl Genesis {
             crate::Fetched::none(),
             &[],
             batch,
-            &[],
+            Adjustments::default(),
             None,
         );
         let entries = executed.entries();
@@ -370,6 +377,12 @@ impl Genesis {
         }
         if self.difficulty > DIFFICULTY_MAX {
             return Err(GenesisError::Difficulty(self.difficulty));
+        }
+        if self.time_zone.as_ref().is_some_and(|zone| !is_valid_text(zone)) {
+            return Err(GenesisError::Text("time_zone"));
+        }
+        if self.time_zone.is_some() && self.level < LEVEL_SETTINGS {
+            return Err(GenesisError::refused("time_zone", format!("it needs level = {LEVEL_SETTINGS} or higher")));
         }
         match self.level {
             0 => Err(GenesisError::LevelZero),

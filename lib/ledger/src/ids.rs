@@ -1,8 +1,10 @@
 //! The request ids in memory, with their outcomes. There is one per request, so the layout is compact: the id's text,
 //! its record, and about ten bytes of index.
 
+use crate::block::{Entry, Header};
 use crate::hash::Hash;
 use crate::index::{HashIndex, KeyHasher, ShortHash};
+use crate::local_date::LocalDate;
 use crate::names::RequestId;
 use crate::outcome::Outcome;
 use crate::prefetch;
@@ -20,12 +22,21 @@ pub struct IdRecord {
     pub digest: Hash,
     /// The request's outcome.
     pub outcome: Outcome,
+    /// The date with which a retry that states none is digested.
+    pub local_date: LocalDate,
 }
 
 impl IdRecord {
+    /// Returns the record of the entry at `index` of a block. `digest` is that of its request.
+    #[inline]
+    pub fn of(header: &Header, index: u32, entry: &Entry, digest: Hash) -> Self {
+        let local_date = LocalDate::of(entry.request.date, header.time_ms);
+        Self { height: header.height, index, digest, outcome: entry.outcome, local_date }
+    }
+
     /// Returns the record for the id of a hold that the transaction at this position created.
     pub fn of_hold_step(height: u64, index: u32) -> Self {
-        Self { height, index, digest: Hash::ZERO, outcome: Outcome::Committed }
+        Self { height, index, digest: Hash::ZERO, outcome: Outcome::Committed, local_date: LocalDate::default() }
     }
 }
 
@@ -219,10 +230,9 @@ mod tests {
     use super::{CHUNK, Ids};
     use crate::hash::Hash;
     use crate::names::RequestId;
-    use crate::outcome::Outcome;
 
     fn record(height: u64) -> IdRecord {
-        IdRecord { height, index: 7, digest: Hash::of(&[&height.to_be_bytes()]), outcome: Outcome::Committed }
+        IdRecord { digest: Hash::of(&[&height.to_be_bytes()]), ..IdRecord::of_hold_step(height, 7) }
     }
 
     proptest! {

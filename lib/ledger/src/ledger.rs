@@ -32,6 +32,7 @@ use arrayvec::ArrayVec;
 pub use self::blame::Blame;
 pub use self::changes::{BookedLine, Changes, NamedAccount};
 use self::eviction::Evictable;
+pub use self::execute::Adjustments;
 pub(crate) use self::executed::{BlockContext, Effects, TransactionResult};
 pub use self::executed::{Decision, Executed};
 pub use self::leaves::BACKFILL_PER_BLOCK;
@@ -53,6 +54,7 @@ use crate::outcome::Outcome;
 use crate::prefetch;
 use crate::registry::{Registry, account_key};
 use crate::request::Request;
+use crate::settings::TIME_ZONE_KEY;
 use crate::smt::{Smt, StateProof};
 use crate::violation::Violation;
 
@@ -76,7 +78,16 @@ pub(crate) struct Ledger {
 impl Ledger {
     /// Returns the decision for a request whose id is already used.
     pub fn decide(&self, fetched: &Fetched, request: &Request) -> Option<Decision> {
-        self.record(fetched, &request.id).map(|record| rules::decide_repeat(record, request.digest()))
+        self.record(fetched, &request.id).map(|record| self.decide_repeat(record, request, request.digest()))
+    }
+
+    /// Compares a request, whose digest is given, with the record of its id. See [`crate::local_date`].
+    fn decide_repeat(&self, record: &IdRecord, request: &Request, digest: Hash) -> Decision {
+        let may_have_got_date = request.date.is_none() && self.values.contains_key(TIME_ZONE_KEY);
+        match rules::date_of_retry(record).filter(|_| may_have_got_date) {
+            Some(date) => rules::decide_repeat(record, request.operation.digest(Some(date), &request.metadata)),
+            None => rules::decide_repeat(record, digest),
+        }
     }
 
     /// Looks up a request id in memory, then among the fetched ids.

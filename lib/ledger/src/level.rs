@@ -109,6 +109,7 @@ mod tests {
     #[test]
     fn verb_above_the_chains_level_is_a_violation() {
         let genesis = Genesis {
+            time_zone: None,
             name: "test".into(),
             salt: "pepper".into(),
             members: [(NodeName::parse("n1").unwrap(), MemberKey([1; 32]))].into(),

@@ -27,6 +27,7 @@ mod index;
 mod ledger;
 mod level;
 mod lines;
+mod local_date;
 pub mod log_tree;
 mod members;
 pub mod merkle;
@@ -73,9 +74,12 @@ pub use holds::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key
 pub use ids::{IdRecord, Ids};
 #[cfg(feature = "testing")]
 pub use index::unsalted_hash;
-pub use ledger::{BACKFILL_PER_BLOCK, Blame, BookedLine, Changes, Decision, Executed, NamedAccount, value_key};
+pub use ledger::{
+    Adjustments, BACKFILL_PER_BLOCK, Blame, BookedLine, Changes, Decision, Executed, NamedAccount, value_key,
+};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use lines::{EntryLine, HoldRef, LineKind, RelatedHold, StepSummary};
+pub use local_date::LocalDate;
 pub use log_tree::{LogNode, LogTree};
 pub use members::{
     LEARNERS_MAX, MEMBERS_KEY, Member, MemberChange, MemberKey, MemberKeyError, MemberNumber, MemberRole, Members,
@@ -99,7 +103,7 @@ pub use request::{
     RefundCap, Refundable, RefundedParts, Request, SOURCES_MAX, STEPS_MAX, Step, TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX,
     Transaction, VALUE_BYTES_MAX,
 };
-pub use settings::{LEVEL_SETTINGS, SETTINGS_PREFIX, is_setting};
+pub use settings::{LEVEL_SETTINGS, SETTINGS_PREFIX, TIME_ZONE_KEY, is_setting};
 pub use smt::{Leaf, LeafKind, PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
 pub use state::{Delta, Replay, State, Tip};
 pub use totals::{Attestation, Prefix, Total, Totals};

@@ -39,6 +39,7 @@ mod tests {
         let (name, salt) = ("bank".to_owned(), "salt".to_owned());
         let (accounts, transfers) = (Vec::new(), Vec::new());
         let genesis = Genesis {
+            time_zone: None,
             assets: Default::default(),
             name,
             salt,

@@ -8,6 +8,9 @@ pub const LEVEL_SETTINGS: u32 = 5;
 /// The start of every setting's key.
 pub const SETTINGS_PREFIX: &[u8] = b"raftbank/settings/";
 
+/// The key of the IANA name of the ledger's time zone.
+pub const TIME_ZONE_KEY: &[u8] = b"raftbank/settings/time-zone";
+
 /// Whether this is the key of a setting.
 pub fn is_setting(key: &[u8]) -> bool {
     key.starts_with(SETTINGS_PREFIX)

@@ -17,7 +17,7 @@ use crate::hash::Hash;
 use crate::holds::Pendings;
 use crate::ids::{IdRecord, Ids};
 use crate::index::KeyHasher;
-use crate::ledger::{BlockContext, Changes, Decision, Executed, Ledger};
+use crate::ledger::{Adjustments, BlockContext, Changes, Decision, Executed, Ledger};
 use crate::log_tree::{LogNode, LogTree};
 use crate::members::{MEMBERS_KEY, Members};
 use crate::names::{Account, RequestId};
@@ -92,8 +92,14 @@ impl State {
         let mut ledger = Ledger::default();
         let context = BlockContext { height: 0, time_ms: info.time_ms, blinding_seed: None };
         let requests = genesis.entries.iter().map(|entry| &entry.request);
-        let executed =
-            ledger.execute(context, Fetched::none(), &[], requests, &[], Some(genesis.header.transaction_root));
+        let executed = ledger.execute(
+            context,
+            Fetched::none(),
+            &[],
+            requests,
+            Adjustments::default(),
+            Some(genesis.header.transaction_root),
+        );
         validate::compare(genesis, &executed)?;
         let hash = genesis.hash();
         let tip = Tip { height: 0, hash, time_ms: info.time_ms, term: 0, state_root: executed.state_root };

@@ -108,6 +108,8 @@ mutants! {
         "A request that occurs twice in a batch is executed twice."
     DuplicateSaysCommitted "duplicate-says-committed"
         "A duplicate is reported as committed although the original was refused."
+    RetryForgetsLocalDate "retry-forgets-local-date"
+        "A retry without a value date is not compared with the local day that its first attempt got."
     FundsOfBlockBefore "funds-of-block-before"
         "Funds are checked against the balance before the block."
     ZeroAccepted "zero-accepted"

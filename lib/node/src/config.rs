@@ -62,4 +62,6 @@ pub struct NodeConfig {
     /// The highest feature level that this node supports: [`raftbank_ledger::LEVEL_MAX`], except where a simulation
     /// plays an older binary.
     pub level_max: u32,
+    /// The zone database: how many seconds the zone with this name is ahead of UTC at a Unix time in milliseconds.
+    pub utc_offset_s: fn(&str, u64) -> Option<i32>,
 }

@@ -38,6 +38,7 @@
 mod action;
 mod archive;
 mod blocks;
+mod calendar;
 mod checkpoints;
 mod config;
 mod context;

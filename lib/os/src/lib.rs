@@ -9,5 +9,6 @@ mod skip;
 pub mod time;
 #[cfg(any(test, feature = "write"))]
 pub mod write;
+pub mod zone;
 
 pub use skip::skipped;

@@ -103,6 +103,7 @@ mod tests {
         let name = |number: u8| NodeName::parse(&format!("n{number}")).unwrap();
         let members: std::collections::BTreeMap<_, _> = (1..4).map(|n| (name(n), MemberKey([n; 32]))).collect();
         let genesis = Genesis {
+            time_zone: None,
             assets: std::collections::BTreeMap::new(),
             name: "test".into(),
             salt: "salt".into(),

@@ -17,6 +17,7 @@ mod facts;
 mod headline;
 mod height_check;
 mod holds;
+mod lifecycle;
 mod line_filter;
 pub mod listing;
 mod lookup;
@@ -35,6 +36,7 @@ mod search;
 mod sink;
 mod source;
 mod span;
+mod turnover;
 pub mod warnings;
 pub mod wire;
 mod words;
@@ -52,6 +54,7 @@ pub use self::facts::{Facts, Freshness, Gathering, RecordedEntry, STALE_FACTS};
 pub use self::headline::{headline_amounts, is_refunded_in_full, main_line, principal_lines};
 pub use self::height_check::{check_height, mistaken_height};
 pub use self::holds::expired;
+pub use self::lifecycle::{HOLD_CHANGES_MAX, RefundList, RefundablePart, refundable_parts, refunded_amount};
 pub use self::lookup::{DetailIds, unknown_request};
 pub use self::matching::{Matcher, indexed_pairs, line_has_metadata, matches_search};
 pub use self::payment::{Part, Payment, Search, payments_of};
@@ -64,7 +67,8 @@ pub use self::related::{HOLD_METADATA_KEY, related_holds};
 pub use self::report::history_page;
 pub use self::row::{Around, Moved};
 pub use self::sink::Sink;
-pub use self::source::{Mention, Mentions, Seek, Source};
+pub use self::source::{EachAccount, Mention, Mentions, Seek, Source};
+pub use self::turnover::turnover;
 
 use self::span::Span;
 
@@ -78,6 +82,7 @@ pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Res
         IndexQuery::EntryAt { height, index } => lookup::entry_at(source, *height, *index),
         IndexQuery::Entries(ids) => lookup::entries(source, ids),
         IndexQuery::Details(id) => lookup::details(source, &parse_id(id)?),
+        IndexQuery::Payment(query) => lifecycle::answer(source, query, sink),
         IndexQuery::Block(height) => blocks::block(source, *height, head),
         IndexQuery::BlockPrefix(height) => blocks::prefix(source, *height, head),
         IndexQuery::Blocks { from, to } => blocks::stream(source, *from, *to, head, sink),

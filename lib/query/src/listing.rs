@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, NodeReply};
-use raftbank_ledger::{AccountSnapshot, AccountState};
+use raftbank_ledger::{AccountSnapshot, AccountState, Totals};
 
 use crate::sink::deliver;
 use crate::{Error, Sink};
@@ -79,6 +79,15 @@ pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery)
         more: more + skipped.len() as u64,
         sums: sums.into_iter().map(|(asset, sum)| AccountState::new(asset, 0).with_balance(sum).encode()).collect(),
     })
+}
+
+/// The sums over the accounts of all pages.
+pub fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> NodeReply {
+    let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
+    let rows = snapshot.rows().chain(unused).map(|(account, state)| (account.as_str(), state));
+    let mut totals = Totals::default();
+    query.matching(rows).for_each(|state| totals.add(state));
+    NodeReply::Totals { height: snapshot.height, totals: totals.encode() }
 }
 
 fn encoded((name, state): (&str, AccountState)) -> (String, Vec<u8>) {

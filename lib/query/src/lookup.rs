@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftbank_api::{
     ApiError, DetailsReply, EntriesReply, EntryRow, FailKind, HELD_ROWS_MAX, HeldRow, HoldDetails, NodeReply,
 };
-use raftbank_ledger::{Entry, LineKind, Original, Outcome, RelatedHold, RequestId};
+use raftbank_ledger::{Entry, LineKind, Original, Outcome, Pending, RelatedHold, Request, RequestId, Returned};
 
 use crate::{Error, Position, Source, parse_id};
 
@@ -76,39 +76,77 @@ pub fn entries(source: &impl Source, ids: &[String]) -> Result<NodeReply, Error>
 }
 
 pub fn details(source: &impl Source, wanted: &RequestId) -> Result<NodeReply, Error> {
-    let height = source.head();
-    let found = source.find(wanted)?.ok_or_else(|| Error::Rejected(unknown_request(wanted, height)))?;
-    let (position, _, entry) = &found;
-    let (ids, entry_row) = (DetailIds::of(entry, wanted), row(source, *position, entry)?);
-    let (mut holds, mut totals, mut hold, mut other) = (Vec::new(), BTreeMap::new(), None, None);
-    for id in &ids.holds {
-        // The steps of a transaction often refer to the holds of one earlier transaction.
-        let has_it = |(.., entry): &(Position, u64, Entry)| entry.ids().any(|own| own == id);
-        if !has_it(&found) && !other.as_ref().is_some_and(has_it) {
-            other = source.find(id)?;
+    Ok(NodeReply::Details(Box::new(RequestState::read(source, wanted)?.into_reply(source)?)))
+}
+
+/// A request with holds and refund totals as of the source's head.
+pub(crate) struct RequestState {
+    pub position: Position,
+    pub entry: Entry,
+    pub holds: BTreeMap<RequestId, Pending>,
+    pub totals: BTreeMap<RequestId, Returned>,
+    /// The hold of [`DetailIds::hold`], if it exists.
+    pub hold: Option<(RequestId, HoldDetails)>,
+    /// The last entry that placed a hold. The steps of a transaction often refer to the holds of one earlier one.
+    placing: (Position, u64, Entry),
+}
+
+impl RequestState {
+    /// Reads what [`DetailIds`] names.
+    pub fn read(source: &impl Source, wanted: &RequestId) -> Result<Self, Error> {
+        let found = source.find(wanted)?.ok_or_else(|| Error::Rejected(unknown_request(wanted, source.head())))?;
+        let (position, _, entry) = found.clone();
+        let DetailIds { hold, holds, payment } = DetailIds::of(&entry, wanted);
+        let hold = hold.cloned();
+        let is_refundable = payment.is_some();
+        let mut state =
+            Self { position, entry, holds: BTreeMap::new(), totals: BTreeMap::new(), hold: None, placing: found };
+        for id in holds {
+            let Some(RelatedHold { pending, memo, .. }) = state.add_hold(source, &id)? else { continue };
+            if hold.as_ref() == Some(&id) {
+                let ended = pending.ended_by.as_ref().map(|by| block_of(source, by)).transpose()?;
+                let has_steps = !source.hold_steps(&id, Position::new(source.head() + 1, 0), 1)?.is_empty();
+                state.hold = Some((id, HoldDetails { memo, ended, has_steps }));
+            }
         }
-        let Some((at, time_ms, placing)) = (if has_it(&found) { Some(&found) } else { other.as_ref() }) else {
-            continue;
-        };
-        let Some(placed) = RelatedHold::placed_by(placing, id, *time_ms) else { continue };
-        let pending = source.changed_hold(id, at.height()..=height)?.unwrap_or(placed.pending);
-        if ids.hold == Some(id) {
-            let ended = pending.ended_by.as_ref().map(|by| block_of(source, by)).transpose()?;
-            let has_steps = !source.hold_steps(id, Position::new(height + 1, 0), 1)?.is_empty();
-            hold = Some(HoldDetails { memo: placed.memo, ended, has_steps });
+        if is_refundable {
+            state.totals.extend(total_of(source, &state.entry.request, position)?.map(|total| (wanted.clone(), total)));
         }
-        holds.push(HeldRow { id: id.to_string(), pending: pending.encode() });
-        totals.extend(source.refund_total(id, at.height()..=height)?.map(|total| (id, total)));
+        Ok(state)
     }
-    if let Some(id) = ids.payment {
-        let total = match source.refund_total(id, position.height()..=height)? {
-            None if entry.request.transaction().is_some() => source.drawn(id, position.height())?,
-            total => total,
-        };
-        totals.extend(total.map(|total| (id, total)));
+
+    /// Adds a hold with its refund total, and returns it as it is now.
+    pub fn add_hold(&mut self, source: &impl Source, id: &RequestId) -> Result<Option<RelatedHold>, Error> {
+        if !self.placing.2.ids().any(|own| own == id) {
+            let Some(found) = source.find(id)? else { return Ok(None) };
+            self.placing = found;
+        }
+        let (position, time_ms, placing) = &self.placing;
+        let Some(mut hold) = RelatedHold::placed_by(placing, id, *time_ms) else { return Ok(None) };
+        let heights = position.height()..=source.head();
+        hold.pending = source.changed_hold(id, heights.clone())?.unwrap_or(hold.pending);
+        self.holds.insert(id.clone(), hold.pending.clone());
+        self.totals.extend(source.refund_total(id, heights)?.map(|total| (id.clone(), total)));
+        Ok(Some(hold))
     }
-    let totals = totals.into_iter().map(|(id, total)| (id.to_string(), total.encode())).collect();
-    Ok(NodeReply::Details(Box::new(DetailsReply { height, entry: entry_row, holds, totals, hold })))
+
+    pub fn into_reply(self, source: &impl Source) -> Result<DetailsReply, Error> {
+        Ok(DetailsReply {
+            height: source.head(),
+            entry: row(source, self.position, &self.entry)?,
+            holds: self.holds.iter().map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() }).collect(),
+            totals: self.totals.iter().map(|(id, total)| (id.to_string(), total.encode())).collect(),
+            hold: self.hold.map(|(_, details)| details),
+        })
+    }
+}
+
+/// The refund total of a recorded request. A transaction without refunds may still have one for its draws and captures.
+pub(crate) fn total_of(source: &impl Source, request: &Request, position: Position) -> Result<Option<Returned>, Error> {
+    match source.refund_total(&request.id, position.height()..=source.head())? {
+        None if request.transaction().is_some() => source.drawn(&request.id, position.height()),
+        total => Ok(total),
+    }
 }
 
 /// Height and time of the block of a request that ended a hold.

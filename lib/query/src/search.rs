@@ -222,6 +222,13 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
     }
 }
 
+/// Sends the holds of one entry.
+pub(crate) fn send_holds(position: Position, holds: &[RelatedHold], sink: &impl Sink) -> Result<(), Error> {
+    holds.chunks(HOLDS_PER_REPLY).try_for_each(|holds| {
+        deliver(sink, &NodeReply::RelatedHolds { rows: holds.iter().map(|hold| hold_row(position, hold)).collect() })
+    })
+}
+
 fn hold_row(position: Position, hold: &RelatedHold) -> RelatedHoldRow {
     RelatedHoldRow {
         height: position.height(),

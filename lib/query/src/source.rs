@@ -45,6 +45,9 @@ pub type Mentions<'a> = Box<dyn FnMut(&mut Vec<Mention>) -> Result<bool, Error> 
 /// It adds its work to the counter, in units of one request that is read in sequence.
 pub type Seek<'a> = Box<dyn FnMut(Position, &mut u64) -> Result<Option<Position>, Error> + 'a>;
 
+/// Receives an account's position in a list and some of its mentions.
+pub type EachAccount<'a> = &'a mut dyn FnMut(usize, &[Mention]) -> Result<(), Error>;
+
 /// A node's committed chain up to one block, with its indexes. Heights and positions must not exceed the head.
 #[allow(clippy::missing_errors_doc)]
 pub trait Source {
@@ -100,6 +103,27 @@ pub trait Source {
         heights: RangeInclusive<u64>,
         may_sum: bool,
     ) -> Result<Mentions<'_>, Error>;
+
+    /// [`Source::mentions`] of many accounts in one pass and in no particular order, or with `may_sum` their
+    /// [`Source::summed_mentions`]. The accounts are sorted, and `heights` starts with the first block of a day.
+    fn mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), Error>;
+
+    /// Likewise their [`Source::dated_mentions`] with these value dates, up to the last of `heights`. A sum has only
+    /// requests before the first of `heights`, or none of those.
+    fn dated_mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        days: RangeInclusive<u32>,
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), Error>;
 
     /// The sum of [`Mention::lines`] up to and including a position.
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error>;

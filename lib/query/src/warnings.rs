@@ -20,8 +20,13 @@ pub fn possibly_later_payments<'a>(
     // A hold's money moved when it was captured. Of several captures, the refunded one need not be the last.
     let capture = |id| holds.get(id).filter(|hold| hold.posted > 0 && hold.partial == 0)?.ended_by.as_ref();
     let payments = refund.operation.refunded_ids().into_iter().map(|id| capture(id).unwrap_or(id));
-    // Without value dates, the order of the blocks settles it.
-    payments.filter(|id| refund.date.is_some() || quoted(id).is_none_or(|paid| paid.date.is_some())).collect()
+    let may_be_later = |id: &&RequestId| match (refund.date, quoted(id).map(|paid| paid.date)) {
+        // The order of the blocks settles it.
+        (None, Some(None)) => false,
+        (Some(refunded), Some(Some(paid))) => refunded < paid,
+        _ => true,
+    };
+    payments.filter(may_be_later).collect()
 }
 
 /// A refund counts before its payment does.

@@ -129,6 +129,7 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
         ("GET /v1/checkpoint", None, ALL),
         ("GET /v1/consistency?old=1", None, ALL),
         ("GET /v1/totals", None, ALL),
+        ("GET /v1/turnover", None, ALL),
         ("POST /v1/attestations", Some(json!({ "prefix": "a" })), "operate"),
         ("GET /v1/keys", None, ALL),
         ("GET /v1/assets", None, ALL),

@@ -21,9 +21,11 @@ mod retries;
 mod round_trips;
 mod spend;
 mod streaming;
+mod time_zone;
 mod tokens_file;
 mod totals;
 mod transactions;
+mod turnover;
 mod wallets;
 
 use std::io::{Read, Write};

@@ -152,5 +152,5 @@ async fn receipts_download_their_block_once_and_the_public_keys_cost_nothing() {
     assert!(!fragment.contains(['&', ' ', '\n']), "{body}");
 
     tap.fail(&["BlockPrefix"], &ApiError::unsupported("0.5.0"));
-    assert!(get(&api.token, "/request?id=legs").1.contains(&"BlockPrefix".to_owned()));
+    assert!(get(&api.token, "/v1/accounts/a0/proof").1.contains(&"BlockPrefix".to_owned()));
 }

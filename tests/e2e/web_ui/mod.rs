@@ -1,5 +1,6 @@
 //! The web UI as a console for support and accounting, checked in the HTML that the gateway serves.
 
+mod cards;
 mod payments;
 mod proofs;
 mod reviews;
@@ -186,12 +187,12 @@ async fn payment_page_shows_its_state_and_refunds_per_step() {
     assert_eq!(market.balance("buyer"), "4200.00");
     market.get("/refund?id=r1&payment=capture-17").has(&["already been submitted as r1"]);
     let capture = market.get("/request?id=capture-17");
-    capture.has(&["400.00 EUR refunded", "40.00 EUR refunded", "Timeline Hold order-17", "Refund r1"]);
+    capture.has(&["400.00 EUR refunded", "40.00 EUR refunded", "Timeline Held order-17", "Refund r1"]);
     assert_eq!(["capture-17", "order-17"].map(state), ["Partly refunded"; 2]);
     market.get("/account?name=fees").has(&["seller 40.00 refunded"]);
 
     let refused = market.get("/refund/review?id=r2&payment=capture-17&scope=steps&step-0=801&step-1=1");
-    assert_eq!(refused.has(&["step 0:", "Up to 800.00 EUR of 1,200.00 EUR"]).status, 422);
+    assert_eq!(refused.has(&["the refund from seller:", "Up to 800.00 EUR of 1,200.00 EUR"]).status, 422);
     market.get("/refund/review?id=r2&payment=capture-17&scope=steps").has(&["enter an amount"]);
     market.confirm(&market.admin, &market.get("/refund/review?id=r2&payment=capture-17&scope=all"), "/back", "");
     assert_eq!((market.balance("buyer"), state("capture-17")), (json!("5000.00"), "Refunded".to_owned()));

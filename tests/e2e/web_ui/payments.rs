@@ -119,9 +119,11 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
 
     let file = market.get("/payments.csv?account=promo&from=2020-01-01");
     assert!(file.head.contains("payments-from-2020-01-01.csv") && file.html.starts_with("\u{feff}date,"), "{file:?}");
-    for row in [",tent,draw,partly_refunded,15.07,EUR,10.07,buyer promo,seller,Trekking tent,owner,", ",'=1+1,"] {
+    for row in [",tent,draw,completed,5.00,EUR,,promo,seller,Trekking tent,owner,", ",'=1+1,"] {
         assert!(file.html.contains(row), "{}", file.html);
     }
+    let whole = ",tent,draw,partly_refunded,15.07,EUR,10.07,buyer promo,seller,Trekking tent,owner,";
+    assert!(market.get("/payments.csv").html.contains(whole));
     for (query, why) in [
         ("min=12+EUR", "Min. amount: &quot;12 EUR&quot; is not an amount"),
         ("min=2&max=1", "minimum amount 2 is above the maximum 1"),

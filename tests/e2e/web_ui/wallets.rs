@@ -91,8 +91,8 @@ fn refund_of_a_hold_between_captures(market: &Market) {
     market.steps("day-1", part("30"));
     market.steps("rain", json!([{ "op": "reverse", "request": "tour" }]));
     market.steps("day-2", part("50"));
-    market.get("/request?id=day-1").has(&["30.00 EUR Refunded"]);
-    market.get("/request?id=day-2").has(&["50.00 EUR Captured"]).lacks(&["rain"]);
+    market.get("/request?id=day-1").has(&["30.00 EUR Walnut desk tour Partial capture Refunded"]);
+    market.get("/request?id=day-2").has(&["50.00 EUR Walnut desk tour Partial capture Captured"]).lacks(&["rain"]);
     market.get("/refund?payment=day-2").has(&["Up to 50.00 EUR"]);
     market.steps("goodwill", json!([{ "op": "reverse", "request": "tour", "amount": "8" }]));
     market.get("/request?id=day-2").has(&["8.00 EUR of 50.00 EUR was refunded", "goodwill"]).lacks(&["rain"]);
@@ -108,7 +108,7 @@ fn draws(market: &Market) {
     let draw = json!({ "op": "draw", "from": ["promo", "voucher", "buyer"], "to": "seller", "amount": "32" });
     market.steps("lunch", json!([draw]));
     market.get("/request?id=lunch").has(&[
-        "32.00 EUR Completed",
+        "32.00 EUR Draw Completed",
         "Source 1 of 3 promo → seller 5.00 EUR",
         "Source 2 of 3 voucher → seller nothing taken",
         "Source 3 of 3 buyer → seller 27.00 EUR",
@@ -124,7 +124,7 @@ fn draws(market: &Market) {
         }
     }
     market.steps("sweep", json!([{ "op": "draw", "from": ["voucher"], "to": "fees" }]));
-    market.get("/request?id=sweep").has(&["Sweep sweep", "Nothing was available"]);
+    market.get("/request?id=sweep").has(&["Sweep Completed", "Nothing was available"]);
     market.get("/account?name=voucher").has(&["Sweep, nothing moved"]);
 }
 
@@ -135,7 +135,8 @@ fn draw_in_equal_shares(market: &Market) {
     market.steps("half-back", json!([{ "op": "reverse", "request": "halves", "amount": "3" }]));
     for (account, other, state) in [("buyer", "voucher", "Refunded"), ("voucher", "buyer", "Completed")] {
         let token = market.token(&format!("{account}-reader"), &format!("--role read --account {account}"));
-        for path in ["/request?id=halves", "/payments?type=draw", "/search?q=halves"] {
+        market.get_as(&token, "/request?id=halves").has(&[&format!("3.00 EUR Draw {state}")]).lacks(&[other]);
+        for path in ["/payments?type=draw", "/search?q=halves"] {
             market.get_as(&token, path).has(&[&format!("3.00 EUR {state}")]).lacks(&[other]);
         }
     }
@@ -146,7 +147,7 @@ fn forced_payment(market: &Market) {
     let bank = market.token("bank", "--role pay,force");
     let penalty = json!({ "from": "promo", "to": "fees", "amount": "15", "force": true });
     assert_eq!(market.gateway.write(&bank, "/v1/transfers", "penalty", &penalty).unwrap().status, 201);
-    market.get("/request?id=penalty").has(&["15.00 EUR Completed Forced", "Transfer Forced"]);
+    market.get("/request?id=penalty").has(&["15.00 EUR Transfer Completed Forced", "Transfer Forced"]);
     market.get("/account?name=promo").has(&["fees Forced"]);
     for path in ["/accounts", "/search?q=promo"] {
         assert_eq!(market.get(path).has(&["promo Frozen -14.00 EUR"]).text().matches("Frozen").count(), 1, "{path}");

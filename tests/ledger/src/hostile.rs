@@ -295,6 +295,7 @@ fn any_genesis() -> impl Strategy<Value = Genesis> {
         vec(any_transfer, 0..3),
     )
         .prop_map(|(name, salt, members, difficulty, time_ms, accounts, transfers)| Genesis {
+            time_zone: None,
             assets: BTreeMap::new(),
             name,
             salt,

@@ -83,6 +83,7 @@ fn member(name: &str, key: u8) -> (NodeName, MemberKey) {
 
 fn genesis() -> Genesis {
     Genesis {
+        time_zone: None,
         name: "test".into(),
         salt: "pepper".into(),
         members: (["n1", "n2", "n3"].into_iter().zip(KEYS))

@@ -75,6 +75,7 @@ fn measured_execution(leader: &mut State, follower: &mut State, requests: Vec<Re
 /// A ledger with all accounts.
 fn funded_state() -> Result<State> {
     let genesis = Genesis {
+        time_zone: None,
         name: "counts".to_owned(),
         salt: "execution".to_owned(),
         members: founders(1),

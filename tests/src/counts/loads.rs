@@ -114,6 +114,7 @@ fn messages(requests: &[Request], together: bool) -> Result<Vec<NodeRequest>> {
 fn genesis() -> Result<Genesis> {
     let accounts = (0..GENESIS_ACCOUNTS).map(|number| Ok(GenesisAccount::new(account(number)?, BALANCE)));
     Ok(Genesis {
+        time_zone: None,
         name: "counts".to_owned(),
         salt: "counts".to_owned(),
         members: crate::members::founders(3),

@@ -28,6 +28,7 @@ fn chain() -> Vec<Vec<u8>> {
 fn chain_of(blocks: Vec<Vec<Request>>) -> Vec<Vec<u8>> {
     let open = |name| GenesisAccount::new(account(name), 100);
     let genesis = Genesis {
+        time_zone: None,
         name: "test".to_owned(),
         salt: "salt".to_owned(),
         members: crate::members::founders(1),

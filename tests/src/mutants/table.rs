@@ -147,6 +147,7 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::OnlyNewestHeadSigned => vec![Named("node", "removed_voter_signs_although_it_gets_no_further_blocks")],
         Mutant::FinalizeWhileUnsigned => vec![Named("node", "finalize_waits_for_a_removed_voter_to_sign")],
         Mutant::StopWithoutProof => vec![Named("node", "removed_node_asks_to_be_stopped_only_on_proof")],
+        Mutant::RetryForgetsLocalDate => vec![ClusterSim],
         Mutant::ConditionIgnored | Mutant::ConditionNotForwarded => vec![ClusterSim],
         Mutant::ConditionForwardedBlindly => {
             vec![Named("node", "follower_that_missed_the_upgrade_keeps_the_condition")]

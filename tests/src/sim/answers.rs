@@ -67,10 +67,10 @@ impl Blocks {
                         WriteOutcome::Committed => "committed",
                         WriteOutcome::Refused { code, .. } => code,
                     };
-                    (recorded.height, recorded.index, recorded.outcome.code(), recorded.digest)
-                        == (*height, *index, code, Some(*digest))
+                    (recorded.height, recorded.index, recorded.outcome.code()) == (*height, *index, code)
+                        && recorded.is_of(digest)
                 }),
-                Err(error) if error.code == "id_reused" => recorded.is_some_and(|other| other.digest != Some(*digest)),
+                Err(error) if error.code == "id_reused" => recorded.is_some_and(|other| !other.is_of(digest)),
                 Err(error) if error.code == ALREADY_FINALIZED => end.level == LEVEL_MAX,
                 Err(_) => true,
             };

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::{Index, Term};
-use raftbank_ledger::{Block, Hash, Operation, Outcome, RequestId};
+use raftbank_ledger::{Block, Day, Entry, Hash, Operation, Outcome, Request, RequestId};
 
 use super::effects::Effects;
+use super::time_zones::{local_day, offset_set_by};
 
 /// A block in a leader's log.
 #[derive(Debug)]
@@ -38,8 +39,19 @@ pub struct Recorded {
     pub outcome: Outcome,
     /// The digest of its request; `None` for the id of a hold within a transaction.
     pub digest: Option<Hash>,
+    /// Its value date.
+    pub date: Option<Day>,
+    /// The digest without that date, if it is the local day of a zone that the ledger has had.
+    pub undated_digest: Option<Hash>,
     /// Whether a client was told that its own submission created it.
     pub is_claimed: bool,
+}
+
+impl Recorded {
+    /// Whether a request with this digest is the one that was recorded.
+    pub fn is_of(&self, digest: &Hash) -> bool {
+        [self.digest, self.undated_digest].contains(&Some(*digest))
+    }
 }
 
 /// The end of the chain, and the feature level, after a committed record.
@@ -59,6 +71,8 @@ pub struct Blocks {
     pub times: BTreeMap<Hash, u64>,
     pub recorded: BTreeMap<RequestId, Recorded>,
     pub effects: Effects,
+    /// The height and the UTC offset of each committed time zone.
+    pub zones: Vec<(u64, i32)>,
     /// By index. Index 0 stands for block 0.
     committed: Vec<Committed>,
 }
@@ -71,6 +85,7 @@ impl Blocks {
             times: BTreeMap::from([(genesis.hash(), genesis.header.time_ms)]),
             recorded: BTreeMap::new(),
             effects: Effects::default(),
+            zones: Vec::new(),
             committed: vec![Committed { term: 0, height: 0, hash: genesis.hash(), level }],
         }
     }
@@ -98,10 +113,23 @@ impl Blocks {
             for (entry, index) in block.entries.iter().zip(0..) {
                 end.level = entry.raised_level().unwrap_or(end.level);
                 self.effects.record((end.height, index), entry);
+                self.zones.extend(offset_set_by(entry).map(|offset_s| (end.height, offset_s)));
+                let Entry { request, outcome } = entry;
+                let is_local =
+                    |(_, offset_s): &(u64, i32)| request.date == Some(local_day(block.header.time_ms, *offset_s));
+                let undated = self.zones.iter().any(is_local).then(|| Request { date: None, ..request.clone() });
                 for id in entry.ids() {
-                    let digest = (*id == entry.request.id).then(|| entry.request.digest());
-                    let (height, outcome) = (end.height, entry.outcome);
-                    self.recorded.insert(id.clone(), Recorded { height, index, outcome, digest, is_claimed: false });
+                    let is_own = *id == request.id;
+                    let recorded = Recorded {
+                        height: end.height,
+                        index,
+                        outcome: *outcome,
+                        digest: is_own.then(|| request.digest()),
+                        date: request.date,
+                        undated_digest: undated.as_ref().filter(|_| is_own).map(Request::digest),
+                        is_claimed: false,
+                    };
+                    self.recorded.insert(id.clone(), recorded);
                 }
             }
         }

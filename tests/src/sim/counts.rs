@@ -36,6 +36,8 @@ crate::kernel::counts! {
     movements_proven: "movement receipts",
     revoked: "settings: secrets revoked",
     revoked_writes: "settings: writes refused for their secret",
+    dated_locally: "settings: payments dated with another day than in UTC",
+    retried_on_another_day: "settings: retries on another local day",
     duplicates: "duplicates",
     not_executed: "commands not executed",
     unknown: "commands with unknown outcome",

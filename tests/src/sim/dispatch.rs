@@ -44,6 +44,10 @@ impl World {
                 self.operate();
                 return Ok(());
             }
+            Event::TimeZone => {
+                self.change_time_zone();
+                return Ok(());
+            }
             Event::Secret => {
                 self.use_secret();
                 return Ok(());

@@ -127,6 +127,8 @@ pub enum Event {
     Operator,
     /// A secret is revoked or used.
     Secret,
+    /// The time zone is changed.
+    TimeZone,
     /// A machine is decommissioned.
     Retire(NodeId),
     /// A client acts.

@@ -68,6 +68,7 @@ impl ClusterSpec {
             checkpoint_ms: self.checkpoint_ms,
             software: "sim/0.2.0".to_owned(),
             level_max: LEVEL_MAX,
+            utc_offset_s: raftbank_node::testing::offset_in_name,
         }
     }
 }

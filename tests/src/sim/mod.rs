@@ -53,6 +53,7 @@ mod run;
 mod scenes;
 #[cfg(test)]
 mod tests;
+mod time_zones;
 mod turn;
 mod upgrade;
 mod world;

@@ -32,6 +32,7 @@ pub fn genesis(members: usize, difficulty: u8) -> Genesis {
         GenesisAccount { asset: Some(asset.to_string()), ..open }
     };
     Genesis {
+        time_zone: None,
         name: "sim".to_owned(),
         salt: "salt".to_owned(),
         members: founders(members),

@@ -35,6 +35,9 @@ impl Simulation for World {
         self.add_clients(clients, if is_directed { 100_000 } else { pauses_us });
         self.operator.is_restless = setup.chance(if is_directed { 100 } else { 500 });
         self.later(100_000, Event::Operator);
+        if self.time_zones.is_some() {
+            self.later(100_000, Event::TimeZone);
+        }
         if self.revocations.is_some() {
             self.later(100_000, Event::Secret);
         }
@@ -215,6 +218,7 @@ pub(super) fn check_final_state(world: &mut World) -> Result<(), Violation> {
     }
     world.counts.movements_proven += super::movements::check(&blocks, &world.blocks.effects)?;
     world.check_queries(&blocks)?;
+    world.check_time_zones(&blocks)?;
     world.kernel.trace.mix(&[summary.blocks, summary.requests, summary.committed, summary.unknown_found]);
     Ok(())
 }
@@ -224,18 +228,25 @@ impl World {
     pub(super) fn only_what_was_asked(&self, block: &Block) -> Result<(), Violation> {
         let of_clients = block.entries.iter().filter(|entry| entry.request.id.as_str().starts_with('c'));
         for entry in of_clients {
-            let mut request = entry.request.clone();
-            if let Operation::Transaction(transaction) = &mut request.operation {
-                (transaction.effects, transaction.failure) = (Vec::new(), None);
-            }
-            if let Operation::Attest(attestation) = &mut request.operation {
-                **attestation = raftbank_ledger::Attestation::new(attestation.prefix.clone());
-            }
-            if !self.asked.contains(&request.encode()) {
+            let may_have_got_date = !self.blocks.zones.is_empty();
+            if !self.was_asked(entry, entry.request.date) && !(may_have_got_date && self.was_asked(entry, None)) {
                 violated!("block {} has a request that nobody made: {:?}", block.header.height, entry.request);
             }
         }
         Ok(())
+    }
+
+    /// Whether a client has sent the request of an entry with this value date.
+    pub(super) fn was_asked(&self, entry: &raftbank_ledger::Entry, date: Option<raftbank_ledger::Day>) -> bool {
+        let mut request = entry.request.clone();
+        request.date = date;
+        if let Operation::Transaction(transaction) = &mut request.operation {
+            (transaction.effects, transaction.failure) = (Vec::new(), None);
+        }
+        if let Operation::Attest(attestation) = &mut request.operation {
+            **attestation = raftbank_ledger::Attestation::new(attestation.prefix.clone());
+        }
+        self.asked.contains(&request.encode())
     }
 
     fn count_outcomes(&mut self, block: &Block) {

@@ -22,6 +22,7 @@ use super::queries::Answered;
 use super::relay_list::{ADDRESSES, RelayLists};
 use super::requests::genesis;
 use super::revocations::Revocations;
+use super::time_zones::TimeZones;
 use super::upgrade::Upgrade;
 use crate::history::History;
 use crate::kernel::{Kernel, Rng};
@@ -41,6 +42,8 @@ pub struct World {
     pub(super) upgrade: Upgrade,
     /// `None`: no secret is revoked.
     pub(super) revocations: Option<Revocations>,
+    /// `None`: the ledger has no time zone.
+    pub(super) time_zones: Option<TimeZones>,
     pub(super) faults: Option<Faults>,
     /// `None`: nothing is ever evicted.
     pub(super) archiving: Option<Archiving>,
@@ -123,6 +126,7 @@ impl World {
             operator: Operator::default(),
             upgrade: Upgrade::default(),
             revocations: Revocations::draw(seed),
+            time_zones: TimeZones::draw(seed),
             faults: None,
             archiving: Archiving::draw(seed),
             clients: Vec::new(),

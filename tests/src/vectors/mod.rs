@@ -202,6 +202,7 @@ impl SampleLedger {
 /// The genesis file of the worked example.
 fn genesis(salt: &str) -> Result<Genesis> {
     Ok(Genesis {
+        time_zone: None,
         name: "test".into(),
         salt: salt.into(),
         members: [(NodeName::parse("n1")?, 1), (NodeName::parse("n2")?, 2), (NodeName::parse("n3")?, 3)]

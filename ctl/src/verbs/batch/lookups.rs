@@ -2,7 +2,7 @@
 
 use raftbank_api::{ApiError, FailKind};
 use raftbank_client::NodeClient;
-use raftbank_ledger::{Entry, RequestId};
+use raftbank_ledger::{Entry, LocalDate, RequestId};
 use tokio::task::JoinSet;
 
 use crate::failure::Failure;
@@ -62,12 +62,14 @@ pub async fn locate<K: Copy + Send + 'static>(
     Ok(concurrently(keys, find).await?.into_iter().flatten().collect())
 }
 
-/// Visits the entries at these positions, reading each block once.
+/// Visits the entries at these positions, reading each block once. The flag says that a row without a date matches the
+/// entry's, because the ledger's time zone may have supplied that.
 pub async fn entries<K: Copy + Ord>(
     node: &NodeClient,
     mut located: Vec<Located<K>>,
-    mut visit: impl FnMut(K, &Entry),
+    mut visit: impl FnMut(K, &Entry, bool),
 ) -> Result<(), Failure> {
+    let has_zone = node.calendar().await?.time_zone().is_some();
     located.sort_unstable();
     let mut located = located.into_iter().peekable();
     while let Some(height) = located.peek().map(|next| next.height) {
@@ -76,7 +78,7 @@ pub async fn entries<K: Copy + Ord>(
             let entry = block.entries.get(index as usize).ok_or_else(|| {
                 Failure::new(FailKind::Corruption, "bad_block", format!("block {height} has no request {index}"))
             })?;
-            visit(key, entry);
+            visit(key, entry, has_zone && LocalDate::of(entry.request.date, block.header.time_ms).get().is_some());
         }
     }
     Ok(())

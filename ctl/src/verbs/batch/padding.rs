@@ -51,9 +51,10 @@ pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure
 
 async fn check_rows(node: &NodeClient, rows: &[(u64, Request)], widths: &BTreeSet<usize>) -> Result<(), Failure> {
     let mut paid = BTreeSet::new();
-    lookups::entries(node, twins(node, rows, widths).await?, |(at, width), entry| {
+    lookups::entries(node, twins(node, rows, widths).await?, |(at, width), entry, has_local_date| {
         let (request, twin) = (&rows[at].1, &entry.request);
-        if entry.outcome == Outcome::Committed && twin.operation == request.operation && twin.date == request.date {
+        let is_same_day = twin.date == request.date || has_local_date && request.date.is_none();
+        if entry.outcome == Outcome::Committed && twin.operation == request.operation && is_same_day {
             paid.insert((at, width));
         }
     })

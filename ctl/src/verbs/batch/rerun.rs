@@ -82,9 +82,11 @@ impl<'a> Claims<'a> {
             let id = |number| format!("{}:{number}", self.prefix);
             let located = lookups::locate(node, (first..=last).collect(), id).await?;
             let mut conflicts = Vec::new();
-            lookups::entries(node, located, |number, entry| match self.match_entry(number, entry) {
-                Ok(line) => lines.extend(line),
-                Err(failure) => conflicts.push((number, failure)),
+            lookups::entries(node, located, |number, entry, has_local_date| {
+                match self.match_entry(number, entry, has_local_date) {
+                    Ok(line) => lines.extend(line),
+                    Err(failure) => conflicts.push((number, failure)),
+                }
             })
             .await?;
             if let Some((_, failure)) = conflicts.into_iter().min_by_key(|(number, _)| *number) {
@@ -97,11 +99,13 @@ impl<'a> Claims<'a> {
     }
 
     /// Returns the line that repeats a recorded request, or fails if the file contradicts it.
-    fn match_entry(&self, number: u64, entry: &Entry) -> Result<Option<u64>, Failure> {
+    fn match_entry(&self, number: u64, entry: &Entry, has_local_date: bool) -> Result<Option<u64>, Failure> {
+        let undated = || Request { date: None, ..entry.request.clone() };
         let claim = self.all.get(self.all.partition_point(|claim| claim.number < number));
         let was_paid = entry.outcome == Outcome::Committed;
         let (line, now) = match claim.filter(|claim| claim.number == number) {
             Some(claim) if claim.digest == digest(&entry.request) => return Ok(Some(claim.line)),
+            Some(claim) if has_local_date && claim.digest == digest(&undated()) => return Ok(Some(claim.line)),
             Some(claim) => (claim.line, "the row has since changed"),
             // A refused row is retried under a new id.
             None if !was_paid && self.has_own_ids => return Ok(None),

@@ -17,6 +17,7 @@ fn genesis() -> Block {
     let of = |name: &str, balance: u64| GenesisAccount::new(account(name), balance);
     let accounts = vec![of("alice", 100), of("bob", 0), of("carol", 7)];
     let genesis = Genesis {
+        time_zone: None,
         name: "test".into(),
         salt: "salt".into(),
         members,

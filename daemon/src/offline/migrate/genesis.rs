@@ -41,6 +41,7 @@ pub fn convert(
     }
     let balance = |name| balances.get(name).copied().unwrap_or(0);
     let genesis = Genesis {
+        time_zone: None,
         name: old.parameters.name.clone(),
         salt: salt(old),
         members: BTreeMap::from([(node.clone(), key)]),

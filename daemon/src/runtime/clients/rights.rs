@@ -81,7 +81,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
             let privilege = Request::privilege_of(request).filter(|privilege| *privilege != Privilege::User)?;
             let what = match Verb::of(request)? {
                 Verb::Transaction => "force a transfer or refund".to_owned(),
-                Verb::Put => "change the cluster's settings, such as its tokens".to_owned(),
+                Verb::Put => "change the cluster's settings, such as its tokens or time zone".to_owned(),
                 verb => format!("send `{}` requests", verb.name()),
             };
             Some((privilege, what))
@@ -93,6 +93,10 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::ExecuteMany { .. }
         | NodeRequest::ExecuteManyUnless { .. }
         | NodeRequest::Settings { .. }
+        | NodeRequest::Calendar
+        | NodeRequest::Turnover(_)
+        | NodeRequest::Payment(_)
+        | NodeRequest::AccountTotals { .. }
         | NodeRequest::Facts { .. }
         | NodeRequest::Balance { .. }
         | NodeRequest::Account { .. }

@@ -173,7 +173,7 @@ impl Workers {
             Q::EntryAt { .. } | Q::Details(_) => &self.point_reads,
             Q::Entries(ref ids) if ids.len() == 1 => &self.point_reads,
             Q::Entries(_) | Q::AccountAt { .. } => &self.short_lists,
-            Q::Refunds(_) | Q::HoldSteps { .. } => &self.short_streams,
+            Q::Payment(_) | Q::Refunds(_) | Q::HoldSteps { .. } => &self.short_streams,
             Q::Voters => &self.replays,
             Q::Report(_) | Q::Search { .. } | Q::Movements { .. } | Q::History { .. } => &self.queries,
         };
@@ -213,7 +213,7 @@ impl Workers {
         });
     }
 
-    /// Serves a page of the accounts, all of them, or their totals.
+    /// Serves a page of the accounts, all of them, their totals or their turnover.
     pub(super) fn list(&self, request: Listing, responder: Responder<NodeReply>, state: &State) {
         let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
         let Ok(pinned) = Arc::clone(&self.snapshot_rows).try_acquire_many_owned(rows) else {
@@ -221,12 +221,18 @@ impl Workers {
             responder.finish(&failed(FailKind::NotExecuted, "overloaded", message));
             return;
         };
-        let is_page = matches!(request, Listing::Page(_) | Listing::Totals { at: None, .. });
+        let pool = match request {
+            Listing::Page(_) | Listing::PageTotals(_) | Listing::Totals { at: None, .. } => &self.pages,
+            Listing::Turnover(_) => &self.queries,
+            Listing::Current | Listing::Past { .. } | Listing::Totals { .. } => &self.streams,
+        };
         let (snapshot, order) = (state.account_snapshot(), Arc::clone(&self.name_order));
-        self.spawn(if is_page { &self.pages } else { &self.streams }, responder, move |reader, caller| {
+        self.spawn(pool, responder, move |reader, caller| {
             let (_pinned, height) = (pinned, snapshot.height);
             match request {
                 Listing::Page(query) => Ok(listing::page(&snapshot, &order, &query)),
+                Listing::PageTotals(query) => Ok(listing::totals(&snapshot, &query)),
+                Listing::Turnover(query) => raftbank_query::turnover(&view(reader, height)?, &snapshot, &query, caller),
                 Listing::Current => listing::all(&snapshot, caller),
                 Listing::Past { at, is_stream } => {
                     raftbank_query::accounts_at(&view(reader, height)?, &snapshot, at, is_stream, caller)

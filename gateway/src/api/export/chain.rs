@@ -5,7 +5,7 @@
 
 use raftbank_client::api::{FailKind, When};
 use raftbank_client::ledger::{Block, Hash};
-use raftbank_client::{ApiError, NodeClient, Span, when};
+use raftbank_client::{ApiError, NodeClient, Span};
 use raftbank_proofs::block_json;
 
 /// Fewer than a connection buffers for a stream, so that an unread page blocks no other request.
@@ -28,9 +28,10 @@ pub struct ChainExport {
 impl ChainExport {
     /// Begins an export that includes every write in `span` that was acknowledged before the call.
     pub async fn open(client: NodeClient, span: Span) -> Result<Self, ApiError> {
-        let from = when::in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
-        let to = span.to.map(|to| when::in_blocks(to, false)).transpose()?;
         let head = client.caught_up_height().await?;
+        let calendar = client.calendar().await?;
+        let from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
+        let to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
         // The node validates the span, and finds its start.
         let first = client.blocks(from, to).await?.next().await?;
         let (height_max, time_ms_max) = match to {

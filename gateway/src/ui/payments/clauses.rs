@@ -6,7 +6,8 @@ use raftbank_client::ledger::LineKind;
 use super::filter::{Filter, Type};
 use crate::ui::payment_state::State;
 
-/// Clauses of which every match meets one. A restricted token's rows are made of only some of a request's lines.
+/// Clauses of which every match meets one. The rows of a restricted token, or for one account, are made of only some of
+/// a request's lines.
 pub fn clauses(filter: &Filter, is_restricted: bool) -> Vec<TagClause> {
     let cases = [Tags::NONE, Tags::AMBIGUOUS].into_iter().chain(is_restricted.then_some(Tags::COMPOUND));
     let of_case = |case: Tags| {

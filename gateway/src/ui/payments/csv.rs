@@ -50,12 +50,13 @@ pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> R
         (None, Some(to)) => format!("payments-to-{to}.csv"),
         (Some(from), Some(to)) => format!("payments-{from}-to-{to}.csv"),
     };
-    let pieces = stream::try_unfold(Some(Scan::new(download.caller(), filter)), |scan| async move {
-        let Some(mut scan) = scan else { return Ok(None) };
-        let ((rows, end), mut text) = (scan.step(SEARCH_ROWS_MAX).await?, String::new());
-        write_rows(&mut text, &COLUMNS, &Vec::from_iter(rows.iter().map(row_cells)));
-        Ok(Some((text.into_bytes(), end.next.map(|_| scan))))
-    });
+    let pieces =
+        stream::try_unfold(Some(Scan::new(download.caller(), visitor.calendar.today(), filter)), |scan| async move {
+            let Some(mut scan) = scan else { return Ok(None) };
+            let ((rows, end), mut text) = (scan.step(SEARCH_ROWS_MAX).await?, String::new());
+            write_rows(&mut text, &COLUMNS, &Vec::from_iter(rows.iter().map(row_cells)));
+            Ok(Some((text.into_bytes(), end.next.map(|_| scan))))
+        });
     let mut header = BOM.to_owned();
     write_row(&mut header, &COLUMNS);
     Ok(document::download(&name, download.respond(header.into(), pieces).await?))

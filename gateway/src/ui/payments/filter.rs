@@ -2,14 +2,14 @@
 
 use maud::{Markup, html};
 use raftbank_client::api::When;
-use raftbank_client::ledger::{Account, Asset, Assets, Day, LineKind, Money};
-use raftbank_client::{Decimal, account, check_height};
+use raftbank_client::ledger::{Asset, Assets, Author, Day, LineKind, Money};
+use raftbank_client::{Decimal, check_height};
 use serde::Deserialize;
 
 use super::row::Row;
 use crate::position::Position;
 use crate::problem::Problem;
-use crate::rights::{Denied, Rights};
+use crate::rights::{Denied, Rights, Scope};
 use crate::ui::layout::url;
 use crate::ui::month::date_field;
 use crate::ui::payment_state::State;
@@ -43,6 +43,7 @@ pub struct FilterParams {
     min: String,
     max: String,
     account: String,
+    by: String,
     currency: String,
     r#type: String,
     state: String,
@@ -72,7 +73,9 @@ pub struct Filter {
     /// Bounds of the headline amount, inclusive.
     pub min: Option<Decimal>,
     pub max: Option<Decimal>,
-    pub account: Option<Account>,
+    /// An account or a prefix. Rows then show only those accounts' movements.
+    pub account: Option<Scope>,
+    pub author: Option<String>,
     pub asset: Option<Asset>,
     pub kind: Type,
     pub state: Option<State>,
@@ -105,9 +108,11 @@ impl Filter {
         if let Some((min, max)) = min.zip(max).filter(|(min, max)| !min.is_between(None, Some(*max))) {
             return Err(invalid("max", format!("the minimum amount {min} is above the maximum {max}")));
         }
-        let name = given(&params.account).map(account).transpose();
-        let account = name.map_err(|why| invalid("account", format!("Account: {}", why.message)))?;
-        if let Some(account) = account.clone().filter(|account| !rights.sees(account)) {
+        let scope = given(&params.account).map(|text| Scope::try_from(text.to_owned())).transpose();
+        let account = scope.map_err(|why| invalid("account", format!("Account: {why}")))?;
+        let author = given(&params.by).map(Author::parse).transpose();
+        let author = author.map_err(|why| invalid("by", format!("Author: {why}")))?.map(|author| author.to_string());
+        if let Some(account) = account.as_ref().and_then(Scope::account).filter(|account| !rights.sees(account)) {
             return Err(Invalid { field: "account", problem: Box::new(Denied::Account(account).into()) });
         }
         let asset = choice("currency", &params.currency, assets.iter().map(|asset| (asset.to_string(), asset)))?;
@@ -116,7 +121,19 @@ impl Filter {
         let state = choice("state", &params.state, State::ALL.into_iter().map(|state| (state.code(), state)))?;
         let before = given(&params.before).map(|text| cursor(text, head)).transpose();
         let before = before.map_err(|problem| Invalid { field: "before", problem: Box::new(problem) })?;
-        Ok(Self { text, from, to, min, max, account, asset, kind: kind.unwrap_or(Type::Payments), state, before })
+        Ok(Self {
+            text,
+            from,
+            to,
+            min,
+            max,
+            account,
+            author,
+            asset,
+            kind: kind.unwrap_or(Type::Payments),
+            state,
+            before,
+        })
     }
 
     /// The first and last value date.
@@ -124,7 +141,7 @@ impl Filter {
         [self.from, self.to].map(|day| day.map(|day| When::Day(day.number())))
     }
 
-    /// Tests the criteria that concern a row as it is shown: all but text, dates and account.
+    /// Tests the criteria that concern a row as it is shown: all but text, dates, account and author.
     pub fn admits(&self, row: &Row) -> bool {
         let is_type = match self.kind {
             Type::Payments => row.is_payment && !row.summary.is_redundant,
@@ -163,7 +180,7 @@ impl FilterParams {
             html! { label.(format!("by-{name}")) {
                 (label)
                 input type=(kind) name=(name) value=(value) inputmode=[is_amount.then_some("decimal")]
-                    placeholder=[(name == "q").then_some("Memo, id, amount or key:value")] autocapitalize="off"
+                    placeholder=[placeholder(name)] autocapitalize="off"
                     spellcheck="false" aria-invalid=[invalid] aria-describedby=[described];
             } }
         };
@@ -196,17 +213,19 @@ impl FilterParams {
             (input("to", "To date", "date", &self.to))
             (input("min", "Min. amount", "text", &self.min))
             (input("max", "Max. amount", "text", &self.max))
+            (input("by", "Author", "text", &self.by))
             @if currencies.len() > 1 { (select("currency", "Currency", &self.currency, currencies)) }
             div.apply { button.main { "Filter" } @if self.count() > 0 { a href="/payments" { "Clear" } } }
             @if wrong.is_none() { a.download href=(self.url("/payments.csv", "")) { "Download CSV" } }
         } }
     }
 
-    fn fields(&self) -> [(&'static str, &str); 9] {
-        let Self { q, from, to, min, max, account, currency, r#type, state, before: _ } = self;
+    fn fields(&self) -> [(&'static str, &str); 10] {
+        let Self { q, from, to, min, max, account, by, currency, r#type, state, before: _ } = self;
         [
             ("q", q),
             ("account", account),
+            ("by", by),
             ("type", r#type),
             ("state", state),
             ("from", from),
@@ -216,6 +235,14 @@ impl FilterParams {
             ("currency", currency),
         ]
         .map(|(name, value)| (name, value.as_str()))
+    }
+}
+
+fn placeholder(field: &str) -> Option<&'static str> {
+    match field {
+        "q" => Some("Memo, id, amount or key:value"),
+        "account" => Some("A name, or a prefix and *"),
+        _ => None,
     }
 }
 

@@ -29,6 +29,7 @@ use super::search_progress::stopped_early;
 use super::session::Visitor;
 use crate::app::App;
 use crate::position::Position;
+use crate::rights::Scope;
 
 pub fn router() -> Router<Arc<App>> {
     Router::new().route("/payments", get(list)).route("/payments.csv", get(csv::download))
@@ -53,12 +54,12 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
             return Ok(respond(wrong.problem.code(), body));
         }
     };
-    let (rows, end) = Scan::new(caller, filter.clone()).page(head).await?;
+    let (rows, end) = Scan::new(caller, visitor.calendar.today(), filter.clone()).page(head).await?;
     let is_first = params.before.is_empty();
     let older = end.next.map(|(height, index)| params.url("/payments", &Position { height, index }.to_string()));
     // A declined payment can name an account that does not exist, so that is no error.
-    let unknown = match filter.account.as_ref().filter(|_| rows.is_empty()) {
-        Some(account) => client.assets(&[account]).await?.1[0].is_none().then_some(account),
+    let unknown = match filter.account.as_ref().and_then(Scope::account).filter(|_| rows.is_empty()) {
+        Some(account) => client.assets(&[&account]).await?.1[0].is_none().then_some(account),
         None => None,
     };
     let body = html! {
@@ -66,7 +67,7 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
         @if !rows.is_empty() { (table(&visitor, &rows)) } @else {
             p.empty.nothing {
                 @if let Some(account) = unknown {
-                    "There is no account " span.name { (account) } ". For part of a name, use Words."
+                    "There is no account " span.name { (account) } ". For all names that start like this, add a *."
                 } @else if params.count() == 0 && older.is_none() {
                     @if is_first { "No payments yet." } @else { "No older payments." }
                 } @else {
@@ -80,7 +81,7 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
         div.row.pager {
             span.faint.grow role="status" {
                 span.found { @if !rows.is_empty() { (count(rows.len() as u64, "payment")) ". " } }
-                span.extent { @if rows.len() < PAGE_ROWS { (stopped_early(&end, head)) } }
+                span.extent { @if rows.len() < PAGE_ROWS { (stopped_early(&visitor, &end, head)) } }
             }
             @if !is_first { a href=(params.url("/payments", "")) { "Newest" } }
             @if let Some(older) = &older {

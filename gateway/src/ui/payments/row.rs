@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_client::ledger::{Account, Day, EntryLine, LineKind, Step};
 use raftbank_client::{ApiError, Moved, NodeClient, principal_lines};
 
-use crate::rights::Rights;
+use crate::rights::{Rights, Scope};
 use crate::ui::activity;
 use crate::ui::payment_summary::{PaymentSummary, Progress};
 
@@ -30,16 +30,30 @@ pub struct Row {
 }
 
 impl Row {
-    /// The rows of requests that the token may see, with their present states.
+    /// The rows of requests that the token may see, with their present states. With a `focus`, a row has only the
+    /// lines of those accounts.
     ///
     /// # Errors
     /// No node responds.
-    pub async fn read(client: &NodeClient, rights: &Rights, requests: &[Moved]) -> Result<Vec<Self>, ApiError> {
-        let visible = |moved| Vec::from_iter(Moved::lines(moved).into_iter().filter(|line| rights.sees_line(line)));
-        let lines = Vec::from_iter(requests.iter().map(visible));
+    pub async fn read(
+        client: &NodeClient,
+        rights: &Rights,
+        today: Day,
+        focus: Option<&Scope>,
+        requests: &[Moved],
+    ) -> Result<Vec<Self>, ApiError> {
+        let is_shown =
+            |account: &Account| rights.sees(account) && focus.is_none_or(|focus| focus.covers(account.as_str()));
+        let shown = |moved| {
+            Vec::from_iter(Moved::lines(moved).into_iter().filter(|line| line.accounts().into_iter().any(is_shown)))
+        };
+        let lines = Vec::from_iter(requests.iter().map(shown));
         let entries = Vec::from_iter(requests.iter().zip(&lines).map(|(moved, lines)| (&moved.entry, &lines[..])));
         let progress = Progress::read(client, &entries).await?;
-        Ok(requests.iter().zip(&lines).map(|(moved, lines)| Self::new(moved, lines, &progress, rights)).collect())
+        let row = |(moved, lines): (&Moved, &Vec<EntryLine<'_>>)| {
+            Self::new(moved, lines, PaymentSummary::new(&moved.entry, lines, &progress, rights, today), rights)
+        };
+        Ok(requests.iter().zip(&lines).map(row).collect())
     }
 
     /// Its value date.
@@ -47,8 +61,8 @@ impl Row {
         self.moved.entry.request.date.unwrap_or_else(|| Day::of(self.moved.time_ms))
     }
 
-    fn new(moved: &Moved, lines: &[EntryLine<'_>], progress: &Progress, rights: &Rights) -> Self {
-        let (request, summary) = (&moved.entry.request, PaymentSummary::new(&moved.entry, lines, progress, rights));
+    fn new(moved: &Moved, lines: &[EntryLine<'_>], summary: PaymentSummary, rights: &Rights) -> Self {
+        let request = &moved.entry.request;
         let steps = request.transaction().map_or(&[][..], |all| &all.steps);
         let main = summary.main.map(|at| &lines[at]);
         let lineless = Vec::from_iter(moved.entry.refused_refund_parties().filter(|(_, account)| rights.sees(account)));
@@ -77,13 +91,11 @@ impl Row {
                 }
             }
         }
-        // The memo of a fee that the payee pays says nothing about the sale.
-        let of_payer = lines.iter().filter(|line| main.is_some_and(|main| main.from == line.from));
-        let memos = main.into_iter().chain(of_payer).map(|line| line.memo).chain(step.map(Step::memo));
+        let memo = if summary.memo.is_empty() { step.map_or("", Step::memo) } else { &summary.memo };
         let metadata = main.map_or_else(|| request.metadata.iter().collect(), |line| line.metadata(&request.metadata));
         Self {
             is_payment: kind.is_some(),
-            memo: memos.into_iter().find(|memo| !memo.is_empty()).unwrap_or_default().to_owned(),
+            memo: memo.to_owned(),
             metadata: metadata.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             moved: moved.clone(),
             summary,

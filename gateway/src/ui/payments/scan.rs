@@ -6,14 +6,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftbank_client::api::{LineFilter, LineSearch, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TaggedSearch, When};
-use raftbank_client::ledger::{Account, Day, LineKind};
-use raftbank_client::{ApiError, Matcher, NodeClient, SearchPage};
+use raftbank_client::ledger::{Account, Day, LineKind, accounts_named};
+use raftbank_client::{ApiError, Matcher, Moved, NodeClient, SearchPage};
 
 use super::clauses::clauses;
 use super::filter::{Filter, Type};
 use super::row::Row;
 use crate::caller::Caller;
+use crate::rights::Scope;
 use crate::tokens::Token;
+use crate::ui::month::{day_at, ordinal};
 use crate::ui::payment_state::State;
 
 /// The page size.
@@ -24,31 +26,36 @@ const CANDIDATES: [u32; 7] = [128, 512, 1_000, 1_000, 1_000, 1_000, 1_000];
 const EXAMINED_MAX: u64 = 20_000;
 /// A restricted token's page ends after this time instead.
 const RESTRICTED_TIME: Duration = Duration::from_millis(400);
-const DAY_MS: u64 = 86_400_000;
 
 /// A search in progress.
 pub struct Scan {
     client: NodeClient,
     token: Arc<Token>,
     filter: Filter,
+    today: Day,
     /// What the node is asked next.
     tagged: TaggedSearch,
 }
 
 impl Scan {
     /// The caller has made sure that the node is up to date.
-    pub fn new(caller: &Caller, filter: Filter) -> Self {
+    pub fn new(caller: &Caller, today: Day, filter: Filter) -> Self {
         let (rights, [mut from, to]) = (&caller.token.rights, filter.span());
         if filter.state == Some(State::FutureDated) {
             // The tag stays when the date has come.
-            let tomorrow = Day::of(raftbank_os::time::now_ms() + DAY_MS);
+            let tomorrow = day_at(ordinal(today) + 1);
             let first = filter.from.unwrap_or(tomorrow).max(tomorrow);
             from = Some(When::Day(filter.to.unwrap_or(first).min(first).number()));
         }
-        let account = filter.account.as_ref().map(Account::as_str).or(rights.only_account()).map(str::to_owned);
+        let account = filter.account.as_ref().and_then(Scope::account).map(String::from);
+        let prefix = filter.account.clone().filter(|_| account.is_none()).map(String::from);
+        let account = account.or(rights.only_account().map(str::to_owned));
         let query = SearchQuery { account, from, to, before: filter.before, ..SearchQuery::default() };
         let search = if rights.sees_all() {
-            LineSearch { query: SearchQuery { text: filter.text.clone(), ..query }, filter: candidates(&filter) }
+            LineSearch {
+                query: SearchQuery { text: filter.text.clone(), author: filter.author.clone(), ..query },
+                filter: candidates(&filter),
+            }
         } else {
             // The node matches whole requests, and its cursor shows where its work ran out. So it gets none of the
             // criteria that could be guesses about others.
@@ -56,14 +63,15 @@ impl Scan {
             SearchQuery { text, ..query }.into()
         };
         let mut tagged = TaggedSearch::from(search);
-        tagged.clauses = clauses(&filter, !rights.sees_all());
+        tagged.clauses = clauses(&filter, !rights.sees_all() || filter.account.is_some());
         // An attestation names no account. It is in the list of all requests alone, as completed or declined.
         let has_attestations =
             filter.kind == Type::All && matches!(filter.state, None | Some(State::Completed | State::Declined));
-        if !rights.sees_all() && !has_attestations {
-            tagged.patterns = rights.accounts.iter().cloned().map(String::from).collect();
+        if prefix.is_some() || !has_attestations {
+            tagged.patterns = rights.patterns_within(prefix.as_slice());
+            tagged.patterns.retain(|pattern| !pattern.is_empty());
         }
-        Self { client: caller.client(), token: Arc::clone(&caller.token), filter, tagged }
+        Self { client: caller.client(), token: Arc::clone(&caller.token), filter, today, tagged }
     }
 
     /// One page, and where to go on. If it is not full and has a cursor, its work has run out. `head` is the
@@ -110,7 +118,8 @@ impl Scan {
         let SearchPage { mut rows, end } = self.client.search_tagged(self.tagged.clone()).await?;
         self.tagged.search.query.before = end.next;
         if !rights.sees_all() {
-            let query = SearchQuery { text: self.filter.text.clone(), ..self.tagged.search.query.clone() };
+            let Filter { text, author, .. } = self.filter.clone();
+            let query = SearchQuery { text, author, ..self.tagged.search.query.clone() };
             let sees = |account: &Account| rights.sees(account);
             let matcher = Matcher::new(&query).restricted(&sees, false);
             rows.retain_mut(|row| {
@@ -118,10 +127,22 @@ impl Scan {
                 rights.sees_row(row) && matcher.matches_row(row)
             });
         }
-        let mut rows = Row::read(&self.client, rights, &rows).await?;
+        let focus = self.filter.account.as_ref();
+        // The node takes patterns only as a hint.
+        if let Some(prefix) = focus.filter(|scope| scope.account().is_none()) {
+            rows.retain(|row| names_any(row, |account| prefix.covers(account.as_str()) && rights.sees(account)));
+        }
+        let mut rows = Row::read(&self.client, rights, self.today, focus, &rows).await?;
         rows.retain(|row| self.filter.admits(row));
         Ok((rows, end))
     }
+}
+
+/// Whether a request names one of these accounts.
+fn names_any(row: &Moved, is_wanted: impl Fn(&Account) -> bool) -> bool {
+    let mut is_named = row.lines().iter().flat_map(|line| line.accounts()).any(&is_wanted);
+    accounts_named(&row.entry.request.operation, None, |account| is_named |= is_wanted(account));
+    is_named
 }
 
 /// Moves a cursor back towards `start` by up to an eighth of the way, to a round position.
@@ -144,11 +165,13 @@ fn candidates(filter: &Filter) -> LineFilter {
         (_, Type::Payments | Type::Forced) => &money[..],
         (_, Type::All) => &[],
     };
+    // The node would test the amount of the whole request.
+    let [min, max] = [filter.min, filter.max].map(|bound| bound.filter(|_| filter.account.is_none()));
     LineFilter {
         kinds: kinds.iter().map(|kind| *kind as u8).collect(),
         asset: filter.asset.map(|asset| asset.to_string()),
-        amount_min: filter.min.map(|min| min.to_string()),
-        amount_max: filter.max.map(|max| max.to_string()),
+        amount_min: min.map(|min| min.to_string()),
+        amount_max: max.map(|max| max.to_string()),
         is_refused: filter.state.map(|state| state == State::Declined),
         only_forced: filter.kind == Type::Forced,
     }

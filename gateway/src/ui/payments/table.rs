@@ -1,9 +1,9 @@
 //! Rows as a dense table. On a phone, the stylesheet folds each into four lines.
 
 use maud::{Markup, html};
-use raftbank_client::ledger::{Account, Day, Outcome};
+use raftbank_client::ledger::Account;
 use raftbank_client::text::visible;
-use raftbank_client::when;
+use raftbank_client::{Calendar, when};
 
 use super::row::Row;
 use crate::ui::activity::subject;
@@ -12,16 +12,16 @@ use crate::ui::layout::{badge, text};
 use crate::ui::payment_summary::listed;
 use crate::ui::session::Visitor;
 
-/// A longer name loses its middle: names that share a prefix differ at their end.
-const NAME_CHARS_MAX: usize = 26;
+/// A name that does not fit loses what precedes this many characters: names that share a prefix differ at their end.
 const NAME_END_CHARS: usize = 10;
 
 /// A table of payments and other requests.
 pub fn table(visitor: &Visitor, rows: &[Row]) -> Markup {
+    let zone = visitor.calendar.time_zone().unwrap_or("UTC");
     html! { table.payments {
         thead { tr {
             th.number { "Amount" } th { "State" } th { "Type" } th { "From" } th { "To" } th { "Memo" }
-            th.time { "Time (UTC)" }
+            th.time { "Time (" (zone.rsplit('/').next().unwrap_or(zone).replace('_', " ")) ")" }
         } }
         tbody { @for one in rows { (row(visitor, one)) } }
     } }
@@ -31,10 +31,7 @@ fn row(visitor: &Visitor, row: &Row) -> Markup {
     let Row { moved, summary, memo, .. } = row;
     let (id, state) = (&moved.entry.request.id, &summary.state);
     let link = format!("/request?id={id}");
-    let why = match moved.entry.outcome {
-        Outcome::Refused(why) => why.to_string(),
-        Outcome::Committed => state.detail.clone(),
-    };
+    let why = &state.detail;
     html! { tr {
         td.number.amount {
             @if let [main, others @ ..] = &summary.amounts[..] {
@@ -45,7 +42,7 @@ fn row(visitor: &Visitor, row: &Row) -> Markup {
                 @else if !others.is_empty() { span.faint { "+" (others.len()) " currencies" } }
             } @else { "–" }
         }
-        td.status title=[(!why.is_empty()).then_some(&why)] { (badge(state.tone, state.name)) }
+        td.status title=[(!why.is_empty()).then_some(why)] { (badge(state.tone, state.name)) }
         td.type { (row.label) @if summary.is_forced { " " (badge("bad", "Forced")) } }
         @if row.payers.is_empty() {
             td.subject colspan="2" { (about(visitor, row)) }
@@ -57,7 +54,7 @@ fn row(visitor: &Visitor, row: &Row) -> Markup {
             @if memo.is_empty() { a.faint href=(link) title=(id) { (id) } }
             @else { a href=(link) title=(visible(memo)) { (text(memo)) } }
         }
-        td.time { (moment(row)) }
+        td.time { (moment(&visitor.calendar, row)) }
     } }
 }
 
@@ -95,19 +92,18 @@ fn about(visitor: &Visitor, row: &Row) -> Markup {
 }
 
 /// The block's time to the minute. The value date takes its place if it is another day, because filters go by that.
-fn moment(row: &Row) -> Markup {
-    let (full, date) = (when::utc(row.moved.time_ms), row.date());
-    html! { @if date == Day::of(row.moved.time_ms) {
-        time datetime=(full) title=(full) { (full.get(..16).unwrap_or(&full).replace('T', " ")) }
+fn moment(calendar: &Calendar, row: &Row) -> Markup {
+    let full = calendar.time(row.moved.time_ms);
+    let date = row.date();
+    html! { @if date == calendar.day_of(row.moved.time_ms) {
+        time datetime=(when::utc(row.moved.time_ms)) title=(full) { (full.get(..16).unwrap_or(&full)) }
     } @else {
         time datetime=(date) title={ "Value date. Booked at " (full) } { (date) " " small { "(value)" } }
     } }
 }
 
-/// Account names are ASCII.
-fn shortened(name: &str) -> String {
-    if name.len() <= NAME_CHARS_MAX {
-        return name.to_owned();
-    }
-    format!("{}…{}", &name[..NAME_CHARS_MAX - NAME_END_CHARS - 1], &name[name.len() - NAME_END_CHARS..])
+/// A name in two parts, of which the stylesheet may cut the first. Account names are ASCII.
+fn shortened(name: &str) -> Markup {
+    let (start, end) = name.split_at(name.len().saturating_sub(NAME_END_CHARS));
+    html! { @if start.len() < NAME_END_CHARS { (name) } @else { span.start { (start) } (end) } }
 }

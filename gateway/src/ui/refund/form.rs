@@ -154,11 +154,19 @@ impl RefundForm {
         }
     }
 
-    /// A problem names a step of the refund, but the form has those of the payment.
-    pub fn renumbered(&self, problem: Problem, remainder: &Remainder) -> Problem {
+    /// A problem names a step of the refund by its number, but the form shows the accounts of each.
+    pub fn explained(&self, problem: Problem, remainder: &Remainder) -> Problem {
         let amounts = self.amounts(remainder).unwrap_or_default();
-        match problem.step.and_then(|step| *amounts.keys().rev().nth(step)?) {
-            Some(step) => problem.without_step().in_step(step.into()),
+        let number = problem.step.and_then(|step| *amounts.keys().rev().nth(step)?);
+        match remainder.steps.iter().find(|step| Some(step.number) == number) {
+            Some(step) => {
+                let problem = problem.without_step();
+                Problem {
+                    detail: format!("the refund from {}: {}", step.payee, problem.detail),
+                    account: None,
+                    ..problem
+                }
+            }
             None => problem,
         }
     }
@@ -168,7 +176,7 @@ impl RefundForm {
         let field = |step: &RefundableStep, name: &str, value: &str| {
             html! { div.refundable {
                 label {
-                    (heading(step, remainder.has_several))
+                    (heading(step))
                     span.faint { "Up to " (balance(step.asset, step.left)) " of " (balance(step.asset, step.paid)) }
                     input name=(name) value=(value) inputmode="decimal" autocomplete="off";
                 }
@@ -195,7 +203,7 @@ impl RefundForm {
                                 @if step.may_refund {
                                     (field(step, &name, self.others.get(&name).map_or("", String::as_str)))
                                 } @else { div.refundable {
-                                    (heading(step, true))
+                                    (heading(step))
                                     p.faint { "Your token may not refund this " (balance(step.asset, step.left)) "." }
                                 } }
                             }
@@ -218,9 +226,8 @@ impl RefundForm {
 }
 
 /// The way that a step's money goes back.
-fn heading(step: &RefundableStep, is_numbered: bool) -> Markup {
+fn heading(step: &RefundableStep) -> Markup {
     html! { span.name {
-        @if is_numbered { span.step { "Step " (step.number) } " " }
         span.name { (step.payee) } " → "
         @for (at, payer) in step.payers.iter().rev().enumerate() { @if at > 0 { ", then " } span.name { (payer) } }
         @if !step.memo.is_empty() { " " span.faint { (text(&step.memo)) } }

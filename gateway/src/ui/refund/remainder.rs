@@ -1,7 +1,7 @@
 //! What is left to refund of a payment, as far as the visitor may see it.
 
-use raftbank_client::ledger::{Account, Asset, Balance, LineKind, RequestId};
-use raftbank_client::{RefundablePart, Shown};
+use raftbank_client::RefundablePart;
+use raftbank_client::ledger::{Account, Asset, Balance, Entry, LineKind, RequestId};
 
 use crate::rights::Rights;
 
@@ -33,12 +33,12 @@ pub struct RefundableStep {
 }
 
 impl Remainder {
-    /// `payment` is the id under which `shown` was looked up.
-    pub fn of(payment: &str, shown: &Shown, rights: &Rights) -> Self {
-        let (entry, lines) = (&shown.found.entry, shown.found.entry.lines(&[]));
+    /// `payment` is the id under which `entry` was looked up.
+    pub fn of(payment: &str, entry: &Entry, refundable: &[RefundablePart], rights: &Rights) -> Self {
+        let lines = entry.lines(&[]);
         let is_numbered = entry.request.operation.has_steps() && entry.request.id.as_str() == payment;
         let may_refund = |part: &RefundablePart| rights.may_refund(&part.from, &part.to);
-        let all = Vec::from_iter(shown.refundable.chunk_by(|one, next| one.step == next.step));
+        let all = Vec::from_iter(refundable.chunk_by(|one, next| one.step == next.step));
         let visible =
             all.iter().filter(|parts| parts.iter().all(|part| rights.sees(&part.from) || rights.sees(&part.to)));
         let step = |parts: &&[RefundablePart]| {
@@ -56,7 +56,7 @@ impl Remainder {
                 may_refund: parts.iter().all(may_refund),
             }
         };
-        let (has_several, may_refund_all) = (all.len() > 1, shown.refundable.iter().all(may_refund));
+        let (has_several, may_refund_all) = (all.len() > 1, refundable.iter().all(may_refund));
         Self { steps: visible.map(step).collect(), has_several, may_refund_all, is_numbered }
     }
 

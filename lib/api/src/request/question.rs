@@ -100,7 +100,11 @@ impl Question for NodeRequest {
             | Self::Explain { .. }
             | Self::ExplainedDryRun { .. } => 3,
             Self::LeaderStatus { .. } => 4,
-            Self::BlockPrefix { .. } => 5,
+            Self::BlockPrefix { .. }
+            | Self::Calendar
+            | Self::Turnover(_)
+            | Self::Payment(_)
+            | Self::AccountTotals { .. } => 5,
             Self::Settings { .. } | Self::ExecuteUnless { .. } | Self::ExecuteManyUnless { .. } => settings::LEVEL,
         }
     }

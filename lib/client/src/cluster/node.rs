@@ -2,7 +2,7 @@
 
 use raftbank_api::{
     ApiError, BackupVerification, Diagnosis, FailKind, Interest, KeysReply, NodeReply, NodeRequest, QueueReply,
-    StatusReply, StorageReply, UNSUPPORTED, ValueReply, VerifiedReply, WatchEvent, When,
+    StatusReply, StorageReply, ValueReply, VerifiedReply, WatchEvent, When,
 };
 use raftbank_ledger::{Block, Hash};
 
@@ -112,10 +112,7 @@ impl NodeClient {
 
     /// A block without its entries.
     pub async fn block_prefix(&self, height: u64) -> Result<Block, ApiError> {
-        let reply = match self.ask(NodeRequest::BlockPrefix { height }).await {
-            Err(error) if error.code == UNSUPPORTED => self.ask(NodeRequest::Block { height }).await?,
-            reply => reply?,
-        };
+        let reply = self.ask_or_stand_in(NodeRequest::BlockPrefix { height }).await?;
         Block::decode_prefix(&answer!(reply, NodeReply::Block { bytes } => bytes)?).map_err(damaged)
     }
 

@@ -3,8 +3,8 @@
 use raftbank_api::settings::SettingsReply;
 use raftbank_api::{ApiError, NodeReply, NodeRequest};
 
-use crate::NodeClient;
 use crate::transport::answer;
+use crate::{Calendar, NodeClient, Span};
 
 impl NodeClient {
     /// The version of the settings in this node's state, without their rows.
@@ -29,6 +29,21 @@ impl NodeClient {
             all.rows.extend(page.rows);
         }
         Ok(all)
+    }
+
+    /// The ledger's time zone and date, from this node's state.
+    ///
+    /// # Errors
+    /// As [`Client::ask`](crate::Client::ask).
+    pub async fn calendar(&self) -> Result<Calendar, ApiError> {
+        Calendar::decode(
+            &answer!(self.ask_or_stand_in(NodeRequest::Calendar).await?, NodeReply::Calendar(reply) => reply)?,
+        )
+    }
+
+    /// The calendar that a span depends on. One of heights and times needs no read.
+    pub(crate) async fn calendar_of(&self, span: Span) -> Result<Calendar, ApiError> {
+        if span.is_of_days() { self.calendar().await } else { Ok(Calendar::default()) }
     }
 
     async fn settings_page(&self, after: Option<Vec<u8>>) -> Result<SettingsReply, ApiError> {

@@ -15,7 +15,7 @@ pub struct NewTransaction {
     /// 1 to 128 steps, numbered from 0.
     #[cfg_attr(feature = "openapi", schema(min_items = 1, max_items = 128))]
     pub steps: Vec<NewStep>,
-    /// Value date of all its movements, such as 2026-11-30. Default: the day of execution, in UTC.
+    /// Value date of all its movements, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[cfg_attr(feature = "openapi", schema(format = Date))]
     pub date: Option<String>,
     /// Up to 16 pairs of text.

@@ -1,6 +1,6 @@
 //! An account's balance, freeze and metadata, from one state of one node.
 
-use raftbank_api::{AccountReply, ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_api::{AccountReply, ApiError, FailKind, NodeReply, NodeRequest};
 use raftbank_ledger::{Account, METADATA_PAIRS_MAX, Metadata, Operation, Request};
 use raftbank_query::annotated;
 
@@ -26,10 +26,8 @@ impl NodeClient {
     /// `unknown_account`. As [`Client::ask`](crate::Client::ask).
     pub async fn account_details(&self, account: &Account, local: bool) -> Result<AccountDetails, ApiError> {
         let request = NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 };
-        let AccountReply { balance, is_frozen, metadata } = match self.ask(request).await {
-            Err(error) if error.code == UNSUPPORTED => self.legacy_account(account.as_str(), local).await?,
-            reply => answer!(reply?, NodeReply::Account(account) => account)?,
-        };
+        let AccountReply { balance, is_frozen, metadata } =
+            answer!(self.ask_or_stand_in(request).await?, NodeReply::Account(account) => account)?;
         Ok(AccountDetails { balance: account_now(balance)?, is_frozen, metadata: Metadata::merged(metadata) })
     }
 
@@ -71,9 +69,8 @@ impl NodeClient {
     }
 
     async fn read_metadata(&self, account: &Account, local: bool) -> Result<Metadata, ApiError> {
-        match self.ask(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
+        match self.ask_or_stand_in(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
             Err(error) if error.code == "unknown_account" => Ok(Metadata::default()),
-            Err(error) if error.code == UNSUPPORTED => self.legacy_account_metadata(account).await,
             reply => answer!(reply?, NodeReply::Account(account) => Metadata::merged(account.metadata)),
         }
     }

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_api::{ApiError, FailKind, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 
-use crate::when::until_now;
-use crate::{Accounts, NodeClient};
+use crate::{Accounts, NodeClient, Span};
 
 /// All accounts, and the sum of their balances for each asset, which is always 0.
 #[derive(Clone, Debug)]
@@ -50,7 +49,8 @@ impl NodeClient {
         at: When,
         progress: impl FnMut(u64, u64),
     ) -> Result<(AccountState, u64), ApiError> {
-        let mut found = self.accounts_at(Some(account), until_now(at), progress).await?;
+        let at = self.calendar_of(Span { from: None, to: Some(at) }).await?.until_now(at);
+        let mut found = self.accounts_at(Some(account), at, progress).await?;
         let state = match found.rows.pop() {
             Some((_, state)) => state,
             // `world` always exists, but has no row before its first use.

@@ -2,13 +2,10 @@
 
 use raftbank_api::{ApiError, HoldDetails};
 use raftbank_ledger::{Amount, EntryLine, LineKind, Money, Pending, PendingStatus, RequestId, Step};
+use raftbank_query::HOLD_CHANGES_MAX;
 
-use crate::boxed;
 use crate::transport::unexpected;
-use crate::{Moved, NodeClient, RequestDetails};
-
-/// The most captures and adjustments that are listed. A metered hold can have millions.
-const CHANGES_MAX: usize = 200;
+use crate::{Moved, RequestDetails};
 
 /// A hold in its current state.
 #[derive(Clone, Debug)]
@@ -44,22 +41,20 @@ pub struct HoldChange {
     pub time_ms: u64,
 }
 
-impl NodeClient {
-    /// The hold that a request placed, captured or voided. A refused request may name one that does not exist.
-    #[boxed(Sync)]
-    pub(super) async fn hold(&self, details: &RequestDetails) -> Result<Option<Hold>, ApiError> {
-        let Some(HoldDetails { memo, ended, has_steps }) = details.hold.clone() else { return Ok(None) };
-        let id = details.found.entry.request.operation.ended_hold_of_single_verb().unwrap_or(&details.id).clone();
+impl Hold {
+    /// The hold that a request placed, captured or voided. `steps` are its newest steps, the last one first.
+    pub(crate) fn of(details: &RequestDetails, steps: &[Moved]) -> Result<Option<Self>, ApiError> {
+        let Some((id, HoldDetails { memo, ended, .. })) = details.hold_id().cloned().zip(details.hold.clone()) else {
+            return Ok(None);
+        };
         let pending = details.holds.get(&id).ok_or_else(|| unexpected(&details.hold))?.clone();
-        let before = details.height.map(|height| (height.saturating_add(1), 0));
-        let rows = if has_steps { self.unresolved_hold_steps(&id, before, CHANGES_MAX + 1).await? } else { Vec::new() };
-        let mut changes = Vec::from_iter(rows.iter().rev().flat_map(|row| changes_in(row, &id)));
+        let mut changes = Vec::from_iter(steps.iter().rev().flat_map(|row| changes_in(row, &id)));
         if changes.iter().all(|change| change.kind != LineKind::Capture) {
             changes.extend(ended.and_then(|ended| final_capture(&pending, ended)));
         }
-        let left_out = changes.len().saturating_sub(CHANGES_MAX);
+        let left_out = changes.len().saturating_sub(HOLD_CHANGES_MAX);
         changes.drain(..left_out);
-        Ok(Some(Hold { id, pending, memo, ended, changes, has_more_changes: left_out > 0 }))
+        Ok(Some(Self { id, pending, memo, ended, changes, has_more_changes: left_out > 0 }))
     }
 }
 

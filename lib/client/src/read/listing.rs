@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{AccountPageReply, AccountQuery, ApiError, NodeReply, NodeRequest, When};
-use raftbank_ledger::{Account, AccountState, Asset, Balance};
+use raftbank_ledger::{Account, AccountState, Asset, Balance, Totals};
 
 use crate::read::accounts::{account_rows, accounts};
-use crate::transport::{answer, unexpected};
+use crate::transport::{answer, damaged, unexpected};
 use crate::{Accounts, NodeClient, account_state};
 
 /// One page of the accounts.
@@ -55,6 +55,16 @@ impl NodeClient {
         let names: Vec<&Account> = rows.iter().map(|(account, _)| account).collect();
         let frozen = self.frozen_among(&names, height).await?;
         Ok(AccountPage { height, rows, more, sums, frozen })
+    }
+
+    /// The sums over the accounts of all pages, at this node once it has applied block `height_min`.
+    ///
+    /// # Errors
+    /// `unsupported` without a node of 0.6.0. As [`Client::ask`](crate::Client::ask).
+    pub async fn account_totals(&self, query: AccountQuery, height_min: u64) -> Result<Totals, ApiError> {
+        let request = NodeRequest::AccountTotals { query, height_min };
+        let reply = self.last_at_upgraded(request, Some(height_min), |_, _| {}).await?;
+        Totals::decode(&answer!(reply, NodeReply::Totals { totals, .. } => totals)?).map_err(damaged)
     }
 
     async fn all_accounts(

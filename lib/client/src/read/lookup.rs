@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftbank_api::{ApiError, EntryRow, FailKind, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_api::{ApiError, EntryRow, FailKind, NodeReply, NodeRequest};
 use raftbank_ledger::{Account, Asset, Block, Day, Entry, Header, RequestId};
 use raftbank_query::unknown_request;
 use tokio::time::{Instant, sleep};
@@ -32,7 +32,7 @@ impl Found {
     }
 
     /// A request without the rest of its block.
-    pub(super) fn alone(header: Header, index: u32, entry: Entry) -> Self {
+    fn alone(header: Header, index: u32, entry: Entry) -> Self {
         Self { block: Block { header, blinding: None, entries: Vec::new() }, index, entry }
     }
 
@@ -57,10 +57,8 @@ impl NodeClient {
     /// Looks a request up at this node, which may be behind, and does not read the rest of its block. The id of a
     /// transaction's hold leads to the transaction.
     pub async fn look_up_entry(&self, id: &RequestId) -> Result<Found, ApiError> {
-        let mut reply = match self.ask(NodeRequest::Entries { ids: vec![id.to_string()] }).await {
-            Err(error) if error.code == UNSUPPORTED => return self.look_up(id).await,
-            reply => answer!(reply?, NodeReply::Entries(reply) => reply)?,
-        };
+        let reply = self.ask_or_stand_in(NodeRequest::Entries { ids: vec![id.to_string()] }).await?;
+        let mut reply = answer!(reply, NodeReply::Entries(reply) => reply)?;
         Found::decode(&reply.rows.pop().ok_or_else(|| unknown_request(id, reply.height))?)?.having(id)
     }
 
@@ -80,16 +78,12 @@ impl NodeClient {
 
     /// The entry at a position. A node that is behind catches up first.
     pub(crate) async fn entry_at(&self, height: u64, index: u32) -> Result<Entry, ApiError> {
-        match self.current(|| self.ask(NodeRequest::EntryAt { height, index })).await {
-            Err(error) if error.code == UNSUPPORTED => {
-                Ok(self.current(|| self.found_in_block(height, index)).await?.entry)
-            }
-            reply => Entry::decode(&answer!(reply?, NodeReply::Entry(row) => row.entry)?).map_err(damaged),
-        }
+        let reply = self.current(|| self.ask_or_stand_in(NodeRequest::EntryAt { height, index })).await?;
+        Entry::decode(&answer!(reply, NodeReply::Entry(row) => row.entry)?).map_err(damaged)
     }
 
     #[boxed(Sync)]
-    async fn found_in_block(&self, height: u64, index: u32) -> Result<Found, ApiError> {
+    pub(crate) async fn found_in_block(&self, height: u64, index: u32) -> Result<Found, ApiError> {
         let block = self.block(height).await?;
         let missing =
             || ApiError::new(FailKind::Corruption, "bad_block", format!("block {height} has no request {index}"));

@@ -3,12 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
 use raftbank_ledger::{Entry, Header, Outcome, Pending, RelatedHold, RequestId};
 
-use crate::boxed;
 use crate::transport::answer;
-use crate::{Found, Moved, NodeClient};
+use crate::{Found, Moved, NodeClient, boxed, legacy};
 
 /// A block's height and an index in it.
 type Position = (u64, u32);
@@ -75,7 +74,7 @@ impl NodeClient {
     }
 
     /// [`NodeClient::hold_steps`] without [`Moved::related`].
-    pub(super) async fn unresolved_hold_steps(
+    pub(crate) async fn unresolved_hold_steps(
         &self,
         hold: &RequestId,
         before: Option<(u64, u32)>,
@@ -90,11 +89,7 @@ impl NodeClient {
             }
             Ok::<_, ApiError>(rows)
         };
-        match read.await {
-            // The chain of an older node has no such steps.
-            Err(error) if error.code == UNSUPPORTED => Ok(Vec::new()),
-            rows => rows,
-        }
+        legacy::or_default(read.await)
     }
 
     /// The holds with these ids as they were placed, with their memos and metadata. Other ids are left out.
@@ -126,18 +121,14 @@ impl NodeClient {
         read: impl Fn(&RequestId, &Entry, u64) -> Option<T>,
     ) -> Result<BTreeMap<RequestId, (Position, T)>, ApiError> {
         let mut values = BTreeMap::new();
-        while let Some(first) = ids.first() {
+        while !ids.is_empty() {
             let request =
                 NodeRequest::Entries { ids: ids.iter().take(HELD_ROWS_MAX).map(ToString::to_string).collect() };
-            let (found, done) = match self.ask(request).await {
-                Err(error) if error.code == UNSUPPORTED => (self.legacy_entries(first, &ids).await?, 1),
-                reply => {
-                    let reply = answer!(reply?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
-                    (reply.rows.iter().map(Found::decode).collect::<Result<_, _>>()?, reply.done)
-                }
-            };
-            let mut asked = BTreeSet::from_iter((0..done).map_while(|_| ids.pop_first()));
-            for Found { block, index, entry } in found {
+            let reply =
+                answer!(self.ask_or_stand_in(request).await?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
+            let mut asked = BTreeSet::from_iter((0..reply.done).map_while(|_| ids.pop_first()));
+            for row in &reply.rows {
+                let Found { block, index, entry } = Found::decode(row)?;
                 let Header { height, time_ms, .. } = block.header;
                 for id in entry.ids().filter_map(|id| asked.take(id).or_else(|| ids.take(id))) {
                     values.extend(read(&id, &entry, time_ms).map(|value| (id, ((height, index), value))));

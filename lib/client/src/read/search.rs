@@ -3,14 +3,14 @@
 use std::collections::HashMap;
 
 use raftbank_api::{
-    ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery, TaggedSearch, UNSUPPORTED,
+    ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery, TaggedSearch,
 };
 use raftbank_ledger::{Metadata, Pending, RelatedHold};
 
 use crate::boxed;
 use crate::read::accounts::moved;
 use crate::read::upgraded::Responses;
-use crate::transport::{damaged, unexpected};
+use crate::transport::{answer, damaged};
 use crate::{Moved, NodeClient, request_id};
 
 /// One page of a search.
@@ -42,19 +42,27 @@ impl NodeClient {
     #[boxed(Sync)]
     pub async fn search_tagged(&self, tagged: TaggedSearch) -> Result<SearchPage, ApiError> {
         tagged.search.query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
-        match self.start(NodeRequest::SearchTagged(Box::new(tagged.clone()))).await {
-            Err(error) if error.code == UNSUPPORTED => self.search_lines(tagged.search).await,
-            responses => Self::search_page(responses?).await,
+        match self.start_if_supported(NodeRequest::SearchTagged(Box::new(tagged.clone()))).await? {
+            Some(responses) => Self::search_page(responses).await,
+            None => self.search_lines(tagged.search).await,
         }
     }
 
     #[boxed(Sync)]
-    pub(crate) async fn search_page((mut reply, mut stream): Responses) -> Result<SearchPage, ApiError> {
+    pub(crate) async fn search_page(responses: Responses) -> Result<SearchPage, ApiError> {
+        let (rows, last) = Self::read_rows(responses, unless_progress).await?;
+        Ok(SearchPage { rows, end: answer!(last, NodeReply::Searched(end) => end)? })
+    }
+
+    /// Collects the requests of a stream with their holds. Any other message goes to `on_other`, which returns the last.
+    pub(crate) async fn read_rows(
+        (mut reply, mut stream): Responses,
+        mut on_other: impl FnMut(NodeReply) -> Option<NodeReply>,
+    ) -> Result<(Vec<Moved>, NodeReply), ApiError> {
         let mut rows = Vec::new();
         let mut holds: HashMap<(u64, u32), Vec<RelatedHold>> = HashMap::new();
         loop {
             match reply {
-                NodeReply::Progress { .. } => {}
                 NodeReply::Movements { rows: more } => {
                     rows.extend(more.into_iter().map(moved).collect::<Result<Vec<_>, _>>()?);
                 }
@@ -63,17 +71,22 @@ impl NodeClient {
                         holds.entry((row.height, row.index)).or_default().push(related_hold(row)?);
                     }
                 }
-                NodeReply::Searched(end) => {
-                    for row in &mut rows {
-                        row.related = holds.remove(&(row.height, row.index)).unwrap_or_default();
+                other => {
+                    if let Some(last) = on_other(other) {
+                        for row in &mut rows {
+                            row.related = holds.remove(&(row.height, row.index)).unwrap_or_default();
+                        }
+                        return Ok((rows, last));
                     }
-                    return Ok(SearchPage { rows, end });
                 }
-                other => return Err(unexpected(&other)),
             }
             reply = stream.next().await?;
         }
     }
+}
+
+pub(crate) fn unless_progress(reply: NodeReply) -> Option<NodeReply> {
+    Some(reply).filter(|reply| !matches!(reply, NodeReply::Progress { .. }))
 }
 
 fn related_hold(row: RelatedHoldRow) -> Result<RelatedHold, ApiError> {

@@ -1,20 +1,17 @@
 //! The details of one request: the state of its hold, and its refunds.
 //!
-//! One reply has the entry, its holds and all refund totals. The lists of refunds and of a hold's steps are read only
-//! if there are any, and end at the state of that reply.
-
-mod refunds;
+//! One reply has the entry, its holds and all refund totals. Only if there are refunds or a hold has steps does a second
+//! query read all of that again, together with those lists.
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, HELD_ROWS_MAX, HoldDetails, NodeReply, NodeRequest, UNSUPPORTED};
-use raftbank_ledger::{
-    Account, Amount, Asset, Balance, Money, Original, Outcome, Pending, RefundBalance, Refundable, RequestId,
-};
+use raftbank_api::{ApiError, DetailsReply, HELD_ROWS_MAX, HoldDetails, NodeReply, NodeRequest, PaymentQuery};
+use raftbank_ledger::{Pending, RequestId};
+use raftbank_query::{RefundablePart, refundable_parts, refunded_amount};
 
 use crate::read::lookup::Found;
 use crate::transport::{answer, damaged};
-use crate::{Hold, NodeClient, request_id};
+use crate::{Hold, Moved, NodeClient, request_id};
 
 /// A request with its hold and its refunds.
 #[derive(Clone, Debug)]
@@ -36,25 +33,45 @@ pub struct RequestDetails {
     /// The request.
     pub found: Found,
     /// The id under which it was found.
-    pub(super) id: RequestId,
-    /// The height of that state, unless it comes from several reads.
-    pub(super) height: Option<u64>,
-    pub(super) holds: BTreeMap<RequestId, Pending>,
-    pub(super) totals: BTreeMap<RequestId, raftbank_ledger::Returned>,
-    pub(super) hold: Option<HoldDetails>,
+    pub(crate) id: RequestId,
+    pub(crate) holds: BTreeMap<RequestId, Pending>,
+    pub(crate) totals: BTreeMap<RequestId, raftbank_ledger::Returned>,
+    pub(crate) hold: Option<HoldDetails>,
 }
 
 impl RequestDetails {
-    fn refundable(&self, hold: Option<&Hold>) -> Vec<RefundablePart> {
-        let original = Original::of(&self.found.entry.request);
-        let is_payment = self.found.entry.outcome == Outcome::Committed && self.id == original.id;
-        let own = if is_payment { original.refundable(None) } else { Vec::new() };
-        let (original, parts) = match hold {
-            // Any other request that names a hold shows the hold's refunds.
-            Some(hold) if own.is_empty() => (None, vec![(0, Refundable::Hold(&hold.id))]),
-            _ => (Some(&original), own),
-        };
-        refundable_parts(original, &parts, &self.holds, &self.totals)
+    /// `id` is the one that was asked for.
+    pub(crate) fn decode(id: &RequestId, reply: DetailsReply) -> Result<Self, ApiError> {
+        let found = Found::decode(&reply.entry)?.having(id)?;
+        let mut holds = BTreeMap::new();
+        for row in &reply.holds {
+            holds.insert(request_id(&row.id)?, Pending::decode(&row.pending).map_err(damaged)?);
+        }
+        let mut totals = BTreeMap::new();
+        for (id, total) in &reply.totals {
+            totals.insert(request_id(id)?, raftbank_ledger::Returned::decode(total).map_err(damaged)?);
+        }
+        Ok(Self { found, id: id.clone(), holds, totals, hold: reply.hold })
+    }
+
+    /// The hold that it placed, captured or voided. A refused request may name one that does not exist.
+    pub(crate) fn hold_id(&self) -> Option<&RequestId> {
+        self.hold.as_ref().map(|_| self.found.entry.request.operation.ended_hold_of_single_verb().unwrap_or(&self.id))
+    }
+
+    pub(crate) fn refundable(&self) -> Vec<RefundablePart> {
+        refundable_parts(&self.found.entry, &self.id, self.hold_id(), &self.holds, &self.totals)
+    }
+
+    /// `steps` are the newest adjustments and partial captures of its hold, and `refunds` as in [`Returned::parts`].
+    pub(crate) fn into_shown(self, steps: &[Moved], refunds: Vec<(String, String)>) -> Result<Shown, ApiError> {
+        let hold = Hold::of(&self, steps)?;
+        let refundable = self.refundable();
+        let returned = refunded_amount(&self.found.entry.request, &refundable).map(|amount| {
+            let by = refunds.last().map(|(id, _)| id.clone()).unwrap_or_default();
+            Returned { amount, by, parts: refunds }
+        });
+        Ok(Shown { found: self.found, hold, returned, refundable })
     }
 }
 
@@ -69,32 +86,6 @@ pub struct Returned {
     pub parts: Vec<(String, String)>,
 }
 
-/// One movement of a payment, and how much of it was refunded. A draw has one for each source that paid.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RefundablePart {
-    /// Its step or leg; 0 in a payment that has none.
-    pub step: u8,
-    /// The payer.
-    pub from: Account,
-    /// The payee.
-    pub to: Account,
-    /// The amount moved.
-    pub amount: Money,
-    /// The amount refunded, in minor units. Refunds that name a hold count towards its oldest captures.
-    pub refunded: u64,
-    /// The payment or hold under which its refunds are counted, or both, each with its latest refund.
-    counted: Vec<(RequestId, RequestId)>,
-    /// Whether it is one of several captures of a hold.
-    is_one_of_several: bool,
-}
-
-impl RefundablePart {
-    /// The amount that can still be refunded, in minor units.
-    pub fn left(&self) -> u64 {
-        self.amount.amount.get().saturating_sub(self.refunded)
-    }
-}
-
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
     /// A request with its whole block, its hold and its refunds. `progress` receives the node's progress reports.
@@ -106,44 +97,40 @@ impl NodeClient {
 
     /// Like [`NodeClient::look_up_entry`], with the request's holds and refund totals in the same round trip.
     pub async fn details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
-        let reply = match self.ask(NodeRequest::Details { id: id.to_string() }).await {
-            Err(error) if error.code == UNSUPPORTED => return self.legacy_details(id).await,
-            reply => answer!(reply?, NodeReply::Details(reply) => *reply)?,
-        };
-        let (found, mut holds, mut totals) =
-            (Found::decode(&reply.entry)?.having(id)?, BTreeMap::new(), BTreeMap::new());
-        for row in &reply.holds {
-            holds.insert(request_id(&row.id)?, Pending::decode(&row.pending).map_err(damaged)?);
-        }
-        for (id, total) in &reply.totals {
-            totals.insert(request_id(id)?, raftbank_ledger::Returned::decode(total).map_err(damaged)?);
-        }
-        Ok(RequestDetails { found, id: id.clone(), height: Some(reply.height), holds, totals, hold: reply.hold })
+        let reply = self.ask_or_stand_in(NodeRequest::Details { id: id.to_string() }).await?;
+        RequestDetails::decode(id, answer!(reply, NodeReply::Details(reply) => *reply)?)
     }
 
     /// Adds the lists of a request's refunds and of its hold's steps. It reads nothing if there are none.
     pub async fn show_details(
         &self,
         details: RequestDetails,
-        progress: impl FnMut(u64, u64),
+        mut progress: impl FnMut(u64, u64),
     ) -> Result<Shown, ApiError> {
-        let hold = self.hold(&details).await?;
-        let (refundable, found) = (details.refundable(hold.as_ref()), details.found);
-        let mut returned = None;
-        if refundable.iter().any(|part| part.refunded > 0) {
-            let is_all = refundable.iter().all(|part| part.refunded == part.amount.amount.get());
-            let sum = sum(refundable.iter().map(|part| (part.amount.asset, part.refunded)));
-            let request = &found.entry.request;
-            let is_linked = request.operation.has_steps() && request.transaction().is_none();
-            let amount = if is_all && (is_linked || sum.is_none()) {
-                "all".to_owned()
-            } else {
-                sum.unwrap_or("part".to_owned())
-            };
-            let parts = self.refunds(request, &refundable, (found.block.header.height, found.index), progress).await?;
-            returned = Some(Returned { amount, by: parts.last().map(|(id, _)| id.clone()).unwrap_or_default(), parts });
+        let has_steps = details.hold.as_ref().is_some_and(|hold| hold.has_steps);
+        if !has_steps && details.refundable().iter().all(|part| part.refunded == 0) {
+            return details.into_shown(&[], Vec::new());
         }
-        Ok(Shown { found, hold, returned, refundable })
+        let mut query = PaymentQuery::default();
+        query.id = details.id.to_string();
+        let Some(responses) = self.start_if_supported(NodeRequest::Payment(Box::new(query))).await? else {
+            return self.legacy_shown(details, progress).await;
+        };
+        let mut refunds = Vec::new();
+        let on_other = |reply| match reply {
+            NodeReply::Progress { done, total } => {
+                progress(done, total);
+                None
+            }
+            NodeReply::RefundList { rows } => {
+                refunds.extend(rows);
+                None
+            }
+            last => Some(last),
+        };
+        let (steps, last) = Self::read_rows(responses, on_other).await?;
+        let reply = answer!(last, NodeReply::Payment(reply) => *reply)?;
+        RequestDetails::decode(&details.id, reply.details)?.into_shown(&steps, refunds)
     }
 
     /// The refund totals of these payments or holds.
@@ -158,48 +145,4 @@ impl NodeClient {
         }
         Ok(found)
     }
-}
-
-/// The movements behind `parts`, which are in the order of a full refund. The result is in the order of payment.
-fn refundable_parts(
-    original: Option<&Original>,
-    parts: &[(u8, Refundable<'_>)],
-    holds: &BTreeMap<RequestId, Pending>,
-    totals: &BTreeMap<RequestId, raftbank_ledger::Returned>,
-) -> Vec<RefundablePart> {
-    // The parts can share what is left of a hold, so each is what a refund of all of them would find.
-    let (mut movements, mut rest) = (Vec::new(), totals.clone());
-    for part in parts {
-        let Some(balance) = RefundBalance::of(original, part, |id| holds.get(id), |id| rest.get(id)) else { continue };
-        balance.count(balance.left, &RequestId::BEFORE_ALL, &mut rest);
-        let own = &balance.caps[0];
-        let own_total = totals.get(own.id).filter(|total| total.of(own.position, balance.whole()) > 0);
-        let mut counted = Vec::from_iter(own_total.map(|total| (own.id.clone(), total.by.clone())));
-        if let Some(hold) = part.1.hold().filter(|_| balance.reduced_by.is_some()) {
-            counted.extend(totals.get(hold).map(|total| (hold.clone(), total.by.clone())));
-        }
-        let owed = BTreeMap::from_iter(balance.split(balance.left));
-        for (payer, paid) in balance.paid.iter().rev() {
-            let Ok(amount) = Amount::new(*paid) else { continue };
-            movements.push(RefundablePart {
-                step: part.0,
-                from: payer.clone(),
-                to: balance.payee.clone(),
-                amount: Money { amount, asset: balance.asset },
-                refunded: paid - owed.get(payer).map_or(0, |owed| owed.amount.get()),
-                counted: counted.clone(),
-                is_one_of_several: balance.caps.len() > 1,
-            });
-        }
-    }
-    movements.reverse();
-    movements
-}
-
-/// The sum of amounts, unless their assets differ.
-fn sum(amounts: impl Iterator<Item = (Asset, u64)>) -> Option<String> {
-    let amounts: Vec<_> = amounts.filter(|(_, units)| *units > 0).collect();
-    let asset = amounts.first()?.0;
-    let units = amounts.iter().map(|(other, units)| (*other == asset).then_some(Balance::from(*units)));
-    Some(asset.show(units.sum::<Option<Balance>>()?))
 }

@@ -95,6 +95,7 @@ pub fn node(name: &str) -> NodeName {
 
 pub fn genesis() -> Genesis {
     Genesis {
+        time_zone: None,
         name: "t".to_owned(),
         salt: "s".to_owned(),
         members: [(node("n1"), MemberKey([1; 32]))].into(),

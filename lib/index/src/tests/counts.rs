@@ -8,7 +8,7 @@ use raftbank_api::{HistoryWindow, NodeReply};
 use raftbank_ledger::{
     Account, AccountState, Balance, Day, Entry, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
-use raftbank_query::{Error, Mentions, Position, Seek, Source, TagClause};
+use raftbank_query::{EachAccount, Error, Mentions, Position, Seek, Source, TagClause};
 
 use super::chain::{IndexedChain, OWNER, TestSink, directory, files, genesis};
 use super::{credit, request};
@@ -112,6 +112,27 @@ impl Source for Counting {
         may_sum: bool,
     ) -> Result<Mentions<'_>, Error> {
         Ok(self.count_each(self.count().dated_mentions(account, first, last, heights, may_sum)?))
+    }
+
+    fn mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), Error> {
+        self.count().mentions_of_all(accounts, heights, may_sum, each)
+    }
+
+    fn dated_mentions_of_all(
+        &self,
+        accounts: &[&Account],
+        days: RangeInclusive<u32>,
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
+        each: EachAccount<'_>,
+    ) -> Result<(), Error> {
+        self.count().dated_mentions_of_all(accounts, days, heights, may_sum, each)
     }
 
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {

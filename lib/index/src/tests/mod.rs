@@ -20,6 +20,7 @@ mod reports;
 mod search;
 mod segments;
 mod start;
+mod turnover;
 mod wallet;
 mod worker;
 

@@ -1,6 +1,6 @@
 //! Executes a batch: decides each request, and collects the block's entries and roots.
 
-use std::borrow::Borrow;
+use std::borrow::{Borrow, Cow};
 
 use super::{
     Blame, BlockContext, Decision, Executed, Ledger, Mode, Overlay, Parties, REQUESTS_PER_PASS, TransactionResult,
@@ -8,9 +8,11 @@ use super::{
 };
 use crate::archive::Fetched;
 use crate::block::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, put_entry, root_of_body};
+use crate::day::Day;
 use crate::hash::Hash;
 use crate::ids::IdRecord;
 use crate::index::ShortHash;
+use crate::local_date::LocalDate;
 use crate::movement_tree::{LEVEL_MOVEMENTS, MovementTree, has_leaves};
 use crate::outcome::Outcome;
 use crate::remainder::Remainder;
@@ -19,6 +21,15 @@ use crate::totals::{Attestation, Prefix};
 
 /// Enough for the entry of most transfers.
 const ENTRY_BYTES_USUAL: usize = 128;
+
+/// What the leader fills in as it executes a batch. The block records the requests as they are afterwards.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Adjustments<'a> {
+    /// The ascending positions of the refunds to reduce to what is left of their payments: see [`Executed::reductions`].
+    pub remainders: &'a [usize],
+    /// The UTC offset of the ledger's time zone, if it has one. Payments without a value date get the local day.
+    pub utc_offset_s: Option<i32>,
+}
 
 /// A batch that is being executed. The fields are those of [`Executed`].
 struct Execution<'a> {
@@ -36,19 +47,25 @@ struct Execution<'a> {
 impl Ledger {
     /// Executes a batch as the next block, on top of the uncommitted `parents` (oldest first). `root` is the
     /// transaction root of a block that another node proposed; without it, the entries are encoded and hashed here.
-    /// `remainders` are the ascending positions of the refunds to reduce to what is left of their payments.
     pub fn execute<R: Borrow<Request>>(
         &self,
         context: BlockContext,
         fetched: &Fetched,
         parents: &[&Executed],
         batch: impl IntoIterator<Item = R>,
-        remainders: &[usize],
+        adjustments: Adjustments<'_>,
         root: Option<Hash>,
     ) -> Executed {
         let batch: Vec<R> = batch.into_iter().collect();
         // The rest is not generic, so that it is compiled once, and in this crate.
-        self.execute_all(context, fetched, parents, &Vec::from_iter(batch.iter().map(Borrow::borrow)), remainders, root)
+        self.execute_all(
+            context,
+            fetched,
+            parents,
+            &Vec::from_iter(batch.iter().map(Borrow::borrow)),
+            adjustments,
+            root,
+        )
     }
 
     fn execute_all(
@@ -57,7 +74,7 @@ impl Ledger {
         fetched: &Fetched,
         parents: &[&Executed],
         batch: &[&Request],
-        mut remainders: &[usize],
+        Adjustments { mut remainders, utc_offset_s }: Adjustments<'_>,
         root: Option<Hash>,
     ) -> Executed {
         let BlockContext { height, time_ms, blinding_seed, .. } = context;
@@ -73,7 +90,11 @@ impl Ledger {
         };
         let (mut decisions, mut asked) = (Vec::with_capacity(capacity), fetched.asked.iter());
         let (mut hashes, mut resolved) = (Vec::new(), Vec::new());
-        for pass in batch.chunks(REQUESTS_PER_PASS) {
+        let local_day = utc_offset_s.map(|offset_s| Day::local(time_ms, offset_s));
+        for submitted in batch.chunks(REQUESTS_PER_PASS) {
+            let dated = local_day.map(|day| with_default_date(submitted, day));
+            let dated = dated.as_ref().map(|dated| Vec::from_iter(dated.iter().map(Cow::as_ref)));
+            let pass = dated.as_deref().unwrap_or(submitted);
             let requests = || pass.iter().copied();
             hashes.clear();
             hashes.extend(requests().map(|request| self.ids.hash(&request.id)));
@@ -82,12 +103,17 @@ impl Ledger {
             let digests = Request::digests(requests());
             execution.overlay.resolve(requests(), &mut resolved);
             for (at, request) in requests().enumerate() {
-                let mut reduced = None;
+                let mut replaced = None;
+                if let Some(day) = local_day.filter(|_| submitted[at].date != request.date) {
+                    replaced = execution.without_default_date(submitted[at], hashes[at], day);
+                }
                 if remainders.first() == Some(&decisions.len()) {
-                    (reduced, remainders) = (execution.reduce(decisions.len(), request), &remainders[1..]);
+                    let refund = replaced.as_deref().map_or(request, |(own, _)| own);
+                    replaced = execution.reduce(decisions.len(), refund).or(replaced);
+                    remainders = &remainders[1..];
                 }
                 let (request, digest) =
-                    reduced.as_deref().map_or((request, &digests[at]), |(own, digest)| (own, digest));
+                    replaced.as_deref().map_or((request, &digests[at]), |(own, digest)| (own, digest));
                 decisions.push(execution.decide(request, hashes[at], digest, resolved[at]));
             }
             if let Some(body) = execution.body.as_mut().filter(|_| decisions.len() == REQUESTS_PER_PASS) {
@@ -126,7 +152,7 @@ impl Execution<'_> {
     #[inline]
     fn decide(&mut self, request: &Request, hash: ShortHash, digest: &Hash, resolved: Option<Parties>) -> Decision {
         if let Some(record) = self.overlay.record_hashed(hash, &request.id) {
-            return rules::decide_repeat(record, *digest);
+            return self.overlay.ledger.decide_repeat(record, request, *digest);
         }
         let index = u32::try_from(self.overlay.ids.rows().len()).expect("batches are bounded");
         let outcome = match self.overlay.apply(request, resolved) {
@@ -152,9 +178,18 @@ impl Execution<'_> {
         if let Some(body) = &mut self.body {
             put_entry(body, recorded, outcome);
         }
-        let record = IdRecord { height: self.overlay.height, index, digest: *digest, outcome };
+        let local_date = LocalDate::of(request.date, self.overlay.time_ms);
+        let record = IdRecord { height: self.overlay.height, index, digest: *digest, outcome, local_date };
         self.overlay.ids.push(hash, request.id.clone(), record);
         Decision::Included { index, outcome }
+    }
+
+    /// Returns a request as it was submitted, with its digest, if it must not get the local day. A retry keeps the date
+    /// of its first attempt. And a move to a zone further west can make a closed day the local one.
+    fn without_default_date(&self, submitted: &Request, hash: ShortHash, day: Day) -> Option<Box<(Request, Hash)>> {
+        let is_retry = self.overlay.record_hashed(hash, &submitted.id).is_some();
+        let is_closed = rules::is_in_closed_period(day, self.overlay.closed_through());
+        (is_retry || is_closed).then(|| Box::new((submitted.clone(), submitted.digest())))
     }
 
     /// Returns a refund reduced to what is left of its payment now, with its digest, unless it stays as it is.
@@ -191,6 +226,10 @@ impl Execution<'_> {
         self.attestation = Some((index, attestation));
         completed
     }
+}
+
+fn with_default_date<'a>(requests: &[&'a Request], day: Day) -> Vec<Cow<'a, Request>> {
+    requests.iter().map(|request| request.dated_by_default(day).map_or(Cow::Borrowed(*request), Cow::Owned)).collect()
 }
 
 fn with_operation(request: &Request, operation: Operation) -> Box<Request> {

@@ -6,7 +6,7 @@ use super::State;
 use crate::archive::Fetched;
 use crate::block::{HEADER_VERSION, HEADER_VERSION_BLINDED, Header};
 use crate::hash::Hash;
-use crate::ledger::{BlockContext, Executed};
+use crate::ledger::{Adjustments, BlockContext, Executed};
 use crate::names::NodeName;
 use crate::request::Request;
 
@@ -50,20 +50,19 @@ impl State {
         batch: impl IntoIterator<Item = R>,
         time_ms: u64,
     ) -> Executed {
-        self.execute_reducing(fetched, parents, batch, &[], time_ms)
+        self.execute_adjusted(fetched, parents, batch, Adjustments::default(), time_ms)
     }
 
-    /// [`State::execute_after`] for a batch with refunds of a [`Remainder`](crate::Remainder) at these ascending
-    /// positions. Each is reduced to what the requests before it have left: see [`Executed::reductions`].
+    /// [`State::execute_after`] with the leader's adjustments.
     ///
     /// # Panics
     /// Unless [`State::is_covered`].
-    pub fn execute_reducing<R: Borrow<Request>>(
+    pub fn execute_adjusted<R: Borrow<Request>>(
         &self,
         fetched: &Fetched,
         parents: &[(&Header, &Executed)],
         batch: impl IntoIterator<Item = R>,
-        remainders: &[usize],
+        adjustments: Adjustments<'_>,
         time_ms: u64,
     ) -> Executed {
         let (previous, height, earliest_ms) = match parents.last() {
@@ -74,7 +73,7 @@ impl State {
         let blinding_seed = self.next_seed(&parents, &previous);
         // Block times never decrease, even if the leader's clock is set back.
         let context = BlockContext { height: height + 1, time_ms: time_ms.max(earliest_ms), blinding_seed };
-        self.ledger.execute(context, fetched, &parents, batch, remainders, None)
+        self.ledger.execute(context, fetched, &parents, batch, adjustments, None)
     }
 }
 

@@ -102,7 +102,7 @@ impl Replay {
     pub fn remember_ids(&mut self, block: &Block) -> Result<(), Violation> {
         let digests = Request::digests(block.entries.iter().map(|entry| &entry.request));
         for ((entry, digest), index) in block.entries.iter().zip(digests).zip(0..) {
-            let record = IdRecord { height: block.header.height, index, digest, outcome: entry.outcome };
+            let record = IdRecord::of(&block.header, index, entry, digest);
             if !self.0.ledger.ids.insert(&entry.request.id, record) {
                 return Err(Violation::IdTwice(entry.request.id.to_string()));
             }

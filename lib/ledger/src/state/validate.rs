@@ -4,7 +4,7 @@ use super::{State, Tip, rules};
 use crate::archive::Fetched;
 use crate::block::{Block, HEADER_VERSION, HEADER_VERSION_BLINDED, Header};
 use crate::hash::Hash;
-use crate::ledger::{BlockContext, Decision, Executed};
+use crate::ledger::{Adjustments, BlockContext, Decision, Executed};
 use crate::violation::Violation;
 use crate::{level, merkle, pow};
 
@@ -69,7 +69,8 @@ impl State {
         }
         let context = BlockContext::of(block);
         let requests = block.entries.iter().map(|entry| &entry.request);
-        let executed = self.ledger.execute(context, fetched, &parents, requests, &[], Some(header.transaction_root));
+        let root = Some(header.transaction_root);
+        let executed = self.ledger.execute(context, fetched, &parents, requests, Adjustments::default(), root);
         compare(block, &executed)?;
         Ok(executed)
     }

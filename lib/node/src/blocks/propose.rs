@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::{Entry, Input};
-use raftbank_ledger::{Executed, Fetched, Request, RequestId, pow};
+use raftbank_ledger::{Adjustments, Executed, Fetched, Request, RequestId, pow};
 
 use crate::archive::lookups::LookupPurpose;
 use crate::blocks::batcher::BuiltBlock;
@@ -76,7 +76,8 @@ impl Node {
         self.batcher.dequeue(places);
         let parents = self.chain.parents();
         let (positions, time_ms) = (Vec::from_iter(remainders.keys().copied()), self.peers.block_time_ms(&self.cx));
-        let mut executed = state.execute_reducing(&fetched, &parents, requests, &positions, time_ms);
+        let adjustments = Adjustments { remainders: &positions, utc_offset_s: self.utc_offset_s(time_ms) };
+        let mut executed = state.execute_adjusted(&fetched, &parents, requests, adjustments, time_ms);
         let reductions = BTreeMap::from_iter(std::mem::take(&mut executed.reductions));
         for (position, ticket) in remainders {
             self.tracker.reduce(ticket, reductions.get(&position).copied());

@@ -6,7 +6,7 @@ use raftbank_api::route::{EncodedWrite, LeaderRequest};
 use raftbank_api::{
     ApiError, BalanceAfter, ExecutedReply, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED, WriteOutcome,
 };
-use raftbank_ledger::{Account, Fetched};
+use raftbank_ledger::{Account, Adjustments, Fetched, Request};
 
 use crate::archive::lookups::{DryRun, IdQuery};
 use crate::node::Node;
@@ -49,7 +49,12 @@ impl Node {
         let (state, DryRun { kind, is_remainder, is_explained, wants_all }) = (self.chain.state(), run);
         let (kind, remainders) = (&kind, is_remainder.then_some(0));
         let time_ms = self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx);
-        let executed = state.execute_reducing(fetched, &[], kind.requests(), remainders.as_slice(), time_ms);
+        let is_new = |request: &Request| state.request_with(fetched, &request.id).is_none();
+        if let Some(error) = self.calendar_objection(kind.requests()).filter(|_| kind.requests().iter().all(is_new)) {
+            return error.into();
+        }
+        let adjustments = Adjustments { remainders: remainders.as_slice(), utc_offset_s: self.utc_offset_s(time_ms) };
+        let executed = state.execute_adjusted(fetched, &[], kind.requests(), adjustments, time_ms);
         let written = match decided(kind, state.tip().height + 1, &executed.decisions) {
             NodeReply::Written(written) => written,
             refusal => return refusal,

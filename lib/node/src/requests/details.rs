@@ -78,8 +78,12 @@ impl Details {
         if operation.steps().next().is_some() && !operation.has_effects() {
             self.entry = Some(Vec::new());
         } else {
-            // Only transactions and attestations record more than their request.
-            let submitted = || (request.result_bytes_max() == 0).then(|| Entry { request: request.clone(), outcome });
+            // Only transactions and attestations record more than their request and its default date.
+            let date = request.date.or_else(|| state.request_with(fetched, &request.id)?.local_date.get());
+            let submitted = || {
+                (request.result_bytes_max() == 0)
+                    .then(|| Entry { request: Request { date, ..request.clone() }, outcome })
+            };
             self.entry = recorded().map(<[u8]>::to_vec).or_else(|| Some(submitted()?.encode()));
             self.holds = holds_behind(request, state, fetched);
             if lacks_hold(request, state, fetched) {

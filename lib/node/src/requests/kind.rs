@@ -3,10 +3,11 @@
 use std::fmt::{self, Display};
 use std::slice;
 
-use raftbank_api::settings::SETTING_EXISTS;
+use raftbank_api::settings::{PERIOD_NOT_PAST, SETTING_EXISTS, UNKNOWN_TIME_ZONE};
 use raftbank_api::{ApiError, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Request};
 
+use crate::calendar::depends_on_calendar;
 use crate::requests::batch::ClientBatch;
 
 #[derive(Clone, Debug)]
@@ -118,6 +119,8 @@ impl RequestKind {
         self.changes_members()
             || self.raises_level().is_some()
             || error.code == SETTING_EXISTS
+            || matches!(error.code.as_str(), PERIOD_NOT_PAST | UNKNOWN_TIME_ZONE)
+                && self.requests().iter().any(depends_on_calendar)
             || self.level() > LEVEL_MIN && matches!(error.code.as_str(), UPGRADE_REQUIRED | UNSUPPORTED)
     }
 

@@ -6,6 +6,7 @@ use raftbank_consensus::NodeId;
 use raftbank_ledger::{Executed, RequestId};
 
 use crate::archive::lookups::IdQuery;
+use crate::calendar::depends_on_calendar;
 use crate::context::{IS_STOPPING, failed};
 use crate::fencing::state::{FENCED, IS_FENCED};
 use crate::membership::survey::Requester;
@@ -44,6 +45,7 @@ impl Node {
             LocalRequest::Diagnose => self.diagnosis(),
             LocalRequest::Queue => self.queue_status(),
             LocalRequest::Settings { after } => self.settings(after.as_deref()),
+            LocalRequest::Calendar => self.calendar(),
             LocalRequest::Upgrade => return self.begin_survey(Requester::Status { token }),
             LocalRequest::Watch(interest) => return self.watch(token, interest),
             LocalRequest::Checkpoint { size_min, timeout_ms } => {
@@ -119,7 +121,11 @@ impl Node {
                 return;
             }
         }
-        match self.tracker.route(ticket, &self.leadership, &self.peers, self.chain.state(), &mut self.cx) {
+        let step = self.tracker.route(ticket, &self.leadership, &self.peers, self.chain.state(), &mut self.cx);
+        if matches!(step, Some(NextStep::Block)) && !self.passes_calendar(ticket) {
+            return;
+        }
+        match step {
             Some(NextStep::Block)
                 if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.raises_level().is_some()) =>
             {
@@ -171,6 +177,25 @@ impl Node {
             }
             None => {}
         }
+    }
+
+    /// On the leader: returns whether a write may be queued as far as the time zone goes. If not, it is refused or waits.
+    fn passes_calendar(&mut self, ticket: Ticket) -> bool {
+        let requests = self.tracker.get(ticket).map_or(&[][..], |tracked| tracked.kind.requests());
+        if !requests.iter().any(depends_on_calendar) {
+            return true;
+        }
+        // Until it serves, it may not have applied the latest zone. It then routes the waiting requests again.
+        if !self.leadership.is_serving() {
+            self.tracker.set_waiting(ticket);
+            return false;
+        }
+        let Some(error) = self.calendar_objection(requests) else { return true };
+        // A retry of a recorded request gets its original outcome instead.
+        if !self.waits_for_archive(ticket) {
+            self.tracker.finish(ticket, error.into(), &mut self.cx);
+        }
+        false
     }
 
     /// Routes the waiting requests again, after the leader or the connectivity has changed.

@@ -228,6 +228,12 @@ impl RequestTracker {
         self.get(ticket).is_some_and(|tracked| tracked.stage == Stage::Waiting)
     }
 
+    pub fn set_waiting(&mut self, ticket: Ticket) {
+        if let Some(tracked) = self.all.get_mut(&ticket) {
+            tracked.stage = Stage::Waiting;
+        }
+    }
+
     pub fn mark_in_block(&mut self, ticket: Ticket) {
         if let Some(tracked) = self.all.get_mut(&ticket) {
             tracked.stage = Stage::InBlock;

@@ -125,7 +125,7 @@ impl Archive {
     fn add_ids(&mut self, block: &Block) -> Result<(), Violation> {
         for (index, entry) in (0..).zip(&block.entries) {
             let (id, digest) = (&entry.request.id, entry.request.digest());
-            let record = IdRecord { height: block.header.height, index, digest, outcome: entry.outcome };
+            let record = IdRecord::of(&block.header, index, entry, digest);
             let holds = entry.hold_ids().map(|id| (id, IdRecord::of_hold_step(block.header.height, index)));
             for (id, record) in holds.chain([(id, record)]) {
                 if self.rows.insert(id.clone(), Archived { record, hold: None, refund: None }).is_some() {

@@ -27,6 +27,7 @@ pub fn name(id: u8) -> NodeName {
 /// Returns the genesis block of a cluster with this many members.
 pub fn genesis(members: u8, difficulty: u8, level: u32) -> Block {
     let genesis = Genesis {
+        time_zone: None,
         name: "test".into(),
         salt: "salt".into(),
         members: (0..members).map(|id| (name(id), MemberKey(signer(id, &Hash::ZERO).verifier().public()))).collect(),
@@ -63,6 +64,7 @@ pub fn config(id: u8, cluster: &Hash, incarnation: u64) -> NodeConfig {
         checkpoint_ms: 100,
         software: "test/0.2.0".into(),
         level_max: raftbank_ledger::LEVEL_MAX,
+        utc_offset_s: offset_in_name,
     }
 }
 
@@ -80,4 +82,9 @@ pub fn linked(connected: bool) -> LinkChange {
 pub fn new_disk(genesis: &Block, id: NodeId, name: &NodeName, incarnation: u64) -> MemoryDisk {
     let meta = Meta { cluster_id: genesis.hash(), node: name.clone(), number: id.0, incarnation };
     MemoryDisk::create(&meta, genesis).expect("a valid genesis block")
+}
+
+/// A zone database whose names state their offsets in seconds, such as `Fixed/-3600`.
+pub fn offset_in_name(zone: &str, _time_ms: u64) -> Option<i32> {
+    zone.strip_prefix("Fixed/")?.parse().ok()
 }

@@ -33,6 +33,7 @@ mod settings;
 mod shutdown;
 mod stale_responses;
 mod stalled_disk;
+mod time_zone;
 mod upgrade;
 mod wallet;
 mod watchers;

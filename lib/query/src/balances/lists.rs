@@ -1,13 +1,14 @@
 //! Lists and totals of accounts at a past height, time or value date.
 
 use raftbank_api::{AccountsReply, NodeReply, When};
-use raftbank_ledger::{Account, AccountSnapshot, AccountState, Prefix, Totals, accounts_named};
+use raftbank_ledger::{Account, AccountSnapshot, AccountState, Day, Prefix, Totals, accounts_named};
 
 use super::booked;
 use crate::blocks::decoded;
 use crate::sink::step;
+use crate::source::visit;
 use crate::span::{Bounds, Span};
-use crate::{Error, Sink, Source, listing};
+use crate::{Error, Position, Sink, Source, listing};
 
 /// Resolves a point in the chain. Also returns the height of the last block that counts.
 fn resolve(source: &impl Source, at: When) -> Result<(Bounds, u64), Error> {
@@ -27,13 +28,23 @@ fn state(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Opti
     if let Some((_, Some(day))) = bounds.days {
         let balance = state.map_or(0, |state| state.balance) + source.date_correction(account, day)?;
         // A backdated payment can precede the account, and a `world` is never opened.
-        if state.is_none() && (balance != 0 || account.is_world()) {
+        if state.is_none() && (account.is_world() || has_payment_dated_through(source, account, day)?) {
             state = booked(source, account, source.head() + 1)?;
         }
         // Overdrafts and closures have no value date.
         state = state.map(|state| state.with_overdraft(0).with_balance(balance));
     }
     Ok(state)
+}
+
+/// Whether a payment that was booked on another day counts on this one or earlier.
+fn has_payment_dated_through(source: &impl Source, account: &Account, day: Day) -> Result<bool, Error> {
+    let mut is_found = false;
+    visit(source.dated_mentions(Some(account), (0, Position(0)), day.number(), 0..=source.head(), true)?, |mention| {
+        is_found = mention.movements > 0;
+        Ok(!is_found)
+    })?;
+    Ok(is_found)
 }
 
 fn row(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<(String, Vec<u8>)>, Error> {

@@ -170,6 +170,7 @@ impl World {
         let together = self.kernel.rng.chance(300);
         if let Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request) = &command.task {
             self.asked.insert(request.encode());
+            self.time_zones.iter_mut().for_each(|zones| zones.note_sent(&request.id, self.blocks.end().height));
         }
         let request = match &command.task {
             Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request)

@@ -1,5 +1,6 @@
 //! How commands end, and their entries in the history.
 
+use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, NodeReply, UNSUPPORTED, UPGRADE_REQUIRED, ValueReply, WriteOutcome, Written};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Request;
@@ -26,7 +27,17 @@ impl World {
             Some(NodeReply::Failed(error))
                 if self.archiving.is_some() && [UPGRADE_REQUIRED, UNSUPPORTED].contains(&error.code.as_str()) =>
             {
-                self.too_early(at, &command);
+                self.counts.too_early += 1;
+                self.counts.wallets_too_early += u64::from(command.task.request().is_some_and(level3::is_used_by));
+                self.give_up(at, &command);
+                return Ok(());
+            }
+            Some(NodeReply::Failed(error))
+                if self.time_zones.is_some()
+                    && error.code == PERIOD_NOT_PAST
+                    && matches!(command.task, Task::Write(_)) =>
+            {
+                self.give_up(at, &command);
                 return Ok(());
             }
             Some(NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })) => Fate::NotExecuted,
@@ -37,7 +48,10 @@ impl World {
         };
         match command.task {
             Task::Write(_) => self.record_fate(at, fate),
-            Task::Repeat(request, first) => check_repeat(&request, &first, &fate),
+            Task::Repeat(request, first) => {
+                self.count_retry_on_another_day(&request);
+                check_repeat(&request, &first, &fate)
+            }
             Task::Reuse(request) => match fate {
                 Fate::Surprise(text) if text.contains("id_reused") => {
                     self.counts.id_reused += 1;
@@ -50,10 +64,8 @@ impl World {
         }
     }
 
-    /// A node at too low a feature level has refused the command. The client gives up, since the level may never rise.
-    fn too_early(&mut self, at: usize, command: &Command) {
-        self.counts.too_early += 1;
-        self.counts.wallets_too_early += u64::from(command.task.request().is_some_and(level3::is_used_by));
+    /// A node has refused the command without recording that. The client gives up, since the cause may last.
+    fn give_up(&mut self, at: usize, command: &Command) {
         let Task::Write(_) = command.task else { return };
         let Some(Unresolved { request, sent_us: sent, tries, may_be_in_flight }) = self.clients[at].open.take() else {
             return;

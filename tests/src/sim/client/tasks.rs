@@ -32,18 +32,27 @@ impl World {
             {
                 return Task::Reuse(Request { id: id.clone(), ..other });
             }
-            if other.digest() != request.digest() {
+            // With a time zone, a request without a date can be the same as one that has the local day.
+            let digest =
+                |of: &Request| Request { date: of.date.filter(|_| self.time_zones.is_none()), ..of.clone() }.digest();
+            if digest(&other) != digest(&request) {
                 return Task::Reuse(other);
             }
         }
         let number = client.next_id;
         client.next_id += 1;
-        let old = self.kernel.rng.below(client.old.len().max(1) as u64) as usize;
-        let old = client.old.get(old).map(|(old, _)| old);
+        // A refund quotes its payment as it was recorded.
+        let as_recorded = |(old, fate): &(Request, Fate)| {
+            let date = self.blocks.recorded.get(&old.id).map_or(old.date, |recorded| recorded.date);
+            (Request { date, ..old.clone() }, is_committed(fate))
+        };
+        let recorded = Vec::from_iter(client.old.iter().map(as_recorded));
+        let old = self.kernel.rng.below(recorded.len().max(1) as u64) as usize;
+        let old = recorded.get(old).map(|(old, _)| old);
         let (rng, prefix) = (&mut self.kernel.rng, format!("c{at}-"));
         let request = if level > LEVEL_MIN {
             let with_refused = rng.chance(100);
-            let old = client.old.iter().filter(|(_, fate)| with_refused || is_committed(fate)).map(|(old, _)| old);
+            let old = recorded.iter().filter(|(_, is_committed)| with_refused || *is_committed).map(|(old, _)| old);
             let write = if level == WALLET_LEVEL { level3::write } else { level2::write };
             write(rng, &prefix, number, &Vec::from_iter(old))
         } else {

@@ -1,8 +1,10 @@
 //! Parses and formats points in time and periods.
 //!
-//! A date is a value date or a UTC day, never a local one. A time of day is in the zone that it names, or else in the
-//! local zone (`TZ`). A zone that cannot be resolved is an error, never UTC.
+//! A date is a day of the ledger's [`Calendar`]. The free functions here take that to be UTC, as on a ledger without a
+//! time zone. A time of day is in the zone that it names, or else in the local zone (`TZ`). A zone that cannot be
+//! resolved is an error, never UTC.
 
+mod calendar;
 mod typed;
 
 use jiff::civil::Date;
@@ -13,12 +15,12 @@ use raftbank_api::{ApiError, When};
 use raftbank_ledger::Day;
 use raftbank_os::time::{TIME_MS_MAX, utc_millis};
 
-use crate::input::names::usage_error;
+pub use self::calendar::Calendar;
 
 const EXPECTED: &str = "use a date (2026-11-30, yesterday), a time (18:00, \"2026-11-30 18:00 UTC\"), a relative time \
                         (-7d) or a block height (120)";
 
-const ZONES: &str = "use a name from the tzdata package, such as Europe/Berlin";
+const ZONES: &str = "use an IANA name, such as Europe/Berlin";
 const OFFSET: &str = "add a UTC offset, such as +01:00";
 
 /// A period, with both ends included.
@@ -31,21 +33,14 @@ pub struct Span {
 }
 
 impl Span {
-    /// Both ends. A span of days that has begun ends today at the latest: what is dated later does not count yet. A
-    /// span that starts after today is taken as given, since its caller may be in a zone where that day has begun.
+    /// [`Calendar::bounds`] in UTC.
     pub fn bounds(self) -> (Option<When>, Option<When>) {
-        let today = latest_today().number();
-        let to = match (self.from, self.to) {
-            (Some(When::Day(from)), to) if from > today => to.or(self.from),
-            (_, None) if self.is_of_days() => Some(When::Day(today)),
-            (_, to) => to.map(until_now),
-        };
-        (self.from, to)
+        Calendar::default().bounds(self)
     }
 
-    /// Whether it is a span of days that ends today, so that everything after it is dated ahead.
+    /// [`Calendar::ends_today`] in UTC.
     pub fn ends_today(self) -> bool {
-        self.bounds().1 == Some(When::Day(latest_today().number()))
+        Calendar::default().ends_today(self)
     }
 
     /// Whether it selects by value date.
@@ -53,18 +48,9 @@ impl Span {
         [self.from, self.to].iter().any(|when| matches!(when, Some(When::Day(_))))
     }
 
-    /// Describes its start and end for display. `from` and `to` are the heights that they resolved to.
+    /// [`Calendar::in_words`] in UTC.
     pub fn in_words(self, from: u64, to: u64) -> (String, String) {
-        let day = |number| Day::of_number(number).map(|day| day.to_string()).unwrap_or_default();
-        let begin = match self.from {
-            Some(When::Day(number)) => format!("before {}", day(number)),
-            _ => format!("before block {from}"),
-        };
-        let end = match self.bounds().1 {
-            Some(When::Day(number)) => format!("at the end of {}", day(number)),
-            _ => format!("after block {to}"),
-        };
-        (begin, end)
+        Calendar::default().in_words(self, from, to)
     }
 }
 
@@ -73,6 +59,11 @@ impl Span {
 /// # Errors
 /// It is none of these, its time zone is unknown, or a clock change makes it ambiguous.
 pub fn when(text: &str) -> Result<When, String> {
+    when_on(text, today())
+}
+
+/// [`when`] on a ledger whose date is `today`.
+fn when_on(text: &str, today: Day) -> Result<When, String> {
     let wrong = || format!("{text:?} is not a valid point in time; {EXPECTED}");
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
         return text.parse().map(When::Height).map_err(|_| wrong());
@@ -87,6 +78,12 @@ pub fn when(text: &str) -> Result<When, String> {
     }
     if Pieces::parse(text).is_ok() {
         return iso_time(text, wrong);
+    }
+    let today = When::Day(today.number());
+    match text.trim().to_lowercase().as_str() {
+        "today" => return Ok(today),
+        "yesterday" => return before(today).ok_or_else(wrong),
+        _ => {}
     }
     let iso = typed::to_iso(text, Timestamp::now(), &TimeZone::system()).ok_or_else(wrong)?;
     Day::parse(&iso).map_or_else(|| iso_time(&iso, wrong), |day| Ok(When::Day(day.number())))
@@ -152,27 +149,14 @@ pub fn day(text: &str) -> Result<Day, String> {
     Ok(day)
 }
 
-/// Replaces a future day by today.
+/// [`Calendar::until_now`] in UTC.
 pub fn until_now(when: When) -> When {
-    match when {
-        When::Day(number) => When::Day(number.min(latest_today().number())),
-        when => when,
-    }
+    Calendar::default().until_now(when)
 }
 
-/// Today in UTC, which is the default value date.
+/// Today in UTC, which is the default value date on a ledger without a time zone.
 pub fn today() -> Day {
     Day::of(millis(Timestamp::now()).unwrap_or(0))
-}
-
-/// Today in UTC or in the local zone, whichever is later: east of UTC, the caller's today is not in the future.
-fn latest_today() -> Day {
-    later_day(Timestamp::now(), &TimeZone::system())
-}
-
-fn later_day(now: Timestamp, zone: &TimeZone) -> Day {
-    let ahead_ms = u64::try_from(zone.to_offset(now).seconds()).unwrap_or(0) * 1_000;
-    Day::of(millis(now).unwrap_or(0) + ahead_ms)
 }
 
 fn date(day: Day) -> Option<Date> {
@@ -192,19 +176,12 @@ pub fn before(when: When) -> Option<When> {
     }
 }
 
-/// Converts a day to its first or last millisecond in UTC, for queries that select blocks by their timestamps.
+/// [`Calendar::in_blocks`] in UTC.
 ///
 /// # Errors
 /// `bad_range`: it is too far ahead.
 pub fn in_blocks(when: When, first: bool) -> Result<When, ApiError> {
-    let When::Day(number) = when else { return Ok(when) };
-    let moment = || {
-        let date = date(Day::of_number(number)?)?;
-        let date = if first { date } else { date.tomorrow().ok()? };
-        millis(date.to_zoned(TimeZone::UTC).ok()?.timestamp())
-    };
-    let moment = moment().ok_or_else(|| usage_error("bad_range", "the date is out of range"))?;
-    Ok(When::Time(if first { moment } else { moment.saturating_sub(1) }))
+    Calendar::default().in_blocks(when, first)
 }
 
 /// Formats a time in UTC, for programs. A block header can hold any number.
@@ -234,7 +211,7 @@ pub fn clock(time_ms: u64) -> String {
 mod tests {
     use raftbank_api::When;
 
-    use super::{Span, TIME_MS_MAX, TimeZone, before, later_day, latest_today, local, utc, when};
+    use super::{TIME_MS_MAX, before, local, utc, when};
 
     #[test]
     fn parses_heights_dates_times_and_relative_times() {
@@ -253,34 +230,6 @@ mod tests {
     }
 
     #[test]
-    fn a_span_of_days_ends_today_at_the_latest() {
-        let (past, future) = (When::Day(20_200_101), When::Day(99_990_101));
-        let today = || Some(When::Day(latest_today().number()));
-        let to = |from, to| Span { from, to }.bounds().1;
-        assert_eq!([to(None, Some(past)), to(Some(When::Height(1)), None)], [Some(past), None]);
-        // Midnight may pass in between.
-        let (before, ends, after) = (today(), [to(None, Some(future)), to(Some(past), None)], today());
-        assert!(ends.iter().all(|end| [before, after].contains(end)), "{ends:?}");
-    }
-
-    #[test]
-    fn a_span_that_starts_after_today_keeps_its_end() {
-        let (first, last) = (Some(When::Day(99_990_101)), Some(When::Day(99_990_131)));
-        assert_eq!(Span { from: first, to: last }.bounds(), (first, last));
-        assert_eq!(Span { from: first, to: None }.bounds(), (first, first));
-    }
-
-    #[test]
-    fn today_begins_earlier_in_the_east_and_no_later_in_the_west() {
-        let day = |now: &str, hours| {
-            later_day(now.parse().expect("a time"), &TimeZone::fixed(jiff::tz::offset(hours))).to_string()
-        };
-        assert_eq!(day("2026-12-25T11:51Z", 13), "2026-12-26");
-        assert_eq!(day("2026-12-25T10:59Z", 13), "2026-12-25");
-        assert_eq!(day("2026-12-25T01:00Z", -8), "2026-12-25");
-    }
-
-    #[test]
     fn a_named_zone_is_honoured_or_refused() {
         assert_eq!(when("2026-12-25T12:00[+05:30]"), when("2026-12-25T06:30Z"));
         let refusal = |text: &str| when(text).expect_err(text);
@@ -288,9 +237,6 @@ mod tests {
         assert!(refusal("2026-12-25T12:00+01:00[Europe/Berln]").contains("unknown time zone"));
         for text in ["2026-12-25[+01:00]", "2026-12-25 12:00 CET", "2026-12-25T12:00 01:00"] {
             assert!(refusal(text).contains("is not a valid point in time"), "{text}");
-        }
-        if TimeZone::get("Europe/Berlin").is_err() {
-            return raftbank_os::skipped("tzdata is not installed");
         }
         for (text, in_utc) in [
             ("2026-12-25T12:00[Europe/Berlin]", "2026-12-25T11:00Z"),

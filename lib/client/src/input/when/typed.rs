@@ -30,7 +30,7 @@ pub fn to_iso(text: &str, now: Timestamp, local: &TimeZone) -> Option<String> {
         text => DATES.iter().find_map(|format| Date::strptime(format, text).ok()).filter(|date| date.year() >= 1970)?,
     };
     if clock.is_empty() {
-        // A date is a UTC day, so it takes no other zone.
+        // A date is the ledger's, so it cannot be moved into another zone.
         return zone.is_none_or(|zone| zone.0 == "+00:00").then(|| date.to_string());
     }
     let clock = CLOCKS.iter().find_map(|format| Time::strptime(format, clock.join(" ")).ok())?;

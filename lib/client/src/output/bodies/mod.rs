@@ -25,6 +25,7 @@ mod proofs;
 mod request;
 mod storage;
 mod totals;
+mod turnover;
 mod written;
 
 pub use crate::input::json::{Amount, NewMetadata, null_as_default};
@@ -39,6 +40,7 @@ pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBod
 pub use request::{HeldBody, HoldChangeBody, RefundableBody, RequestBody, ReversalBody};
 pub use storage::{BackupBody, ScrubBody, StorageBody};
 pub use totals::{TotalBody, TotalsBody};
+pub use turnover::{TurnoverBody, TurnoverRowBody};
 pub use written::WrittenBody;
 
 pub use crate::text::cell;

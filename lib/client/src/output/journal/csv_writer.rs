@@ -46,7 +46,12 @@ impl CsvWriter {
 
     /// Writes the last row of a statement.
     pub fn closing(&self, out: &mut String, span: Span, asset: Asset, balance: Balance) {
-        self.balance(out, "closing", span.bounds().1, asset, balance);
+        self.closing_at(out, span.bounds().1, asset, balance);
+    }
+
+    /// The same on a ledger that may have a time zone. `end` is from [`Calendar::bounds`](crate::Calendar::bounds).
+    pub fn closing_at(&self, out: &mut String, end: Option<When>, asset: Asset, balance: Balance) {
+        self.balance(out, "closing", end, asset, balance);
     }
 
     /// Writes a posting of an account in this asset.

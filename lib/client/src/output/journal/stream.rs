@@ -20,6 +20,7 @@ pub struct JournalStream {
     unwritten: std::vec::IntoIter<Payment>,
     syntax: Syntax,
     phase: Phase,
+    today: Day,
     /// The date of the opening balances: the day before a span of days, or else that of the first payment.
     opening_date: Option<Day>,
     survey: AccountFacts,
@@ -78,7 +79,8 @@ impl NodeClient {
             _ => None,
         };
         let (unwritten, survey) = (Vec::new().into_iter(), AccountFacts::default());
-        Ok(JournalStream { payments, unwritten, syntax, phase, opening_date, survey, payment_count: 0 })
+        let today = self.calendar().await?.today();
+        Ok(JournalStream { payments, unwritten, syntax, phase, today, opening_date, survey, payment_count: 0 })
     }
 }
 
@@ -103,8 +105,7 @@ impl JournalStream {
                         Syntax::Hledger => hledger::preamble(&mut out, &self.survey.assets),
                         _ => out.push_str(beancount::PREAMBLE),
                     }
-                    // Fixed here, so that it cannot change at midnight.
-                    self.opening_date = self.opening_date.or(self.survey.first_payment).or(Some(when::today()));
+                    self.opening_date = self.opening_date.or(self.survey.first_payment).or(Some(self.today));
                     self.phase = Phase::Declarations(self.payments.accounts());
                 }
             },

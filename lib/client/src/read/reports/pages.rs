@@ -11,13 +11,13 @@ use tokio::time::{Instant, sleep};
 
 use crate::boxed;
 use crate::transport::{answer, damaged};
-use crate::{NodeClient, Span};
+use crate::{Calendar, NodeClient, Span};
 
 const RETRY_EVERY: Duration = Duration::from_millis(50);
 
 /// The first request of a report.
-pub fn query(span: Span, height: Option<u64>, part: ReportPart) -> ReportQuery {
-    let (from, to) = span.bounds();
+pub fn query(span: Span, calendar: &Calendar, height: Option<u64>, part: ReportPart) -> ReportQuery {
+    let (from, to) = calendar.bounds(span);
     ReportQuery { from, to, height, part }
 }
 

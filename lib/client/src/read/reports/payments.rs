@@ -82,7 +82,8 @@ impl NodeClient {
     }
 
     async fn stream_payments(&self, first: PaymentsPage, span: Span) -> Result<PaymentStream, ApiError> {
-        let pages = Pages::open(self, query(span, None, ReportPart::Payments(first.clone()))).await?;
+        let calendar = self.calendar_of(span).await?;
+        let pages = Pages::open(self, query(span, &calendar, None, ReportPart::Payments(first.clone()))).await?;
         Ok(PaymentStream { pages, first, progress: (0, 0) })
     }
 }

@@ -200,8 +200,13 @@ impl NodeClient {
         span: Span,
         Opening { filter, start, with_chart, height }: Opening,
     ) -> Result<OpenStatement, ApiError> {
-        let first =
-            query(span, height, ReportPart::Statement { account: account.to_string(), filter, start, with_chart });
+        let calendar = self.calendar_of(span).await?;
+        let first = query(
+            span,
+            &calendar,
+            height,
+            ReportPart::Statement { account: account.to_string(), filter, start, with_chart },
+        );
         let ReportReply { height, rows, next } = self.first_page(&first).await?;
         let StatementFigures { asset, from, to, opening, closing, later, turnover, left_out, rows, chart } =
             answer!(rows, ReportRows::Statement(figures) => figures)?;
@@ -210,7 +215,7 @@ impl NodeClient {
             // A `world` exists before its first use, and its asset never changes. Any other name is unknown.
             None => self.balance(account.as_str(), false).await?.state.asset,
         };
-        let ends_today = span.ends_today();
+        let ends_today = calendar.ends_today(span);
         let header = StatementHeader {
             account,
             asset,

@@ -211,7 +211,10 @@ fn refunded_chain() -> Vec<Block> {
 async fn show_lists_every_refund_at_an_older_node() {
     let chain = refunded_chain();
     let node = Mock::start(move |request| match request {
-        NodeRequest::Details { .. } | NodeRequest::Entries { .. } | NodeRequest::EntryAt { .. } => {
+        NodeRequest::Details { .. }
+        | NodeRequest::Entries { .. }
+        | NodeRequest::EntryAt { .. }
+        | NodeRequest::Payment(_) => {
             vec![ApiError::unsupported("node/1").into()]
         }
         NodeRequest::Find { .. } => vec![NodeReply::Found { height: 1, index: 0 }],

@@ -21,6 +21,7 @@ pub(super) fn account(name: &str) -> Account {
 /// Block 0 with 100 for `a`, and a block with a few requests.
 pub(super) fn blocks() -> Vec<Block> {
     let genesis = Genesis {
+        time_zone: None,
         name: "test".into(),
         salt: "salt".into(),
         members: [(NodeName::parse("n1").expect("a name"), MemberKey([1; 32]))].into(),

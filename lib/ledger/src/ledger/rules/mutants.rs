@@ -105,6 +105,10 @@ pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
     plain::decide_repeat(&IdRecord { outcome, ..*record }, digest)
 }
 
+pub fn date_of_retry(record: &IdRecord) -> Option<Day> {
+    plain::date_of_retry(record).filter(|_| !mutant!(RetryForgetsLocalDate))
+}
+
 pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
     plain::is_lookup_current(fetched, archived) || mutant!(StaleLookup)
 }

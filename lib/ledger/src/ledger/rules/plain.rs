@@ -177,6 +177,11 @@ pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
     }
 }
 
+/// A retry without a date has that of its first attempt, whatever the day or the time zone is by now.
+pub fn date_of_retry(record: &IdRecord) -> Option<Day> {
+    record.local_date.get()
+}
+
 /// A lookup that predates the last eviction may miss ids that are no longer in memory.
 pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
     fetched.as_of >= archived

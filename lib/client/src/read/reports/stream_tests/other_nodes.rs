@@ -80,7 +80,7 @@ async fn reads_go_to_an_upgraded_node_and_other_requests_stay() {
     assert_eq!(stuck.count(), 2, "later reads start at the node that served the first");
 
     let served = new.count();
-    assert!(client.account_metadata(&account("a")).await.unwrap().is_empty());
+    assert_eq!(client.calendar().await.unwrap().time_zone(), None);
     assert_eq!((client.socket().await, new.count()), (old.client.socket().await, served));
 }
 

@@ -1,0 +1,85 @@
+//! Turnover: money in and out of the accounts under a prefix, in a span of days.
+
+use std::sync::Arc;
+
+use axum::extract::Query;
+use axum::response::Response;
+use raftbank_client::api::TurnoverGroup;
+use raftbank_client::bodies::TurnoverBody;
+use raftbank_client::{Calendar, Span, TurnoverReport, prefix};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::input::{Checked, span_on};
+use super::json;
+use super::paging::limit;
+use super::responses::Problems;
+use crate::app::App;
+use crate::caller::Caller;
+use crate::problem::Problem;
+
+/// The default and the largest size of a page. Each page by counterpart reads the whole span, so pages are large.
+const ROWS_MAX: usize = 10_000;
+
+/// The route of turnover.
+pub fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::new().routes(routes!(turnover))
+}
+
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct TurnoverParams {
+    /// Sum the accounts whose names start with this. Default: all accounts.
+    prefix: Option<String>,
+    /// The first value date, such as `2026-11-01`. Default: the start of the ledger.
+    from: Option<String>,
+    /// The last value date, inclusive. Default: today.
+    to: Option<String>,
+    /// What the rows stand for: `account` (the default), `day`, `month` or `counterpart`.
+    #[param(pattern = "^(account|day|month|counterpart)$")]
+    group: Option<String>,
+    /// Page size. Default: 10000.
+    #[param(minimum = 1, maximum = 10000)]
+    limit: Option<usize>,
+    /// Cursor: `next` from the previous page, which had the same other parameters.
+    after: Option<String>,
+}
+
+/// The report over those of the accounts that the caller may read. An empty `group` is the default.
+///
+/// # Errors
+/// The prefix, the span or the group is invalid.
+pub fn report(
+    caller: &Caller,
+    start: &str,
+    span: Span,
+    group: &str,
+    calendar: &Calendar,
+) -> Result<TurnoverReport, Problem> {
+    let group = if group.is_empty() { Ok(TurnoverGroup::default()) } else { group.parse() };
+    let group = group.map_err(|why| Problem::usage("bad_argument", why))?;
+    let mut report = TurnoverReport::new(prefix(start)?, span, group, calendar)?;
+    report.patterns = caller.token.rights.patterns();
+    Ok(report)
+}
+
+/// Sum money in and out for a period.
+///
+/// Payments count on their value date. One between two of the accounts counts as money out and as money in. A token that
+/// is restricted to accounts gets the sums of those alone. All pages show the ledger as it was at the first one.
+#[utoipa::path(get, path = "/v1/turnover", tag = "reports", params(TurnoverParams),
+    responses((status = 200, description = "One page of rows.", body = TurnoverBody), Problems))]
+async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverParams>>) -> Result<Response, Problem> {
+    let limit = limit(query.limit, ROWS_MAX, ROWS_MAX)?;
+    let client = caller.client();
+    let permit = caller.long_read().await?;
+    client.catch_up().await?;
+    let calendar = client.calendar().await?;
+    let span = span_on(&calendar, query.from.as_deref(), query.to.as_deref())?;
+    let report = report(&caller, &query.prefix.unwrap_or_default(), span, &query.group.unwrap_or_default(), &calendar)?;
+    let page = client.turnover(&report, query.after.as_deref(), limit, |_, _| {}).await?;
+    Ok(json::report(&TurnoverBody::new(&report, page.height, &page.rows, page.next), permit))
+}

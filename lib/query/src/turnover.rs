@@ -1,0 +1,251 @@
+//! The turnover of a group of accounts: money in and out in a span of value dates.
+//!
+//! The accounts are taken in batches, and the index is read once for each batch, in key order. That spares a lookup for
+//! each account in each segment. Only counterparts need the entries themselves.
+
+mod counterparts;
+mod groups;
+
+use std::ops::RangeInclusive;
+
+use raftbank_api::{
+    ACCOUNT_ROWS_MAX, AccountQuery, ApiError, FailKind, NodeReply, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery,
+    TurnoverReply, TurnoverSums, UNSUPPORTED, When,
+};
+use raftbank_ledger::{Account, AccountSnapshot, Asset, Balance, Day, Prefix};
+
+use self::counterparts::Counterparts;
+use self::groups::{Flow, Groups};
+use crate::balances::balance_before;
+use crate::sink::check_connected;
+use crate::span::{Bounds, Span};
+use crate::wire::asset_row;
+use crate::{Error, Mention, Position, Sink, Source};
+
+/// The fewest accounts of a batch. Each batch costs a pass over all names.
+const BATCH_ACCOUNTS_MIN: usize = 1_024;
+
+/// Serves one page. `known` supplies the accounts, and the height unless the query has one.
+///
+/// # Errors
+/// See [`Error`].
+pub fn turnover(
+    source: &impl Source,
+    known: &AccountSnapshot,
+    query: &TurnoverQuery,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
+    let height = query.height.unwrap_or(known.height);
+    ApiError::unless_reached(known.height, height).map_err(Error::Rejected)?;
+    let span = Span { from: query.from.map(When::Day), to: Some(When::Day(query.to)) };
+    let prefix = Prefix::parse(&query.prefix)?;
+    let limit = query.limit.clamp(1, TURNOVER_ROWS_MAX) as usize;
+    // One more row shows whether another page follows.
+    let scan = Scan { source, sink, known, query, prefix, bounds: span.bounds(source, height)?, rows_max: limit + 1 };
+    let mut reply = TurnoverReply::default();
+    reply.height = height;
+    reply.rows = match query.group {
+        TurnoverGroup::Account => scan.by_account()?,
+        TurnoverGroup::Day => scan.by_period(Period::Day)?,
+        TurnoverGroup::Month => scan.by_period(Period::Month)?,
+        TurnoverGroup::Counterpart => scan.by_counterpart()?,
+        _ => return Err(Error::failed(FailKind::Usage, UNSUPPORTED, "unknown group")),
+    };
+    reply.has_more = reply.rows.len() > limit;
+    reply.rows.truncate(limit);
+    Ok(NodeReply::Turnover(reply))
+}
+
+#[derive(Clone, Copy)]
+enum Period {
+    Day,
+    Month,
+}
+
+impl Period {
+    /// The first day of the period that has this day.
+    fn start(self, day: Day) -> Day {
+        match self {
+            Self::Day => day,
+            Self::Month => Day::of_number(day.number() / 100 * 100 + 1).unwrap_or(day),
+        }
+    }
+
+    fn key(self, start: Day) -> String {
+        let day = start.to_string();
+        match self {
+            Self::Day => day,
+            Self::Month => day[.."2026-11".len()].to_owned(),
+        }
+    }
+
+    fn parse(self, key: &str) -> Option<Day> {
+        match self {
+            Self::Day => Day::parse(key),
+            Self::Month => Day::parse(&format!("{key}-01")),
+        }
+    }
+}
+
+/// Accounts in name order.
+struct Batch<'a> {
+    accounts: Vec<&'a Account>,
+    assets: Vec<Asset>,
+}
+
+struct Scan<'a, S, K> {
+    source: &'a S,
+    sink: &'a K,
+    known: &'a AccountSnapshot,
+    query: &'a TurnoverQuery,
+    prefix: Prefix,
+    bounds: Bounds,
+    rows_max: usize,
+}
+
+impl<S: Source, K: Sink> Scan<'_, S, K> {
+    fn by_account(&self) -> Result<Vec<TurnoverSums>, Error> {
+        let after = self.query.after.as_ref().map_or("", |(account, _)| account);
+        let start = Position::new(self.bounds.start, 0);
+        let first_day = self.query.from.unwrap_or(0);
+        let mut rows = Vec::new();
+        self.for_each_batch(after, self.rows_max.max(BATCH_ACCOUNTS_MIN), |batch| {
+            let mut flows = vec![Flow::default(); batch.accounts.len()];
+            // What value dates move across the start of the span.
+            let mut corrections = vec![0; batch.accounts.len()];
+            self.booked(batch, true, |at, mention| {
+                flows[at].add(mention);
+                Ok(())
+            })?;
+            self.dated(batch, 0..=u32::MAX, true, |at, mention| {
+                let is_dated_before = mention.day.number() < first_day;
+                let is_booked_before = mention.position < start;
+                corrections[at] += mention.change * (Balance::from(is_dated_before) - Balance::from(is_booked_before));
+                if self.bounds.admits(mention.date) {
+                    flows[at].add(mention);
+                }
+                Ok(())
+            })?;
+            for (at, account) in batch.accounts.iter().enumerate() {
+                let opening = balance_before(self.source, account, start)? + corrections[at];
+                if opening != 0 || flows[at] != Flow::default() {
+                    rows.push(row(account.to_string(), batch.assets[at], Some(opening), flows[at]));
+                }
+                if rows.len() == self.rows_max {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        })?;
+        Ok(rows)
+    }
+
+    fn by_period(&self, period: Period) -> Result<Vec<TurnoverSums>, Error> {
+        let mut groups = self.groups(|key| period.parse(key))?;
+        self.for_each_batch("", ACCOUNT_ROWS_MAX, |batch| {
+            self.payments(batch, true, |at, mention| {
+                if let Some(flow) = groups.flow(&period.start(mention.day), batch.assets[at]) {
+                    flow.add(mention);
+                }
+                Ok(())
+            })?;
+            Ok(true)
+        })?;
+        Ok(groups.into_rows().map(|(start, asset, flow)| row(period.key(start), asset, None, flow)).collect())
+    }
+
+    fn by_counterpart(&self) -> Result<Vec<TurnoverSums>, Error> {
+        let mut groups = self.groups(|key| Account::parse(key).ok())?;
+        self.for_each_batch("", ACCOUNT_ROWS_MAX, |batch| {
+            let mut counterparts = Counterparts::new(self.source, self.sink, &batch.accounts, &mut groups);
+            self.payments(batch, false, |at, mention| counterparts.push(mention.position, at))?;
+            counterparts.flush().map(|()| true)
+        })?;
+        Ok(groups.into_rows().map(|(account, asset, flow)| row(account.to_string(), asset, None, flow)).collect())
+    }
+
+    /// The groups of this page. `parse` reads the key of the cursor.
+    fn groups<G: Clone + Ord>(&self, parse: impl Fn(&str) -> Option<G>) -> Result<Groups<G>, Error> {
+        let invalid = || Error::failed(FailKind::Usage, "bad_cursor", "the cursor is not one of this report");
+        let read = |(key, code): &(String, String)| parse(key).map(|key| (key, code.clone())).ok_or_else(invalid);
+        Ok(Groups::new(self.query.after.as_ref().map(read).transpose()?, self.rows_max))
+    }
+
+    /// Calls `each` with the report's accounts after a name, until it returns false.
+    fn for_each_batch(
+        &self,
+        after: &str,
+        size: usize,
+        mut each: impl FnMut(&Batch<'_>) -> Result<bool, Error>,
+    ) -> Result<(), Error> {
+        let patterns = self.query.patterns.clone();
+        let mut page = AccountQuery { after: after.to_owned(), patterns, limit: size as u32, contains: String::new() };
+        let mut done = 0;
+        loop {
+            let rows = self.known.rows().filter(|(account, _)| self.prefix.matches(account));
+            let (rows, more) = page.select(rows.map(|(account, state)| (account.as_str(), (account, state.asset))));
+            let Some((last, _)) = rows.last() else { return Ok(()) };
+            page.after = (*last).to_owned();
+            self.sink.send(&NodeReply::Progress { done, total: done + rows.len() as u64 + more });
+            done += rows.len() as u64;
+            let (accounts, assets) = rows.into_iter().map(|(_, row)| row).unzip();
+            if !each(&Batch { accounts, assets })? || more == 0 {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Visits the requests that moved money on the span's days. [`Mention::day`] is their value date.
+    fn payments(
+        &self,
+        batch: &Batch<'_>,
+        may_sum: bool,
+        mut each: impl FnMut(usize, &Mention) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let mut each = |at, mention: &Mention| if mention.movements > 0 { each(at, mention) } else { Ok(()) };
+        self.booked(batch, may_sum, &mut each)?;
+        self.dated(batch, self.query.from.unwrap_or(0)..=self.query.to, may_sum, &mut each)
+    }
+
+    /// Visits the requests that were booked in the span and count on that day.
+    fn booked(
+        &self,
+        batch: &Batch<'_>,
+        may_sum: bool,
+        mut each: impl FnMut(usize, &Mention) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let Bounds { start, end, .. } = self.bounds;
+        if start >= end {
+            return Ok(());
+        }
+        self.source.mentions_of_all(&batch.accounts, start..=end - 1, may_sum, &mut |at, mentions| {
+            mentions.iter().filter(|mention| mention.date.is_none()).try_for_each(|mention| each(at, mention))?;
+            check_connected(self.sink)
+        })
+    }
+
+    /// Visits the requests with these value dates that were booked on another day.
+    fn dated(
+        &self,
+        batch: &Batch<'_>,
+        days: RangeInclusive<u32>,
+        may_sum: bool,
+        mut each: impl FnMut(usize, &Mention) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let heights = self.bounds.start..=self.bounds.head;
+        self.source.dated_mentions_of_all(&batch.accounts, days, heights, may_sum, &mut |at, mentions| {
+            mentions.iter().try_for_each(|mention| each(at, mention))?;
+            check_connected(self.sink)
+        })
+    }
+}
+
+fn row(key: String, asset: Asset, opening: Option<Balance>, flow: Flow) -> TurnoverSums {
+    let mut row = TurnoverSums::default();
+    row.key = key;
+    row.asset = asset_row(asset);
+    row.opening = opening;
+    row.money_in = flow.money_in;
+    row.money_out = flow.money_out;
+    row
+}
