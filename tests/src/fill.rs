@@ -3,6 +3,7 @@
 
 pub mod holds;
 pub mod orders;
+mod payments;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,13 +11,14 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use raftbank_consensus::{Entry, HardState, Record, Write};
 use raftbank_ledger::{
-    Account, Amount, Asset, Block, Engine, Genesis, LEVEL_MAX, Operation, Request, RequestId, State,
+    Account, Amount, Asset, Block, Engine, Genesis, LEVEL_MAX, Operation, Outcome, Request, RequestId, State,
 };
 use raftbank_store::{Batch, Expected, Meta, Reader, SledReader, SledStore, StateWrite, Store};
-use rand::{RngExt, SeedableRng};
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 
+use self::payments::Payments;
 use crate::members;
 
 /// Each account's opening balance.
@@ -35,18 +37,21 @@ const DAY_MS: u64 = 86_400_000;
 /// The shape of the ledger.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Options {
-    /// Transfers, each in a block of its own
+    /// Payments, each in a block of its own
     #[arg(long)]
-    pub transfers: u64,
+    pub payments: u64,
     /// Number of accounts
     #[arg(long, default_value_t = 10_000)]
     pub accounts: u64,
     /// Block times are spread evenly over this many days
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     pub days: u64,
-    /// Half of all transfers pay the first account
+    /// Half of all payments go to the first account
     #[arg(long)]
     pub hot: bool,
+    /// The feature level, for an older build to open the ledger
+    #[arg(long, default_value_t = LEVEL_MAX)]
+    pub level: u32,
 }
 
 /// The size of the generated ledger.
@@ -60,10 +65,11 @@ pub struct Made {
     pub request_bytes: u64,
 }
 
-/// Creates the directory of a development cluster with one node. `on_progress` gets the number of transfers so far.
+/// Creates the directory of a development cluster with one node. `on_progress` gets the number of payments so far.
 pub fn fill(dir: &Path, options: Options, on_progress: impl FnMut(u64)) -> Result<Made> {
     ensure!(options.accounts >= 2, "a transfer needs two accounts");
     let time_ms = END_MS - options.days * DAY_MS;
+    let level = options.level;
     let genesis = Genesis {
         time_zone: None,
         name: "made".to_owned(),
@@ -72,15 +78,14 @@ pub fn fill(dir: &Path, options: Options, on_progress: impl FnMut(u64)) -> Resul
         // Mining would take longer than everything else.
         difficulty: 0,
         engine: Engine::Raft,
-        level: LEVEL_MAX,
+        level,
         time_ms,
         assets: BTreeMap::new(),
         accounts: Vec::new(),
         transfers: Vec::new(),
     };
     std::fs::create_dir_all(dir)?;
-    let settings =
-        format!("name = \"made\"\nsalt = \"made\"\ndifficulty = 0\nlevel = {LEVEL_MAX}\ntime_ms = {time_ms}\n");
+    let settings = format!("name = \"made\"\nsalt = \"made\"\ndifficulty = 0\nlevel = {level}\ntime_ms = {time_ms}\n");
     std::fs::write(dir.join("genesis.toml"), settings + &members::table(1))?;
     std::fs::write(dir.join("n1.key"), members::signer(1).secret())?;
     Writer::create(&dir.join("n1"), &genesis.block()?)?.fill(options, on_progress)
@@ -124,7 +129,7 @@ impl Writer {
     }
 
     fn fill(mut self, options: Options, mut on_progress: impl FnMut(u64)) -> Result<Made> {
-        let Options { transfers, accounts, days, hot } = options;
+        let Options { payments, accounts, days, hot, .. } = options;
         let start_ms = self.state.tip().time_ms;
         let mut requests = Vec::new();
         for number in 0..accounts {
@@ -138,15 +143,10 @@ impl Writer {
                 self.block(std::mem::take(&mut requests), start_ms)?;
             }
         }
-        let mut rng = ChaCha8Rng::seed_from_u64(1);
-        for number in 0..transfers {
-            let (from, to) =
-                if hot && number % 2 == 0 { (rng.random_range(1..accounts), 0) } else { pair(&mut rng, accounts) };
-            let (from, to, amount) = (account(from)?, account(to)?, Amount::new(1)?.into());
-            let pay = Operation::Transfer { from, to, amount, memo: String::new() };
-            let elapsed_ms = u64::try_from(u128::from(days * DAY_MS) * u128::from(number) / u128::from(transfers))?;
-            // As long as an id of `bankctl bench`, so that sizes on disk compare.
-            self.block(vec![request(&format!("made-{number:030}"), pay)?], start_ms + elapsed_ms)?;
+        let mut source = Payments::new(accounts, hot);
+        for number in 0..payments {
+            let elapsed_ms = u64::try_from(u128::from(days * DAY_MS) * u128::from(number) / u128::from(payments))?;
+            self.block(vec![source.request(number)?], start_ms + elapsed_ms)?;
             on_progress(number + 1);
         }
         self.write()?;
@@ -163,6 +163,7 @@ impl Writer {
         let executed = self.state.execute_with(&fetched, requests, time_ms);
         let header = executed.seal(&self.state, TERM, members::name(1));
         let block = executed.block(header);
+        ensure!(block.entries.iter().all(|entry| entry.outcome == Outcome::Committed), "refused: {:?}", block.entries);
         let delta = self.state.commit(executed, &block.header)?;
         let bytes = block.encode();
         self.bytes += bytes.len();

@@ -206,7 +206,7 @@ async fn main() -> Result<ExitCode> {
             let begun = Instant::now();
             let progress = |done: u64| {
                 if done.is_multiple_of(500_000) {
-                    eprintln!("{done} of {} transfers in {:.0?}", options.transfers, begun.elapsed());
+                    eprintln!("{done} of {} payments in {:.0?}", options.payments, begun.elapsed());
                 }
             };
             println!("{}", serde_json::to_string(&fill::fill(&dir, options, progress)?)?);

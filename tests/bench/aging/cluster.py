@@ -10,7 +10,7 @@ import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -65,12 +65,13 @@ class Cluster(DevCluster):
                 self.pid()
             time.sleep(POLL_S)
 
-    def restart(self) -> float:
+    def restart(self, meanwhile: Callable[[], object] = lambda: None) -> float:
         """Kills n1 with SIGKILL. Returns the seconds from its next start until it serves."""
         process = Path(f"/proc/{self.pid()}")
         self.dev("kill", "n1")
         while process.exists():
             time.sleep(POLL_S)
+        meanwhile()
         begun = time.monotonic()
         self.dev("start", "n1")
         self.wait_until_serving(must_run=True)

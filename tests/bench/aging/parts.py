@@ -10,6 +10,7 @@ import subprocess
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -17,14 +18,14 @@ from typing import Callable
 
 from bank import figure, say, spread
 
-from . import backup, lists, queries, reports
+from . import backup, lists, queries, real, reports
 from .cluster import Cluster
 from .load import Loader
 from .results import Json, Results
 
 BACKFILL_TIMEOUT_S = 1_800
-# A generous estimate for a block of one transfer.
-DISK_BYTES_PER_BLOCK = 2_000
+# A generous estimate for a block of one payment, on two nodes.
+DISK_BYTES_PER_BLOCK = 4_000
 BACKGROUND_PAYMENTS_PER_S = 500
 # Clients that attest back to back.
 ATTESTERS = 4
@@ -167,24 +168,38 @@ def payment_lists(bench: Bench) -> None:
             bench.save("pages", {view: times})
 
 
-def singles(bench: Bench) -> None:
-    options, cluster = bench.options, bench.cluster()
-    done = cluster.dir / "transfers"
-    if not done.exists():
-        cluster = bench.cluster(fresh=True)
-        room = shutil.disk_usage(bench.directory).free - options.reserve_gb * 1e9
-        transfers = max(0, min(options.singles, int(room / DISK_BYTES_PER_BLOCK)))
-        if transfers < options.singles:
-            say(f"the disk is short: generating {transfers:,} of {options.singles:,} blocks")
-        bench.tool("fill", cluster.dir, "--transfers", transfers, "--accounts", options.accounts, "--hot")
-        done.write_text(str(transfers))
-    transfers = int(done.read_text())
+def real_ledgers(bench: Bench) -> None:
     bench.begin()
-    with cluster:
-        # So that memory is that of a node at work, and the kill interrupts a log with a tail.
-        cluster.ctl("bench", "--yes", "--accounts", options.accounts, "--skew", "hot", "--seconds", options.seconds)
-        figures = {"transfers": transfers, "resident_bytes": cluster.resident()}
-        survey(bench, cluster, transfers, range(1, transfers), figures)
+    for payments in bench.options.payments:
+        if payments * 2 * DISK_BYTES_PER_BLOCK > shutil.disk_usage(bench.directory).free - bench.options.reserve_gb * 1e9:
+            raise RuntimeError(f"the disk is too small for {payments:,} payments")
+        real_ledger(bench, payments)
+
+
+def real_ledger(bench: Bench, payments: int) -> None:
+    """Both builds get the same directory, which the new one then upgrades."""
+    options = bench.options
+    clusters = {"new": bench.cluster("new", fresh=True)}
+    shape = ["--payments", payments, "--accounts", options.accounts, "--hot", "--level", real.OLD_LEVEL]
+    bench.tool("fill", clusters["new"].dir, *shape)
+    if options.old:
+        clusters["old"] = bench.cluster("old", old=True, fresh=True)
+        shutil.copytree(clusters["new"].dir, clusters["old"].dir)
+    with ExitStack() as stack:
+        for cluster in clusters.values():
+            stack.enter_context(cluster)
+        real.settle(clusters["new"])
+        figures = {name: real.sizes(cluster, payments) for name, cluster in clusters.items()}
+        bench.note(payments, figures | {"payments": payments, "turnover_s": real.turnovers(clusters["new"])})
+        for key, measure in real.MEASURES.items():
+            values: dict[str, list[float]] = {name: [] for name in clusters}
+            for number in range(1 if key == "join_s" else options.runs):
+                for name in list(clusters)[:: -1 if number % 2 else 1]:
+                    values[name].append(measure(clusters[name]))
+            say(f"  {key}: {values}")
+            for name in clusters:
+                figures[name][key] = spread(values[name])["median"]
+            bench.save(payments, figures)
 
 
 def compare_rates(bench: Bench, new: Cluster, old: Cluster) -> None:
@@ -383,6 +398,7 @@ def convert(bench: Bench) -> None:
 
 
 ALL: dict[str, Callable[[Bench], None]] = {
+    "real": real_ledgers,
     "small": small,
     "rate": rate,
     "blinding": blinding,
@@ -392,7 +408,6 @@ ALL: dict[str, Callable[[Bench], None]] = {
     "backup": backup_and_restore,
     "reports": long_reports,
     "lists": payment_lists,
-    "singles": singles,
     "holds": holds,
     "metadata": metadata,
     "accounts": many_accounts,

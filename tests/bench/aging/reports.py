@@ -22,6 +22,7 @@ STATEMENT = f"/v1/accounts/{SUBJECT}/statement"
 # A range of value dates, which is sorted by date instead of by block.
 SINCE = "2020-01-01"
 JOURNALS = ("hledger", "beancount", "csv")
+GROUPS = ("account", "day", "month", "counterpart")
 CHUNK_BYTES = 1 << 16
 # Half of the concurrent readers pause this long after each chunk, until the others have finished.
 SLOW_PAUSE_S = 0.5
@@ -36,6 +37,7 @@ def long_reports(cluster: Cluster, rows: int) -> dict[str, Callable[[], Json]]:
     ]
     commands += [f"-o json statement {SUBJECT} --from {SINCE}", f"-o json history {SUBJECT} --limit {rows}"]
     commands += [f"-o table export --format {name}" for name in JOURNALS]
+    commands += [f"-o json turnover {SUBJECT} --group {group}" for group in GROUPS]
     paths = [STATEMENT, f"{STATEMENT}?from={SINCE}", f"/statement.csv?name={SUBJECT}&from={SINCE}"]
     paths += [f"/v1/export?format={name}" for name in JOURNALS]
     by_cli = {f"bankctl {line}": partial(run, cluster, line) for line in commands}

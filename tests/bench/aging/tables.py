@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from typing import Callable
 
 from .results import Json
 
-LEDGERS = {"batches": "Batches", "hot": "Hot account", "singles": "One per block"}
+LEDGERS = {"batches": "Batches", "hot": "Hot account"}
 POINT_QUERIES = {
     "balance": "`balance`, for comparison",
     "history": "`history --limit 20`",
@@ -239,8 +240,35 @@ def errors(data: Json, path: str = "") -> Iterator[str]:
             yield from errors(value, f"{path} {name}")
 
 
+REAL_ROWS: dict[str, tuple[str, Callable[[float], str]]] = {
+    "Disk for each, without the active range": ("bytes_each", "{:,.0f} B".format),
+    "Of that, the index": ("index_bytes_each", "{:,.0f} B".format),
+    "Serving after `kill -9`": ("start_s", duration),
+    "Memory after a start": ("started_bytes", mib),
+    "`find` of a text that is absent": ("find_s", duration),
+    "`export --format csv`": ("export_s", duration),
+    "Slowest proof of an old balance": ("proof_s", duration),
+    "Rebuilding the index": ("rebuild_s", duration),
+    "A new member catches up": ("join_s", duration),
+}
+
+
+def real_table(ledgers: list[Json]) -> str:
+    """The older build's figures are in parentheses."""
+
+    def both(key: str, show: Callable[[float], str], stage: Json) -> str:
+        return show(stage["new"][key]) + (f" ({show(stage['old'][key])})" if "old" in stage else "")
+
+    rows = [[label, *(cell(partial(both, *row), stage) for stage in ledgers)] for label, row in REAL_ROWS.items()]
+    for group in ledgers[0]["turnover_s"]:
+        rows.append([f"Turnover by {group}", *(duration(stage["turnover_s"][group]) for stage in ledgers)])
+    return table(["Payments", *(amount(stage["payments"]) for stage in ledgers)], rows)
+
+
 def markdown(data: Json) -> str:
     header, columns, sections = [""], [], []
+    if ledgers := stages(data, "real"):
+        sections.append(real_table(ledgers))
     for part, label in LEDGERS.items():
         found = stages(data, part)
         header += [label] * len(found)

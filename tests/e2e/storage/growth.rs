@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use raftbank_ledger::LEVEL_MAX;
 use raftbank_store::{Expected, SledStore};
 use raftbank_tests::binaries::program;
 use raftbank_tests::fill::{Options, fill};
@@ -21,9 +22,10 @@ fn age(configure: impl FnOnce(&mut Command) -> &mut Command) -> Result<String> {
 }
 
 #[test]
-fn generated_ledger_has_one_block_per_transfer() -> Result<()> {
+fn generated_ledger_has_one_block_per_payment() -> Result<()> {
     let dir = tempfile::tempdir()?;
-    let made = fill(dir.path(), Options { transfers: 1_100, accounts: 10, days: 11, hot: true }, |_| ())?;
+    let made =
+        fill(dir.path(), Options { payments: 1_100, accounts: 10, days: 11, hot: true, level: LEVEL_MAX }, |_| ())?;
     assert_eq!((made.blocks, made.requests), (1_101, 1_120));
     let data = dir.path().join("n1");
     let meta = SledStore::meta(&data)?;
@@ -41,7 +43,7 @@ fn extended_every_part_runs_at_a_tiny_size() -> Result<()> {
     // The programs under test are in the same directory as `raftbank-tests`.
     program("bankctl")?;
     let programs = Path::new(env!("CARGO_BIN_EXE_raftbank-tests")).parent().context("a directory")?;
-    let sizes = "--sizes 1e3 --verify-at 1e3 --accounts 50 --batch 100 --singles 300 --hot 1e3 --holds 400 \
+    let sizes = "--sizes 1e3 --verify-at 1e3 --accounts 50 --batch 100 --payments 300 --hot 1e3 --holds 400 \
                  --movements 1e3 --listed 1e3 --orders 1e3 --many-accounts 200,400 --runs 1 --seconds 1 --reserve-gb 0";
     let tables =
         age(|command| command.args(sizes.split_whitespace()).arg("--from").arg(programs).arg("--out").arg(dir.path()))?;
@@ -51,7 +53,7 @@ fn extended_every_part_runs_at_a_tiny_size() -> Result<()> {
         "/batches/1000/start_s/median",
         "/batches/1000/queries/history/rows",
         "/batches/1000/verify/peak_bytes",
-        "/singles/300/queries/statement/rows",
+        "/real/300/new/rebuild_s",
         "/hot/1000/queries/events/rows",
         "/holds/posted/holds",
         "/accounts/listing/page_s/median",
