@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use raftbank_ledger::{Account, Asset, Engine, Genesis, LEVEL_MAX, LEVEL_MIN};
+use raftbank_ledger::{Account, Asset, Day, Engine, Genesis, LEVEL_MAX, LEVEL_MIN};
 use raftbank_os::time::now_ms;
 
 use super::layout::{Layout, write};
@@ -132,8 +132,10 @@ impl Layout {
     }
 }
 
-/// The initial balances count on the UTC day of block 0. In the west, that must not be the ledger's tomorrow.
+/// The initial balances count on the UTC day of block 0. In the west, that must not be the ledger's tomorrow, so in
+/// the evening block 0 gets the last moment before midnight in UTC.
 fn genesis_time_ms(time_zone: Option<&str>, now_ms: u64) -> u64 {
     let offset_s = time_zone.and_then(|zone| raftbank_os::zone::utc_offset_s(zone, now_ms)).unwrap_or(0);
-    now_ms.saturating_add_signed(i64::from(offset_s.min(0)) * 1_000)
+    let is_tomorrow_in_utc = Day::local(now_ms, offset_s) < Day::of(now_ms);
+    if is_tomorrow_in_utc { now_ms - now_ms % 86_400_000 - 1 } else { now_ms }
 }

@@ -33,7 +33,7 @@ pub struct TurnoverArgs {
     /// The first day, such as 2026-11-01. Default: the start of the ledger.
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = moment)]
     from: Option<Moment>,
-    /// The last day, inclusive. Default: today.
+    /// The last day, inclusive. Default: today, or the first day if that is later.
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = moment)]
     to: Option<Moment>,
     /// One row for each account, day, month or counterpart. Only accounts have an opening and a closing balance.

@@ -36,7 +36,7 @@ struct TurnoverParams {
     prefix: Option<String>,
     /// The first value date, such as `2026-11-01`. Default: the start of the ledger.
     from: Option<String>,
-    /// The last value date, inclusive. Default: today.
+    /// The last value date, inclusive. Default: today, or `from` if that is later.
     to: Option<String>,
     /// What the rows stand for: `account` (the default), `day`, `month` or `counterpart`.
     #[param(pattern = "^(account|day|month|counterpart)$")]

@@ -119,7 +119,7 @@ async fn search(
 }
 
 async fn rows(visitor: &Visitor, requests: &[Moved]) -> Result<Vec<Row>, ApiError> {
-    Row::read(&visitor.caller.client(), &visitor.caller.token.rights, visitor.calendar.today(), None, requests).await
+    Row::read(&visitor.caller.client(), &visitor.caller.token.rights, &visitor.calendar, None, requests).await
 }
 
 /// `head` is the height of the chain, if the scan stopped early.

@@ -162,28 +162,37 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
     })
 }
 
-/// Payments that are in the balance, but in no statement up to `today`.
+/// What is in no statement up to `today`: payments with a later value date, and west of UTC the evening's holds.
 async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) -> Result<Markup, ApiError> {
     // The ledger accepts value dates up to 366 days ahead.
     let range = Range { first: Some(day_at(ordinal(today) + 1)), last: day_at(ordinal(today) + 367) };
     let (client, account) = (visitor.caller.client(), current.account.clone());
     let AccountSummary { header, mut postings, .. } =
         client.account_summary(account, range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
-    if postings.is_empty() {
-        return Ok(html! {});
-    }
     visitor.caller.token.rights.redact_postings(&mut postings);
-    let rows = rows(visitor, header.asset, &postings).await?;
+    let local_day = |posting: &Posting| visitor.calendar.day_of(posting.time_ms);
+    let is_of_today = |posting: &mut Posting| {
+        posting.change == 0 && posting.date == Day::of(posting.time_ms) && local_day(posting) <= today
+    };
+    let mut evening = Vec::from_iter(postings.extract_if(.., is_of_today));
+    evening.iter_mut().for_each(|posting| posting.date = local_day(posting));
     let [from, to] = [range.first.unwrap_or(today), range.last].map(|day| day.to_string());
     let all = url("/account", &[("name", current.account.as_str()), ("from", &from), ("to", &to)]);
-    Ok(html! { section.card {
-        h2 { "Future-dated" }
-        p.faint {
-            "The balance above includes " (balance(header.asset, current.later)) " with a value date after today."
-            @if header.turnover.lines > ROWS_MAX { " " a href=(all) { "Show all" } }
-        }
-        (rows)
-    } })
+    let more = html! { @if header.turnover.lines > ROWS_MAX { " " a href=(all) { "Show all" } } };
+    Ok(html! {
+        @if !postings.is_empty() { section.card {
+            h2 { "Future-dated" }
+            p.faint {
+                "The balance above includes " (balance(header.asset, current.later)) " with a value date after today." (more)
+            }
+            (rows(visitor, header.asset, &postings).await?)
+        } }
+        @if !evening.is_empty() { section.card {
+            h2 { "Also today" }
+            p.faint { "These moved no money, so statements list them under their day in UTC." (more) }
+            (rows(visitor, header.asset, &evening).await?)
+        } }
+    })
 }
 
 /// A table of postings, the last one first.

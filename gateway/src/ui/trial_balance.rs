@@ -50,7 +50,7 @@ pub fn router() -> Router<Arc<App>> {
 /// # Errors
 /// The visitor may not see all accounts, a parameter is invalid, or no node responds.
 pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(Day, Markup), Problem> {
-    let prefix = raftbank_client::prefix(params.under.trim())?;
+    let prefix = raftbank_client::prefix(params.under.trim().trim_end_matches('*'))?;
     let (prefix, only) = (prefix.as_str(), params.asset.as_str());
     let mut sections = Sections::new(prefix, &params.after);
     let add = |ScannedAccount { account, state, .. }| {

@@ -54,7 +54,13 @@ impl TurnoverParams {
     fn report(&self, visitor: &Visitor, last: Day) -> Result<TurnoverReport, Problem> {
         let first = date_field(&self.from)?.unwrap_or(Month::of(last).days().0);
         let [from, to] = [first, last].map(|day| Some(When::Day(day.number())));
-        report(&visitor.caller, self.under.trim(), Span { from, to }, &self.group, &visitor.calendar)
+        report(
+            &visitor.caller,
+            self.under.trim().trim_end_matches('*'),
+            Span { from, to },
+            &self.group,
+            &visitor.calendar,
+        )
     }
 }
 

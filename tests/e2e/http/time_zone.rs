@@ -70,6 +70,14 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
         assert_eq!([&day["day"], &day["out"]], [&today, "10"]);
         assert_eq!(api.get("/v1/totals?prefix=a1&at=2199-01-01").json["date"], today);
 
+        // A hold has no value date, and the web UI shows it on the local day.
+        api.commit("/v1/holds", &id("open"), &hold("a2", "a3", "1"));
+        let cookie = format!("raftbank={}", api.token);
+        let page = |path: &str| api.gateway.ask("", &format!("GET {path}"), &[("cookie", &cookie)], None).unwrap().text;
+        let listed = page(&format!("/payments?account=a2&type=hold&from={today}&to={today}"));
+        assert!(listed.contains(&id("open")) && !listed.contains("(value)"), "{listed}");
+        assert!(page("/account?name=a3&from=2020-01-01").contains(&id("open")));
+
         let refusal = api.post("/v1/period/close", "close", &json!({ "day": today }));
         assert_eq!((refusal.status, refusal.code()), (422, "period_not_past"));
         assert!(refusal.text.contains(zone), "{}", refusal.text);

@@ -50,13 +50,12 @@ pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> R
         (None, Some(to)) => format!("payments-to-{to}.csv"),
         (Some(from), Some(to)) => format!("payments-{from}-to-{to}.csv"),
     };
-    let pieces =
-        stream::try_unfold(Some(Scan::new(download.caller(), visitor.calendar.today(), filter)), |scan| async move {
-            let Some(mut scan) = scan else { return Ok(None) };
-            let ((rows, end), mut text) = (scan.step(SEARCH_ROWS_MAX).await?, String::new());
-            write_rows(&mut text, &COLUMNS, &Vec::from_iter(rows.iter().map(row_cells)));
-            Ok(Some((text.into_bytes(), end.next.map(|_| scan))))
-        });
+    let pieces = stream::try_unfold(Some(Scan::new(download.caller(), &visitor.calendar, filter)), |scan| async move {
+        let Some(mut scan) = scan else { return Ok(None) };
+        let ((rows, end), mut text) = (scan.step(SEARCH_ROWS_MAX).await?, String::new());
+        write_rows(&mut text, &COLUMNS, &Vec::from_iter(rows.iter().map(row_cells)));
+        Ok(Some((text.into_bytes(), end.next.map(|_| scan))))
+    });
     let mut header = BOM.to_owned();
     write_row(&mut header, &COLUMNS);
     Ok(document::download(&name, download.respond(header.into(), pieces).await?))
@@ -68,7 +67,7 @@ fn row_cells(row: &Row) -> Cells {
     let names = |accounts: &[Account]| Vec::from_iter(accounts.iter().map(Account::as_str)).join(" ");
     let refunded = summary.refunded.iter().find(|refunded| main.is_some_and(|main| main.asset == refunded.asset));
     let Value::Object(fields) = json!({
-        "date": row.date().to_string(),
+        "date": row.date.to_string(),
         "time_ms": row.moved.time_ms,
         "id": request.id.as_str(),
         "type": row.label.to_lowercase().replace(' ', "_"),

@@ -11,7 +11,7 @@ use crate::position::Position;
 use crate::problem::Problem;
 use crate::rights::{Denied, Rights, Scope};
 use crate::ui::layout::url;
-use crate::ui::month::date_field;
+use crate::ui::month::{date_field, day_at, ordinal};
 use crate::ui::payment_state::State;
 
 /// As in the search box.
@@ -136,13 +136,18 @@ impl Filter {
         })
     }
 
-    /// The first and last value date.
-    pub fn span(&self) -> [Option<When>; 2] {
-        [self.from, self.to].map(|day| day.map(|day| When::Day(day.number())))
+    /// The first and last value date, with a margin of so many days.
+    pub fn span(&self, margin: u32) -> [Option<When>; 2] {
+        let from = self.from.map(|day| day_at(ordinal(day).saturating_sub(margin)));
+        let to = self.to.map(|day| day_at(ordinal(day) + margin));
+        [from, to].map(|day| day.map(|day| When::Day(day.number())))
     }
 
-    /// Tests the criteria that concern a row as it is shown: all but text, dates, account and author.
+    /// Tests the criteria that concern a row as it is shown: all but text, account and author.
     pub fn admits(&self, row: &Row) -> bool {
+        if self.from.is_some_and(|from| row.date < from) || self.to.is_some_and(|to| row.date > to) {
+            return false;
+        }
         let is_type = match self.kind {
             Type::Payments => row.is_payment && !row.summary.is_redundant,
             Type::Of(kinds) => row.kind.is_some_and(|kind| kinds.contains(&kind)),

@@ -54,7 +54,7 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
             return Ok(respond(wrong.problem.code(), body));
         }
     };
-    let (rows, end) = Scan::new(caller, visitor.calendar.today(), filter.clone()).page(head).await?;
+    let (rows, end) = Scan::new(caller, &visitor.calendar, filter.clone()).page(head).await?;
     let is_first = params.before.is_empty();
     let older = end.next.map(|(height, index)| params.url("/payments", &Position { height, index }.to_string()));
     // A declined payment can name an account that does not exist, so that is no error.

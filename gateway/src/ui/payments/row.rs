@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_client::ledger::{Account, Day, EntryLine, LineKind, Step};
-use raftbank_client::{ApiError, Moved, NodeClient, principal_lines};
+use raftbank_client::{ApiError, Calendar, Moved, NodeClient, principal_lines};
 
 use crate::rights::{Rights, Scope};
 use crate::ui::activity;
@@ -14,6 +14,8 @@ use crate::ui::payment_summary::{PaymentSummary, Progress};
 pub struct Row {
     pub moved: Moved,
     pub summary: PaymentSummary,
+    /// Its value date. A request that moves no money has none, and counts on the ledger's day on which it was booked.
+    pub date: Day,
     /// Whether it is about money.
     pub is_payment: bool,
     /// The kind of its main step.
@@ -38,7 +40,7 @@ impl Row {
     pub async fn read(
         client: &NodeClient,
         rights: &Rights,
-        today: Day,
+        calendar: &Calendar,
         focus: Option<&Scope>,
         requests: &[Moved],
     ) -> Result<Vec<Self>, ApiError> {
@@ -51,17 +53,19 @@ impl Row {
         let entries = Vec::from_iter(requests.iter().zip(&lines).map(|(moved, lines)| (&moved.entry, &lines[..])));
         let progress = Progress::read(client, &entries).await?;
         let row = |(moved, lines): (&Moved, &Vec<EntryLine<'_>>)| {
-            Self::new(moved, lines, PaymentSummary::new(&moved.entry, lines, &progress, rights, today), rights)
+            let summary = PaymentSummary::new(&moved.entry, lines, &progress, rights, calendar.today());
+            Self::new(moved, lines, summary, rights, calendar)
         };
         Ok(requests.iter().zip(&lines).map(row).collect())
     }
 
-    /// Its value date.
-    pub fn date(&self) -> Day {
-        self.moved.entry.request.date.unwrap_or_else(|| Day::of(self.moved.time_ms))
-    }
-
-    fn new(moved: &Moved, lines: &[EntryLine<'_>], summary: PaymentSummary, rights: &Rights) -> Self {
+    fn new(
+        moved: &Moved,
+        lines: &[EntryLine<'_>],
+        summary: PaymentSummary,
+        rights: &Rights,
+        calendar: &Calendar,
+    ) -> Self {
         let request = &moved.entry.request;
         let steps = request.transaction().map_or(&[][..], |all| &all.steps);
         let main = summary.main.map(|at| &lines[at]);
@@ -93,7 +97,10 @@ impl Row {
         }
         let memo = if summary.memo.is_empty() { step.map_or("", Step::memo) } else { &summary.memo };
         let metadata = main.map_or_else(|| request.metadata.iter().collect(), |line| line.metadata(&request.metadata));
+        let booked =
+            if request.operation.moves_money() { Day::of(moved.time_ms) } else { calendar.day_of(moved.time_ms) };
         Self {
+            date: request.date.unwrap_or(booked),
             is_payment: kind.is_some(),
             memo: memo.to_owned(),
             metadata: metadata.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),

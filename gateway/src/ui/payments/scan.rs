@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftbank_client::api::{LineFilter, LineSearch, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TaggedSearch, When};
-use raftbank_client::ledger::{Account, Day, LineKind, accounts_named};
-use raftbank_client::{ApiError, Matcher, Moved, NodeClient, SearchPage};
+use raftbank_client::ledger::{Account, LineKind, accounts_named};
+use raftbank_client::{ApiError, Calendar, Matcher, Moved, NodeClient, SearchPage};
 
 use super::clauses::clauses;
 use super::filter::{Filter, Type};
@@ -32,18 +32,20 @@ pub struct Scan {
     client: NodeClient,
     token: Arc<Token>,
     filter: Filter,
-    today: Day,
+    calendar: Calendar,
     /// What the node is asked next.
     tagged: TaggedSearch,
 }
 
 impl Scan {
     /// The caller has made sure that the node is up to date.
-    pub fn new(caller: &Caller, today: Day, filter: Filter) -> Self {
-        let (rights, [mut from, to]) = (&caller.token.rights, filter.span());
+    pub fn new(caller: &Caller, calendar: &Calendar, filter: Filter) -> Self {
+        let rights = &caller.token.rights;
+        // The node lists a request that moves no money under its day in UTC.
+        let [mut from, to] = filter.span(calendar.time_zone().is_some().into());
         if filter.state == Some(State::FutureDated) {
             // The tag stays when the date has come.
-            let tomorrow = day_at(ordinal(today) + 1);
+            let tomorrow = day_at(ordinal(calendar.today()) + 1);
             let first = filter.from.unwrap_or(tomorrow).max(tomorrow);
             from = Some(When::Day(filter.to.unwrap_or(first).min(first).number()));
         }
@@ -71,7 +73,7 @@ impl Scan {
             tagged.patterns = rights.patterns_within(prefix.as_slice());
             tagged.patterns.retain(|pattern| !pattern.is_empty());
         }
-        Self { client: caller.client(), token: Arc::clone(&caller.token), filter, today, tagged }
+        Self { client: caller.client(), token: Arc::clone(&caller.token), filter, calendar: calendar.clone(), tagged }
     }
 
     /// One page, and where to go on. If it is not full and has a cursor, its work has run out. `head` is the
@@ -132,7 +134,7 @@ impl Scan {
         if let Some(prefix) = focus.filter(|scope| scope.account().is_none()) {
             rows.retain(|row| names_any(row, |account| prefix.covers(account.as_str()) && rights.sees(account)));
         }
-        let mut rows = Row::read(&self.client, rights, self.today, focus, &rows).await?;
+        let mut rows = Row::read(&self.client, rights, &self.calendar, focus, &rows).await?;
         rows.retain(|row| self.filter.admits(row));
         Ok((rows, end))
     }

@@ -94,7 +94,7 @@ fn about(visitor: &Visitor, row: &Row) -> Markup {
 /// The block's time to the minute. The value date takes its place if it is another day, because filters go by that.
 fn moment(calendar: &Calendar, row: &Row) -> Markup {
     let full = calendar.time(row.moved.time_ms);
-    let date = row.date();
+    let date = row.date;
     html! { @if date == calendar.day_of(row.moved.time_ms) {
         time datetime=(when::utc(row.moved.time_ms)) title=(full) { (full.get(..16).unwrap_or(&full)) }
     } @else {
