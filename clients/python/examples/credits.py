@@ -11,16 +11,17 @@ import json
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date
 from decimal import Decimal
 from pathlib import Path
 
-from raftbank import Bank, Draw, Event, NewHold, Open, Post, Refund, Refused, Sweep, Transfer, Void
+from raftbank import Bank, Draw, Event, IdReused, NewHold, Open, Post, Refund, Refused, Sweep, Transfer, Void
 
 ISSUED, EXPIRED, POOL = "platform:issued", "platform:expired", "platform:quota"
 # In the order in which they are spent.
-GRANTS = ("promo", "plan", "paid", "lapsed")
+GRANTS = ("lapsed", "promo", "plan", "paid")
 # Longer than any call, and shorter than a day.
 RESERVATION_S = 600
 COLLECT_ATTEMPTS = 5
@@ -76,7 +77,11 @@ def cap_account(customer: str, day: date) -> str:
 def start_day(bank: Bank, customer: str, day: date, cap: Decimal) -> None:
     """Call it before a day's first reservation. Only the first call for that day has an effect."""
     today = cap_account(customer, day)
-    bank.transaction([Sweep(today, POOL), Transfer(POOL, today, cap)], id=key("cap", customer, day))
+    refill = [Transfer(POOL, today, cap)] if cap else []
+    sign_up(bank, customer)
+    # The cap may have changed since that first call.
+    with suppress(IdReused):
+        bank.transaction([Sweep(today, POOL), *refill], id=key("cap", customer, day))
 
 
 def reserve(bank: Bank, call: Call) -> None:
@@ -110,12 +115,15 @@ def expire(bank: Bank, customer: str, kind: str, period: str) -> None:
 
 
 def collect(bank: Bank, customer: str) -> bool:
-    """Takes back the lapsed credit that no reservation needs. Returns whether none is left."""
+    """Takes back the lapsed credit that exceeds the open reservations. Returns whether none is left."""
     lapsed = account("lapsed", customer)
     total = account("total", customer)
     for _ in range(COLLECT_ATTEMPTS):
-        amount = min(bank.balance(lapsed).balance, bank.balance(total).available)
-        if amount == 0:
+        # In this order, a call that is settled in between can only make the amount too small.
+        reserved = bank.balance(total)
+        unspent = bank.balance(lapsed).balance
+        amount = unspent - (reserved.balance - reserved.available)
+        if amount <= 0:
             break
         try:
             bank.transaction([Transfer(lapsed, EXPIRED, amount), Transfer(total, POOL, amount)])
@@ -150,21 +158,25 @@ def run(bank: Bank) -> Iterator[str]:
     set_up(bank, ["chat"])
     grant(bank, "ada", "promo", Decimal(5), "welcome")
     grant(bank, "ada", "paid", Decimal(20), "invoice-1")
-    start_day(bank, "ada", day, Decimal(24))
+    start_day(bank, "ada", day, Decimal(25))
 
     first = Call("call-1", "ada", "chat", day, Decimal(4))
     reserve(bank, first)
     settle(bank, first, Decimal(2))
 
-    long = Call("call-2", "ada", "chat", day, Decimal(22))
+    long = Call("call-2", "ada", "chat", day, Decimal(23))
     reserve(bank, long)
     expire(bank, "ada", "promo", "welcome")
     try:
         reserve(bank, Call("call-3", "ada", "chat", day, Decimal(1)))
     except Refused as refusal:
         yield f"a call beside a reservation of everything: {refusal.code}"
-    settle(bank, long, Decimal(21))
+    settle(bank, long, Decimal(2))
     collect(bank, "ada")
+
+    last = Call("call-4", "ada", "chat", day, Decimal(20))
+    reserve(bank, last)
+    settle(bank, last, Decimal(18))
     refund(bank, first)
 
     for customer, _ in low_balances(bank.events(follow=False), Decimal(3)):

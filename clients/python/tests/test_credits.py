@@ -38,6 +38,19 @@ class Credits(unittest.TestCase):
                                                   timeout=TIMEOUT_S)
                 self.assertEqual(printed, re.search(r"```text\n(.*?)```", GUIDE, re.DOTALL)[1])
             self.check_a_reservation_across_midnight(cluster.bank)
+            self.check_that_an_expiry_during_a_call_spares_paid_credit(cluster.bank)
+
+    def check_that_an_expiry_during_a_call_spares_paid_credit(self, bank: Bank) -> None:
+        for cap in (10, 0):
+            credits.start_day(bank, "eve", DAY, Decimal(cap))
+        for kind in ("promo", "paid"):
+            credits.grant(bank, "eve", kind, Decimal(10), kind)
+        call = Call("call", "eve", "chat", DAY, Decimal(8))
+        credits.reserve(bank, call)
+        credits.expire(bank, "eve", "promo", "promo")
+        credits.settle(bank, call, Decimal(7))
+        self.assertTrue(credits.collect(bank, "eve"))
+        self.assertEqual([bank.balance(account(kind, "eve")).balance for kind in ("paid", "total")], [10, 10])
 
     def check_a_reservation_across_midnight(self, bank: Bank) -> None:
         tomorrow = DAY + timedelta(1)
