@@ -29,7 +29,9 @@ pub fn count(dir: &Path) -> Result<u64, RangeError> {
     let newest = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok()).max();
     let (mut first, mut count) = (0, 0);
     while Some(first) < active || Some(first) <= newest {
-        first = last_record(&ranges.join(format!("{first:012}")), first)?;
+        let range = ranges.join(format!("{first:012}"));
+        // The node may compress it between the reads of its seal and its files.
+        first = last_record(&range, first).or_else(|_| last_record(&range, first))?;
         count += 1;
     }
     Ok(count)

@@ -1,4 +1,5 @@
-//! The scrub: a throttled, periodic read of all sealed files, whose contents a start does not check.
+//! The scrub: a throttled, periodic read of all sealed files, whose contents a start does not check. Between two scrubs,
+//! its thread compresses sealed ranges at the same rate.
 //!
 //! The last result is kept in the file `scrub` (finish time in Unix milliseconds, bytes, corrupt snapshots), so a
 //! restart does not repeat it.
@@ -14,8 +15,10 @@ use raftbank_store::{SledReader, StoreError, of_index};
 use super::WorkerEvent;
 use crate::config::Storage;
 
-/// The wall clock can jump, so a wait is never longer than this.
-const RECHECK_EVERY: Duration = Duration::from_secs(60);
+/// The wall clock can jump and a range can be sealed, so a wait is never longer than this.
+const RECHECK_EVERY: Duration = Duration::from_secs(2);
+/// The pause after a range could not be compressed.
+const RETRY_AFTER: Duration = Duration::from_secs(600);
 
 /// Scrubs until the last clone is dropped.
 #[derive(Clone)]
@@ -82,45 +85,67 @@ impl Scrubber {
 
 impl Worker {
     fn run(&self) -> Result<(), StoreError> {
-        while self.wait_until_due() {
-            let (started, mut bytes) = (Instant::now(), 0);
-            lock(&self.status).scrubbing_bytes = Some(0);
-            let result = self.reader.scrub(&mut |read| {
-                bytes += read;
-                lock(&self.status).scrubbing_bytes = Some(bytes);
-                let due = Duration::from_secs_f64(bytes as f64 / (self.settings.scrub_mib_per_s << 20) as f64);
-                self.sleep(due.saturating_sub(started.elapsed()))
-            })?;
-            let Some(corrupt_snapshots) = result else { break };
-            let finished_ms = super::clock::now(started).wall_ms;
-            let scrub = Scrub { finished_ms, bytes, corrupt_snapshots };
-            // Losing this only makes the next start scrub again.
-            if let Err(error) = std::fs::write(&self.file, format!("{finished_ms} {bytes} {corrupt_snapshots}\n")) {
-                tracing::warn!("cannot record the scrub in {}: {error}", self.file.display());
+        let mut compress_at = Instant::now();
+        loop {
+            if self.time_until_due().is_zero() {
+                self.scrub()?;
             }
-            if bytes > 0 {
-                tracing::info!("scrub finished: {} MiB read, {}", bytes.div_ceil(1 << 20), scrub.verdict());
+            let mut pause = self.time_until_due().min(RECHECK_EVERY);
+            if Instant::now() >= compress_at {
+                match self.reader.compress_next(&mut self.throttle(drop)) {
+                    Ok(true) => pause = Duration::ZERO,
+                    Ok(false) => {}
+                    // The range is intact, and the node does not need the space yet.
+                    Err(error @ StoreError::Io { .. }) => {
+                        tracing::warn!("a sealed log range stays uncompressed for now: {error}");
+                        compress_at = Instant::now() + RETRY_AFTER;
+                    }
+                    Err(error) => return Err(error),
+                }
             }
-            let mut status = lock(&self.status);
-            (status.last_scrub, status.scrubbing_bytes) = (Some(scrub), None);
+            if !self.sleep(pause) {
+                return Ok(());
+            }
         }
+    }
+
+    fn scrub(&self) -> Result<(), StoreError> {
+        lock(&self.status).scrubbing_bytes = Some(0);
+        let result = self.reader.scrub(&mut self.throttle(|bytes| lock(&self.status).scrubbing_bytes = Some(bytes)))?;
+        let Some(corrupt_snapshots) = result else { return Ok(()) };
+        let bytes = lock(&self.status).scrubbing_bytes.unwrap_or(0);
+        let finished_ms = super::clock::now(Instant::now()).wall_ms;
+        let scrub = Scrub { finished_ms, bytes, corrupt_snapshots };
+        // Losing this only makes the next start scrub again.
+        if let Err(error) = std::fs::write(&self.file, format!("{finished_ms} {bytes} {corrupt_snapshots}\n")) {
+            tracing::warn!("cannot record the scrub in {}: {error}", self.file.display());
+        }
+        if bytes > 0 {
+            tracing::info!("scrub finished: {} MiB read, {}", bytes.div_ceil(1 << 20), scrub.verdict());
+        }
+        let mut status = lock(&self.status);
+        status.last_scrub = Some(scrub);
+        status.scrubbing_bytes = None;
         Ok(())
     }
 
-    /// Returns false when the node stops.
-    fn wait_until_due(&self) -> bool {
-        loop {
-            let StorageReply { last_scrub, scrub_interval_ms, .. } = *lock(&self.status);
-            let age_ms =
-                last_scrub.and_then(|last| super::clock::now(Instant::now()).wall_ms.checked_sub(last.finished_ms));
-            let Some(left_ms) = age_ms.and_then(|age_ms| scrub_interval_ms.checked_sub(age_ms)).filter(|ms| *ms > 0)
-            else {
-                return true;
-            };
-            if !self.sleep(Duration::from_millis(left_ms).min(RECHECK_EVERY)) {
-                return false;
-            }
+    /// A callback for each read, which keeps their rate, and returns false when the node stops. `report` gets their sum.
+    fn throttle(&self, report: impl Fn(u64)) -> impl FnMut(u64) -> bool {
+        let started = Instant::now();
+        let mut bytes = 0;
+        move |read| {
+            bytes += read;
+            report(bytes);
+            let due = Duration::from_secs_f64(bytes as f64 / (self.settings.scrub_mib_per_s << 20) as f64);
+            self.sleep(due.saturating_sub(started.elapsed()))
         }
+    }
+
+    fn time_until_due(&self) -> Duration {
+        let StorageReply { last_scrub, scrub_interval_ms, .. } = *lock(&self.status);
+        let now_ms = super::clock::now(Instant::now()).wall_ms;
+        let age_ms = last_scrub.and_then(|last| now_ms.checked_sub(last.finished_ms));
+        Duration::from_millis(age_ms.map_or(0, |age_ms| scrub_interval_ms.saturating_sub(age_ms)))
     }
 
     /// Returns false when the node stops.

@@ -25,13 +25,17 @@ pub fn write_nodes(memtable: &mut Memtable, nodes: &[LogNode]) {
     }
 }
 
-fn chunk_key(first: Position) -> Vec<u8> {
+pub fn chunk_key(first: Position) -> Vec<u8> {
     keys::with(&[keys::BLOCK], first.0)
 }
 
 impl View {
     fn read_chunk(&self, first: Position) -> Result<Chunk, Error> {
-        let row = self.get(first.height(), &chunk_key(first))?;
+        let row = match self.segment_at(first.height()) {
+            Some(segment) => self.chunks.read_ahead().get(segment, first)?,
+            None => self.memtable().get(&chunk_key(first))?,
+        };
+        let row = row.ok_or_else(|| self.corrupt(first.height(), "is incomplete"))?;
         Chunk::parse(first, row).ok_or_else(|| self.corrupt(first.height(), "is malformed"))
     }
 
@@ -92,6 +96,7 @@ impl View {
         let heights = index << level..(index + 1) << level;
         if level >= STORED_LEVEL_MIN {
             let row = self.get(heights.end - 1, &keys::with(&[keys::NODE, level], index))?;
+            let row = row.ok_or_else(|| self.corrupt(heights.end - 1, "is incomplete"))?;
             return <[u8; 32]>::try_from(&*row).map(Hash).map_err(|_| Error::malformed("tree node"));
         }
         let leaves = heights.map(|height| Ok(merkle::leaf_hash(&self.header(height)?.hash().0)));

@@ -11,6 +11,7 @@ use lsm_tree::Slice;
 use raftbank_ledger::{BLOCK_BYTES_MAX, Entry, Header, Outline, RequestId};
 use raftbank_query::Position;
 
+use crate::read_ahead::ReadAhead;
 use crate::{Error, varint};
 
 /// One entry is read without its whole block, at the price of a copy of the header in each chunk.
@@ -138,7 +139,10 @@ fn take_bytes(row: &[u8], rest: &mut &[u8]) -> Option<Range<usize>> {
 
 /// The chunks that one view has read last. A clone starts empty, so that queries share neither memory nor a lock.
 #[derive(Default)]
-pub struct ChunkCache(Mutex<Cached>);
+pub struct ChunkCache {
+    cached: Mutex<Cached>,
+    read_ahead: Mutex<ReadAhead>,
+}
 
 #[derive(Default)]
 struct Cached {
@@ -156,7 +160,11 @@ impl Clone for ChunkCache {
 
 impl ChunkCache {
     fn lock(&self) -> MutexGuard<'_, Cached> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn read_ahead(&self) -> MutexGuard<'_, ReadAhead> {
+        self.read_ahead.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn get(&self, first: Position, load: impl FnOnce() -> Result<Chunk, Error>) -> Result<Arc<Chunk>, Error> {

@@ -6,7 +6,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use raftbank_ledger::{
-    Archived, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId, Returned,
+    Archived, Block, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId,
+    Returned,
 };
 use raftbank_query::Position;
 
@@ -14,6 +15,9 @@ use crate::progress::{OnProgress, Progress};
 use crate::segment::Segment;
 use crate::view::Scan;
 use crate::{Error, View, keys};
+
+/// The payments of one block that are read ahead. More would displace each other in the cache.
+const PREFETCHED_MAX: usize = 64;
 
 impl View {
     /// False if the segments certainly hold none of these ids. Reads only memory.
@@ -138,6 +142,26 @@ impl View {
         self.find_between(id, self.archived().map_or(0, |last| last + 1), self.height())
     }
 
+    /// Caches the evicted payments that a block refunds, for the indexer to find them there.
+    ///
+    /// # Errors
+    /// `Io`, `Corrupt`.
+    pub fn prefetch_refunded(&self, block: &Block) -> Result<(), Error> {
+        for id in block.entries.iter().flat_map(|entry| entry.request.operation.refunded_ids()).take(PREFETCHED_MAX) {
+            for segment in self.segments_with(self.hash(id)) {
+                self.find_between(id, segment.span.first, segment.span.last)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Caches a hold that a scan has read, because it is likely to come across the capture soon.
+    pub(crate) fn expect_capture(&self, position: Position, time_ms: u64, entry: &Entry) {
+        if matches!(entry.request.operation, Operation::Pending { .. }) {
+            self.tables.recent_finds.insert(self.hash(&entry.request.id), position, time_ms, entry);
+        }
+    }
+
     /// The blocks must be those of one segment, or of the memtable.
     fn find_between(&self, id: &RequestId, first: u64, last: u64) -> Result<Option<(Position, u64, Entry)>, Error> {
         let hash = self.hash(id);
@@ -161,7 +185,9 @@ impl View {
             }
             Ok::<_, Error>(found.is_none())
         })?;
-        found.iter().for_each(|found| self.tables.recent_finds.insert(hash, found));
+        if let Some((position, time_ms, entry)) = &found {
+            self.tables.recent_finds.insert(hash, *position, *time_ms, entry);
+        }
         Ok(found)
     }
 

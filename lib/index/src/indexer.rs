@@ -8,7 +8,7 @@ use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Arc, PoisonError};
 
-use raftbank_ledger::{Block, Changes, Delta, Outline, Replay, State};
+use raftbank_ledger::{Block, Changes, DecodeError, Delta, Outline, Replay, State};
 use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress, meter};
@@ -76,22 +76,24 @@ impl Indexer {
     /// # Errors
     /// `Chain` if it does not follow; `Io`, `Corrupt`.
     pub fn push(&mut self, bytes: &[u8], note: Option<Vec<u8>>) -> Result<(), Error> {
-        self.push_watched(bytes, note, &mut drop)
+        self.push_decoded(bytes, Block::decode(bytes), note, &mut drop)
     }
 
-    /// [`Indexer::push`], with the progress of the flush and the merges that the block may cause.
+    /// [`Indexer::push`] for bytes that another thread has decoded, with the progress of the flush and the merges that
+    /// the block may cause.
     ///
     /// # Errors
     /// As `push`.
-    pub fn push_watched(
+    pub fn push_decoded(
         &mut self,
         bytes: &[u8],
+        block: Result<Block, DecodeError>,
         note: Option<Vec<u8>>,
         on_progress: OnProgress<'_>,
     ) -> Result<(), Error> {
         let view = self.index.view();
         let height = view.blocks;
-        let block = Block::decode(bytes).map_err(|error| broken(height)(error.into()))?;
+        let block = block.map_err(|error| broken(height)(error.into()))?;
         let changes = match &self.replay {
             Some(replay) => replay.derive(&block, &view.references(replay, &block)?).map_err(broken(height))?,
             None => {
@@ -100,8 +102,7 @@ impl Indexer {
                 delta.changes
             }
         };
-        drop(block);
-        let block = Outline::read(bytes).map_err(|error| broken(height)(error.into()))?;
+        let block = Outline::read_with(bytes, block.entries).map_err(|error| broken(height)(error.into()))?;
         self.write(view, &block, changes, note, on_progress)
     }
 
@@ -201,7 +202,7 @@ impl Indexer {
         // A snapshot writes the whole ledger, so it waits until replaying would cost as much.
         if self.work - self.snapshot_work >= replay.leaves() {
             let mut meter = meter("writing a snapshot", on_progress);
-            Snapshot::write(&view.tables.dir, replay, self.work, self.limits.snapshot_spacing(), &mut meter)?;
+            Snapshot::write(&view.tables.dir, replay, self.work, &mut meter)?;
             self.snapshot_work = self.work;
         }
         drop(view);

@@ -50,15 +50,29 @@ pub const BUCKETS: usize = 1 << 13;
 /// The buckets that share a row in the memtable: see [`crate::rows::ids`].
 pub const STRIPE_BUCKETS: usize = 32;
 
+/// The kind, a hash in 16 hexadecimal digits, and a zero byte.
+pub type MetadataPrefix = [u8; 18];
+
 /// The prefix of the rows about one account or request.
 pub fn named(kind: u8, name: &str) -> Vec<u8> {
     [&[kind], name.as_bytes(), &[0]].concat()
 }
 
 /// The prefix of the rows of a metadata pair, or with an empty key of a value. The value's letter case is ignored.
-pub fn metadata(salt: u64, key: &str, value: &str) -> Vec<u8> {
-    let pair = format!("{key}={}", value.to_lowercase());
-    named(METADATA, &format!("{:016x}", hash(salt, pair.as_bytes())))
+pub fn metadata(salt: u64, key: &str, value: &str) -> MetadataPrefix {
+    let mut pair = [key, "=", value].concat();
+    if value.is_ascii() {
+        pair[key.len()..].make_ascii_lowercase();
+    } else {
+        pair.replace_range(key.len() + 1.., &value.to_lowercase());
+    }
+    let hash = hash(salt, pair.as_bytes());
+    let mut prefix = [0; 18];
+    prefix[0] = METADATA;
+    for (at, digit) in prefix[1..=16].iter_mut().enumerate() {
+        *digit = b"0123456789abcdef"[(hash >> (60 - 4 * at)) as usize & 0xf];
+    }
+    prefix
 }
 
 pub fn with(prefix: &[u8], number: u64) -> Vec<u8> {
@@ -131,4 +145,16 @@ pub fn refund_in(row: &[u8]) -> Option<(Returned, Option<Seed>)> {
 /// The hashes and positions in a row of ids.
 pub fn ids_in(row: &[u8]) -> impl Iterator<Item = (u64, u64)> {
     row.as_chunks::<16>().0.iter().map(|pair| (suffix(&pair[..8]), suffix(pair)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{METADATA, hash, metadata, named};
+
+    #[test]
+    fn metadata_prefix_names_the_hash_of_the_pair_with_its_value_in_lower_case() {
+        for (key, value, pair) in [("Order", "SO-17", "Order=so-17"), ("", "ÉTÉ", "=été"), ("K", "", "K=")] {
+            assert_eq!(metadata(7, key, value)[..], named(METADATA, &format!("{:016x}", hash(7, pair.as_bytes()))));
+        }
+    }
 }

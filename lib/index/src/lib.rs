@@ -23,6 +23,7 @@ mod mention;
 mod merge;
 mod postings;
 pub mod progress;
+mod read_ahead;
 mod recent_finds;
 mod rows;
 pub mod seal;
@@ -61,11 +62,6 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The replay work between two snapshots that are kept for good. It bounds the time that an old proof takes.
-    fn snapshot_spacing(self) -> u64 {
-        16 * self.flush_requests
-    }
-
     /// Merging stops at this size: it would rewrite much and save few filter probes.
     fn merged_requests_max(self) -> u64 {
         48 * self.flush_requests

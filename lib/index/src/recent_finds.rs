@@ -50,11 +50,11 @@ impl RecentFinds {
         Some((Position(slot.position), slot.time_ms, entry))
     }
 
-    pub fn insert(&self, hash: u64, (position, time_ms, entry): &(Position, u64, Entry)) {
+    pub fn insert(&self, hash: u64, position: Position, time_ms: u64, entry: &Entry) {
         let mut entry = entry.encode();
         if entry.len() <= ENTRY_BYTES_MAX {
             entry.shrink_to(ENTRY_BYTES_MAX);
-            let slot = Slot { hash, position: position.0, time_ms: *time_ms, entry, checksum: 0 };
+            let slot = Slot { hash, position: position.0, time_ms, entry, checksum: 0 };
             *self.slot(hash) = Slot { checksum: slot.compute_checksum(), ..slot };
         }
     }
@@ -76,7 +76,7 @@ mod tests {
         let entry = Entry { request: request("paid", credit("alice", 19_088_743)), outcome: Outcome::Committed };
         let cache = RecentFinds::new();
         let check = |flip: &dyn Fn(&mut Slot)| {
-            cache.insert(7, &(Position::new(3, 1), 1_000, entry.clone()));
+            cache.insert(7, Position::new(3, 1), 1_000, &entry);
             assert!(cache.get(7, &entry.request.id).is_some());
             flip(&mut cache.slot(7));
             assert!(cache.get(7, &entry.request.id).is_none());

@@ -36,17 +36,30 @@ impl Seal {
     pub fn write(dir: &Path, fields: Vec<u64>, meter: &mut dyn FnMut(u64)) -> Result<Self, Error> {
         let mut files = Vec::new();
         sync_and_sum(dir, "", &mut files, meter).map_err(Error::io("sealing", dir))?;
-        let mut text = format!("{FIRST_LINE}\n{}\n", fields.iter().map(u64::to_string).collect::<Vec<_>>().join(" "));
-        for (name, length, crc) in &files {
-            let _ = writeln!(text, "{length} {crc:08x} {name}");
-        }
-        let _ = writeln!(text, "{:08x}", crc32fast::hash(text.as_bytes()));
+        let seal = Self { dir: dir.to_owned(), fields, files };
         let written = File::create(dir.join(NAME)).and_then(|mut file| {
-            file.write_all(text.as_bytes())?;
+            file.write_all(seal.text().as_bytes())?;
             file.sync_all()
         });
         written.and_then(|()| sync_dir(dir)).map_err(Error::io("sealing", dir))?;
-        Ok(Self { dir: dir.to_owned(), fields, files })
+        Ok(seal)
+    }
+
+    /// The contents of the file.
+    pub fn text(&self) -> String {
+        let mut text = format!("{FIRST_LINE}\n{}\n", Vec::from_iter(self.fields.iter().map(u64::to_string)).join(" "));
+        for (name, length, crc) in &self.files {
+            let _ = writeln!(text, "{length} {crc:08x} {name}");
+        }
+        let _ = writeln!(text, "{:08x}", crc32fast::hash(text.as_bytes()));
+        text
+    }
+
+    /// This seal with the file `new` in place of `old`. It is not written.
+    #[must_use]
+    pub fn replacing(&self, old: &str, new: &str, length: u64, crc: u32) -> Self {
+        let others = self.files.iter().filter(|(name, ..)| name != old).cloned();
+        Self { files: others.chain([(new.to_owned(), length, crc)]).collect(), ..self.clone() }
     }
 
     /// Reads the seal, and checks that each file exists and has its length.
@@ -174,7 +187,11 @@ pub(crate) fn ends_with_checksum(path: &Path, pace: &mut dyn FnMut(u64) -> bool)
     file.read_exact(&mut stored).map(|()| Some(stored == crc.to_be_bytes()))
 }
 
-fn checksum(mut file: impl Read, pace: &mut dyn FnMut(u64) -> bool) -> io::Result<Option<u32>> {
+/// The CRC-32 of all that is left to read. `None` if `pace` aborted.
+///
+/// # Errors
+/// Those of reading.
+pub fn checksum(mut file: impl Read, pace: &mut dyn FnMut(u64) -> bool) -> io::Result<Option<u32>> {
     let (mut hasher, mut buffer) = (crc32fast::Hasher::new(), vec![0; BUFFER_BYTES]);
     loop {
         match file.read(&mut buffer) {

@@ -15,6 +15,9 @@ use crate::{Error, View, seal};
 const PREFIX: &str = "snapshot-";
 /// The newest ones are always kept, so that losing one costs little.
 const NEWEST_KEPT: usize = 2;
+/// An older one is kept if it takes at most this many bytes for each step since the previous one that is kept. A step
+/// takes at least ten times as much in the log and the segments.
+pub const KEPT_BYTES_PER_STEP: u64 = if cfg!(test) { 2 } else { 8 };
 /// A replay evicts after this much work, which bounds the finished holds and refund totals in memory. In tests it is
 /// small, so that short chains evict too.
 const WORK_PER_EVICTION: u64 = if cfg!(test) { 16 } else { 65_536 };
@@ -45,13 +48,7 @@ impl Snapshot {
     }
 
     /// Writes a snapshot, and removes those that it makes unnecessary. `meter` receives the bytes written.
-    pub fn write(
-        dir: &Path,
-        replay: &Replay,
-        work: u64,
-        spacing: u64,
-        meter: &mut dyn FnMut(u64),
-    ) -> Result<(), Error> {
+    pub fn write(dir: &Path, replay: &Replay, work: u64, meter: &mut dyn FnMut(u64)) -> Result<(), Error> {
         let tip = replay.state().tip();
         let path = dir.join(format!("{PREFIX}{:012}-{work}", tip.height));
         // Written in place: a torn file fails its checksum like a corrupt one, and the previous snapshot is still there.
@@ -73,7 +70,9 @@ impl Snapshot {
         write().inspect_err(|_| _ = fs::remove_file(&path)).map_err(Error::io("writing", &path))?;
         let (all, mut kept) = (Self::list(dir)?, 0);
         for old in &all[..all.len().saturating_sub(NEWEST_KEPT)] {
-            if old.work >= kept + spacing {
+            // The scrub may have removed it.
+            let bytes = fs::metadata(&old.path).map_or(u64::MAX, |file| file.len());
+            if old.work.saturating_sub(kept) >= bytes / KEPT_BYTES_PER_STEP {
                 kept = old.work;
             } else {
                 old.remove()?;

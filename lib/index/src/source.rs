@@ -53,7 +53,9 @@ impl Source for View {
     }
 
     fn entry(&self, position: Position) -> Result<(u64, Entry), QueryError> {
-        Ok(self.entry(position)?)
+        let (time_ms, entry) = self.entry(position)?;
+        self.expect_capture(position, time_ms, &entry);
+        Ok((time_ms, entry))
     }
 
     fn find(&self, id: &RequestId) -> Result<Option<(Position, u64, Entry)>, QueryError> {

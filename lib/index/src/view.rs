@@ -70,17 +70,16 @@ impl View {
         all
     }
 
-    fn segment_at(&self, height: u64) -> Option<&Segment> {
+    pub(crate) fn segment_at(&self, height: u64) -> Option<&Segment> {
         self.segments.get(self.segments.partition_point(|segment| segment.span.last < height)).map(|segment| &**segment)
     }
 
-    /// A row that the block at `height` wrote.
-    pub(crate) fn get(&self, height: u64, key: &[u8]) -> Result<Slice, Error> {
-        let row = match self.segment_at(height) {
-            Some(segment) => segment.get(key)?,
-            None => self.memtable().get(key)?,
-        };
-        row.ok_or_else(|| self.corrupt(height, "is incomplete"))
+    /// A row that the block at `height` may have written.
+    pub(crate) fn get(&self, height: u64, key: &[u8]) -> Result<Option<Slice>, Error> {
+        match self.segment_at(height) {
+            Some(segment) => segment.get(key),
+            None => self.memtable().get(key),
+        }
     }
 
     /// Reports a contradiction in the rows of a block, and marks them for a rebuild at the next start.

@@ -47,6 +47,15 @@ impl<'a> Outline<'a> {
     /// # Errors
     /// The bytes do not have the shape of a block.
     pub fn read(bytes: &'a [u8]) -> Result<Self, DecodeError> {
+        Self::read_with(bytes, Vec::new())
+    }
+
+    /// [`Outline::read`] for a caller that has decoded these bytes already, and gives up their entries.
+    ///
+    /// # Errors
+    /// As `read`.
+    pub fn read_with(bytes: &'a [u8], known: Vec<Entry>) -> Result<Self, DecodeError> {
+        let mut known = known.into_iter();
         let mut reader = Reader(bytes);
         let (header, blinding) = read_prefix(&mut reader)?;
         let (prefix, body) = bytes.split_at(bytes.len() - reader.0.len());
@@ -54,6 +63,7 @@ impl<'a> Outline<'a> {
         let mut decoded = Vec::new();
         for index in 0..header.request_count {
             let entry = reader.bytes32(ENTRY_BYTES_MAX, "entry")?;
+            let known = known.next();
             let mut fields = Reader(entry);
             let mut request = Reader(fields.bytes32(ENTRY_BYTES_MAX, "request")?);
             let outcome = Outcome::from_byte(fields.u8("outcome")?)?;
@@ -63,7 +73,7 @@ impl<'a> Outline<'a> {
                     plain @ (Verb::Open | Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Pending),
                 ) => plain,
                 _ => {
-                    let entry = Entry::decode(entry)?;
+                    let entry = known.map_or_else(|| Entry::decode(entry), Ok)?;
                     let verb = entry.request.operation.kind();
                     decoded.push((index, entry));
                     verb

@@ -5,8 +5,10 @@ use raftbank_ledger::{LEVEL_BLINDED, LEVEL_MOVEMENTS, LEVEL_SETTINGS};
 /// The newest format of a data directory. Raised with any change that an older program would misread.
 ///
 /// Formats 7 and 8 keep the whole log in one sled database. Format 9 adds sealed ranges and the index.
-/// Formats 10 to 12 have the same files, but their logs may hold feature levels 3 to 5.
+/// The logs of formats 10 to 12 may hold feature levels 3 to 5.
 pub const FORMAT: u32 = 12;
+/// The oldest format whose sealed ranges may be compressed.
+pub const FORMAT_COMPRESSED: u32 = 12;
 /// The format of a directory until its log reaches feature level 3.
 pub const FORMAT_UNBLINDED: u32 = 9;
 /// The oldest format that this build opens.

@@ -17,7 +17,7 @@ mod types;
 
 pub use block_map::BlockMap;
 pub use error::StoreError;
-pub use format::{FORMAT, FORMAT_MIN, FORMAT_UNBLINDED, format_for};
+pub use format::{FORMAT, FORMAT_COMPRESSED, FORMAT_MIN, FORMAT_UNBLINDED, format_for};
 #[cfg(feature = "testing")]
 pub use memory::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
 pub use meta::Meta;

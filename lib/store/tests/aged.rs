@@ -96,12 +96,16 @@ pub fn directory(limits: Limits, chain: &ModelLog, last: Index) -> TempDir {
 pub fn format_7(chain: &ModelLog, last: Index) -> TempDir {
     let dir = directory(Limits::default(), chain, last);
     fs::remove_dir_all(dir.path().join("index")).unwrap();
-    let mut meta = fs::read(dir.path().join("meta")).unwrap();
-    meta.truncate(meta.len() - 4);
-    meta[11] = 7;
-    meta.extend(crc32fast::hash(&meta).to_be_bytes());
-    fs::write(dir.path().join("meta"), meta).unwrap();
+    set_format(dir.path(), 7);
     dir
+}
+
+pub fn set_format(dir: &Path, format: u8) {
+    let mut meta = fs::read(dir.join("meta")).unwrap();
+    meta.truncate(meta.len() - 4);
+    meta[11] = format;
+    meta.extend(crc32fast::hash(&meta).to_be_bytes());
+    fs::write(dir.join("meta"), meta).unwrap();
 }
 
 /// The entries of a directory, sorted.

@@ -3,6 +3,7 @@
 
 mod aged;
 mod common;
+mod compression;
 mod conformance;
 mod conversion;
 mod corruption;

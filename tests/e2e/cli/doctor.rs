@@ -11,6 +11,7 @@ use raftbank_tests::cluster::{Cluster, Plan, name};
 use rustix::fs::{FlockOperation, flock};
 use serde_json::Value;
 
+use crate::storage::aging::wait_until_compressed;
 use crate::storage::scrub::node_with_sealed_ranges;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -288,7 +289,8 @@ fn fifo_as_configuration_does_not_block() {
 
 #[tokio::test]
 async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
-    let mut cluster = node_with_sealed_ranges(&[]).await;
+    let mut cluster = node_with_sealed_ranges(&[("SCRUB_MIB_PER_S", "1000")]).await;
+    wait_until_compressed(&cluster.data(0));
     cluster.stop_node(0).await.unwrap();
     // A name that `doctor` cannot derive from the socket path.
     let (config, data, aside) = (cluster.file("other.toml"), cluster.data(0), cluster.file("aside"));
@@ -310,7 +312,7 @@ async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
     let mut ranges: Vec<_> = fs::read_dir(data.join("ranges")).unwrap().map(|entry| entry.unwrap().path()).collect();
     ranges.sort();
     assert!(ranges.len() >= 3 && finding("data.log").starts_with("\"ok\""), "{ranges:?}");
-    for lost in [&ranges[0], &ranges[1], ranges.last().unwrap(), &ranges[1].join("db"), &data.join("ranges")] {
+    for lost in [&ranges[0], &ranges[1], ranges.last().unwrap(), &ranges[1].join("db.lz4"), &data.join("ranges")] {
         fs::rename(lost, &aside).unwrap();
         let found = finding("data.log");
         assert!(found.starts_with("\"problem\"") && found.contains(lost.to_str().unwrap()), "{found}");

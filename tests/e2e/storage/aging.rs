@@ -94,6 +94,15 @@ async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     assert_eq!(ctl.json(&rent).unwrap()["duplicate"], true);
 }
 
+/// Waits until there are sealed ranges, and all of them are compressed.
+pub fn wait_until_compressed(data: &Path) {
+    let ranges = data.join("ranges");
+    let is_plain = |range: fs::DirEntry| range.path().join("db").exists();
+    eventually("compressed ranges", || {
+        entries(&ranges) >= 1 && !fs::read_dir(&ranges).unwrap().flatten().any(is_plain)
+    });
+}
+
 /// Opens a directory and reads all of it. Returns how many of `ids` it knows.
 fn known(dir: &Path, ids: &[RequestId]) -> Result<usize, StoreError> {
     let meta = SledStore::meta(dir)?;
@@ -109,10 +118,10 @@ fn known(dir: &Path, ids: &[RequestId]) -> Result<usize, StoreError> {
 #[tokio::test]
 #[ignore = "slow"]
 async fn corrupt_sealed_range_is_fatal_and_corrupt_index_is_rebuilt() {
-    let mut cluster = Cluster::start(Plan::new(1).aging()).await.unwrap();
+    let mut cluster = Cluster::start(Plan::new(1).aging().storage(&[("SCRUB_MIB_PER_S", "1000")])).await.unwrap();
     cluster.leader().await.unwrap();
     pay(&cluster.ctl(0), "p", 600);
-    eventually("a sealed range", || entries(&cluster.data(0).join("ranges")) >= 1);
+    wait_until_compressed(&cluster.data(0));
     cluster.stop_node(0).await.unwrap();
     let ids: Vec<_> = (0..600).map(|number| RequestId::parse(&format!("p-{number}")).unwrap()).collect();
     let intact = Files::read(&cluster.data(0)).unwrap();
@@ -146,7 +155,7 @@ async fn corrupt_sealed_range_is_fatal_and_corrupt_index_is_rebuilt() {
         }
     }
     for kind in
-        ["ranges//db", "ranges//seal", "index/-/filter", "index/-/seal", "index/-/tree/tables/", "index/snapshot--"]
+        ["ranges//db.lz", "ranges//seal", "index/-/filter", "index/-/seal", "index/-/tree/tables/", "index/snapshot--"]
     {
         assert!(kinds.contains(kind), "{kind} is not among {kinds:?}");
     }
@@ -172,7 +181,7 @@ async fn the_scrub_stops_a_node_and_a_restart_repairs_only_the_index() {
     let (ctl, first) = (cluster.ctl(0), ["transfer", "a0", "a1", "5", "--id", "first"]);
     ctl.json(&first).unwrap();
     pay(&ctl, "p", 400);
-    eventually("a sealed range", || entries(&cluster.data(0).join("ranges")) >= 1);
+    wait_until_compressed(&cluster.data(0));
 
     corrupt_oldest(&cluster.data(0).join("index"), "tree/tables");
     assert_eq!(cluster.exited(0).await.unwrap().code(), Some(7), "{}", cluster.logs());
@@ -181,7 +190,7 @@ async fn the_scrub_stops_a_node_and_a_restart_repairs_only_the_index() {
     assert_eq!(ctl.json(&first).unwrap()["duplicate"], true);
     assert_eq!(ctl.json(&["verify"]).unwrap()["ok"], true);
 
-    corrupt_oldest(&cluster.data(0).join("ranges"), "db");
+    corrupt_oldest(&cluster.data(0).join("ranges"), "db.lz4");
     assert_eq!(cluster.exited(0).await.unwrap().code(), Some(6), "{}", cluster.logs());
     assert!(cluster.log(0).contains("a sealed log range is corrupt"), "{}", cluster.logs());
 }

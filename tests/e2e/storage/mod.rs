@@ -1,6 +1,6 @@
 //! The data directory: fsync order, power cuts, corruption, scrubs and evicted history.
 
-mod aging;
+pub mod aging;
 mod damage;
 mod growth;
 mod powercut;

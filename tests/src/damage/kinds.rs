@@ -8,7 +8,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::files::Files;
-use super::templates::{NODES, Templates};
+use super::templates::{NODES, SEALED, Templates};
 use crate::cluster::name;
 
 const PAGE: usize = 4096;
@@ -114,7 +114,8 @@ pub fn damage(templates: &Templates, seed: u64, number: u64) -> Damage {
 fn attempt(templates: &Templates, number: u64, rng: &mut ChaCha8Rng) -> Damage {
     let node = name(rng.random_range(0..NODES));
     let template = match rng.random_range(0..100) {
-        0..45 => format!("clean/{node}"),
+        0..10 => SEALED.to_owned(),
+        10..45 => format!("clean/{node}"),
         45..85 => format!("killed/{node}"),
         _ => "unsynced/n1".to_owned(),
     };
@@ -124,12 +125,15 @@ fn attempt(templates: &Templates, number: u64, rng: &mut ChaCha8Rng) -> Damage {
         let file = "unsynced pages".to_owned();
         return Damage { number, template, file, kind: Corruption::PowerCut, detail, files };
     }
-    let others: Vec<String> = files.files.keys().filter(|name| *name != "sled/db").cloned().collect();
+    let is_sealed = template == SEALED;
+    let (folder, log) = if is_sealed { ("ranges/", "ranges/000000000000/db.lz4") } else { ("", "sled/db") };
+    let others = Vec::from_iter(files.files.keys().filter(|name| name.starts_with(folder) && *name != log).cloned());
     let file = match others.choose(rng) {
         Some(other) if rng.random_bool(0.4) => other.clone(),
-        _ => "sled/db".to_owned(),
+        _ => log.to_owned(),
     };
-    let kind = match rng.random_range(0..100) {
+    // No other template has a range to put in its place.
+    let kind = match rng.random_range(0..if is_sealed { 90 } else { 100 }) {
         0..22 => Corruption::Flip,
         22..36 => Corruption::Flips,
         36..48 => Corruption::Shorter,

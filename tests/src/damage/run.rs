@@ -14,7 +14,7 @@ use super::directed;
 use super::kinds::{Corruption, damage};
 use super::pool::{classify_all, pool_config};
 use super::real;
-use super::templates::Templates;
+use super::templates::{SEALED, Templates};
 use super::verdict::{Classified, Verdict};
 
 /// The interval of progress lines without a terminal.
@@ -169,6 +169,8 @@ async fn clusters(
     // Rare kinds that only the peers can repair.
     chosen.extend(first_of(Corruption::OlderDirectory));
     chosen.extend(first_of(Corruption::PowerCut));
+    // A cluster needs a template for each node.
+    chosen.retain(|number| damage(templates, options.seed, *number).template != SEALED);
     for (at, number) in chosen.iter().enumerate() {
         progress(&format!("{at} of {} damaged nodes recovered", chosen.len()));
         let damage = damage(templates, options.seed, *number);

@@ -6,6 +6,7 @@
 //! - `unsynced/n1`: `clean/n1` with further records that the store never synced, so a power cut may lose any of their
 //!   bytes. `synced/n1` is the directory before those writes.
 //! - `unsynced` of n2 and n3: `clean` with the vote for n1 that those records imply.
+//! - `sealed/n1`: `clean/n1` with its log sealed and compressed.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,7 +16,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use raftbank_consensus::{Entry, HardState, Index, NodeId, Record, Write};
 use raftbank_ledger::{Account, Asset, Block, NodeName, Operation, Request, RequestId, State, pow};
-use raftbank_store::{Batch, Expected, Reader, SledStore, Store};
+use raftbank_store::{Batch, Expected, Limits, Reader, SledStore, Store};
 use raftbank_wire::client::NodeConnection;
 
 use super::contents::Contents;
@@ -27,6 +28,8 @@ use crate::load::{Fate, Load, LoadPlan, write};
 
 /// Nodes of the cluster.
 pub const NODES: usize = 3;
+/// The template with a compressed range.
+pub const SEALED: &str = "sealed/n1";
 /// Stages that are saved for every node.
 const STAGES: [&str; 3] = ["old", "clean", "killed"];
 /// Deadline of one request.
@@ -98,6 +101,7 @@ impl Templates {
         save(&cluster, dir, "killed", None)?;
         drop(load);
         unsynced(dir)?;
+        sealed(dir)?;
         fs::write(done, "")?;
         Ok(())
     }
@@ -106,7 +110,7 @@ impl Templates {
     pub fn load(dir: &Path) -> Result<Self> {
         let mut names: Vec<String> =
             STAGES.iter().flat_map(|stage| (0..NODES).map(move |node| format!("{stage}/{}", name(node)))).collect();
-        names.push("synced/n1".to_owned());
+        names.extend(["synced/n1", SEALED].map(str::to_owned));
         names.extend((0..NODES).map(|node| format!("unsynced/{}", name(node))));
         let mut all = BTreeMap::new();
         for template in names {
@@ -217,6 +221,21 @@ fn save(cluster: &Cluster, dir: &Path, stage: &str, chain: Option<&Vec<Vec<u8>>>
         }
     }
     Ok(())
+}
+
+/// Creates [`SEALED`].
+fn sealed(dir: &Path) -> Result<()> {
+    let work = tempfile::tempdir()?;
+    let data = work.path().join("data");
+    Files::read(&dir.join("clean/n1"))?.write(&data)?;
+    let meta = SledStore::meta(&data)?;
+    let expected = Expected { cluster_id: meta.cluster_id, node: meta.node };
+    let (store, reader, _) =
+        SledStore::open_watched(&data, &expected, Limits { range_bytes: 1, ..Limits::default() }, drop)?;
+    ensure!(reader.compress_next(&mut |_| true)?, "no range was compressed");
+    store.close()?;
+    drop(reader);
+    Files::read(&data)?.write(&dir.join(SEALED))
 }
 
 /// Creates `unsynced/n1` and `synced/n1`.

@@ -12,6 +12,7 @@ use raftbank_ledger::{Entry, LineKind, Operation, Outcome, Outline, RequestId};
 use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
 
 use super::KeyValue;
+use crate::keys::MetadataPrefix;
 use crate::{Error, View, keys};
 
 /// The keys and values that a block adds to `view`, which ends just before it.
@@ -20,7 +21,7 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
     let prefix = |key: &str, value: &str| keys::metadata(view.salt, key, value);
     // A value is also indexed under any key.
     let prefixes_of = |(key, value)| [prefix(key, value), prefix("", value)];
-    let mut of_this_block: HashMap<&RequestId, BTreeSet<Vec<u8>>> = HashMap::new();
+    let mut of_this_block: HashMap<&RequestId, BTreeSet<MetadataPrefix>> = HashMap::new();
     for (index, entry) in &block.decoded {
         let request = &entry.request;
         if request.metadata.is_empty() && request.operation.steps().all(|step| step.related.is_none()) {
@@ -31,7 +32,7 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
         for id in tagged_holds(entry) {
             let row = prefixes.iter().flatten().copied().collect();
             rows.push((keys::with(&prefix(HOLD_METADATA_KEY, id.as_str()), position.0), row));
-            of_this_block.entry(id).or_default().extend(prefixes.iter().cloned());
+            of_this_block.entry(id).or_default().extend(prefixes.iter().copied());
         }
         let inherits = entry.outcome == Outcome::Committed || request.transaction().is_none();
         // Once for each refunded payment, however many lines inherit from it.
@@ -44,11 +45,10 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
             prefixes.extend(original.metadata.iter().flat_map(prefixes_of));
         }
         for id in entry.related_holds().into_iter().filter(|_| inherits) {
-            prefixes.extend(of_this_block.get(id).into_iter().flatten().cloned());
+            prefixes.extend(of_this_block.get(id).into_iter().flatten().copied());
             let of_hold = prefix(HOLD_METADATA_KEY, id.as_str());
             view.scan_prefix(&of_hold, view.height(), |(_, row)| {
-                // All prefixes of pairs have the same length.
-                prefixes.extend(row.chunks_exact(of_hold.len()).map(<[u8]>::to_vec));
+                prefixes.extend(row.as_chunks().0.iter().copied::<MetadataPrefix>());
                 Ok(())
             })?;
         }

@@ -12,7 +12,7 @@ use raftbank_query::{EachAccount, Error, Mentions, Position, Seek, Source, TagCl
 
 use super::chain::{IndexedChain, OWNER, TestSink, directory, files, genesis};
 use super::{credit, request};
-use crate::snapshot::Snapshot;
+use crate::snapshot::{KEPT_BYTES_PER_STEP, Snapshot};
 use crate::{Indexer, Limits, View};
 
 /// Counts each call and each visited posting, and refuses whatever reads whole blocks.
@@ -257,14 +257,37 @@ fn start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
 }
 
 #[test]
-fn old_snapshots_are_thinned_to_an_even_spacing() {
+fn old_snapshots_are_thinned_in_proportion_to_their_size() {
     let mut chain = IndexedChain::begun();
     grow(&mut chain, 100, 7);
-    let works: Vec<u64> = Snapshot::list(chain.dir.path()).unwrap().iter().map(|snapshot| snapshot.work).collect();
-    let (spacing, flush) = (chain.limits.snapshot_spacing(), 2 * 11);
-    let [old @ .., previous, newest] = &works[..] else { panic!("{works:?}") };
-    assert_eq!((old.len(), newest - previous), (4, flush), "{works:?}");
-    for (earlier, later) in [0].iter().chain(old).zip(old) {
-        assert!((spacing..spacing + flush).contains(&(later - earlier)), "{works:?}");
+    let snapshots = Snapshot::list(chain.dir.path()).unwrap();
+    let flush = 2 * 11;
+    let [old @ .., previous, newest] = &snapshots[..] else { panic!("{snapshots:?}") };
+    assert!(old.len() >= 2 && newest.work - previous.work == flush, "{snapshots:?}");
+    for (earlier, later) in [0].into_iter().chain(old.iter().map(|snapshot| snapshot.work)).zip(old) {
+        let spacing = std::fs::metadata(&later.path).unwrap().len() / KEPT_BYTES_PER_STEP;
+        assert!(spacing > flush && (spacing..spacing + 2 * flush).contains(&(later.work - earlier)), "{snapshots:?}");
+    }
+}
+
+#[test]
+fn consecutive_blocks_are_read_with_few_seeks_in_either_direction() {
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 1_600, merge_segments: 16 });
+    grow(&mut chain, 200, 1);
+    let last = chain.view().archived().unwrap();
+    let forward = Vec::from_iter(1..=last);
+    let read = |view: &View, height| view.entry(Position::new(height, 0)).unwrap();
+    let expected = Vec::from_iter(forward.iter().map(|height| read(&chain.view(), *height)));
+    for heights in [forward.clone(), forward.into_iter().rev().collect()] {
+        let view = chain.view();
+        for (step, height) in heights.into_iter().enumerate() {
+            assert_eq!(read(&view, height), expected[height as usize - 1]);
+            // As for the hold of a capture.
+            if step % 50 == 25 {
+                read(&view, (height + 100) % last);
+            }
+        }
+        let seeks = view.chunks.read_ahead().seeks;
+        assert!(last == 200 && seeks < 16, "{seeks} seeks for {last} blocks");
     }
 }

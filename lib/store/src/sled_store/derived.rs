@@ -7,14 +7,13 @@ use std::collections::BTreeMap;
 
 use raftbank_consensus::{Index, Members, NodeId, Record, Term, TermRun};
 use raftbank_index::{Error as IndexError, Indexer, View};
-use raftbank_ledger::{Header, State, Violation};
+use raftbank_ledger::{State, Violation};
 use raftbank_log::summary::LogSummary;
 use raftbank_log::{BlockMap, Meta, StoreError};
 
 use super::layout::Layout;
-use super::log;
 use super::ranges::Range;
-use crate::progress::{Counter, OnProgress, Progress};
+use crate::progress::{Counter, OnProgress};
 use crate::sled_db::SledDb;
 
 /// A block's log index, the terms that began since the previous block, and the voters and learners that it sets.
@@ -95,7 +94,7 @@ pub(super) struct Committed<'a> {
     pub limits: raftbank_index::Limits,
 }
 
-enum DeriveError {
+pub(super) enum DeriveError {
     Log(StoreError),
     Index(IndexError),
     /// The chain is valid, but it is not this node's.
@@ -179,34 +178,25 @@ impl Committed<'_> {
         let (mut summary, mut changes) = read_notes(&indexer.index().view())?;
         let from = if summary.block_map.blocks() == 0 { 0 } else { summary.applied + 1 };
         let mut counter = Counter::new("records indexed", Some((self.last + 1).saturating_sub(from)), on_progress);
-        let mut each = |record: Record, on_progress: OnProgress<'_>| {
+        let index = indexer.index().clone();
+        let sled = self.feed(sled, &index, from, on_progress, |(record, block), on_progress| {
             *at = record.index;
             counter.add(&record, on_progress);
             summary.push(record.index, record.term);
-            if let Some(entry) = &record.entry {
-                let broken = |violation| IndexError::Chain { height: summary.block_map.blocks(), violation };
-                let found = Header::of_block(entry).map_err(|error| broken(error.into()))?.term;
-                if found != record.term {
-                    return Err(broken(Violation::Term { expected: record.term, found }).into());
+            if let Some((entry, block)) = record.entry.as_ref().zip(block) {
+                if let Some(found) =
+                    block.as_ref().ok().map(|block| block.header.term).filter(|term| *term != record.term)
+                {
+                    let violation = Violation::Term { expected: record.term, found };
+                    return Err(IndexError::Chain { height: summary.block_map.blocks(), violation }.into());
                 }
-                indexer.push_watched(entry, note(&summary, &record), on_progress)?;
+                indexer.push_decoded(entry, block, note(&summary, &record), on_progress)?;
                 summary.block_map.push(record.index, &[]);
                 changes.extend(record.members.map(|members| (record.index, *members)));
             }
             summary.applied = record.index;
-            Ok::<_, DeriveError>(record.index < self.last)
-        };
-        for range in self.ranges.iter().filter(|range| from < range.last) {
-            // It is read for its checksums, for the copy, and by sled.
-            on_progress(Progress::Opening { bytes: range.seal.bytes() });
-            range.each(self.layout, from.max(range.first), &mut |record| each(record, on_progress))?;
-        }
-        let active = from.max(self.ranges.last().map_or(0, |range| range.last));
-        let sled = if active <= self.last {
-            log::scan(sled, active, |_, stored| each(stored?.record, on_progress))?
-        } else {
-            sled
-        };
+            Ok(())
+        })?;
         if summary.applied != self.last {
             return Err(sled.tree().corrupt(format!("committed record {} is missing", summary.applied + 1)).into());
         }

@@ -4,9 +4,11 @@
 //! `writer` is the write and fsync path, `reader` serves reads, and `open` recovers and checks a directory at startup.
 
 mod active;
+mod compress;
 mod copy;
 mod create;
 mod derived;
+mod feed;
 mod layout;
 mod lock;
 mod log;

@@ -1,4 +1,4 @@
-//! Sealed ranges of the log: full sled databases in `ranges/FIRST`, which never change again.
+//! Sealed ranges of the log: full sled databases in `ranges/FIRST`, whose records never change again.
 //!
 //! A range's last record is also the first of the next one. Only verification and rebuilds read a sealed range, and
 //! they read a copy, because sled writes when it opens.
@@ -13,8 +13,7 @@ use tempfile::TempDir;
 
 use super::layout::{Layout, file_type};
 use super::log;
-use crate::crashsafe;
-use crate::sled_db::{self, SledDb};
+use crate::sled_db::SledDb;
 
 #[derive(Clone, Debug)]
 pub(super) struct Range {
@@ -44,6 +43,9 @@ pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<V
         if range.seal.fields[0] != incarnation || range.first != first || range.last > active {
             return Err(StoreError::corrupt(format!("{} belongs to another log", range.seal.dir.display())));
         }
+        if !layout.is_copy() {
+            range.remove_uncompressed()?;
+        }
         first = range.last;
         ranges.push(range);
     }
@@ -65,6 +67,15 @@ impl Range {
         }
     }
 
+    /// The range as it is on disk now. It may have been compressed.
+    pub fn reread(&self) -> Result<Self, StoreError> {
+        let range = Self::read(&self.seal.dir)?;
+        if range.seal.fields != self.seal.fields {
+            return Err(StoreError::corrupt(format!("{} was replaced by another range", self.seal.dir.display())));
+        }
+        Ok(range)
+    }
+
     /// Seals the closed range that [`super::active::begin`] has set aside.
     pub fn seal(layout: &Layout, incarnation: u64, first: Index, last: Index) -> Result<Self, StoreError> {
         let mut seal = Seal::write(&layout.previous(), vec![incarnation, first, last], &mut drop).map_err(of_seal)?;
@@ -78,8 +89,24 @@ impl Range {
         let copy = std::fs::create_dir_all(&scratch).and_then(|()| tempfile::tempdir_in(&scratch));
         let copy = copy.map_err(|error| StoreError::io("creating a directory in", &scratch, os_error(error)))?;
         let dir = copy.path().join("sled");
-        crashsafe::copy_tree(&self.seal.dir, &dir)?;
+        self.unpack(&dir)?;
         Ok((SledDb::open_scratch(&dir, &layout.shown)?, copy))
+    }
+
+    /// [`Range::open_copy`] of files that match their checksums.
+    fn open_checked(&self, layout: &Layout) -> Result<(SledDb, TempDir), StoreError> {
+        let open = |range: &Self| {
+            range
+                .seal
+                .files()
+                .try_for_each(|(name, _)| range.seal.check(name, &mut |_| true).map(drop))
+                .map_err(of_seal)?;
+            range.open_copy(layout)
+        };
+        open(self).or_else(|error| match self.reread() {
+            Ok(range) if range.is_compressed() != self.is_compressed() => open(&range),
+            _ => Err(error),
+        })
     }
 
     /// Visits the records from `from` up to, but excluding, the last. Returns false as soon as `each` does.
@@ -89,13 +116,10 @@ impl Range {
         from: Index,
         each: &mut dyn FnMut(Record) -> Result<bool, E>,
     ) -> Result<bool, E> {
-        for (name, _) in self.seal.files() {
-            self.seal.check(name, &mut |_| true).map_err(of_seal)?;
-        }
         let (mut next, mut has_failed) = (from, false);
         loop {
             let mut verdict = Ok(true);
-            let read = self.open_copy(layout).and_then(|(sled, _copy)| {
+            let read = self.open_checked(layout).and_then(|(sled, _copy)| {
                 log::scan::<StoreError>(sled, next, |index, stored| {
                     let record = stored?.record;
                     (next, verdict) = (index + 1, each(record));
@@ -111,9 +135,8 @@ impl Range {
                 Ok(()) => StoreError::corrupt(format!("record {next} is missing from {}", self.seal.dir.display())),
                 Err(error) => error,
             };
-            // The checksums were right, so sled probably hit a read error.
+            // To sled a read error looks like corruption. Real corruption is still there on a second copy.
             if std::mem::replace(&mut has_failed, true) || !matches!(error, StoreError::Corrupt { .. }) {
-                sled_db::check_readable(&self.seal.dir)?;
                 return Err(error.into());
             }
         }

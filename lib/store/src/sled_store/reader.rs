@@ -92,11 +92,7 @@ impl SledReader {
         let ranges = self.contents().ranges.clone();
         for range in ranges {
             // The next start needs the seal itself.
-            let seal = Range::read(&range.seal.dir)?.seal;
-            if seal.fields != range.seal.fields {
-                return Err(StoreError::corrupt(format!("{} was replaced by another range", seal.dir.display())));
-            }
-            if !seal.scrub(pace).map_err(of_seal)? {
+            if !range.reread()?.seal.scrub(pace).map_err(of_seal)? {
                 return Ok(None);
             }
         }
