@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
 use clap::ValueEnum;
-use raftbank_ledger::{Block, Engine, Genesis, NodeName, Request, State, pow};
+use raftbank_ledger::{Block, Engine, Genesis, LEVEL_MAX, NodeName, Request, Seed, State, pow};
 
 use super::loads::{ACCOUNTS, Transfers, opening_requests};
 use crate::members::founders;
@@ -21,16 +21,19 @@ pub enum Execution {
     /// A block of 8,000.
     #[value(name = "execute-8000")]
     Batch,
+    /// Blocks of one capture with a fee.
+    #[value(name = "execute-capture")]
+    Capture,
 }
 
 impl Execution {
     /// Every workload.
-    pub const ALL: [Self; 3] = [Self::One, Self::Small, Self::Batch];
+    pub const ALL: [Self; 4] = [Self::One, Self::Small, Self::Batch, Self::Capture];
 
     /// The transfers per block, and the number of blocks.
     fn size(self) -> (usize, usize) {
         match self {
-            Self::One => (1, 200),
+            Self::One | Self::Capture => (1, 200),
             Self::Small => (64, 10),
             Self::Batch => (8_000, 1),
         }
@@ -45,10 +48,13 @@ impl Execution {
     /// Runs the workload.
     pub fn run(self) -> Result<()> {
         let (width, blocks) = self.size();
-        let (mut leader, mut follower) = (funded_state()?, funded_state()?);
         let mut generator = Transfers::new(2);
+        let holds = if self == Self::Capture { self.transfers() } else { 0 };
+        let holds: Vec<Request> = (0..holds).map(|_| generator.hold()).collect::<Result<_>>()?;
+        let mut leader = funded_state(&holds)?;
+        let mut follower = funded_state(&holds)?;
         for _ in 0..blocks {
-            let requests: Vec<Request> = (0..width).map(|_| generator.transfer()).collect::<Result<_>>()?;
+            let requests: Vec<Request> = (0..width).map(|_| generator.request()).collect::<Result<_>>()?;
             measured_execution(&mut leader, &mut follower, requests)?;
         }
         Ok(())
@@ -72,8 +78,8 @@ fn measured_execution(leader: &mut State, follower: &mut State, requests: Vec<Re
     Ok(())
 }
 
-/// A ledger with all accounts.
-fn funded_state() -> Result<State> {
+/// A ledger with all accounts and these holds.
+fn funded_state(holds: &[Request]) -> Result<State> {
     let genesis = Genesis {
         time_zone: None,
         name: "counts".to_owned(),
@@ -81,15 +87,16 @@ fn funded_state() -> Result<State> {
         members: founders(1),
         difficulty: 0,
         engine: Engine::Raft,
-        level: 1,
+        level: LEVEL_MAX,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: Vec::new(),
         transfers: Vec::new(),
     };
     let (mut state, _) = State::new(&genesis.block()?)?;
+    state.set_secret(Seed([7; 16]));
     let opening_requests: Vec<[Request; 2]> = (0..ACCOUNTS).map(opening_requests).collect::<Result<_>>()?;
-    for part in opening_requests.concat().chunks(10_000) {
+    for part in [&opening_requests.concat(), holds].concat().chunks(10_000) {
         let executed = state.execute(part.to_vec(), 1);
         let header = executed.seal(&state, 1, NodeName::parse("n1")?);
         state.commit(executed, &header)?;

@@ -1,10 +1,13 @@
 //! The cluster workloads, and their measurement.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use anyhow::{Result, ensure};
 use raftbank_api::{Many, NodeRequest};
-use raftbank_ledger::{Account, Amount, Asset, Engine, Genesis, GenesisAccount, Operation, Request, RequestId};
+use raftbank_ledger::{
+    Account, Amount, Asset, Engine, Genesis, GenesisAccount, LEVEL_MAX, Leg, Operation, Request, RequestId, Step,
+    Transaction,
+};
 
 use super::record::Counts;
 use super::tally::{KINDS, Meter, written};
@@ -19,6 +22,8 @@ const GENESIS_ACCOUNTS: u64 = 8_000;
 const BALANCE: u64 = 1_000_000_000;
 /// The largest amount of a transfer.
 const AMOUNT_MAX: u64 = 10;
+/// Longer than any workload.
+const HOLD_MS: u64 = 3_600_000;
 /// Deadline of each request, in simulated milliseconds.
 const TIMEOUT_MS: u32 = 60_000;
 /// The time for followers to apply everything after a workload.
@@ -35,14 +40,17 @@ pub struct Load {
     pub blocks: usize,
     /// Whether a block's transfers are sent as one batch, or as separate requests.
     pub together: bool,
+    /// Whether each request is a capture with a fee instead of a transfer.
+    pub captures: bool,
 }
 
 impl Load {
     /// Every workload.
-    pub const ALL: [Self; 3] = [
-        Self { name: "one at a time", width: 1, blocks: 1_000, together: false },
-        Self { name: "blocks of 64", width: 64, blocks: 100, together: false },
-        Self { name: "batches of 8000", width: 8_000, blocks: 5, together: true },
+    pub const ALL: [Self; 4] = [
+        Self { name: "one at a time", width: 1, blocks: 1_000, together: false, captures: false },
+        Self { name: "blocks of 64", width: 64, blocks: 100, together: false, captures: false },
+        Self { name: "batches of 8000", width: 8_000, blocks: 5, together: true, captures: false },
+        Self { name: "captures with a fee", width: 64, blocks: 20, together: false, captures: true },
     ];
 }
 
@@ -53,18 +61,25 @@ pub fn measure(load: Load, meter: Meter) -> Result<(Counts, f64)> {
     let mut generator = Transfers::new(1);
     let leader = world.leader()?;
     open_others(&mut world)?;
+    let transfers = 1 + load.width * load.blocks;
+    if load.captures {
+        let holds: Vec<Request> = (0..transfers).map(|_| generator.hold()).collect::<Result<_>>()?;
+        let answered = world.answered;
+        world.ask(messages(&holds, true)?)?;
+        world.until_answered(answered + transfers)?;
+        world.rest(REST_US)?;
+    }
     let (spent, height, bytes) = (world.spent(), world.height()?, written()?);
 
     let answered = world.answered;
     // Start with a block of one, so that the first full block queues behind it as all later ones do.
-    let transfers = 1 + load.width * load.blocks;
-    world.ask(messages(&[generator.transfer()?], load.together)?)?;
+    world.ask(messages(&[generator.request()?], load.together)?)?;
     for block in 0..load.blocks {
         if load.width == 1 {
             // A single closed-loop client.
             world.until_answered(answered + 1 + block)?;
         }
-        let requests: Vec<Request> = (0..load.width).map(|_| generator.transfer()).collect::<Result<_>>()?;
+        let requests: Vec<Request> = (0..load.width).map(|_| generator.request()).collect::<Result<_>>()?;
         world.ask(messages(&requests, load.together)?)?;
         world.until_answered(answered + 1 + block * load.width)?;
     }
@@ -121,7 +136,7 @@ fn genesis() -> Result<Genesis> {
         // The number of nonces tried is random, and says nothing about the code.
         difficulty: 0,
         engine: Engine::Raft,
-        level: 1,
+        level: LEVEL_MAX,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: accounts.collect::<Result<_>>()?,
@@ -153,24 +168,50 @@ fn open_others(world: &mut World) -> Result<()> {
     world.rest(REST_US)
 }
 
-/// Generates a deterministic sequence of transfers.
+/// Generates a deterministic sequence of requests.
 pub(super) struct Transfers {
     rng: Rng,
     count: u64,
+    /// The holds that are not captured yet, with their payees.
+    holds: VecDeque<(RequestId, Account)>,
 }
 
 impl Transfers {
     pub(super) fn new(seed: u64) -> Self {
-        Self { rng: Rng::new(seed), count: 0 }
+        Self { rng: Rng::new(seed), count: 0, holds: VecDeque::new() }
     }
 
-    pub(super) fn transfer(&mut self) -> Result<Request> {
-        self.count += 1;
+    /// The capture of the oldest hold, whose payee pays a fee. Without holds, a transfer.
+    pub(super) fn request(&mut self) -> Result<Request> {
+        let Leg { from, to, amount, memo } = self.leg()?;
+        let operation = match self.holds.pop_front() {
+            Some((hold, payee)) => {
+                let fee = Leg { to: if to == payee { from } else { to }, from: payee, amount, memo };
+                let steps = vec![Step::Post { hold, amount: None, memo: String::new() }, Step::Transfer(fee)];
+                Operation::Transaction(Box::new(Transaction::new(steps, Vec::new())))
+            }
+            None => Operation::Transfer { from, to, amount, memo },
+        };
+        Ok(Request::new(self.id()?, operation)?)
+    }
+
+    pub(super) fn hold(&mut self) -> Result<Request> {
+        let Leg { from, to, amount, memo } = self.leg()?;
+        let id = self.id()?;
+        self.holds.push_back((id.clone(), to.clone()));
+        Ok(Request::new(id, Operation::Pending { from, to, amount, timeout_ms: HOLD_MS, memo, four_eyes: false })?)
+    }
+
+    fn leg(&mut self) -> Result<Leg> {
         let from = self.rng.below(ACCOUNTS);
         let to = (from + 1 + self.rng.below(ACCOUNTS - 1)) % ACCOUNTS;
         let amount = Amount::new(1 + self.rng.below(AMOUNT_MAX))?.into();
-        let operation = Operation::Transfer { from: account(from)?, to: account(to)?, amount, memo: String::new() };
-        // Ids have a constant length.
-        Ok(Request::new(RequestId::parse(&format!("t-{:07}", self.count))?, operation)?)
+        Ok(Leg { from: account(from)?, to: account(to)?, amount, memo: String::new() })
+    }
+
+    /// Ids have a constant length.
+    fn id(&mut self) -> Result<RequestId> {
+        self.count += 1;
+        Ok(RequestId::parse(&format!("t-{:07}", self.count))?)
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context, Result, bail, ensure};
 use raftbank_api::{NodeReply, NodeRequest, RelayConnection, WriteOutcome, WriteResult, Written};
 use raftbank_consensus::{NodeId, Role};
-use raftbank_ledger::{Genesis, Seed};
+use raftbank_ledger::{Genesis, LEVEL_MAX, Seed};
 use raftbank_node::driver::Load;
 use raftbank_node::testing::{Effect, Host};
 use raftbank_node::{Event as NodeEvent, FULL_BLOCK_REQUESTS, LinkChange, NONCES_INLINE, NodeConfig, Notice, Now};
@@ -59,7 +59,7 @@ impl World {
     /// Starts a cluster with new data directories in `dir`, and elects a leader.
     pub fn new(dir: &Path, genesis: &Genesis, meter: Meter) -> Result<Self> {
         let spec = ClusterSpec {
-            level: 1,
+            level: LEVEL_MAX,
             genesis: genesis.block()?,
             batch_requests_max: 8_192,
             nonces_inline: NONCES_INLINE,
