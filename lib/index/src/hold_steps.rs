@@ -23,18 +23,11 @@ impl View {
     /// See [`raftbank_query::Source::changed_hold`].
     pub(crate) fn changed_hold(&self, id: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Pending>, Error> {
         let last = *heights.end();
-        let prefix = keys::named(keys::HOLD, id.as_str());
-        let mut row = if *heights.start() == last {
-            // Cheaper than a scan.
-            self.get(last, &keys::with(&prefix, last))?
-        } else {
-            self.last_row_in(&prefix, last, heights.clone())?.map(|(_, row)| row)
+        let row = match self.last_row_in(&keys::named(keys::HOLD, id.as_str()), last, heights.clone())? {
+            None => self.last_row_in(&keys::named(keys::HOLD_STEP, id.as_str()), Position::end_of(last).0, heights)?,
+            finished => finished,
         };
-        if row.is_none() {
-            let steps = keys::named(keys::HOLD_STEP, id.as_str());
-            row = self.last_row_in(&steps, Position::end_of(last).0, heights)?.map(|(_, row)| row);
-        }
-        row.map(|row| Pending::decode(&row).map_err(|_| Error::malformed("hold"))).transpose()
+        row.map(|(_, row)| Pending::decode(&row).map_err(|_| Error::malformed("hold"))).transpose()
     }
 
     /// See [`raftbank_query::Source::hold_steps`].

@@ -6,8 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use raftbank_ledger::{
-    Archived, Block, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId,
-    Returned,
+    Archived, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId, Returned,
 };
 use raftbank_query::Position;
 
@@ -15,9 +14,6 @@ use crate::progress::{OnProgress, Progress};
 use crate::segment::Segment;
 use crate::view::Scan;
 use crate::{Error, View, keys};
-
-/// The payments of one block that are read ahead. More would displace each other in the cache.
-const PREFETCHED_MAX: usize = 64;
 
 impl View {
     /// False if the segments certainly hold none of these ids. Reads only memory.
@@ -140,19 +136,6 @@ impl View {
             }
         }
         self.find_between(id, self.archived().map_or(0, |last| last + 1), self.height())
-    }
-
-    /// Caches the evicted payments that a block refunds, for the indexer to find them there.
-    ///
-    /// # Errors
-    /// `Io`, `Corrupt`.
-    pub fn prefetch_refunded(&self, block: &Block) -> Result<(), Error> {
-        for id in block.entries.iter().flat_map(|entry| entry.request.operation.refunded_ids()).take(PREFETCHED_MAX) {
-            for segment in self.segments_with(self.hash(id)) {
-                self.find_between(id, segment.span.first, segment.span.last)?;
-            }
-        }
-        Ok(())
     }
 
     /// Caches a hold that a scan has read, because it is likely to come across the capture soon.

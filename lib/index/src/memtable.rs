@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::Error;
 use crate::segment::Row;
 
+const HEAD_BYTES: usize = 32;
 /// What is left of an [`OpenRow`]'s cache line.
 const TAIL_BYTES: usize = 38;
 
@@ -25,19 +26,28 @@ pub struct Memtable {
     open: Vec<OpenRow>,
 }
 
-/// Ordered as its bytes. Most comparisons end at `head`, without a cache miss for the rest.
+/// Ordered as its bytes. Most keys fit into `head`, so they need no allocation, and comparing them no cache miss.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     /// The first bytes, big-endian and padded with zeros.
-    head: u128,
-    bytes: Box<[u8]>,
+    head: [u64; HEAD_BYTES / 8],
+    /// Without the padding.
+    head_length: u8,
+    rest: Box<[u8]>,
 }
 
 impl Key {
-    fn new(bytes: impl Into<Box<[u8]>>) -> Self {
-        let (bytes, mut head) = (bytes.into(), [0; 16]);
-        head.iter_mut().zip(&bytes).for_each(|(slot, byte)| *slot = *byte);
-        Self { head: u128::from_be_bytes(head), bytes }
+    fn new(bytes: &[u8]) -> Self {
+        let (start, rest) = bytes.split_at(bytes.len().min(HEAD_BYTES));
+        let mut head = [[0; 8]; HEAD_BYTES / 8];
+        head.as_flattened_mut()[..start.len()].copy_from_slice(start);
+        Self { head: head.map(u64::from_be_bytes), head_length: start.len() as u8, rest: rest.into() }
+    }
+
+    fn bytes(&self) -> Slice {
+        let head = self.head.map(u64::to_be_bytes);
+        let start = &head.as_flattened()[..usize::from(self.head_length).min(HEAD_BYTES)];
+        if self.rest.is_empty() { Slice::new(start) } else { [start, &self.rest].concat().into() }
     }
 }
 
@@ -68,7 +78,7 @@ impl OpenRow {
 impl Memtable {
     pub fn insert(&mut self, key: Vec<u8>, value: Vec<u8>) {
         let checksum = checksum_of(&key, &value);
-        self.rows.insert(Key::new(key), Value::Complete { bytes: value.into(), checksum });
+        self.rows.insert(Key::new(&key), Value::Complete { bytes: value.into(), checksum });
     }
 
     /// Inserts a row that can be appended to.
@@ -76,7 +86,7 @@ impl Memtable {
         let handle = Handle(u32::try_from(self.open.len()).expect("fewer than 2^32 rows fit in memory"));
         let parity = parity_of(&key) ^ parity_of(&start);
         self.open.push(OpenRow { start, tail: [0; TAIL_BYTES], tail_length: 0, parity });
-        self.rows.insert(Key::new(key), Value::Open(handle));
+        self.rows.insert(Key::new(&key), Value::Open(handle));
         handle
     }
 
@@ -121,9 +131,10 @@ impl Memtable {
 
     /// Copies of the rows between two keys.
     pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = Result<Row, Error>> {
-        self.rows
-            .range((from.map(Key::new), to.map(Key::new)))
-            .map(|(key, value)| Ok((Slice::new(&key.bytes), self.copy(&key.bytes, value)?)))
+        self.rows.range((from.map(Key::new), to.map(Key::new))).map(|(key, value)| {
+            let key = key.bytes();
+            self.copy(&key, value).map(|value| (key, value))
+        })
     }
 }
 
@@ -138,7 +149,18 @@ fn parity_of(bytes: &[u8]) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use super::{Bound, Error, Memtable, Value};
+    use super::{Bound, Error, Key, Memtable, Value};
+
+    #[test]
+    fn keys_keep_their_bytes_and_their_order() {
+        let ends: [&[u8]; 4] = [&[], &[0], &[0, 0, 1], &[1]];
+        let keys =
+            Vec::from_iter([0, 1, 30, 31, 32, 33].iter().flat_map(|n| ends.map(|end| [&vec![0; *n], end].concat())));
+        for one in &keys {
+            assert_eq!(*Key::new(one).bytes(), one[..]);
+            keys.iter().for_each(|other| assert_eq!(Key::new(one).cmp(&Key::new(other)), one.cmp(other)));
+        }
+    }
 
     fn assert_detected(memtable: &mut Memtable, byte: impl Fn(&mut Memtable) -> &mut u8) {
         for bit in 0..8 {

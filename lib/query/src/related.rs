@@ -49,6 +49,8 @@ fn find_holds<'a>(
     if let [hold] = &mut holds[..]
         && entry.outcome == Outcome::Committed
         && entry.request.operation.ended_hold_of_single_verb().is_some()
+        // The filters settle this without a read, and few holds have steps.
+        && !source.hold_steps(&hold.id, at, 1)?.is_empty()
     {
         let missing =
             || Error::Corrupt(format!("the index lacks the end of hold {} in block {}", hold.id, at.height()));

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Callable
+from unittest.mock import patch
 
 from bank import figure, say, spread
 
@@ -171,7 +172,8 @@ def payment_lists(bench: Bench) -> None:
 def real_ledgers(bench: Bench) -> None:
     bench.begin()
     for payments in bench.options.payments:
-        if payments * 2 * DISK_BYTES_PER_BLOCK > shutil.disk_usage(bench.directory).free - bench.options.reserve_gb * 1e9:
+        room = shutil.disk_usage(bench.directory).free - bench.options.reserve_gb * 1e9
+        if payments * 2 * DISK_BYTES_PER_BLOCK > room:
             raise RuntimeError(f"the disk is too small for {payments:,} payments")
         real_ledger(bench, payments)
 
@@ -186,6 +188,8 @@ def real_ledger(bench: Bench, payments: int) -> None:
         clusters["old"] = bench.cluster("old", old=True, fresh=True)
         shutil.copytree(clusters["new"].dir, clusters["old"].dir)
     with ExitStack() as stack:
+        # So that the first scrub and the compression end before the measurements begin.
+        stack.enter_context(patch.dict(os.environ, RAFTBANKD_STORAGE__SCRUB_MIB_PER_S="1000"))
         for cluster in clusters.values():
             stack.enter_context(cluster)
         real.settle(clusters["new"])

@@ -229,7 +229,9 @@ impl World {
         let of_clients = block.entries.iter().filter(|entry| entry.request.id.as_str().starts_with('c'));
         for entry in of_clients {
             let may_have_got_date = !self.blocks.zones.is_empty();
-            if !self.was_asked(entry, entry.request.date) && !(may_have_got_date && self.was_asked(entry, None)) {
+            let is_asked =
+                self.was_asked(entry, entry.request.date) || may_have_got_date && self.was_asked(entry, None);
+            if !is_asked {
                 violated!("block {} has a request that nobody made: {:?}", block.header.height, entry.request);
             }
         }

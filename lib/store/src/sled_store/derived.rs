@@ -178,8 +178,7 @@ impl Committed<'_> {
         let (mut summary, mut changes) = read_notes(&indexer.index().view())?;
         let from = if summary.block_map.blocks() == 0 { 0 } else { summary.applied + 1 };
         let mut counter = Counter::new("records indexed", Some((self.last + 1).saturating_sub(from)), on_progress);
-        let index = indexer.index().clone();
-        let sled = self.feed(sled, &index, from, on_progress, |(record, block), on_progress| {
+        let sled = self.feed(sled, from, on_progress, |(record, block), on_progress| {
             *at = record.index;
             counter.add(&record, on_progress);
             summary.push(record.index, record.term);

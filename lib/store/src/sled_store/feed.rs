@@ -26,8 +26,7 @@ enum Message {
     Records(Vec<Decoded>),
 }
 
-struct Feed<'a> {
-    index: &'a raftbank_index::Index,
+struct Feed {
     sender: SyncSender<Message>,
     batch: Vec<Decoded>,
     bytes: u64,
@@ -38,7 +37,6 @@ impl Committed<'_> {
     pub(super) fn feed(
         &self,
         sled: SledDb,
-        index: &raftbank_index::Index,
         from: Index,
         on_progress: OnProgress<'_>,
         mut each: impl FnMut(Decoded, OnProgress<'_>) -> Result<(), DeriveError>,
@@ -47,7 +45,7 @@ impl Committed<'_> {
             let has_ranges = self.ranges.last().is_some_and(|range| from < range.last);
             let (sender, receiver) = mpsc::sync_channel(if has_ranges { QUEUED_AMONG_RANGES } else { QUEUED });
             let reader = thread::Builder::new().name("log-reader".to_owned()).spawn_scoped(scope, move || {
-                let mut feed = Feed { index, sender, batch: Vec::new(), bytes: 0 };
+                let mut feed = Feed { sender, batch: Vec::new(), bytes: 0 };
                 let read = self.read(sled, from, &mut feed);
                 // Also after an error: one in an earlier record comes first.
                 feed.flush();
@@ -63,18 +61,18 @@ impl Committed<'_> {
                     }
                 }
             }
-            reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+            Ok(reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?)
         })
     }
 
-    fn read(&self, sled: SledDb, from: Index, feed: &mut Feed<'_>) -> Result<SledDb, DeriveError> {
-        let push = |feed: &mut Feed<'_>, record: Record| {
+    fn read(&self, sled: SledDb, from: Index, feed: &mut Feed) -> Result<SledDb, StoreError> {
+        let push = |feed: &mut Feed, record: Record| {
             let is_last = record.index >= self.last;
-            feed.push(record).map(|is_wanted| is_wanted && !is_last)
+            Ok(feed.push(record) && !is_last)
         };
         for range in self.ranges.iter().filter(|range| from < range.last) {
             if !feed.opening(range.bytes_to_open())
-                || !range.each(self.layout, from.max(range.first), &mut |record| push(feed, record))?
+                || !range.each::<StoreError>(self.layout, from.max(range.first), &mut |record| push(feed, record))?
             {
                 return Ok(sled);
             }
@@ -88,15 +86,12 @@ impl Committed<'_> {
 }
 
 /// Each method returns false once the indexer has stopped.
-impl Feed<'_> {
-    fn push(&mut self, record: Record) -> Result<bool, DeriveError> {
+impl Feed {
+    fn push(&mut self, record: Record) -> bool {
         let block = record.entry.as_deref().map(Block::decode);
-        if let Some(Ok(block)) = &block {
-            self.index.view().prefetch_refunded(block)?;
-        }
         self.bytes += log::weight(&record);
         self.batch.push((record, block));
-        Ok(self.bytes < BATCH_BYTES || self.flush())
+        self.bytes < BATCH_BYTES || self.flush()
     }
 
     fn opening(&mut self, bytes: u64) -> bool {
