@@ -37,8 +37,12 @@ pub struct TurnoverArgs {
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = moment)]
     to: Option<Moment>,
     /// One row for each account, day, month or counterpart. Only accounts have an opening and a closing balance.
-    #[arg(long, value_name = "GROUP", default_value = "account")]
+    #[arg(long, value_name = "GROUP", default_value = "account", value_parser = group)]
     group: TurnoverGroup,
+}
+
+fn group(name: &str) -> Result<TurnoverGroup, &'static str> {
+    name.parse().map_err(|_| "expected account, day, month or counterpart")
 }
 
 pub async fn run(context: &mut Context, args: TurnoverArgs) -> Result<(), Failure> {

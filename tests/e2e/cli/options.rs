@@ -46,6 +46,8 @@ bankctl balance a0 --at 1: proof
 bankctl accounts --local: prefix
 bankctl accounts --at 1: prefix
 bankctl totals a: at
+bankctl turnover a: from to group
+bankctl time-zone UTC: id dry-run
 bankctl get key: local list
 bankctl get --list: local limit
 bankctl history a0: from to limit
@@ -53,7 +55,7 @@ bankctl statement a0: from to limit after
 bankctl find: account amount meta from to
 bankctl export: format from to
 bankctl blocks: from to
-bankctl cluster new bank n1=a: asset engine expires-in
+bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat restore
 bankctl cluster install n1.bundle --restore copy: nat to keys
 bankctl cluster add n9=a: force expires-in
@@ -87,8 +89,8 @@ bankctl partition set n1/n2: for
 bankctl link cut n1 n2: one-way for
 bankctl link delay 1s: for
 bankctl link loss 1: for
-bankctl dev up: nodes relays dir asset accounts engine level listen token no-http no-restart slow migrate
-bankctl dev up --no-http: nodes relays dir asset accounts engine level no-restart slow migrate
+bankctl dev up: nodes relays dir asset accounts engine time-zone level listen token no-http no-restart slow migrate
+bankctl dev up --no-http: nodes relays dir asset accounts engine time-zone level no-restart slow migrate
 bankctl dev health: dir
 bankctl dev add n4: dir
 bankctl dev kill n1: dir
@@ -152,6 +154,7 @@ fn typed(option: &str, takes_value: bool) -> String {
         "date" => "2021-01-01",
         "pending" | "expires" | "expires-in" => "2h",
         "rotate" => "30d",
+        "time-zone" => "UTC",
         "step" => "0",
         "listen" => "127.0.0.1:0",
         "columns" => "from,to,amount",
