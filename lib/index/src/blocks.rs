@@ -33,7 +33,7 @@ impl View {
     fn read_chunk(&self, first: Position) -> Result<Chunk, Error> {
         let row = match self.segment_at(first.height()) {
             Some(segment) => self.chunks.read_ahead().get(segment, first)?,
-            None => self.memtable().get(&chunk_key(first))?,
+            None => self.get(first.height(), &chunk_key(first))?,
         };
         let row = row.ok_or_else(|| self.corrupt(first.height(), "is incomplete"))?;
         Chunk::parse(first, row).ok_or_else(|| self.corrupt(first.height(), "is malformed"))

@@ -4,18 +4,16 @@
 //! start and a rebuild derive the same ones from the blocks alone. The indexer applies them to a ledger of its own, so
 //! that snapshots cost the node's thread nothing.
 
-use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Arc, PoisonError};
 
 use raftbank_ledger::{Block, Changes, DecodeError, Delta, Outline, Replay, State};
-use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress, meter};
-use crate::rows::{OpenRows, ids, metadata};
-use crate::segment::{Row, SegmentInfo};
+use crate::rows::{OpenRows, metadata};
+use crate::segment::SegmentInfo;
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
-use crate::{Error, Index, Limits, View, account_metadata, blocks, digest, keys, merge, postings, value_dates};
+use crate::{Error, Index, Limits, View, account_metadata, blocks, flush, keys, merge};
 
 /// The writing side of an index.
 pub struct Indexer {
@@ -32,6 +30,8 @@ pub struct Indexer {
     snapshot_work: u64,
     /// False once a [`Worker`](crate::Worker) merges on a thread of its own.
     pub(crate) merges: bool,
+    is_rebuilding: bool,
+    flush: Option<flush::Background>,
 }
 
 impl Indexer {
@@ -51,8 +51,19 @@ impl Indexer {
         let index = Index::open(dir, owner, is_committed, on_progress, notes)?;
         let view = index.view();
         let rows = OpenRows::new(view.salt);
-        let mut indexer =
-            Self { index, limits, replay: None, rows, requests: 0, bytes: 0, work: 0, snapshot_work: 0, merges: true };
+        let mut indexer = Self {
+            index,
+            limits,
+            replay: None,
+            rows,
+            requests: 0,
+            bytes: 0,
+            work: 0,
+            snapshot_work: 0,
+            merges: true,
+            is_rebuilding: false,
+            flush: None,
+        };
         if let Some(height) = view.archived() {
             let snapshot = Snapshot::list(dir)?.pop().and_then(|newest| std::fs::metadata(newest.path).ok());
             on_progress(Progress::Opening { bytes: snapshot.map_or(0, |file| file.len()) });
@@ -69,6 +80,27 @@ impl Indexer {
     /// The readable side.
     pub fn index(&self) -> &Index {
         &self.index
+    }
+
+    /// Runs `push_all`, during which a flush does not hold up the next blocks. That takes the memory of a second memtable,
+    /// which a running node does not spare.
+    ///
+    /// # Errors
+    /// Those of `push_all`, and of the flushes.
+    pub fn rebuild<T, E: From<Error>>(
+        &mut self,
+        on_progress: OnProgress<'_>,
+        push_all: impl FnOnce(&mut Self, OnProgress<'_>) -> Result<T, E>,
+    ) -> Result<T, E> {
+        self.is_rebuilding = true;
+        let pushed = push_all(self, on_progress)?;
+        self.is_rebuilding = false;
+        self.finish_flush(on_progress)?;
+        Ok(pushed)
+    }
+
+    fn finish_flush(&mut self, on_progress: OnProgress<'_>) -> Result<(), Error> {
+        self.flush.take().map_or(Ok(()), |flush| flush.finish(on_progress))
     }
 
     /// Replays and indexes the next block. A `note` is kept with it: see [`View::notes`].
@@ -159,7 +191,7 @@ impl Indexer {
             self.index.0.changed.notify_all();
         }
         drop(current);
-        let blocks = height - view.archived().unwrap_or(0);
+        let blocks = height - view.flushed().unwrap_or(0);
         // It would keep the memtable alive.
         drop(view);
         if self.requests.max(8 * blocks).max(self.bytes / 128) >= self.limits.flush_requests {
@@ -177,26 +209,16 @@ impl Indexer {
     }
 
     fn flush_watched(&mut self, on_progress: OnProgress<'_>) -> Result<(), Error> {
+        self.finish_flush(on_progress)?;
         let view = self.index.view();
         let first = view.archived().map_or(0, |last| last + 1);
         let Some(replay) = self.replay.as_mut().filter(|_| first < view.blocks) else { return Ok(()) };
         let span = SegmentInfo { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
-        let memtable = view.memtable();
-        let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).flat_map(|row| {
-            let (whole, buckets) = match row {
-                Ok((key, value)) if key[0] == keys::IDS => (None, ids::split(&value)),
-                row => (Some(row.and_then(finish_row)), Vec::new()),
-            };
-            whole.into_iter().chain(buckets.into_iter().map(Ok))
-        });
-        let segment =
-            Arc::new(view.tables.write(span, None, rows, &mut meter("writing an index segment", on_progress))?);
-        drop(memtable);
-        let mut current = self.index.lock();
-        current.view.segments = current.view.segments.iter().cloned().chain([segment]).collect();
-        current.view.memtable = Arc::default();
-        self.index.0.changed.notify_all();
-        drop(current);
+        if self.is_rebuilding {
+            self.flush = Some(flush::Background::start(&self.index, span, self.limits)?);
+        } else {
+            flush::write(&self.index, span, &view.memtable, on_progress)?;
+        }
         (self.rows, self.requests, self.bytes) = (OpenRows::new(view.salt), 0, 0);
         replay.evict();
         // A snapshot writes the whole ledger, so it waits until replaying would cost as much.
@@ -206,7 +228,7 @@ impl Indexer {
             self.snapshot_work = self.work;
         }
         drop(view);
-        while self.merges && merge::next(&self.index, self.limits, on_progress)? {}
+        while self.merges && !self.is_rebuilding && merge::next(&self.index, self.limits, on_progress)? {}
         Ok(())
     }
 
@@ -232,16 +254,4 @@ impl Indexer {
         }
         view.finish(replay, on_progress)
     }
-}
-
-/// Completes a row of the memtable with what can be computed only once nothing more is appended to it.
-fn finish_row((key, value): Row) -> Result<Row, Error> {
-    let (position, is_long) = (Position(keys::suffix(&key)), value.len() >= digest::ROW_BYTES_MIN);
-    let finished = match key[0] {
-        keys::CORRECTIONS => Some(value_dates::fold_corrections(&value)?),
-        keys::DATED if is_long => value_dates::with_digest(position, &value),
-        keys::POSTINGS if is_long => postings::with_digest(position, &value),
-        _ => None,
-    };
-    Ok((key, finished.map_or(value, Into::into)))
 }

@@ -12,6 +12,7 @@ mod blocks;
 mod chunk;
 mod digest;
 mod error;
+mod flush;
 mod group_filter;
 mod hold_steps;
 mod ids;

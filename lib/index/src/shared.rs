@@ -103,6 +103,7 @@ impl Index {
                 tables: Arc::clone(&tables),
                 salt,
                 segments: segments[..].into(),
+                flushing: None,
                 memtable: Arc::default(),
                 chunks: ChunkCache::default(),
                 blocks,

@@ -167,6 +167,7 @@ impl View {
     pub(crate) fn references(&self, replay: &Replay, block: &Block) -> Result<Fetched, Error> {
         let ids = replay.state().references(block.entries.iter().map(|entry| &entry.request));
         match replay.state().archived().filter(|_| !ids.is_empty()) {
+            Some(as_of) if Some(as_of) > self.archived() => self.fetch_indexed(ids, as_of),
             Some(as_of) => self.fetch(ids, as_of),
             None => Ok(Fetched::default()),
         }

@@ -22,14 +22,20 @@ pub struct View {
     pub(crate) salt: u64,
     /// Contiguous from block 0 on.
     pub(crate) segments: Arc<[Arc<Segment>]>,
+    /// During a rebuild, the previous memtable while it is written as a segment, with the height of its last block.
+    pub(crate) flushing: Option<(u64, Arc<RwLock<Memtable>>)>,
     /// May gain rows of later blocks, which readers ignore.
     pub(crate) memtable: Arc<RwLock<Memtable>>,
     pub(crate) blocks: u64,
     pub(crate) chunks: ChunkCache,
 }
 
-/// A segment, or `None` for the memtable.
-type Part<'a> = Option<&'a Segment>;
+/// The rows of a span of blocks.
+#[derive(Clone, Copy)]
+pub(crate) enum Part<'a> {
+    Segment(&'a Segment),
+    Memtable(&'a RwLock<Memtable>),
+}
 
 type Rows<'a> = Box<dyn Iterator<Item = Result<Row, Error>> + 'a>;
 
@@ -52,8 +58,9 @@ impl View {
         self.segments.last().map(|segment| segment.span.last)
     }
 
-    pub(crate) fn memtable(&self) -> RwLockReadGuard<'_, Memtable> {
-        self.memtable.read().unwrap_or_else(PoisonError::into_inner)
+    /// The height of the last block that is not in the current memtable.
+    pub(crate) fn flushed(&self) -> Option<u64> {
+        self.flushing.as_ref().map(|(last, _)| *last).or(self.archived())
     }
 
     /// All segments, in runs that have the same group filter or none.
@@ -76,9 +83,10 @@ impl View {
 
     /// A row that the block at `height` may have written.
     pub(crate) fn get(&self, height: u64, key: &[u8]) -> Result<Option<Slice>, Error> {
-        match self.segment_at(height) {
-            Some(segment) => segment.get(key),
-            None => self.memtable().get(key),
+        match (self.segment_at(height), &self.flushing) {
+            (Some(segment), _) => segment.get(key),
+            (None, Some((last, memtable))) if height <= *last => read(memtable).get(key),
+            (None, _) => read(&self.memtable).get(key),
         }
     }
 
@@ -103,9 +111,15 @@ impl View {
                 && segment.span.last >= *scan.heights.start()
                 && hash.is_none_or(|hash| segment.may_contain(hash))
         };
-        let mut parts: Vec<Part<'_>> = self.segments.iter().filter(is_wanted).map(|segment| Some(&**segment)).collect();
-        if Some(*scan.heights.end()) > self.archived() {
-            parts.push(None);
+        let mut parts = Vec::from_iter(self.segments.iter().filter(is_wanted).map(|segment| Part::Segment(segment)));
+        if let Some((last, memtable)) = &self.flushing
+            && scan.heights.start() <= last
+            && Some(*scan.heights.end()) > self.archived()
+        {
+            parts.push(Part::Memtable(memtable));
+        }
+        if Some(*scan.heights.end()) > self.flushed() {
+            parts.push(Part::Memtable(&self.memtable));
         }
         if scan.is_reverse {
             parts.reverse();
@@ -116,22 +130,27 @@ impl View {
     /// The rows of one part from key `first` to key `last`.
     pub(crate) fn rows_of<'a>(&'a self, part: Part<'a>, first: &[u8], last: &[u8], is_reverse: bool) -> Rows<'a> {
         match part {
-            Some(segment) if is_reverse => Box::new(segment.range(first..=last).rev()),
-            Some(segment) => Box::new(segment.range(first..=last)),
-            None => Box::new(self.memtable_rows(first.into(), last.into(), is_reverse)),
+            Part::Segment(segment) if is_reverse => Box::new(segment.range(first..=last).rev()),
+            Part::Segment(segment) => Box::new(segment.range(first..=last)),
+            Part::Memtable(memtable) => Box::new(Self::memtable_rows(memtable, first.into(), last.into(), is_reverse)),
         }
     }
 
-    fn memtable_rows(&self, first: Slice, last: Slice, is_reverse: bool) -> impl Iterator<Item = Result<Row, Error>> {
+    fn memtable_rows(
+        memtable: &RwLock<Memtable>,
+        first: Slice,
+        last: Slice,
+        is_reverse: bool,
+    ) -> impl Iterator<Item = Result<Row, Error>> {
         // Most scans want a single row, so the batches start small.
         let (mut resume, mut count) = (None::<Slice>, 1);
         let next_batch = move || {
             let (from, to) = (Bound::Included(&first[..]), Bound::Included(&last[..]));
             let bound = resume.as_deref().map(Bound::Excluded);
             let rows: Vec<Result<Row, Error>> = if is_reverse {
-                self.memtable().range(from, bound.unwrap_or(to)).rev().take(count).collect()
+                read(memtable).range(from, bound.unwrap_or(to)).rev().take(count).collect()
             } else {
-                self.memtable().range(bound.unwrap_or(from), to).take(count).collect()
+                read(memtable).range(bound.unwrap_or(from), to).take(count).collect()
             };
             match rows.last()? {
                 Ok((key, _)) => {
@@ -227,9 +246,9 @@ impl View {
         let end = keys::with(prefix, suffix);
         for part in self.parts(&Scan { keys: prefix..=&end[..], heights, is_reverse: true }) {
             let row = match part {
-                Some(segment) => segment.range(prefix..=&end[..]).next_back().transpose()?,
-                None => {
-                    self.memtable().range(Bound::Included(prefix), Bound::Included(&end)).next_back().transpose()?
+                Part::Segment(segment) => segment.range(prefix..=&end[..]).next_back().transpose()?,
+                Part::Memtable(memtable) => {
+                    read(memtable).range(Bound::Included(prefix), Bound::Included(&end)).next_back().transpose()?
                 }
             };
             if row.is_some() {
@@ -238,4 +257,8 @@ impl View {
         }
         Ok(None)
     }
+}
+
+pub(crate) fn read(memtable: &RwLock<Memtable>) -> RwLockReadGuard<'_, Memtable> {
+    memtable.read().unwrap_or_else(PoisonError::into_inner)
 }

@@ -82,7 +82,8 @@ fn contents(indexer: &Indexer) -> Contents {
     replay.evict();
     replay.write_snapshot(|bytes| std::io::Write::write_all(&mut present, bytes)).unwrap();
     let stored = Snapshot::list(&view.tables.dir).unwrap().into_iter().map(|file| std::fs::read(file.path).unwrap());
-    let memtable = view.memtable().range(Bound::Unbounded, Bound::Unbounded).map(Result::unwrap).collect();
+    let memtable =
+        crate::view::read(&view.memtable).range(Bound::Unbounded, Bound::Unbounded).map(Result::unwrap).collect();
     Contents { segments: segments.collect(), memtable, snapshots: stored.chain([present]).collect() }
 }
 
@@ -186,4 +187,20 @@ fn changes_of_a_corrupt_state_or_another_block_are_rejected() {
     assert_eq!(rejection(&mut chain, corrupt("ghost"), open("bob"), 2), "the accounts are numbered differently");
     assert_eq!(rejection(&mut chain, intact.clone(), credit("alice", 1), 3), "they are those of another block");
     assert_eq!(contents(chain.indexer()), before);
+}
+
+#[test]
+fn flushing_in_the_background_gives_the_same_index() {
+    let all_rows = |indexer: &Indexer| {
+        let segments = indexer.index().view().segments;
+        Vec::from_iter(segments.iter().flat_map(|segment| segment.range(&[0][..]..=&[0xff][..]).map(Result::unwrap)))
+    };
+    for seed in 0..cases(3, 100) {
+        let blocks = Vec::from_iter(history(seed).into_iter().map(|(block, _)| block));
+        let [(mut plain, _plain_dir), (mut rebuilt, _rebuilt_dir), _] = twins(&blocks[0]);
+        catch_up(&mut plain, &blocks).unwrap();
+        rebuilt.rebuild(&mut drop, |indexer, _| catch_up(indexer, &blocks)).unwrap();
+        assert!(contents(&rebuilt) == contents(&plain) && all_rows(&rebuilt) == all_rows(&plain), "seed {seed}");
+        assert_eq!(rebuilt.state().unwrap().tip(), plain.state().unwrap().tip());
+    }
 }

@@ -11,6 +11,7 @@ use raftbank_ledger::{State, Violation};
 use raftbank_log::summary::LogSummary;
 use raftbank_log::{BlockMap, Meta, StoreError};
 
+use super::feed::Decoded;
 use super::layout::Layout;
 use super::ranges::Range;
 use crate::progress::{Counter, OnProgress};
@@ -178,7 +179,7 @@ impl Committed<'_> {
         let (mut summary, mut changes) = read_notes(&indexer.index().view())?;
         let from = if summary.block_map.blocks() == 0 { 0 } else { summary.applied + 1 };
         let mut counter = Counter::new("records indexed", Some((self.last + 1).saturating_sub(from)), on_progress);
-        let sled = self.feed(sled, from, on_progress, |(record, block), on_progress| {
+        let mut push = |indexer: &mut Indexer, (record, block): Decoded, on_progress: OnProgress<'_>| {
             *at = record.index;
             counter.add(&record, on_progress);
             summary.push(record.index, record.term);
@@ -195,6 +196,9 @@ impl Committed<'_> {
             }
             summary.applied = record.index;
             Ok(())
+        };
+        let sled = indexer.rebuild(on_progress, |indexer, on_progress| {
+            self.feed(sled, from, on_progress, |decoded, on_progress| push(indexer, decoded, on_progress))
         })?;
         if summary.applied != self.last {
             return Err(sled.tree().corrupt(format!("committed record {} is missing", summary.applied + 1)).into());
