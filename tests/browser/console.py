@@ -77,7 +77,7 @@ class Console(Case):
         browser.click("form[method=post] button.main")
         browser.says("has changed", "#changed")
         browser.click("form[method=post] button.main")
-        browser.says("100.00 EUR", ".headline")
+        browser.says("100.00 EUR", "h1")
         browser.says("3.60 EUR", "table")
 
     def test_an_approver_starts_at_the_queue(self) -> None:

@@ -30,7 +30,8 @@ class Payments(Case):
         self.go("/payments")
         self.assertGreaterEqual(browser.run(ROWS_IN_VIEW), 15)
         self.assertEqual(browser.run(CUT_OFF), [])
-        self.assertIn("…", browser.text(f".payments [title='{LONG}']"))
+        is_cut = "const start = document.querySelector(arguments[0]); return start.scrollWidth > start.clientWidth"
+        self.assertTrue(browser.run(is_cut, f".payments [title='{LONG}'] .start"), "a long name keeps its end")
         browser.fill(min="125,005.00", account=LONG)
         browser.click("[name=type] [value=transfer]")
         browser.click(".filters button")

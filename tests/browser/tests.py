@@ -107,7 +107,7 @@ class Page(Case):
         browser.says("Completed", "#state")
         self.assertIn("<script>", browser.text(), "a memo is a text")
         self.assertIn("</script>\\u{202e} &", browser.text(), "and cannot reverse what follows")
-        self.assertNotIn("owned", browser.run("return document.title"))
+        self.assertIn("<script>", browser.run("return document.title"), "and does not run")
         again = browser.run(SEND, "/pay", fields)
         self.assertEqual(again, [200, browser.url()], "the same form leads to the same payment")
         self.assertEqual(self.balance("bob"), before + 7)
