@@ -13,6 +13,8 @@ use crate::rows::ids;
 use crate::segment::{Row, SegmentInfo};
 use crate::{Error, Index, Limits, digest, keys, merge, postings, value_dates, view};
 
+const REPORTS_QUEUED: usize = 1_024;
+
 /// Writes the memtable that has the blocks of `span`, and puts the segment in its place.
 pub fn write(
     index: &Index,
@@ -54,9 +56,9 @@ impl Background {
         current.view.flushing = Some((span.last, Arc::clone(&memtable)));
         drop(current);
         let index = index.clone();
-        let (sender, progress) = mpsc::sync_channel(1);
+        let (sender, progress) = mpsc::sync_channel(REPORTS_QUEUED);
         let thread = thread::Builder::new().name("index-flush".to_owned()).spawn(move || {
-            // Reports matter only while the indexer waits.
+            // The indexer passes them on once it waits. By then, the first ones are enough to show progress.
             let mut on_progress = |progress| _ = sender.try_send(progress);
             write(&index, span, &memtable, &mut on_progress)?;
             drop(memtable);
