@@ -2,14 +2,14 @@
 
 use std::ops::Bound;
 use std::sync::mpsc::{self, Receiver};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::thread::{self, JoinHandle};
 
 use raftbank_query::Position;
 
 use crate::memtable::Memtable;
 use crate::progress::{OnProgress, Progress, meter};
-use crate::rows::ids;
+use crate::rows::{KeyValue, ids};
 use crate::segment::{Row, SegmentInfo};
 use crate::{Error, Index, Limits, digest, keys, merge, postings, value_dates, view};
 
@@ -42,6 +42,14 @@ pub fn write(
     Ok(())
 }
 
+/// Adds rows to a memtable without keeping its readers waiting.
+pub fn insert_sorted(memtable: &RwLock<Memtable>, mut rows: Vec<KeyValue>) {
+    rows.sort_unstable();
+    for (key, value) in rows {
+        memtable.write().unwrap_or_else(PoisonError::into_inner).insert(key, value);
+    }
+}
+
 /// A flush, and the merges that it makes due, beside the indexing of further blocks. Dropping it waits for them.
 pub struct Background {
     thread: Option<JoinHandle<Result<(), Error>>>,
@@ -49,8 +57,8 @@ pub struct Background {
 }
 
 impl Background {
-    /// Sets the current memtable aside, where readers still find it.
-    pub fn start(index: &Index, span: SegmentInfo, limits: Limits) -> Result<Self, Error> {
+    /// Sets the current memtable aside, where readers still find it. The thread adds the `deferred` rows to it.
+    pub fn start(index: &Index, span: SegmentInfo, deferred: Vec<KeyValue>, limits: Limits) -> Result<Self, Error> {
         let mut current = index.lock();
         let memtable = std::mem::take(&mut current.view.memtable);
         current.view.flushing = Some((span.last, Arc::clone(&memtable)));
@@ -60,6 +68,7 @@ impl Background {
         let thread = thread::Builder::new().name("index-flush".to_owned()).spawn(move || {
             // The indexer passes them on once it waits. By then, the first ones are enough to show progress.
             let mut on_progress = |progress| _ = sender.try_send(progress);
+            insert_sorted(&memtable, deferred);
             write(&index, span, &memtable, &mut on_progress)?;
             drop(memtable);
             while merge::next(&index, limits, &mut on_progress)? {}
@@ -85,7 +94,8 @@ impl Drop for Background {
 
 /// Completes a row of the memtable with what can be computed only once nothing more is appended to it.
 fn finish_row((key, value): Row) -> Result<Row, Error> {
-    let (position, is_long) = (Position(keys::suffix(&key)), value.len() >= digest::ROW_BYTES_MIN);
+    let position = Position(keys::suffix(&key));
+    let is_long = value.len() >= digest::ROW_BYTES_MIN;
     let finished = match key[0] {
         keys::CORRECTIONS => Some(value_dates::fold_corrections(&value)?),
         keys::DATED if is_long => value_dates::with_digest(position, &value),

@@ -57,6 +57,11 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
     Ok(rows)
 }
 
+/// Whether the indexer can do without this row: [`rows`] reads only the values of earlier ones.
+pub fn is_for_search_only((key, value): &mut KeyValue) -> bool {
+    key[0] == keys::METADATA && value.is_empty()
+}
+
 /// The holds to which an entry attaches metadata, by placing them or by their final capture.
 fn tagged_holds(entry: &Entry) -> BTreeSet<&RequestId> {
     let request = &entry.request;
