@@ -1,6 +1,7 @@
 //! Requests to a node.
 
 mod question;
+pub(crate) mod table;
 
 use serde::{Deserialize, Serialize};
 

@@ -4,6 +4,7 @@
 //! matches exhaustively, so a request that nothing serves does not compile. None of these types goes on the wire.
 #![allow(missing_docs, reason = "variants and fields are documented on `NodeRequest`")]
 
+pub use crate::request::table::Access;
 use crate::{AccountQuery, HistoryWindow, Interest, LineSearch, NodeRequest, Question, RefundQuery, ReportQuery, When};
 
 /// A request with its destination and preconditions.

@@ -8,6 +8,18 @@ pub fn cases(long: u32) -> u32 {
     if std::env::var("RAFTBANK_LONG").is_ok_and(|value| value == "1") { long } else { long / 4 }
 }
 
+/// One value of each variant of the enum `T`, with every field zero or empty, so that a test needs no list of them.
+pub fn each_variant<T: serde::de::DeserializeOwned>() -> Vec<T> {
+    const FIELD_BYTES_MAX: usize = 512;
+    let variant = |index: u32| {
+        (0..FIELD_BYTES_MAX).find_map(|zeros| {
+            let bytes = [crate::encode(&index), vec![0; zeros]].concat();
+            crate::decode(&bytes, bytes.len() as u64).ok()
+        })
+    };
+    (0..).map_while(variant).collect()
+}
+
 /// Corruptions of `good`: every truncation, one or eight appended bytes, and every single bit flip.
 pub fn damaged(good: &[u8]) -> impl Iterator<Item = Vec<u8>> + '_ {
     let cut = (0..good.len()).map(move |length| good[..length].to_vec());

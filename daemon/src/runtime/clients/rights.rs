@@ -4,6 +4,7 @@
 //! root may inject faults. A gateway acts for its token holders, so it may name the author, and send the verbs and
 //! steps that its roles guard.
 
+use raftbank_api::route::Access;
 use raftbank_api::{NodeRequest, RelayRequest};
 use raftbank_ledger::{Author, Privilege, Request, Verb};
 
@@ -61,23 +62,13 @@ pub fn check_relay(request: &NodeRequest, by_root: bool) -> Result<(), String> {
     if by_root { Ok(()) } else { Err(format!("only root may {what} through a node; use sudo")) }
 }
 
-/// The privilege that a request needs, with a description of the action. No wildcard: each new request must decide.
+/// The privilege that a request needs, with a description of the action.
 fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
-    let admin = |what: &str| Some((Privilege::Admin, what.to_owned()));
-    match request {
-        NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => admin("change the membership"),
-        NodeRequest::SetRelays { .. } | NodeRequest::ProbeRelays { .. } => admin("change the relays"),
-        NodeRequest::Lead { .. } => admin("transfer leadership"),
-        NodeRequest::Finalize { .. } => admin("finalize an upgrade"),
+    match request.access() {
+        Access::User => None,
+        Access::Admin(what) => Some((Privilege::Admin, what.to_owned())),
         // The node refuses a request that it cannot decode.
-        NodeRequest::Write { request, .. }
-        | NodeRequest::WriteWithBalances { request, .. }
-        | NodeRequest::WriteRemainder { request, .. }
-        | NodeRequest::Execute { request, .. }
-        | NodeRequest::ExecuteUnless { request, .. }
-        | NodeRequest::ExecuteDryRun { request, .. }
-        | NodeRequest::DryRun { request, .. }
-        | NodeRequest::ExplainedDryRun { request, .. } => {
+        Access::OfVerb(request) => {
             let privilege = Request::privilege_of(request).filter(|privilege| *privilege != Privilege::User)?;
             let what = match Verb::of(request)? {
                 Verb::Transaction => "force a transfer or refund".to_owned(),
@@ -86,69 +77,6 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
             };
             Some((privilege, what))
         }
-        // See `check_relay`.
-        NodeRequest::ToRelay(_) => None,
-        // The node refuses a batch with a privileged verb or a transaction, whoever sends it.
-        NodeRequest::WriteMany { .. }
-        | NodeRequest::ExecuteMany { .. }
-        | NodeRequest::ExecuteManyUnless { .. }
-        | NodeRequest::Settings { .. }
-        | NodeRequest::Calendar
-        | NodeRequest::Turnover(_)
-        | NodeRequest::Payment(_)
-        | NodeRequest::AccountTotals { .. }
-        | NodeRequest::Facts { .. }
-        | NodeRequest::Balance { .. }
-        | NodeRequest::Account { .. }
-        | NodeRequest::ResolveRefund { .. }
-        | NodeRequest::Explain { .. }
-        | NodeRequest::Accounts { .. }
-        | NodeRequest::Get { .. }
-        | NodeRequest::BalanceAt { .. }
-        | NodeRequest::SaltedBalanceAt { .. }
-        | NodeRequest::Totals { .. }
-        | NodeRequest::Held { .. }
-        | NodeRequest::HeldById { .. }
-        | NodeRequest::Status
-        | NodeRequest::LeaderStatus { .. }
-        | NodeRequest::Diagnose
-        | NodeRequest::Watch(_)
-        | NodeRequest::Find { .. }
-        | NodeRequest::EntryAt { .. }
-        | NodeRequest::BlockPrefix { .. }
-        | NodeRequest::Entries { .. }
-        | NodeRequest::Details { .. }
-        | NodeRequest::HistoryPage { .. }
-        | NodeRequest::Block { .. }
-        | NodeRequest::Blocks { .. }
-        | NodeRequest::Verify { .. }
-        | NodeRequest::Checkpoint { .. }
-        | NodeRequest::Inclusion { .. }
-        | NodeRequest::Consistency { .. }
-        | NodeRequest::Voters
-        | NodeRequest::Relays
-        | NodeRequest::Queue
-        | NodeRequest::Keys { .. }
-        | NodeRequest::Assets { .. }
-        | NodeRequest::Movements { .. }
-        | NodeRequest::AccountsAt { .. }
-        | NodeRequest::AllAccounts { .. }
-        | NodeRequest::AccountPage { .. }
-        | NodeRequest::History { .. }
-        | NodeRequest::Refunds { .. }
-        | NodeRequest::HoldSteps { .. }
-        | NodeRequest::Search(_)
-        | NodeRequest::SearchLines(_)
-        | NodeRequest::SearchTagged(_)
-        | NodeRequest::RefundTotals { .. }
-        | NodeRequest::Report(_)
-        | NodeRequest::Storage
-        | NodeRequest::RecordBackup { .. }
-        | NodeRequest::BackupVerification
-        | NodeRequest::RecordVerification { .. }
-        | NodeRequest::Returned { .. }
-        | NodeRequest::Expired { .. }
-        | NodeRequest::Upgrade => None,
     }
 }
 
