@@ -1,11 +1,12 @@
 //! Which members run relays. The rule: a new member runs one unless the cluster has enough without it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::MemberPart;
 use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, RelaysReply, host, is_loopback, needed};
 
 use crate::cluster::address::{Address, Placement, RELAY_PORT};
+use crate::cluster::one_machine;
 
 /// A member that joins.
 #[derive(Clone, Copy)]
@@ -33,52 +34,113 @@ pub fn for_bundle(relays: &[Address], own: &Address) -> Vec<Address> {
 
 /// Returns the list once the member has joined. Its relay, if it gets one, carries its name.
 pub fn place(relays: &RelaysReply, members: &[(&str, MemberPart)], arrival: Arrival<'_>) -> Vec<ListedRelay> {
-    if crate::cluster::one_machine::is_joined(&relays.list.relays, &arrival.member.address) {
+    if one_machine::is_joined(&relays.list.relays, &arrival.member.address) {
         return relays.list.relays.clone();
     }
-    let (name, address) = (arrival.member.name.as_str(), &arrival.member.address);
-    let staying = || members.iter().filter(|(id, _)| *id != name && Some(*id) != arrival.replaces);
-    let part =
-        |relay: &ListedRelay| staying().find(|(id, _)| relay.member.as_deref() == Some(*id)).map(|found| found.1);
-    let is_up = |relay: &ListedRelay| relays.up.contains(&relay.address);
-    let is_there = |relay: &ListedRelay| {
-        let is_same_host = !address.is_loopback() && host(&relay.address) == address.host;
-        let keeps_port = !arrival.has_relay && (address.port == RELAY_PORT || is_up(relay));
-        relay.address == address.to_string() || is_same_host && keeps_port
-    };
-    // If the old member's relay is unknown, as behind NAT, any that has no known member may be it.
-    let is_listed = |old: &str| relays.list.relays.iter().any(|relay| relay.member.as_deref() == Some(old));
-    let mut is_unexplained = arrival.replaces.is_some_and(|old| !is_listed(old));
-    let drops_unknown = is_unexplained || staying().count() == 1 && !arrival.has_relay;
+    let name = arrival.member.name.as_str();
+    let staying = members.iter().filter(|(id, _)| *id != name && Some(*id) != arrival.replaces);
+    let change = Change { relays, arrival, staying: staying.copied().collect() };
+    let own = |address: String| ListedRelay { address, member: Some(name.to_owned()) };
 
-    let (mut list, mut is_placed) = (Vec::new(), false);
-    for relay in &relays.list.relays {
-        if !is_placed && is_there(relay) {
-            is_placed = true;
-            list.push(ListedRelay { address: relay.address.clone(), member: Some(name.to_owned()) });
-        } else if relay.member.as_deref() == Some(name) {
-            // A member that moves leaves its relay behind. Its bundle needs that one only if no other works.
-            list.extend((relays.up == [relay.address.as_str()]).then(|| ListedRelay { member: None, ..relay.clone() }));
-            is_unexplained |= is_up(relay);
-        } else if is_up(relay) || part(relay).is_some() || relay.member.is_none() && !drops_unknown {
-            list.push(relay.clone());
-        }
+    let taken_over = relays.list.relays.iter().position(|relay| change.is_on_new_machine(relay));
+    let mut list = Vec::new();
+    for (at, relay) in relays.list.relays.iter().enumerate() {
+        list.extend(if Some(at) == taken_over { Some(own(relay.address.clone())) } else { change.kept(relay) });
     }
-    // The relay of a bundle that is not installed yet counts, and that of a leaving member does not.
-    let counts = |relay: &ListedRelay| {
-        part(relay) == Some(MemberPart::Joining) || is_up(relay) && (relay.member.is_none() || part(relay).is_some())
-    };
-    let counted = || list.iter().filter(|relay| counts(relay));
-    let machines: BTreeSet<&str> = counted().map(machine).collect();
-    let doubtful = usize::from(is_unexplained && counted().any(|relay| relay.member.is_none()));
-    let voters = 1 + staying().filter(|(_, part)| *part != MemberPart::Learner).count();
-    if !is_placed && (arrival.has_relay || machines.len() - doubtful < wanted(voters)) {
+    if taken_over.is_none() && (arrival.has_relay || change.lacks_relays(&list)) {
         if list.len() >= LISTED_MAX {
-            list.remove(list.iter().position(|relay| !counts(relay)).unwrap_or(0));
+            list.remove(list.iter().position(|relay| !change.counts(relay)).unwrap_or(0));
         }
-        list.push(ListedRelay { address: address.to_string(), member: Some(name.to_owned()) });
+        list.push(own(arrival.member.address.to_string()));
     }
     list
+}
+
+/// The relays and the members around an arrival.
+struct Change<'a> {
+    relays: &'a RelaysReply,
+    arrival: Arrival<'a>,
+    /// The members other than the new one and the one that it replaces.
+    staying: BTreeMap<&'a str, MemberPart>,
+}
+
+/// Whose machine a listed relay is on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Owner {
+    /// The arriving member's, before it moved.
+    Arriving,
+    Staying(MemberPart),
+    /// That of a member who is being replaced, or has left.
+    Leaving,
+    /// No member has found it on its own machine, as behind NAT.
+    Unknown,
+}
+
+impl Change<'_> {
+    fn owner(&self, relay: &ListedRelay) -> Owner {
+        match relay.member.as_deref() {
+            None => Owner::Unknown,
+            Some(name) if name == self.arrival.member.name.as_str() => Owner::Arriving,
+            Some(name) => self.staying.get(name).map_or(Owner::Leaving, |part| Owner::Staying(*part)),
+        }
+    }
+
+    fn is_up(&self, relay: &ListedRelay) -> bool {
+        self.relays.up.contains(&relay.address)
+    }
+
+    fn is_on_new_machine(&self, relay: &ListedRelay) -> bool {
+        let address = &self.arrival.member.address;
+        let is_same_host = !address.is_loopback() && host(&relay.address) == address.host;
+        let keeps_port = !self.arrival.has_relay && (address.port == RELAY_PORT || self.is_up(relay));
+        relay.address == address.to_string() || is_same_host && keeps_port
+    }
+
+    /// The entry of a relay on another machine in the new list, if it stays.
+    fn kept(&self, relay: &ListedRelay) -> Option<ListedRelay> {
+        let stays = match self.owner(relay) {
+            // A member that moves leaves its relay behind. Its bundle needs that one only if no other works.
+            Owner::Arriving => {
+                let is_needed = self.relays.up == [relay.address.as_str()];
+                return is_needed.then(|| ListedRelay { member: None, ..relay.clone() });
+            }
+            Owner::Staying(_) => true,
+            Owner::Leaving => self.is_up(relay),
+            Owner::Unknown => {
+                let is_second_member = self.staying.len() == 1 && !self.arrival.has_relay;
+                self.is_up(relay) || !(self.replaces_member_without_relay() || is_second_member)
+            }
+        };
+        stays.then(|| relay.clone())
+    }
+
+    /// Any relay without a known owner may then be that of the replaced member.
+    fn replaces_member_without_relay(&self) -> bool {
+        let has_relay = |name: &str| self.relays.list.relays.iter().any(|relay| relay.member.as_deref() == Some(name));
+        self.arrival.replaces.is_some_and(|old| !has_relay(old))
+    }
+
+    /// Whether the cluster can rely on a relay. That of a bundle which is not installed yet counts.
+    fn counts(&self, relay: &ListedRelay) -> bool {
+        match self.owner(relay) {
+            Owner::Staying(MemberPart::Joining) => true,
+            Owner::Staying(_) | Owner::Unknown => self.is_up(relay),
+            Owner::Arriving | Owner::Leaving => false,
+        }
+    }
+
+    /// Whether this list has too few relays for the voters after the arrival.
+    fn lacks_relays(&self, list: &[ListedRelay]) -> bool {
+        let counted = || list.iter().filter(|relay| self.counts(relay));
+        let machines: BTreeSet<&str> = counted().map(machine).collect();
+        let leaves_own_relay =
+            self.relays.list.relays.iter().any(|relay| self.owner(relay) == Owner::Arriving && self.is_up(relay));
+        // One of the relays without a known owner may be on the machine that is being left.
+        let may_lose_one = (leaves_own_relay || self.replaces_member_without_relay())
+            && counted().any(|relay| self.owner(relay) == Owner::Unknown);
+        let voters = 1 + self.staying.values().filter(|part| **part != MemberPart::Learner).count();
+        machines.len() - usize::from(may_lose_one) < wanted(voters)
+    }
 }
 
 /// Relays on loopback addresses stand for separate machines, as their nodes do.
