@@ -12,8 +12,8 @@ use raftbank_api::{
 };
 use raftbank_codec::{decode, encode};
 use raftbank_ledger::{
-    Account, AccountState, Amount, Asset, Assets, Block, Engine, Entry, Genesis, GenesisAccount, Operation, Original,
-    Outcome, Pending, Request, RequestId,
+    Account, AccountState, Amount, Asset, Assets, Block, Engine, Entry, Genesis, GenesisAccount, LEVEL_MAX, Operation,
+    Original, Outcome, Pending, Request, RequestId,
 };
 use raftbank_node::message::{Body, CallId, Envelope};
 use raftbank_tests::members::founders;
@@ -122,7 +122,7 @@ fn block() -> Block {
         members: founders(2),
         difficulty: 0,
         engine: Engine::Raft,
-        level: 1,
+        level: LEVEL_MAX,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: accounts.to_vec(),

@@ -68,6 +68,8 @@ fn control_frames() {
         Control::Known(any()),
         Control::Request(260, any()),
         Control::Reply(261, any()),
+        Control::Incumbent(Some(262)),
+        Control::Fenced(any()),
     ];
     assert!(Control::is_newer(&[controls.len() as u8]), "a kind of control frame has no sample");
     for control in controls {

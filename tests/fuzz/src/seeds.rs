@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raftbank_ledger::{Block, Genesis, Hash, Members};
+use raftbank_ledger::{Block, Genesis, Hash, LEVEL_MAX, Members};
 use raftbank_proofs::{Export, Join, KeyKind, SignerKey};
 
 fn main() -> io::Result<()> {
@@ -69,5 +69,6 @@ fn manifest() -> String {
 fn join(genesis: Block) -> Option<Join> {
     let members = Members::founders(&Genesis::from_block(&genesis).ok()?.members);
     let (number, node) = members.iter().next().map(|(number, member)| (number, member.name.clone()))?;
-    Some(Join { node, number, relays: vec!["relay:7400".into()], secret: "secret".into(), members, genesis, level: 1 })
+    let relays = vec!["relay:7400".into()];
+    Some(Join { node, number, relays, secret: "secret".into(), members, genesis, level: LEVEL_MAX })
 }

@@ -3,7 +3,7 @@
 //! Consensus messages have no public constructor, so they are assembled byte by byte.
 
 use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, ValueReply, WriteOutcome, Written};
-use raftbank_consensus::{Members, NodeId};
+use raftbank_consensus::{Members, NodeId, Promise};
 use raftbank_ledger::{AccountState, Asset, Fetched, Hash, Header, NodeName, State, pow};
 use raftbank_log::{MemoryReader, Reader};
 use raftbank_proofs::{Checkpoint, Head};
@@ -48,7 +48,7 @@ impl Victim<'_> {
     }
 
     fn forge(&self, from: u8, wall_ms: u64, program: &mut Program<'_>) -> Vec<u8> {
-        let body = match program.byte() % 23 {
+        let body = match program.byte() % 24 {
             0..14 => return self.forge_consensus(from, wall_ms, program),
             14 => Body::Forward {
                 call: CallId { process: program.byte().into(), ticket: program.byte().into() },
@@ -64,6 +64,15 @@ impl Victim<'_> {
                 members: program.byte().into(),
             },
             17 => Body::Refused { incarnation: program.near(self.incarnation), why: DropReason::OtherIncarnation },
+            23 => {
+                let status = self.node.engine_status();
+                let mut promise = || Promise {
+                    term: program.near(status.term),
+                    index: program.near(status.last_index),
+                    record_term: program.near(status.term),
+                };
+                Body::Promises { incarnation: Some(self.incarnation), yours: promise(), own: Some(promise()) }
+            }
             _ => forge_checkpoint(self.node, from, program),
         };
         raftbank_codec::encode(&body)

@@ -2,7 +2,8 @@
 
 use raftbank_api::{Interest, Many, NodeRequest};
 use raftbank_ledger::{
-    Account, Amount, Asset, Hash, MemberChange, MemberKey, Money, OVERDRAFT_UNLIMITED, Operation, Original, Request,
+    Account, Amount, Asset, Hash, LEVEL_MAX, MemberChange, MemberKey, Money, OVERDRAFT_UNLIMITED, Operation, Original,
+    Request, SETTINGS_PREFIX, TIME_ZONE_KEY,
 };
 
 use super::program::Program;
@@ -56,11 +57,28 @@ pub(super) fn write(program: &mut Program<'_>) -> Request {
             let original = Box::new(Original { metadata: Default::default(), id, date: None, operation });
             Operation::Reverse { original, amount: Some(money(program)), memo: String::new() }
         }
+        12 => Operation::Put { key: setting(program), value: zone(program) },
         13.. => transactions::operation(program),
         _ => Operation::Put { key: vec![program.byte() % 4], value: program.chunk().to_vec() },
     };
     let request = Request::new(id.clone(), operation).or_else(|_| Request::new(id, credit(program)));
     transactions::with_options(program, request.expect("a credit is within the bounds"))
+}
+
+/// Returns the key of the time zone or of another setting.
+fn setting(program: &mut Program<'_>) -> Vec<u8> {
+    match program.byte() % 3 {
+        0 => TIME_ZONE_KEY.to_vec(),
+        other => [SETTINGS_PREFIX, &[other]].concat(),
+    }
+}
+
+/// Returns the name of a time zone, which is sometimes unknown.
+fn zone(program: &mut Program<'_>) -> Vec<u8> {
+    match program.byte() {
+        240.. => program.chunk().to_vec(),
+        byte => format!("Fixed/{}", (i32::from(byte) - 120) * 900).into_bytes(),
+    }
 }
 
 /// Returns a membership change.
@@ -108,6 +126,7 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
         1 if local => {
             NodeRequest::DryRun { request: write(program).encode(), by: author(program), height_min: program.near(0) }
         }
+        2 | 3 if local => detailed(program, timeout_ms),
         0..4 => NodeRequest::Write { request: write(program).encode(), by: author(program), timeout_ms },
         4 => NodeRequest::Balance { account: account(program).to_string(), local, timeout_ms },
         5 => NodeRequest::Accounts { local, timeout_ms },
@@ -121,14 +140,9 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
         }),
         8 => NodeRequest::Find { id: id(program).to_string() },
         9 => NodeRequest::Checkpoint { size_min: program.near(2), timeout_ms },
-        10 if local => match program.byte() % 4 {
+        10 if local => match u32::from(program.byte()) % (LEVEL_MAX + 2) {
             0 => NodeRequest::Upgrade,
-            level => NodeRequest::Finalize {
-                id: id(program).to_string(),
-                level: level.into(),
-                force: kind & 128 != 0,
-                timeout_ms,
-            },
+            level => NodeRequest::Finalize { id: id(program).to_string(), level, force: kind & 128 != 0, timeout_ms },
         },
         10 => NodeRequest::Diagnose,
         11 => NodeRequest::WriteMany { requests: batch(program), by: author(program), timeout_ms },
@@ -157,6 +171,50 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
         _ => {
             let (request, by) = (change(program).encode(), author(program));
             NodeRequest::ChangeMembers { request, by, force: local, timeout_ms }
+        }
+    }
+}
+
+/// Returns one of the requests whose responses have effects, causes or settings.
+fn detailed(program: &mut Program<'_>, timeout_ms: u32) -> NodeRequest {
+    let kind = program.byte();
+    let flag = kind & 128 != 0;
+    let request = write(program).encode();
+    let by = author(program);
+    match kind % 11 {
+        0 => NodeRequest::Execute { request, by, timeout_ms, is_remainder: flag },
+        1 => NodeRequest::ExecuteUnless { setting: setting(program), request, by, timeout_ms, is_remainder: flag },
+        2 => NodeRequest::WriteRemainder { request, by, timeout_ms },
+        3 => NodeRequest::ExecuteDryRun { request, by, height_min: program.near(0), is_remainder: flag },
+        4 => NodeRequest::ExplainedDryRun { request, by, height_min: program.near(0), is_remainder: flag },
+        5 => NodeRequest::ExecuteMany { requests: batch(program), by, timeout_ms },
+        6 => NodeRequest::ExecuteManyUnless { setting: setting(program), requests: batch(program), by, timeout_ms },
+        7 => NodeRequest::Account { account: account(program).to_string(), local: flag, timeout_ms },
+        8 => NodeRequest::Settings { after: flag.then(|| program.chunk().to_vec()) },
+        9 => NodeRequest::LeaderStatus { timeout_ms },
+        _ => NodeRequest::Calendar,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::mem::discriminant;
+
+    use raftbank_api::route::{Route, Routed};
+
+    use super::{Hash, NodeRequest, Program, request};
+
+    #[test]
+    fn grammar_yields_every_request_that_the_node_serves() {
+        let bytes = Vec::from_iter((0..5_000_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0));
+        let mut program = Program(&bytes);
+        let mut yielded = Vec::new();
+        while !program.0.is_empty() {
+            yielded.push(discriminant(&request(&mut program)));
+        }
+        for sample in raftbank_codec::hostile::each_variant::<NodeRequest>() {
+            let is_served = matches!(Routed::from(sample.clone()).route, Route::Leader(_) | Route::Local(_));
+            assert_eq!(yielded.contains(&discriminant(&sample)), is_served, "{sample:?}");
         }
     }
 }

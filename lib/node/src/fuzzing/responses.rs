@@ -1,10 +1,12 @@
 //! Checks that a response fits its request.
 
 use raftbank_api::{
-    ApiError, BalanceAfter, BalanceReply, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, Interest, KeysReply, NodeReply,
-    NodeRequest, QueueReply, SOFTWARE_BYTES_MAX, ValueReply, WatchEvent, unpack,
+    AccountReply, ApiError, BalanceAfter, BalanceReply, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, Interest,
+    KeysReply, NodeReply, NodeRequest, QueueReply, SOFTWARE_BYTES_MAX, ValueReply, WatchEvent, unpack,
 };
-use raftbank_ledger::{Account, AccountState, Author, Balance, Entry, NodeName, Pending, Request, RequestId};
+use raftbank_ledger::{
+    Account, AccountState, Author, Balance, Day, Entry, NodeName, Pending, Request, RequestId, is_setting,
+};
 use raftbank_proofs::Checkpoint;
 
 use super::values::OVERDRAWN;
@@ -29,9 +31,18 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             NodeRequest::Write { request, by, .. }
             | NodeRequest::WriteWithBalances { request, by, .. }
             | NodeRequest::DryRun { request, by, .. }
+            | NodeRequest::WriteRemainder { request, by, .. }
+            | NodeRequest::Execute { request, by, .. }
+            | NodeRequest::ExecuteUnless { request, by, .. }
+            | NodeRequest::ExecuteDryRun { request, by, .. }
+            | NodeRequest::ExplainedDryRun { request, by, .. }
             | NodeRequest::ChangeMembers { request, by, .. } => Request::decode(request).is_err() || !is_author(by),
-            NodeRequest::WriteMany { requests, by, .. } => unpack(requests).is_err() || !is_author(by),
-            NodeRequest::Balance { account, .. } => Account::parse(account).is_err(),
+            NodeRequest::WriteMany { requests, by, .. }
+            | NodeRequest::ExecuteMany { requests, by, .. }
+            | NodeRequest::ExecuteManyUnless { requests, by, .. } => unpack(requests).is_err() || !is_author(by),
+            NodeRequest::Balance { account, .. } | NodeRequest::Account { account, .. } => {
+                Account::parse(account).is_err()
+            }
             NodeRequest::Find { id } | NodeRequest::Finalize { id, .. } => RequestId::parse(id).is_err(),
             NodeRequest::Lead { node, .. } => NodeName::parse(node).is_err(),
             NodeRequest::Accounts { .. }
@@ -48,6 +59,9 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             | NodeRequest::Returned { .. }
             | NodeRequest::RefundTotals { .. }
             | NodeRequest::Upgrade
+            | NodeRequest::LeaderStatus { .. }
+            | NodeRequest::Settings { .. }
+            | NodeRequest::Calendar
             | NodeRequest::Assets { .. } => false,
             _ => true,
         };
@@ -63,9 +77,36 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             let bounded = |after: &BalanceAfter| is_bounded(&after.account, &after.state, after.held);
             Request::decode(request).is_ok() && is_author(by) && balances.iter().all(bounded)
         }
-        (NodeRequest::WriteMany { requests, by, .. }, NodeReply::WrittenMany { results }) => {
-            is_author(by) && unpack(requests).expect("only a well-formed batch is executed").len() == results.len()
+        (
+            NodeRequest::Execute { request, by, .. }
+            | NodeRequest::ExecuteUnless { request, by, .. }
+            | NodeRequest::ExecuteDryRun { request, by, .. },
+            NodeReply::Executed(executed),
+        ) => {
+            let has_valid_entry = executed.entry.is_empty() || Entry::decode(&executed.entry).is_ok();
+            Request::decode(request).is_ok() && is_author(by) && has_valid_entry
         }
+        (
+            NodeRequest::WriteRemainder { request, by, .. },
+            NodeReply::RemainderWritten { .. } | NodeReply::WrittenWithBalances { .. },
+        )
+        | (NodeRequest::ExplainedDryRun { request, by, .. }, NodeReply::ExplainedDryRun { .. }) => {
+            Request::decode(request).is_ok() && is_author(by)
+        }
+        (NodeRequest::Account { account, .. }, NodeReply::Account(AccountReply { balance, .. })) => {
+            *account == balance.account && is_bounded(account, &balance.state, balance.held)
+        }
+        (NodeRequest::Settings { after }, NodeReply::Settings(settings)) => {
+            let is_wanted = |key: &Vec<u8>| is_setting(key) && after.as_ref().is_some_and(|after| after < key);
+            settings.rows.iter().all(|row| is_wanted(&row.key))
+        }
+        (NodeRequest::Calendar, NodeReply::Calendar(calendar)) => Day::of_number(calendar.today).is_some(),
+        (
+            NodeRequest::WriteMany { requests, by, .. }
+            | NodeRequest::ExecuteMany { requests, by, .. }
+            | NodeRequest::ExecuteManyUnless { requests, by, .. },
+            NodeReply::WrittenMany { results } | NodeReply::ExecutedMany { results, .. },
+        ) => is_author(by) && unpack(requests).expect("only a well-formed batch is executed").len() == results.len(),
         (
             NodeRequest::Balance { account, local, .. },
             NodeReply::Balance(BalanceReply { account: answered, local: from_state, state, held, .. }),
@@ -94,7 +135,7 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
         }
         (NodeRequest::Lead { node, .. }, NodeReply::Leads { node: answered, .. }) => node == answered,
         (NodeRequest::Queue, NodeReply::Queue(QueueReply { total, rows, .. })) => rows.len() as u64 <= *total,
-        (NodeRequest::Status, NodeReply::Status(_)) => true,
+        (NodeRequest::Status | NodeRequest::LeaderStatus { .. }, NodeReply::Status(_)) => true,
         (NodeRequest::Watch(interest), NodeReply::Event(event)) if !last => match event {
             WatchEvent::Message { .. } => *interest == Interest::Messages,
             WatchEvent::Balance { .. } => *interest == Interest::Balances,

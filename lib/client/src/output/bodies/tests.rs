@@ -1,14 +1,21 @@
-//! A block's body equals its line in an export, apart from the schema version.
+//! A block's body equals its line in an export, apart from the schema version and what blinds the block's proofs.
 
 use std::collections::BTreeSet;
 
+use raftbank_ledger::Verb;
 use raftbank_proofs::parse_block;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::{BlockBody, cell};
 
 /// Chains with every kind of request.
-const CHAINS: [&str; 4] = [
+const CHAINS: [&str; 10] = [
+    include_str!("../../../../../tests/vectors/attested-chain.jsonl"),
+    include_str!("../../../../../tests/vectors/blinded-chain.jsonl"),
+    include_str!("../../../../../tests/vectors/market-chain.jsonl"),
+    include_str!("../../../../../tests/vectors/movement-chain.jsonl"),
+    include_str!("../../../../../tests/vectors/settings-chain.jsonl"),
+    include_str!("../../../../../tests/vectors/wallet-chain.jsonl"),
     include_str!("../../../../../tests/vectors/chain.jsonl"),
     include_str!("../../../../../tests/vectors/members-refounded-chain.jsonl"),
     include_str!("../../../../../tests/vectors/money-chain.jsonl"),
@@ -23,9 +30,11 @@ fn no_field_of_a_request_is_lost() {
         verbs.extend(body.requests.iter().map(|request| request.operation.verb.clone()));
         let mut object = serde_json::to_value(body).expect("an object");
         object["schema"] = json!(1);
-        assert_eq!(object, serde_json::from_str::<Value>(line).expect("JSON"));
+        let mut exported: Map<String, Value> = serde_json::from_str(line).expect("JSON");
+        exported.retain(|name, _| !["seed", "backfill_cursor", "movement_root"].contains(&name.as_str()));
+        assert_eq!(object, Value::Object(exported));
     }
-    assert_eq!(verbs.len(), 14, "{verbs:?}");
+    assert_eq!(verbs, Verb::ALL.iter().map(|verb| verb.name().to_owned()).collect());
 }
 
 #[test]
