@@ -246,10 +246,8 @@ impl Caller {
     /// No node responds.
     pub async fn created(&self, id: &RequestId, hold: &Pending) -> Result<bool, ApiError> {
         let placing = if self.token.rights.has(Role::Spend) { Some(self.look_up(id).await?) } else { None };
-        Ok(self.is_creator(
-            hold,
-            placing.as_ref().map(|found| (found.entry.request.by.as_ref(), found.block.header.time_ms)),
-        ))
+        let placed = placing.as_ref().map(|found| (found.entry.request.by.as_ref(), found.block.header.time_ms));
+        Ok(self.is_creator(hold, placed))
     }
 
     /// [`Caller::created`], given the author and the time of the request that placed the hold.

@@ -103,12 +103,8 @@ impl Frame {
             Format::Table => {
                 _ = writeln!(report.text, "account  {account}");
                 if is_first {
-                    _ = writeln!(
-                        report.text,
-                        "opening  {}  {}",
-                        asset.tell(opening),
-                        self.calendar.in_words(self.span, from, to).0
-                    );
+                    let (start, _) = self.calendar.in_words(self.span, from, to);
+                    _ = writeln!(report.text, "opening  {}  {start}", asset.tell(opening));
                 }
                 report.text.push('\n');
                 PostingWriter::table()
@@ -138,12 +134,8 @@ impl Frame {
                 }
             }
             PostingWriter::Csv(csv) if is_last => {
-                csv.closing_at(
-                    &mut report.text,
-                    self.calendar.bounds(self.span).1,
-                    self.header.asset,
-                    self.header.closing,
-                );
+                let (_, end) = self.calendar.bounds(self.span);
+                csv.closing_at(&mut report.text, end, self.header.asset, self.header.closing);
             }
             PostingWriter::Csv(_) => {}
             PostingWriter::JsonList | PostingWriter::JsonLines => report.end_object(self.body()),

@@ -176,7 +176,7 @@ impl Feed {
         }
     }
 
-    /// Reports an outage whenever the nodes have not cache up with a quorum for a whole timeout, or the chain has shrunk.
+    /// Reports an outage whenever the nodes have not caught up with a quorum for a whole timeout, or the chain has shrunk.
     async fn probe(&self) {
         let (mut current_at, mut last_head, mut last_quorum) = (Instant::now(), 0, 0);
         loop {

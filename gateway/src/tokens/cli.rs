@@ -219,13 +219,16 @@ impl Cli<'_> {
 
     async fn list(&self) -> Result<(), Failure> {
         let mut warnings = Vec::new();
-        let chain = match self.uses_cluster {
-            true => self.node.tokens().await.map_err(|error| warnings.push(format!("this may be outdated: {error}"))),
-            false => Err(()),
-        };
-        let chain = match chain {
-            Ok(chain) => chain,
-            Err(()) => self.known_tokens().await,
+        let mut current = None;
+        if self.uses_cluster {
+            match self.node.tokens().await {
+                Ok(chain) => current = Some(chain),
+                Err(error) => warnings.push(format!("this may be outdated: {error}")),
+            }
+        }
+        let chain = match current {
+            Some(chain) => chain,
+            None => self.known_tokens().await,
         };
         let document = Document::load(self.path)?;
         let mut revoked_here = kept::removals(self.path)?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use raftbank_client::api::settings::Setting;
-use raftbank_client::api::{FailKind, NodeReply, NodeRequest, StatusReply, UPGRADE_REQUIRED, WriteOutcome};
+use raftbank_client::api::{FailKind, UPGRADE_REQUIRED, WriteOutcome};
 use raftbank_client::ledger::{LEVEL_SETTINGS, Operation};
 use raftbank_client::{ApiError, NodeClient, request, request_id};
 use raftbank_service::{EXIT_CORRUPT, EXIT_INTERNAL, EXIT_USAGE, Failure, output};
@@ -102,19 +102,12 @@ impl Node {
         let height = self.0.settings_version().await?.version;
         let deadline = Instant::now() + SPREAD_WAIT;
         loop {
-            let members = self.leader_status().await?.members.into_iter();
+            let members = self.0.leader_status().await?.members.into_iter();
             let behind = Vec::from_iter(members.filter(|member| member.height < height));
             if behind.iter().all(|member| !member.reachable) || Instant::now() >= deadline {
                 return Ok(behind.into_iter().map(|member| member.id).collect());
             }
             sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    async fn leader_status(&self) -> Result<StatusReply, ApiError> {
-        match self.0.ask(NodeRequest::LeaderStatus { timeout_ms: 0 }).await? {
-            NodeReply::Status(status) => Ok(status),
-            _ => Err(ApiError::new(FailKind::Internal, "internal", "the node sent something other than a status")),
         }
     }
 

@@ -59,7 +59,7 @@ impl Progress {
     /// No node responds.
     pub async fn read(client: &NodeClient, requests: &[(&Entry, &[EntryLine<'_>])]) -> Result<Self, ApiError> {
         let (mut holds, mut payments) = (BTreeSet::new(), BTreeSet::new());
-        // The hold of a declined transaction does not exist, and its id may be somebody else's by now.
+        // The hold of a declined transaction does not exist, and a later hold may have taken its id.
         for (entry, lines) in requests.iter().filter(|(entry, _)| entry.outcome == Outcome::Committed) {
             for line in lines.iter().filter(|line| line.kind != LineKind::Refund) {
                 holds.extend(line.hold.map(ToString::to_string));

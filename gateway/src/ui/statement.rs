@@ -252,7 +252,8 @@ fn decline_reason(visitor: &Visitor, posting: &Posting, why: Refusal, culprit: O
     let is_other_step = culprit.is_some_and(|culprit| culprit.step.is_some() && culprit.step != posting.leg);
     let is_visible = |name: &&Account| visitor.caller.token.rights.sees(name);
     html! {
-        @if is_other_step { "another step failed: " } @else if posting.leg.is_some() && culprit.is_none() { "one of its transfers failed: " }
+        @if is_other_step { "another step failed: " }
+        @else if posting.leg.is_some() && culprit.is_none() { "one of its transfers failed: " }
         (why)
         @if let Some(name) = at_fault.filter(is_visible) { ": " (account(visitor, name)) }
         @else if at_fault.is_some() { " (not about your accounts)" }

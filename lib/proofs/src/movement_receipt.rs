@@ -131,7 +131,7 @@ pub enum AnyReceipt {
 }
 
 impl AnyReceipt {
-    /// Its ending.
+    /// The proof that its block is in the chain, with the signed checkpoint.
     pub fn log(&self) -> &LogProof {
         match self {
             Self::Request(receipt) => &receipt.log,
@@ -139,7 +139,7 @@ impl AnyReceipt {
         }
     }
 
-    /// Its ending, to add or drop signatures.
+    /// [`AnyReceipt::log`], to add or drop signatures of the checkpoint.
     pub fn log_mut(&mut self) -> &mut LogProof {
         match self {
             Self::Request(receipt) => &mut receipt.log,

@@ -121,7 +121,8 @@ async fn gateway_that_was_cut_off_serves_nothing_when_the_partition_heals() {
     gateways[2].restart().await.unwrap();
     assert_eq!(status(&gateways[2], &secret), 200, "it cannot know yet");
 
-    let (cut_off, secret) = (&gateways[2], secret.as_str());
+    let cut_off = &gateways[2];
+    let secret = secret.as_str();
     let statuses = std::thread::scope(|scope| {
         let batch = json!({ "transfers": [{ "id": "row", "from": "a0", "to": "a1", "amount": "1" }] });
         let requests = [

@@ -138,9 +138,9 @@ async fn check_machine(
     let etc = Path::new(ETC);
     let bundle = plan.bundle;
     let has_data = plan.has_data();
-    if !has_data && systemd::is_up(&plan.unit).await
-        || plan.plain.is_replaced_by(bundle) && systemd::is_up(systemd::NODE).await
-    {
+    let runs_other_data = !has_data && systemd::is_up(&plan.unit).await;
+    let replaces_running_node = plan.plain.is_replaced_by(bundle) && systemd::is_up(systemd::NODE).await;
+    if runs_other_data || replaces_running_node {
         return Err(plan.occupied("a node is running on this machine".to_owned()));
     }
     if restore.is_none() && !bundle.joins {

@@ -166,7 +166,9 @@ impl<'a> Plan<'a> {
         }
         if !has_siblings && !instances(root).is_empty() {
             let message = "this machine has instances of raftbankd@.service, which share its configuration";
-            return Err(Failure::usage("other_data", message).hint("see them with bankctl status. Only if they are no longer needed, discard them (installation.md, Start over)"));
+            let hint = "see them with bankctl status. Only if they are no longer needed, discard them \
+                        (installation.md, Start over)";
+            return Err(Failure::usage("other_data", message).hint(hint));
         }
         Ok(())
     }

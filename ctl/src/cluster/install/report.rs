@@ -42,8 +42,10 @@ pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, F
     let status = loop {
         let status = node.status().await?;
         let have_met = status.members.iter().all(|other| other.reachable || !names.contains(&other.id.as_str()));
-        let is_settled = status.leader.is_some() && all_vote(&status) || !has_quorum(&status) && !bundle.joins;
-        if have_met && is_settled || Instant::now() >= deadline {
+        let is_serving = status.leader.is_some() && all_vote(&status);
+        let awaits_other_machines = !has_quorum(&status) && !bundle.joins;
+        let is_settled = have_met && (is_serving || awaits_other_machines);
+        if is_settled || Instant::now() >= deadline {
             break status;
         }
         sleep(POLL_INTERVAL).await;

@@ -2,7 +2,7 @@
 //!
 //! It is the leader's. The local node may lag, or be cut off from a member that the cluster still relies on.
 
-use raftbank_api::{ApiError, NodeReply, NodeRequest, StatusReply, UNSUPPORTED};
+use raftbank_api::{ApiError, StatusReply, UNSUPPORTED};
 use raftbank_client::NodeClient;
 use raftbank_ledger::NodeName;
 
@@ -12,11 +12,9 @@ use crate::failure::Failure;
 /// it, and the local status stands in: its member list is then current too, but not who is reachable.
 pub async fn leader_status(node: &NodeClient) -> Result<StatusReply, Failure> {
     node.caught_up_height().await.map_err(without_leader)?;
-    match node.ask(NodeRequest::LeaderStatus { timeout_ms: 0 }).await {
-        Ok(NodeReply::Status(status)) => Ok(status),
-        Ok(_) => Err(Failure::internal("the node did not respond with the leader's status".to_owned())),
+    match node.leader_status().await {
         Err(error) if error.code == UNSUPPORTED => Ok(node.status().await?),
-        Err(error) => Err(without_leader(error)),
+        status => status.map_err(without_leader),
     }
 }
 

@@ -136,10 +136,10 @@ impl Filter {
         })
     }
 
-    /// The first and last value date, with a margin of so many days.
-    pub fn span(&self, margin: u32) -> [Option<When>; 2] {
-        let from = self.from.map(|day| day_at(ordinal(day).saturating_sub(margin)));
-        let to = self.to.map(|day| day_at(ordinal(day) + margin));
+    /// The first and last value date, each moved outwards by `margin_days`.
+    pub fn span(&self, margin_days: u32) -> [Option<When>; 2] {
+        let from = self.from.map(|day| day_at(ordinal(day).saturating_sub(margin_days)));
+        let to = self.to.map(|day| day_at(ordinal(day) + margin_days));
         [from, to].map(|day| day.map(|day| When::Day(day.number())))
     }
 

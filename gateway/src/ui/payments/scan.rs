@@ -42,7 +42,8 @@ impl Scan {
     pub fn new(caller: &Caller, calendar: &Calendar, filter: Filter) -> Self {
         let rights = &caller.token.rights;
         // The node lists a request that moves no money under its day in UTC.
-        let [mut from, to] = filter.span(calendar.time_zone().is_some().into());
+        let margin_days = u32::from(calendar.time_zone().is_some());
+        let [mut from, to] = filter.span(margin_days);
         if filter.state == Some(State::FutureDated) {
             // The tag stays when the date has come.
             let tomorrow = day_at(ordinal(calendar.today()) + 1);

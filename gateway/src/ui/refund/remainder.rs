@@ -56,7 +56,8 @@ impl Remainder {
                 may_refund: parts.iter().all(may_refund),
             }
         };
-        let (has_several, may_refund_all) = (all.len() > 1, refundable.iter().all(may_refund));
+        let has_several = all.len() > 1;
+        let may_refund_all = refundable.iter().all(may_refund);
         Self { steps: visible.map(step).collect(), has_several, may_refund_all, is_numbered }
     }
 

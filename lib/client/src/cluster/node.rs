@@ -110,6 +110,11 @@ impl NodeClient {
         Err(bad_block(format!("requested block {height}, but the node sent block {}", block.header.height)))
     }
 
+    /// The leader's status, once a quorum has confirmed its leadership. `unsupported` if it or this node is of 0.5.0.
+    pub async fn leader_status(&self) -> Result<StatusReply, ApiError> {
+        answer!(self.ask(NodeRequest::LeaderStatus { timeout_ms: 0 }).await?, NodeReply::Status(status) => status)
+    }
+
     /// A block without its entries.
     pub async fn block_prefix(&self, height: u64) -> Result<Block, ApiError> {
         let reply = self.ask_or_stand_in(NodeRequest::BlockPrefix { height }).await?;

@@ -36,9 +36,8 @@ impl NodeClient {
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
     pub async fn calendar(&self) -> Result<Calendar, ApiError> {
-        Calendar::decode(
-            &answer!(self.ask_or_stand_in(NodeRequest::Calendar).await?, NodeReply::Calendar(reply) => reply)?,
-        )
+        let reply = self.ask_or_stand_in(NodeRequest::Calendar).await?;
+        Calendar::decode(&answer!(reply, NodeReply::Calendar(calendar) => calendar)?)
     }
 
     /// The calendar that a span depends on. One of heights and times needs no read.

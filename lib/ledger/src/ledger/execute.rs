@@ -58,14 +58,8 @@ impl Ledger {
     ) -> Executed {
         let batch: Vec<R> = batch.into_iter().collect();
         // The rest is not generic, so that it is compiled once, and in this crate.
-        self.execute_all(
-            context,
-            fetched,
-            parents,
-            &Vec::from_iter(batch.iter().map(Borrow::borrow)),
-            adjustments,
-            root,
-        )
+        let batch = Vec::from_iter(batch.iter().map(Borrow::borrow));
+        self.execute_all(context, fetched, parents, &batch, adjustments, root)
     }
 
     fn execute_all(

@@ -119,8 +119,8 @@ impl Survey {
             let is_settled =
                 |id: NodeId| peers.level(id) == Some(LEVEL_MIN) || self.response_of(id, *since_ms, cx).is_some();
             let awaits_signatures = matches!(requester, Requester::Finalize(_)) && cx.members().unsigned().is_some();
-            !awaits_signatures && cx.members().iter().all(|(number, _)| is_settled(NodeId(number)))
-                || cx.since_ms(*since_ms) >= survey_timeout_ms(cx)
+            let is_complete = !awaits_signatures && cx.members().iter().all(|(number, _)| is_settled(NodeId(number)));
+            is_complete || cx.since_ms(*since_ms) >= survey_timeout_ms(cx)
         };
         let (done, waiting) = self.waiting.iter().partition(|waiting| is_done(waiting));
         self.waiting = waiting;

@@ -116,12 +116,13 @@ impl RequestKind {
     /// Returns whether the error is a leader's judgement of the cluster's current state. The chain does not record such
     /// a refusal, so a follower cannot confirm it.
     pub fn is_unrecorded_refusal(&self, error: &ApiError) -> bool {
-        self.changes_members()
-            || self.raises_level().is_some()
-            || error.code == SETTING_EXISTS
-            || matches!(error.code.as_str(), PERIOD_NOT_PAST | UNKNOWN_TIME_ZONE)
-                && self.requests().iter().any(depends_on_calendar)
-            || self.level() > LEVEL_MIN && matches!(error.code.as_str(), UPGRADE_REQUIRED | UNSUPPORTED)
+        let is_checked_by_leader = match error.code.as_str() {
+            SETTING_EXISTS => true,
+            PERIOD_NOT_PAST | UNKNOWN_TIME_ZONE => self.requests().iter().any(depends_on_calendar),
+            UPGRADE_REQUIRED | UNSUPPORTED => self.level() > LEVEL_MIN,
+            _ => false,
+        };
+        is_checked_by_leader || self.changes_members() || self.raises_level().is_some()
     }
 
     /// Returns its writes. A malformed batch has none, since no part of it will execute.

@@ -151,7 +151,8 @@ fn apportion(mut shares: Vec<&mut Share>, first: u64, refunded: u64, offset: imp
 
 /// For each hold of which a request made some captures among others: the first, and what was refunded of them all.
 fn captures_by_hold<'a>(paid: &'a Request, parts: &[RefundablePart]) -> BTreeMap<&'a RequestId, (Capture, u64)> {
-    let (steps, mut holds) = (Vec::from_iter(paid.operation.steps()), BTreeMap::new());
+    let steps = Vec::from_iter(paid.operation.steps());
+    let mut holds = BTreeMap::new();
     for part in parts.iter().filter(|part| part.is_one_of_several) {
         let step = usize::from(part.step);
         let Some((kind, hold)) = steps.get(step).and_then(|step| Some((step.kind, step.related?))) else { continue };
@@ -163,8 +164,8 @@ fn captures_by_hold<'a>(paid: &'a Request, parts: &[RefundablePart]) -> BTreeMap
 
 /// The capture that a line refunds, unless it refunds a hold as a whole or another kind of payment.
 fn named_capture(moved: &Moved, line: &EntryLine<'_>) -> Option<Capture> {
-    let (original, step) =
-        (moved.entry.request.transaction()?.original(line.refunds?)?, line.refunded_step.unwrap_or(0));
+    let original = moved.entry.request.transaction()?.original(line.refunds?)?;
+    let step = line.refunded_step.unwrap_or(0);
     let kind = original.operation.steps().nth(step)?.kind;
     kind.captures().then(|| Capture { request: original.id.clone(), step, is_final: kind == LineKind::Capture })
 }

@@ -73,7 +73,8 @@ fn movements_of(
     totals: &BTreeMap<RequestId, Returned>,
 ) -> Vec<RefundablePart> {
     // The parts can share what is left of a hold, so each is what a refund of all of them would find.
-    let (mut movements, mut rest) = (Vec::new(), totals.clone());
+    let mut rest = totals.clone();
+    let mut movements = Vec::new();
     for part in parts {
         let Some(balance) = RefundBalance::of(original, part, |id| holds.get(id), |id| rest.get(id)) else { continue };
         balance.count(balance.left, &RequestId::BEFORE_ALL, &mut rest);

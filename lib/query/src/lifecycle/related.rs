@@ -46,8 +46,8 @@ pub fn answer(
     // Whoever may see none of it must not learn anything from how long this takes.
     if concerns(&this, patterns) {
         // The newest first, in case there are too many.
-        others
-            .extend(refunds(source, &state, wanted, patterns, sink)?.into_iter().rev().map(|(position, ..)| position));
+        let refunds = refunds(source, &state, wanted, patterns, sink)?;
+        others.extend(refunds.into_iter().rev().map(|(position, ..)| position));
     }
     let mut seen = positions.clone();
     others.retain(|position| seen.insert(*position));
@@ -85,7 +85,7 @@ pub fn answer(
 fn named_holds(state: &RequestState, this: &Moved) -> BTreeSet<RequestId> {
     match &state.hold {
         Some((id, _)) => BTreeSet::from([id.clone()]),
-        // The hold of a declined transaction does not exist, and its id may be somebody else's by now.
+        // The hold of a declined transaction does not exist, and another request may have taken its id since.
         None if this.entry.outcome != Outcome::Committed => BTreeSet::new(),
         None => {
             this.lines().iter().filter(|line| line.refunds.is_none()).filter_map(|line| line.hold).cloned().collect()
@@ -145,7 +145,6 @@ fn referred_to(source: &impl Source, this: &Moved, holds: &[(RequestId, Pending)
 
 /// A header alone does not tell feature level 4 from 3.
 fn has_movement_tree(source: &impl Source, height: u64) -> Result<bool, Error> {
-    let bytes = source.block(height)?;
-    let prefix = Block::prefix_len(&bytes).and_then(|length| Block::decode_prefix(&bytes[..length]));
+    let prefix = Block::decode_prefix(&source.block(height)?);
     Ok(prefix.map_err(|error| Error::Corrupt(format!("block {height}: {error}")))?.movement_root().is_some())
 }

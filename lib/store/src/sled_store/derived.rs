@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use raftbank_consensus::{Index, Members, NodeId, Record, Term, TermRun};
 use raftbank_index::{Error as IndexError, Indexer, View};
-use raftbank_ledger::{State, Violation};
+use raftbank_ledger::{Block, State, Violation};
 use raftbank_log::summary::LogSummary;
 use raftbank_log::{BlockMap, Meta, StoreError};
 
@@ -184,10 +184,10 @@ impl Committed<'_> {
             counter.add(&record, on_progress);
             summary.push(record.index, record.term);
             if let Some((entry, block)) = record.entry.as_ref().zip(block) {
-                if let Some(found) =
-                    block.as_ref().ok().map(|block| block.header.term).filter(|term| *term != record.term)
+                if let Ok(Block { header, .. }) = &block
+                    && header.term != record.term
                 {
-                    let violation = Violation::Term { expected: record.term, found };
+                    let violation = Violation::Term { expected: record.term, found: header.term };
                     return Err(IndexError::Chain { height: summary.block_map.blocks(), violation }.into());
                 }
                 indexer.push_decoded(entry, block, note(&summary, &record), on_progress)?;
