@@ -108,7 +108,8 @@ impl NodeClient {
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Shown, ApiError> {
         let has_steps = details.hold.as_ref().is_some_and(|hold| hold.has_steps);
-        if !has_steps && details.refundable().iter().all(|part| part.refunded == 0) {
+        let has_refunds = !details.totals.is_empty() && details.refundable().iter().any(|part| part.refunded > 0);
+        if !has_steps && !has_refunds {
             return details.into_shown(&[], Vec::new());
         }
         let mut query = PaymentQuery::default();
