@@ -11,6 +11,7 @@ use tokio::net::UnixStream;
 
 use super::files::{self, FileError, NodeFile};
 use super::paths::{NodePaths, instances};
+use super::ranges::{self, RangeError};
 use super::unit::{self, Unit, UnitStatus};
 use super::users::{self, CurrentUser};
 use super::{command, in_time, restore};
@@ -263,8 +264,18 @@ fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
         }
         // A new disk looks like this, and so does an unmounted mount point.
         Ok(_) if !dir.join("meta").exists() => absent("contains no node data"),
-        Ok(_) => Ok(()),
+        Ok(_) => check_log(paths, dir),
     }
+}
+
+/// Nobody must be told to start a node whose log has a gap, because that sets the corruption flag.
+fn check_log(paths: &NodePaths, dir: &Path) -> Result<(), Absence> {
+    let Err(RangeError::Incomplete(what)) = ranges::count(dir) else { return Ok(()) };
+    let next = [
+        "if that was moved, put it back before the node starts".to_owned(),
+        format!("otherwise move the data directory aside, then {}", paths.rejoin_advice()),
+    ];
+    Err(Absence::new("not_started", format!("the node is not running, and its log is incomplete: {what}"), next))
 }
 
 /// Diagnoses a complete installation that is not listening.

@@ -139,7 +139,10 @@ impl NodePaths {
             (Some(_), None) => ("cluster add", "bankctl cluster install NAME.bundle".to_owned()),
             _ => ("member add", self.data_dir_command("join", "--init --join FILE")),
         };
-        format!("run bankctl {add} on another member, and on this one: {join} (runbook.md, Lost or corrupt disk)")
+        format!(
+            "run bankctl {add} on another member, and on this one: {join} (runbook.md, Lost or corrupt disk); if it is \
+             the only member, restore a backup"
+        )
     }
 
     /// The steps for a missing or empty data directory, in order. A new or unmounted disk looks like a node that has

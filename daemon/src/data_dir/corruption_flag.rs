@@ -28,7 +28,7 @@ pub fn check(data_dir: &Path) -> Result<(), Failure> {
             "a previous run of this node stopped on corruption, which is still unresolved: {reason} Compare with \
              the other nodes first (`bankctl verify` on each, `raftbankd --verify {}` here). If this node is the \
              corrupt one, move {} aside (it can be deleted once the node has caught up) and re-add the node by \
-             running `bankctl member add` on another member.",
+             running `bankctl member add` on another member. If it is the only member, restore a backup.",
             data_dir.display(),
             data_dir.display(),
         ))),
@@ -92,7 +92,7 @@ mod tests {
             text.contains("block 7 is not what this node computed.") && text.contains("bankctl member add"),
             "{text}"
         );
-        assert!(!text.contains("something later"), "{text}");
+        assert!(text.contains("restore a backup") && !text.contains("something later"), "{text}");
         assert!(read(dir.path()).expect("readable").is_some());
     }
 

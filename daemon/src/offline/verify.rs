@@ -13,7 +13,8 @@ use crate::verify::{ExpectedCheckpoint, VerifyReport, chain};
 
 /// Verifies the data directory, prints the result, and returns the exit code.
 pub fn run(dir: &Path, against: Option<ExpectedCheckpoint>, output: Output) -> Result<u8, Failure> {
-    if let Some(reason) = corruption_flag::read(dir)? {
+    let flag = corruption_flag::read(dir)?;
+    if let Some(reason) = &flag {
         output::note(format_args!("raftbankd: a previous run of this node stopped on corruption: {reason}"));
     }
     let copy = SledStore::open_copy(dir).map_err(of_store)?;
@@ -32,6 +33,12 @@ pub fn run(dir: &Path, against: Option<ExpectedCheckpoint>, output: Output) -> R
     match output {
         Output::Json => output::line(json(&report))?,
         Output::Table => output::text(table(&report))?,
+    }
+    if flag.is_some() && report.problem.is_none() {
+        output::note(
+            "raftbankd: the stored log is intact, but the node will not start while it is flagged as corrupt \
+             (runbook.md, Lost or corrupt disk)",
+        );
     }
     Ok(if report.problem.is_none() { 0 } else { EXIT_CORRUPT })
 }

@@ -93,7 +93,10 @@ impl Worker {
             let mut pause = self.time_until_due().min(RECHECK_EVERY);
             if Instant::now() >= compress_at {
                 match self.reader.compress_next(&mut self.throttle(drop)) {
-                    Ok(true) => pause = Duration::ZERO,
+                    Ok(true) => {
+                        tracing::info!("compressed a sealed log range; {} are left", self.reader.uncompressed_ranges());
+                        pause = Duration::ZERO;
+                    }
                     Ok(false) => {}
                     // The range is intact, and the node does not need the space yet.
                     Err(error @ StoreError::Io { .. }) => {

@@ -8,7 +8,7 @@ use std::{
 
 /// The remedy that every corruption error gives.
 const REJOIN_ADVICE: &str = "move the directory aside and keep it as evidence, then re-add this node (run `bankctl member add` with its \
-     name on another member); the node has made no attempt to repair it";
+     name on another member) or, if it is the only member, restore a backup; the node has made no attempt to repair it";
 
 /// An error of the store. The variants differ in what the process must do, see [`StoreError::exit_code`].
 #[derive(Debug, thiserror::Error)]

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan, name};
+use raftbank_tests::ctl::eventually;
 use rustix::fs::{FlockOperation, flock};
 use serde_json::Value;
 
@@ -291,6 +292,7 @@ fn fifo_as_configuration_does_not_block() {
 async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
     let mut cluster = node_with_sealed_ranges(&[("SCRUB_MIB_PER_S", "1000")]).await;
     wait_until_compressed(&cluster.data(0));
+    eventually("the log to say so", || cluster.log(0).contains("compressed a sealed log range; 0 are left"));
     cluster.stop_node(0).await.unwrap();
     // A name that `doctor` cannot derive from the socket path.
     let (config, data, aside) = (cluster.file("other.toml"), cluster.data(0), cluster.file("aside"));
@@ -316,6 +318,14 @@ async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
         fs::rename(lost, &aside).unwrap();
         let found = finding("data.log");
         assert!(found.starts_with("\"problem\"") && found.contains(lost.to_str().unwrap()), "{found}");
+        let stopped = finding("cluster.node");
+        assert!(stopped.contains("put it back") && !stopped.contains("start it"), "{stopped}");
         fs::rename(&aside, lost).unwrap();
     }
+
+    // As after a start without one of those files.
+    fs::write(data.join("corrupt"), "a range is missing.\n").unwrap();
+    let verified = Command::new(program("raftbankd").unwrap()).arg("--verify").arg(&data).output().unwrap();
+    let note = String::from_utf8_lossy(&verified.stderr);
+    assert!(verified.status.success() && note.contains("will not start"), "{note}");
 }

@@ -51,6 +51,11 @@ impl SledReader {
         self.contents.write().unwrap_or_else(PoisonError::into_inner).ranges[at] = range;
         Ok(true)
     }
+
+    /// The number of sealed ranges that are not compressed.
+    pub fn uncompressed_ranges(&self) -> usize {
+        self.contents().ranges.iter().filter(|range| !range.is_compressed()).count()
+    }
 }
 
 impl Range {
