@@ -72,6 +72,7 @@ LOADS = {
     "hold": Load("hold", "/v1/holds", HOLD, "holds", is_once=True, key="<target>"),
     "partial": Load("partial capture", "/v1/holds/<target>/post", PART, "holds"),
     "capture": Load("capture", "/v1/holds/<target>/post", {**MEMO, **TAGS}, "holds", is_once=True),
+    "steps": Load("transaction of 100 transfers", "/v1/transactions", {"steps": [{"op": "transfer", **PAY}] * 100}),
 }
 
 

@@ -16,6 +16,8 @@ from launcher import wait_for
 from peers import Missing
 
 TOKENS = 10_000
+# During its first second, a gateway asks its nodes for new revocations at every request.
+SETTLE_S = 2
 ENTRY = '\n[[token]]\nname = "{name}"\nsha256 = "{sha256}"\nroles = ["pay", "read"]\n'
 
 
@@ -27,6 +29,7 @@ def tokens(tools: Path, folder: Path, seconds: int) -> Iterator[tuple[str, Figur
         open_accounts(Gateway(bank.url, bank.token, folder))
         gateway = Gateway(bank.url, add_tokens(bank), folder)
         yield "tokens-start", 1e3 * restart(bank, gateway)
+        time.sleep(SETTLE_S)
         yield "tokens", gateway.measure(LOADS["plain"], ["unused"] * 2, seconds)
 
 
