@@ -109,6 +109,13 @@ verify-receipt receipt-bike-paid.txt --keys keys.txt
 verify-receipt receipt-purchase-shop.txt --keys keys.txt
 verify-receipt receipt-chargeback-cash-bo.txt --keys keys.txt
 holds buyer
+time-zone
+show evening
+turnover s --from 2020-02-01 --to 2100-01-01
+turnover cash: --to 2100-01-01 --group counterpart
+turnover shop --to 2100-01-01 --group month -o csv
+verify-receipt receipt-order-1.txt --keys keys-history.txt
+~keys --history
 ~upgrade
 ~checkpoint
 ~status
@@ -150,6 +157,10 @@ GET /v1/requests/stay admin
 GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2 admin
 GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2&after=NEXT admin
 GET /v1/search?q=order:20+15.00 admin
+GET /v1/turnover?prefix=s&to=2100-01-01&limit=1 admin
+GET /v1/turnover?prefix=s&to=2100-01-01&limit=1&after=NEXT admin
+GET /v1/turnover?prefix=cash:&to=2100-01-01&group=day customer
+GET /v1/accounts/alice local
 GET /v1/checkpoint?witnessed=true admin
 GET /v1/export?format=chain admin
 GET /v1/export?format=chain shopper

@@ -24,6 +24,7 @@ class Bank:
     level: int  # of block 0
     has_assets: bool
     clock_runs: bool
+    time_zone: str | None = None  # of block 0
 
     def genesis(self) -> str:
         """The genesis file without its members."""
@@ -31,6 +32,8 @@ class Bank:
         text += f"time_ms = {1_577_836_800_000 if self.clock_runs else YEAR_2100_MS}\n"
         if self.engine:
             text += f'engine = "{self.engine}"\ndifficulty = 6\nlevel = {self.level}\n'
+        if self.time_zone:
+            text += f'time_zone = "{self.time_zone}"\n'
         asset = 'asset = "EUR"\n' if self.has_assets else ""
         if self.has_assets:
             text += "\n[assets]\nEUR = 2\nJPY = 0\n"
@@ -42,9 +45,10 @@ class Bank:
 # The one bank that is asked every question; the answers of the others would repeat it.
 MAIN_BANK = "raft"
 BANKS = [
-    # Finalized midway, as an upgraded cluster is, so that it has blocks and proofs from before and after level 4.
+    # Finalized midway, as an upgraded cluster is, so that it has blocks and proofs from before and after levels 4
+    # and 5.
     Bank(MAIN_BANK, "raft", level=3, has_assets=True, clock_runs=False),
-    Bank("paxos", "paxos", level=4, has_assets=True, clock_runs=False),
+    Bank("paxos", "paxos", level=5, has_assets=True, clock_runs=False, time_zone="Asia/Tokyo"),
     Bank("no-assets", None, level=1, has_assets=False, clock_runs=True),
 ]
 
@@ -143,9 +147,14 @@ hold buyer shop 2 --expires-in 30d --id helmet
 void helmet --id helmet-voided
 transaction reserve.json --id reserve
 """
+# The chain stands at midnight in UTC, so from here on a payment's value date is the day before its block's.
+LEVEL_5 = """
+time-zone America/Los_Angeles --id zone-1
+transfer buyer shop 1 --id evening
+"""
 # The requests for which an account's receipt is saved: at least one for each kind of movement.
 ACCOUNT_RECEIPTS = {
-    "buyer": ["purchase", "refund-purchase", "bike-paid", "helmet-voided", "reserve"],
+    "buyer": ["purchase", "refund-purchase", "bike-paid", "helmet-voided", "reserve", "evening"],
     "shop": ["purchase"],
     "cash:ada": ["draw-1", "stay-longer", "minibar", "refund-minibar"],
     "cash:bo": ["chargeback"],
@@ -206,10 +215,11 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
             (cluster.dir / name).write_text(json.dumps({"steps": steps}))
         write(cluster, bank, LEVEL_2)
         cluster.ctl("upgrade", "finalize")
-        write(cluster, bank, LEVEL_3 + LEVEL_4)
+        write(cluster, bank, LEVEL_3 + LEVEL_4 + LEVEL_5)
         back_up(cluster, bank, rotate="now")
-    pay_over_http(cluster)
+    pay_over_http(cluster, bank)
     save(cluster, "keys.txt", "keys", "--since", "keys-first.txt")
+    save(cluster, "keys-history.txt", "keys", "--history")
     # The witnesses stay behind the final head, so that a later build has a newer one to sign.
     add_witnesses(cluster)
 
@@ -288,8 +298,8 @@ def add_witnesses(cluster: Cluster) -> None:
     (cluster.dir / "submission-key.txt").write_text(registration)
 
 
-def pay_over_http(cluster: Cluster) -> None:
-    """Creates tokens of each kind, and one payment whose author is a token."""
+def pay_over_http(cluster: Cluster, bank: Bank) -> None:
+    """Creates tokens of each kind, on the chain if its level allows, and one payment whose author is a token."""
     cluster.configure_gateway()
     secrets = {
         "admin": cluster.token("add", "admin", "--role", "read,pay,cash,approve,audit,operate,force"),
@@ -305,6 +315,9 @@ def pay_over_http(cluster: Cluster) -> None:
         ),
         "renewed": cluster.token("renew", "till"),
     }
+    if bank.has_assets:
+        cluster.token("import")
+        secrets["local"] = cluster.token("add", "local", "--role", "read", "--local")
     cluster.token("revoke", "gone")
     (cluster.dir / "secrets.json").write_text(json.dumps(secrets))
     cluster.start(GATEWAY)

@@ -34,6 +34,8 @@ find --meta order=17
 show stay
 show declined
 totals cash:
+time-zone
+turnover s --to 2100-01-01
 statement cash:ada --limit 2
 export --format hledger --from 2020-02-01 --to 2020-02-29
 balance cash:bo --proof --checkpoint checkpoint.txt
@@ -43,8 +45,8 @@ transfer alice bob 1 --id socket-1
 reverse minibar --id socket-2
 post table --id socket-3
 """
-# `Status`, `Diagnose`, `Checkpoint`, `Queue` and `Relays`: their replies differ from run to run.
-VOLATILE_REQUESTS = {8, 9, 15, 23, 63}
+# `Status`, `Diagnose`, `Checkpoint`, `Queue`, `Relays` and `LeaderStatus`: their replies differ from run to run.
+VOLATILE_REQUESTS = {8, 9, 15, 23, 63, 66}
 # `Block`. The reply differs too if the command has just made that block, whose header names the leader.
 BLOCK_REQUEST = 12
 # A frame after the handshake starts with an 8-byte id and one byte for its kind.
