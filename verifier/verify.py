@@ -2,7 +2,7 @@
 """Verifies raftbank chain exports, receipts, balance proofs, checkpoints and consistency proofs offline.
 
 An independent implementation of docs/reference/formats.md: it shares no code with raftbank, so each exposes the
-other's mistakes. Requires only Python 3.11. Its sections are named after those of the specification.
+other's mistakes. Requires only Python 3.9. Its sections are named after those of the specification.
 
 Exit codes: 0 valid (prints what was proven); 6 invalid (prints why); 2 usage error, unreadable file, or a file
 written by a newer version of raftbank. As a library, call verify().
