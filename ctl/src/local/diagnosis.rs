@@ -268,7 +268,7 @@ fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
     }
 }
 
-/// Nobody must be told to start a node whose log has a gap, because that sets the corruption flag.
+/// Checks that no sealed log range is missing or truncated. Starting such a node would set the corruption flag.
 fn check_log(paths: &NodePaths, dir: &Path) -> Result<(), Absence> {
     let Err(RangeError::Incomplete(what)) = ranges::count(dir) else { return Ok(()) };
     let next = [
