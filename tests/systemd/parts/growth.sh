@@ -19,11 +19,12 @@ refused_for_other_data() {
     install_is_refused n1 growth/n1.bundle other_data && as_root n1 'rm -r /var/lib/raftbank/old'
 }
 # install_despite_kills NAME: kills each attempt 20 ms later than the one before, until one gets to its end.
+# Without --preserve-status, timeout exits with 124 if the kill meets a process that is already exiting with success.
 install_despite_kills() {
   # shellcheck disable=SC2016 # expanded on the host
   as_root "$1" 'for ms in $(seq 20 20 30000); do
       status=0
-      timeout --foreground -s KILL "$ms"e-3 bankctl cluster install *.bundle >output 2>&1 || status=$?
+      timeout --preserve-status --foreground -s KILL "$ms"e-3 bankctl cluster install *.bundle >output 2>&1 || status=$?
       [ $status = 137 ] && ! grep -qx installed /etc/raftbank/used-bundles/* 2>/dev/null || break
       if [ -d /etc/raftbank/used-bundles ] && [ -n "$(ls /etc/raftbank/used-bundles)" ]; then
         bankctl doctor | grep config.install >/dev/null || { echo "doctor misses the interrupted installation"; exit 1; }
