@@ -59,7 +59,7 @@ impl Cluster {
     /// Creates whatever is missing in the directory and starts all processes.
     pub async fn start(dir: &Path, options: Options) -> Result<Self, Failure> {
         let (daemon, relay) = (binary("raftbankd")?, binary("raftbank-relayd")?);
-        let layout = Layout::prepare(dir, options.nodes, options.relays)?;
+        let mut layout = Layout::prepare(dir, options.nodes, options.relays)?;
         let control = layout.dir.join(CONTROL_SOCKET);
         if control::send(&control, "hello").await.is_ok() {
             let message = format!("another `bankctl dev up` is already running in {}", layout.dir.display());
@@ -69,7 +69,8 @@ impl Cluster {
         let is_migration_due = migrate::is_due(&layout, options.migrate)?;
         process::stop_orphans(&layout).await;
         // After the orphans have released the port, and before a cluster is created.
-        options.listen.map(gateway::available).transpose()?;
+        let port = gateway::reserve_port(&layout, options.listen)?;
+        layout.make_way_for(&port)?;
         layout.write_configs(options.slow)?;
         if is_migration_due {
             migrate::run(&daemon, &layout).await?;
@@ -79,11 +80,7 @@ impl Cluster {
         } else {
             genesis::init(&daemon, &layout, &options.genesis).await?;
         }
-        let http = if options.http {
-            Gateway::prepare(&layout, options.listen, options.token.as_deref()).await?
-        } else {
-            None
-        };
+        let http = if options.http { Gateway::prepare(&layout, port, &options).await? } else { None };
         Self::launch(layout, &daemon, &relay, http, options.restart)
     }
 

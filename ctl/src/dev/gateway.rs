@@ -2,14 +2,16 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::LEVEL_SETTINGS;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
+use super::cluster::Options;
 use super::layout::{self, HTTP, Layout};
+use super::port::Port;
 use super::process;
 use crate::failure::Failure;
 use crate::local::command::{binary, find_own};
@@ -30,24 +32,20 @@ pub struct Gateway {
     pub program: PathBuf,
     /// The token's secret.
     pub token: String,
-    /// Where this machine reaches it.
-    address: SocketAddr,
+    port: Port,
 }
 
 impl Gateway {
     /// Writes the configuration and creates the token if necessary. Returns `None` if the gateway is not installed and
     /// neither an address nor a secret was chosen; the cluster works without it.
-    pub async fn prepare(
-        layout: &Layout,
-        listen: Option<SocketAddr>,
-        secret: Option<&str>,
-    ) -> Result<Option<Self>, Failure> {
-        if listen.is_none() && secret.is_none() && find_own(PROGRAM).is_none() {
+    pub async fn prepare(layout: &Layout, port: Port, options: &Options) -> Result<Option<Self>, Failure> {
+        let secret = options.token.as_deref();
+        if options.listen.is_none() && secret.is_none() && find_own(PROGRAM).is_none() {
             note("the web UI and HTTP API are disabled: cannot find raftbank-httpd next to bankctl or in PATH");
             return Ok(None);
         }
         let program = binary(PROGRAM)?;
-        let listen = listen.map_or_else(|| default_address(layout), available)?;
+        let listen = port.address;
         let sockets = |names: &[String]| names.iter().map(|name| layout.socket(name)).collect::<Vec<_>>();
         let mut settings = json!({
             "http": { "listen": listen, "tokens": layout.dir.join(TOKENS_FILE) },
@@ -66,11 +64,11 @@ impl Gateway {
         }
         layout::write_toml(&layout.config(HTTP), &settings)?;
         let token = prepare_token(&program, layout, secret).await?;
-        Ok(Some(Self { program, token, address: reachable(listen) }))
+        Ok(Some(Self { program, token, port }))
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.address)
+        format!("http://{}", reachable(self.port.address))
     }
 
     /// The gateway's entry in `cluster.json`.
@@ -79,13 +77,14 @@ impl Gateway {
     }
 
     pub async fn is_listening(&self) -> bool {
-        TcpStream::connect(self.address).await.is_ok()
+        TcpStream::connect(reachable(self.port.address)).await.is_ok()
     }
 }
 
-/// Checks that the gateway could listen on this address, and replaces port 0 with a free one.
-pub fn available(address: SocketAddr) -> Result<SocketAddr, Failure> {
-    TcpListener::bind(address).and_then(|listener| listener.local_addr()).map_err(|error| {
+/// Reserves the address that the user chose, or else the default.
+pub fn reserve_port(layout: &Layout, listen: Option<SocketAddr>) -> Result<Port, Failure> {
+    let Some(address) = listen else { return default_port(layout) };
+    Port::reserve(address).map_err(|error| {
         let (code, hint) = match error.kind() {
             ErrorKind::AddrInUse => ("in_use", "stop the program that uses the port, or choose another with --listen"),
             _ => ("bad_argument", "give --listen an address of this machine, and a port above 1023"),
@@ -101,12 +100,12 @@ fn uses_cluster_tokens(layout: &Layout) -> bool {
 }
 
 /// The previous port, so that open browser tabs keep working. Always loopback: only `--listen` exposes a cluster.
-fn default_address(layout: &Layout) -> Result<SocketAddr, Failure> {
+fn default_port(layout: &Layout) -> Result<Port, Failure> {
     let previous_port = table(&layout.config(HTTP)).ok().and_then(|table| {
         let listen = table.get("http")?.get("listen")?.as_str()?;
         listen.parse().ok().map(|address: SocketAddr| address.port())
     });
-    Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, layout::free_port(previous_port.unwrap_or(0))?)))
+    Port::on_loopback(previous_port.unwrap_or(0))
 }
 
 /// Replaces a wildcard address, which browsers refuse, with loopback.

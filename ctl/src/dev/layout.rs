@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use raftbank_api::relay_list::LISTED_MAX;
@@ -11,6 +10,7 @@ use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
 use serde_json::{Value, json};
 
+use super::port::Port;
 use crate::failure::Failure;
 use crate::local;
 
@@ -29,7 +29,7 @@ pub struct Layout {
     /// Node ids: the genesis members, then those added later.
     pub nodes: Vec<String>,
     /// The relays' TCP ports on loopback.
-    ports: Vec<u16>,
+    ports: Vec<Port>,
 }
 
 impl Layout {
@@ -57,7 +57,7 @@ impl Layout {
             (1..=nodes.unwrap_or(3)).map(|number| format!("n{number}")).collect()
         };
         let relays = relays.map(usize::from).or_else(|| relays_of(&dir)).unwrap_or(2);
-        let ports = (0..relays).map(|_| free_port(0)).collect::<Result<_, _>>()?;
+        let ports = (0..relays).map(|_| Port::on_loopback(0)).collect::<Result<_, _>>()?;
         let layout = Self { dir, nodes, ports };
         for name in layout.relays().iter().chain(&layout.nodes) {
             let socket = layout.socket(name);
@@ -70,6 +70,14 @@ impl Layout {
             }
         }
         Ok(layout)
+    }
+
+    /// Moves a relay that happens to have the port that the gateway wants.
+    pub fn make_way_for(&mut self, gateway: &Port) -> Result<(), Failure> {
+        if let Some(port) = self.ports.iter_mut().find(|port| port.address.port() == gateway.address.port()) {
+            *port = Port::on_loopback(0)?;
+        }
+        Ok(())
     }
 
     /// The relays' names: `relay`, `relay2`, …
@@ -106,7 +114,7 @@ impl Layout {
         }
         for (name, port) in self.relays().iter().zip(&self.ports) {
             let relay = json!({
-                "listen": format!("127.0.0.1:{port}"), "socket": self.socket(name), "secret": secret,
+                "listen": port.address, "socket": self.socket(name), "secret": secret,
                 "data_dir": self.data_dir(name),
             });
             write_toml(&self.config(name), &json!({ "relay": relay }))?;
@@ -122,7 +130,7 @@ impl Layout {
     }
 
     fn write_node_config(&self, id: &str, timers: &Value) -> Result<(), Failure> {
-        let addresses: Vec<String> = self.ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        let addresses: Vec<String> = self.ports.iter().map(|port| port.address.to_string()).collect();
         let node = json!({
             "id": id, "data_dir": self.data_dir(id), "genesis": self.dir.join("genesis.toml"), "socket": self.socket(id),
             "key": self.dir.join(format!("{id}.key")),
@@ -154,7 +162,7 @@ impl Layout {
         let is_known = |name: &String| relays.contains(name) || self.nodes.contains(name) || name == HTTP;
         let added = pids.keys().filter(|name| !is_known(name));
         let nodes: Vec<Value> = self.nodes.iter().chain(added).map(node).collect();
-        let relay = |(name, port): (&String, &u16)| json!({ "pid": pid(name), "socket": self.socket(name), "address": format!("127.0.0.1:{port}") });
+        let relay = |(name, port): (&String, &Port)| json!({ "pid": pid(name), "socket": self.socket(name), "address": port.address });
         let relays: Vec<Value> = relays.iter().zip(&self.ports).map(relay).collect();
         let mut cluster = json!({ "relay": relays[0], "relays": relays, "nodes": nodes });
         if let Some(http) = http {
@@ -182,15 +190,6 @@ fn replace(path: &Path, text: &str, mode: Option<u32>) -> Result<(), Failure> {
 pub fn write_toml(path: &Path, value: &Value) -> Result<(), Failure> {
     let text = toml::to_string(value).map_err(|error| Failure::internal(format!("{}: {error}", path.display())))?;
     write(path, &text)
-}
-
-/// `wanted` if that loopback port is free, otherwise any free one.
-pub fn free_port(wanted: u16) -> Result<u16, Failure> {
-    TcpListener::bind(("127.0.0.1", wanted))
-        .or_else(|_| TcpListener::bind("127.0.0.1:0"))
-        .and_then(|listener| listener.local_addr())
-        .map(|address| address.port())
-        .map_err(|error| Failure::internal(format!("no free port on loopback: {error}")))
 }
 
 /// The members added after genesis, recognized by the join file in their data directory.
@@ -249,9 +248,13 @@ pub fn old_members(genesis: &Path) -> Option<Vec<String>> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use raftbank_ledger::{Account, Engine};
+    use std::io::ErrorKind;
+    use std::net::TcpListener;
 
-    use super::Layout;
+    use raftbank_ledger::{Account, Engine};
+    use tokio::net::TcpSocket;
+
+    use super::{Layout, Port};
     use crate::dev::genesis::{Accounts, GenesisOptions};
 
     #[test]
@@ -290,6 +293,27 @@ mod tests {
         assert_eq!(again.nodes, ["n1", "n2", "n3", "n4", "n5", "n6"]);
         assert_eq!(std::fs::read_to_string(dir.path().join("genesis.toml")).unwrap(), salt);
         assert!(Layout::prepare(dir.path(), Some(3), None).unwrap_err().message.contains("5 nodes"));
+    }
+
+    #[test]
+    fn relay_port_is_reserved_while_the_relay_is_down() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::prepare(dir.path(), None, None).unwrap();
+        let address = layout.ports[0].address;
+        drop(TcpListener::bind(address).expect("the relay can listen"));
+        let stranger = TcpSocket::new_v4().unwrap();
+        assert_eq!(stranger.bind(address).unwrap_err().kind(), ErrorKind::AddrInUse);
+    }
+
+    #[test]
+    fn relay_makes_way_for_the_gateway() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut layout = Layout::prepare(dir.path(), None, None).unwrap();
+        let gateway = Port::reserve(layout.ports[1].address).unwrap();
+        layout.make_way_for(&gateway).unwrap();
+        let addresses = [layout.ports[0].address, layout.ports[1].address, gateway.address];
+        let listeners = addresses.map(TcpListener::bind);
+        assert!(listeners.iter().all(Result::is_ok), "{listeners:?}");
     }
 
     #[test]

@@ -10,6 +10,7 @@ mod genesis;
 mod health;
 mod layout;
 mod migrate;
+mod port;
 mod process;
 mod supervisor;
 

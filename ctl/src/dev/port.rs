@@ -1,0 +1,34 @@
+//! Reserves the TCP ports of a development cluster.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use tokio::net::TcpSocket;
+
+use crate::failure::Failure;
+
+/// An address that Linux gives to no one who asks for any free port, also before its server has started and while that
+/// restarts. The server can still listen on it: both sockets have `SO_REUSEADDR`, and this one never listens.
+#[derive(Clone, Debug)]
+pub struct Port {
+    pub address: SocketAddr,
+    _bound: Arc<TcpSocket>,
+}
+
+impl Port {
+    /// Reserves `address`, or a free port if its port is 0.
+    pub fn reserve(address: SocketAddr) -> io::Result<Self> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        Ok(Self { address: socket.local_addr()?, _bound: Arc::new(socket) })
+    }
+
+    /// Reserves `wanted` on loopback if it is free, otherwise any free port.
+    pub fn on_loopback(wanted: u16) -> Result<Self, Failure> {
+        Self::reserve((Ipv4Addr::LOCALHOST, wanted).into())
+            .or_else(|_| Self::reserve((Ipv4Addr::LOCALHOST, 0).into()))
+            .map_err(|error| Failure::internal(format!("no free port on loopback: {error}")))
+    }
+}
