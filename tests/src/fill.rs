@@ -146,7 +146,8 @@ impl Writer {
         let mut source = Payments::new(accounts, hot);
         for number in 0..payments {
             let elapsed_ms = u64::try_from(u128::from(days * DAY_MS) * u128::from(number) / u128::from(payments))?;
-            self.block(vec![source.request(number)?], start_ms + elapsed_ms)?;
+            let time_ms = start_ms + elapsed_ms;
+            self.block(vec![source.request(number, time_ms)?], time_ms)?;
             on_progress(number + 1);
         }
         self.write()?;

@@ -22,7 +22,8 @@ pub struct Payments {
     rng: ChaCha8Rng,
     accounts: u64,
     is_hot: bool,
-    holds: VecDeque<RequestId>,
+    /// The open holds, each with the time at which it expires.
+    holds: VecDeque<(RequestId, u64)>,
     refundable: Vec<Original>,
 }
 
@@ -32,8 +33,10 @@ impl Payments {
         Self { rng: ChaCha8Rng::seed_from_u64(1), accounts, is_hot, holds: VecDeque::new(), refundable: Vec::new() }
     }
 
-    /// The request at this position.
-    pub fn request(&mut self, number: u64) -> Result<Request> {
+    /// The request at this position, for a block of this time.
+    pub fn request(&mut self, number: u64, time_ms: u64) -> Result<Request> {
+        // In a ledger with few payments, a hold expires before its turn to be captured.
+        self.holds.retain(|(_, expiry_ms)| *expiry_ms > time_ms);
         let id = self.uuid()?;
         let order = format!("{:08x}", self.rng.random::<u32>());
         let leg = self.leg(format!("Order {order}"))?;
@@ -49,12 +52,12 @@ impl Payments {
                 transaction(vec![Step::Draw { from, to: leg.to, amount: Some(leg.amount), memo: leg.memo }])
             }
             5 => {
-                self.holds.push_back(id.clone());
+                self.holds.push_back((id.clone(), time_ms + HOLD_MS));
                 let Leg { from, to, amount, memo } = leg;
                 Operation::Pending { from, to, amount, timeout_ms: HOLD_MS, memo, four_eyes: false }
             }
             7 if self.holds.len() > OPEN_HOLDS => {
-                let pending = self.holds.pop_front().expect("some are open");
+                let (pending, _) = self.holds.pop_front().expect("some are open");
                 Operation::Post { pending, amount: None, memo: String::new() }
             }
             9 => {
