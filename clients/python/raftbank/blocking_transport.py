@@ -114,7 +114,8 @@ class _Connection:
         self._sock.settimeout(max(until - time.monotonic(), 0.001))
         self._http.response_class = cast("type[http.client.HTTPResponse]", functools.partial(_Response, until=until))
         # A gateway that turns a request away may close before it has read all of it. Its answer tells why.
-        with suppress(ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError):
+        # With some versions of Python and OpenSSL, that is a plain `SSLError`. Any other fault also fails the read.
+        with suppress(ConnectionError, ssl.SSLError):
             self._http.request(method, target, data, headers)
         self._response = response = cast(_Response, self._http.getresponse())
         return Head(response.status, {name.lower(): value for name, value in response.getheaders()})
