@@ -209,7 +209,7 @@ class WebUi(Case):
         ]:
             with self.subTest(why=why), tempfile.TemporaryDirectory() as folder:
                 paths = [pathlib.Path(folder, name) for name in ("receipt", "keys")]
-                for path, text in zip(paths, texts, strict=True):
+                for path, text in zip(paths, texts):
                     path.write_bytes(text)
                 script = ROOT / "tests" / "browser" / "check-receipt.mjs"
                 ran = subprocess.run(["node", script, *paths], capture_output=True, text=True, check=False)

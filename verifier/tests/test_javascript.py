@@ -58,7 +58,9 @@ class JavaScript(unittest.TestCase):
     def test_every_vector_has_the_result_of_the_python_verifier(self) -> None:
         cases = vectors()
         self.assertGreater(len(cases), 150)
-        for (case, files), found in zip(cases, verify_all([files for _, files in cases]), strict=True):
+        verdicts = verify_all([files for _, files in cases])
+        self.assertEqual(len(verdicts), len(cases))
+        for (case, files), found in zip(cases, verdicts):
             with self.subTest(case["args"]):
                 self.assertEqual(found, case["exit"] or verify.verify(*files))
 

@@ -64,7 +64,9 @@ class Verdicts(unittest.TestCase):
 class JavaScript(unittest.TestCase):
     def test_a_rejection_names_its_kind(self) -> None:
         cases = rejections()
-        for (proof, _, words), message in zip(cases, results(MESSAGES, [case[:2] for case in cases]), strict=True):
+        messages = results(MESSAGES, [case[:2] for case in cases])
+        self.assertEqual(len(messages), len(cases))
+        for (proof, _, words), message in zip(cases, messages):
             self.assertTrue(message.startswith(words), f"{message}\n{proof}")
 
     def test_keys_are_continued_only_by_changes_that_they_prove(self) -> None:
