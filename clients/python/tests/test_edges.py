@@ -1,4 +1,5 @@
 """Ids, stated assets, refusals, proxies and cursors."""
+import http.client
 import itertools
 import json
 import pathlib
@@ -11,6 +12,7 @@ import tempfile
 import threading
 import unittest
 from decimal import Decimal
+from unittest import mock
 
 from cluster import Cluster, needs_programs
 from raftbank import Bank, Refused, Transfer, WrongUsage
@@ -66,6 +68,18 @@ class Sending(unittest.TestCase):
             with self.assertRaises(WrongUsage) as caught:
                 bank.transfer("alice", "shop", 1, "x" * 20_000_000)
         self.assertEqual(caught.exception.code, "bad_body")
+
+    def test_an_answer_is_read_after_a_plain_tls_error_while_sending(self) -> None:
+        request = http.client.HTTPConnection.request
+
+        def send_and_fail(*arguments) -> None:
+            request(*arguments)
+            raise ssl.SSLError(5, "[SYS] unknown error")
+
+        with Server(done("x")) as server, Bank(server.url, "secret", timeout=10) as bank:
+            with mock.patch.object(http.client.HTTPConnection, "request", send_and_fail):
+                self.assertEqual(bank.transfer("alice", "shop", 1, id="x").height, 7)
+            self.assertEqual(server.keys(), ["x"])
 
 
 class Cursors(unittest.TestCase):
