@@ -209,6 +209,7 @@ class WebUi(Case):
         ]:
             with self.subTest(why=why), tempfile.TemporaryDirectory() as folder:
                 paths = [pathlib.Path(folder, name) for name in ("receipt", "keys")]
+                self.assertEqual(len(texts), len(paths))
                 for path, text in zip(paths, texts):
                     path.write_bytes(text)
                 script = ROOT / "tests" / "browser" / "check-receipt.mjs"
