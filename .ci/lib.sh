@@ -9,7 +9,7 @@
 
 export CARGO_TERM_COLOR=never CARGO_INCREMENTAL=0
 export TARGET=${CARGO_TARGET_DIR:-$PWD/target}
-export RELEASE=$TARGET/release TOOLS=$TARGET/tools
+export TOOLS=$TARGET/tools
 export PATH=$PATH:$TOOLS/cargo-deny/bin:$TOOLS/schemathesis/bin
 LOGS=$TARGET/ci/$(basename "$0")
 # A hung step must leave time for the others and for the summary.
@@ -131,14 +131,6 @@ install_packages() {
 # shellcheck disable=SC2034 # used by the scripts that source this file
 TEST_PACKAGES=(python3:python3 node:nodejs strace e2fsprogs hledger beancount nginx libnss-wrapper curl jq openssl
   tzdata rsync)
-# shellcheck disable=SC2034
-SYSTEMD_PACKAGES=(debootstrap systemd-container iproute2 procps e2fsprogs debhelper lintian libfaketime curl openssl rsync
-  haproxy)
-
-# Builds the root file system of the systemd hosts ahead of time; it mostly waits for downloads.
-host_image() {
-  [ -n "$(tests/systemd/host missing)" ] || tests/systemd/host image
-}
 
 install_cargo_deny() {
   local version=0.19.0
