@@ -346,6 +346,7 @@ impl Router {
             0 if !self.is_open => "no member has connected yet".to_owned(),
             _ if !self.is_open => format!("{} connected, waiting for a quorum", names.join(", ")),
             0 => format!("no member of {members} connected"),
+            1 if members == 1 => "the only member is connected".to_owned(),
             count if count == members => format!("all {members} members connected"),
             _ => format!("{} of {members} members connected", names.join(", ")),
         };

@@ -137,7 +137,7 @@ impl Ports for Runtime {
                 relay.software = software;
             }
         }
-        if let NodeReply::Status(status) = &mut reply {
+        if let Some(status) = reply.status_mut() {
             status.findings.extend(self.relay_findings());
             status.findings.extend(index_lag::finding(self.reader.index().lag()));
         }

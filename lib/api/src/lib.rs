@@ -7,6 +7,7 @@
 #![forbid(unsafe_code)]
 
 mod account_page;
+pub mod consensus;
 mod diagnosis;
 mod execute;
 pub mod fencing;

@@ -244,9 +244,21 @@ pub enum NodeReply {
     },
     /// The end of the response to `Payment`.
     Payment(Box<crate::PaymentReply>),
+    /// A node's part in consensus.
+    Consensus(Box<crate::consensus::ConsensusReply>),
 }
 
 impl NodeReply {
+    /// The status in this response, for the daemon to add its own findings.
+    #[doc(hidden)]
+    pub fn status_mut(&mut self) -> Option<&mut StatusReply> {
+        match self {
+            Self::Status(status) => Some(status),
+            Self::Consensus(reply) => Some(&mut reply.status),
+            _ => None,
+        }
+    }
+
     /// Clears `duplicate` for the results above `height`, for a caller that knows that no earlier call wrote them. A
     /// row that repeats an earlier row of its batch remains a duplicate.
     #[must_use]

@@ -510,4 +510,9 @@ pub enum NodeRequest {
         /// The request fails with `lagging` if the node has not applied this block.
         height_min: u64,
     },
+    /// Like `Status`, with the node's vote and what its peers say about themselves. Response: `Consensus`.
+    Consensus {
+        /// Also return the newest records of its log, which may have to be read from disk.
+        with_log: bool,
+    },
 }

@@ -88,6 +88,7 @@ pub enum LocalRequest {
     DryRun { write: EncodedWrite, is_explained: bool },
     Settings { after: Option<Vec<u8>> },
     Calendar,
+    Consensus { with_log: bool },
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -195,6 +196,7 @@ impl From<NodeRequest> for Routed {
             N::LeaderStatus { timeout_ms } => read(StateRead::Status, false, timeout_ms),
 
             N::Status => Local(L::Status),
+            N::Consensus { with_log } => Local(L::Consensus { with_log }),
             N::Diagnose => Local(L::Diagnose),
             N::Queue => Local(L::Queue),
             N::Settings { after } => Local(L::Settings { after }),

@@ -835,6 +835,10 @@ fn calendar_turnover_and_payment() {
 
     let totals = NodeRequest::AccountTotals { query: AccountQuery::default(), height_min: 7 };
     check(totals, Golden::variant(74).text("").text("").long(0).short(0).long(7));
+
+    check(NodeRequest::Consensus { with_log: true }, Golden::variant(75).byte(1));
+    let record = consensus::LogRecord { index: 1, term: 2, block: Some((3, [4; 32])), is_committed: true };
+    check(record, Golden::variant(1).short(0).long(2).byte(1).long(3).hash(4).byte(1));
 }
 
 #[test]

@@ -197,6 +197,11 @@ impl Log {
         Some(records)
     }
 
+    /// The records in memory, oldest first.
+    pub fn cached(&self) -> impl DoubleEndedIterator<Item = &Record> {
+        self.cache.iter()
+    }
+
     fn trim(&mut self) {
         // A record that is not durable yet could not be loaded again.
         let keep_after = self.commit.min(self.synced);

@@ -71,7 +71,7 @@ impl Message {
     }
 }
 
-/// Describes the message for traces. Bare numbers are log indexes.
+/// Describes the message for traces. Each position is called an index, so that nobody takes it for a block's height.
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let term = self.term;
@@ -83,22 +83,26 @@ impl fmt::Display for Message {
             Body::VoteReply(Some(end)) => write!(f, "votes for it in term {term}, {end}"),
             Body::VoteReply(None) => write!(f, "does not vote for it in term {term}"),
             Body::Append(Append { records, commit, .. }) => match &records[..] {
-                [] => write!(f, "leads in term {term}, committed {commit}"),
-                [one] => write!(f, "appends {}, committed {commit}", one.index),
-                [first, .., last] => write!(f, "appends {}..{}, committed {commit}", first.index, last.index),
+                [] => write!(f, "leads in term {term}, commit index {commit}"),
+                [one] => write!(f, "appends index {}, commit index {commit}", one.index),
+                [first, .., last] => {
+                    write!(f, "appends indexes {}..{}, commit index {commit}", first.index, last.index)
+                }
             },
-            Body::AppendReply(AppendReply { disputed: Some(index), .. }) => write!(f, "disputes {index}"),
+            Body::AppendReply(AppendReply { disputed: Some(index), .. }) => write!(f, "disputes index {index}"),
             Body::AppendReply(AppendReply { conflict: Some(Conflict { refused, index, .. }), .. }) => {
-                write!(f, "does not match at {refused}, may match at {index}")
+                write!(f, "does not match at index {refused}, may match at index {index}")
             }
-            Body::AppendReply(reply) => write!(f, "has stored all up to {}", reply.acknowledged),
+            Body::AppendReply(reply) => write!(f, "has stored all up to index {}", reply.acknowledged),
             Body::Stale => write!(f, "is in term {term} already"),
             Body::TimeoutNow(_) => write!(f, "asks it to take over from term {term}"),
             Body::TransferVote(end) => write!(f, "was told to take over: asks for a vote in term {term}, {end}"),
-            Body::Fetch(after) => write!(f, "wants what follows {} of term {}", after.last_index, after.last_term),
+            Body::Fetch(after) => {
+                write!(f, "wants what follows index {} of term {}", after.last_index, after.last_term)
+            }
             Body::Fetched(Append { prev_index, records, .. }) => match &records[..] {
-                [] => write!(f, "has another log: it may match at {prev_index}"),
-                [first, ..] => write!(f, "gives {}..{}", first.index, prev_index + records.len() as u64),
+                [] => write!(f, "has another log: it may match at index {prev_index}"),
+                [first, ..] => write!(f, "gives indexes {}..{}", first.index, prev_index + records.len() as u64),
             },
         }
     }
@@ -106,7 +110,7 @@ impl fmt::Display for Message {
 
 impl fmt::Display for LogEnd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "log ends at {} of term {}", self.last_index, self.last_term)
+        write!(f, "log ends at index {} of term {}", self.last_index, self.last_term)
     }
 }
 
@@ -276,21 +280,21 @@ mod tests {
     fn messages_are_described_for_traces() {
         let describe = |body| Message { term: 4, body }.to_string();
         let end = LogEnd { last_term: 3, last_index: 17 };
-        assert_eq!(describe(Body::Vote(end)), "asks for a vote in term 4, log ends at 17 of term 3");
+        assert_eq!(describe(Body::Vote(end)), "asks for a vote in term 4, log ends at index 17 of term 3");
         assert_eq!(describe(Body::PreVoteReply { asked: 5, granted: false }), "would not vote for it in term 5");
         let append = |indices: std::ops::Range<Index>| {
             let records = indices.map(|index| Record { index, term: 4, entry: None, members: None }).collect();
             describe(Body::Append(Append { prev_index: 17, prev_term: 3, commit: 17, round: 1, records }))
         };
-        assert_eq!(append(18..21), "appends 18..20, committed 17");
-        assert_eq!(append(18..19), "appends 18, committed 17");
-        assert_eq!(append(18..18), "leads in term 4, committed 17");
+        assert_eq!(append(18..21), "appends indexes 18..20, commit index 17");
+        assert_eq!(append(18..19), "appends index 18, commit index 17");
+        assert_eq!(append(18..18), "leads in term 4, commit index 17");
         let reply = AppendReply { verified: 20, acknowledged: 19, round: 1, conflict: None, disputed: None };
-        assert_eq!(describe(Body::AppendReply(reply.clone())), "has stored all up to 19");
+        assert_eq!(describe(Body::AppendReply(reply.clone())), "has stored all up to index 19");
         let conflict = Some(Conflict { refused: 17, index: 12, term: 2 });
         assert_eq!(
             describe(Body::AppendReply(AppendReply { conflict, ..reply })),
-            "does not match at 17, may match at 12"
+            "does not match at index 17, may match at index 12"
         );
     }
 

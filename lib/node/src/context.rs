@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::consensus::Standing;
 use raftbank_api::software::Software;
 use raftbank_api::{ApiError, FailKind, NodeReply, PEER_BYTES_MAX, WatchEvent};
 use raftbank_consensus::{Message, NodeId};
@@ -293,13 +294,13 @@ impl Context {
         }
     }
 
-    pub fn send_beacon(&mut self, to: NodeId, height: u64) {
+    pub fn send_beacon(&mut self, to: NodeId, standing: Standing) {
         let mut software = Software::announce(&self.config.software, self.config.level_max);
         if self.config.level_max >= PROMISES_LEVEL {
-            software.extend([" ", CHECKS_PROMISES]);
+            software.extend([" ", CHECKS_PROMISES, " ", &standing.announce()]);
         }
         let members = self.members.version();
-        self.send(to, Body::Beacon { height, software, members });
+        self.send(to, Body::Beacon { height: standing.height, software, members });
     }
 
     /// Responds to a forwarded request. `None` means that this node is not the leader and did not execute this attempt.

@@ -73,6 +73,7 @@ pub use self::config::{
 };
 pub use self::event::{Event, LinkChange, Now};
 pub use self::fencing::state::Fence;
+pub use self::health::consensus::log_record;
 pub use self::membership::roster::roster;
 pub use self::node::{Node, protocol};
 

@@ -9,6 +9,7 @@ use raftbank_api::relay_list::RelayReport;
 use raftbank_api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use raftbank_codec::{CodecError, decode, encode};
 use raftbank_consensus::{Message, Promise};
+use raftbank_ledger::Header;
 use serde::{Deserialize, Serialize};
 
 /// The longest frame that a node accepts from a peer.
@@ -77,7 +78,8 @@ pub enum Body {
     Beacon {
         /// The sender's applied height.
         height: u64,
-        /// The name, version and feature level of its program ([`raftbank_api::software`]).
+        /// The name, version and feature level of its program ([`raftbank_api::software`]), and its
+        /// [standing](raftbank_api::consensus::Standing).
         software: String,
         /// The version of its latest member list.
         members: u64,
@@ -216,7 +218,16 @@ impl Body {
 impl fmt::Display for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.fmt(f),
+            Self::Consensus(message) | Self::ConsensusAt { message, .. } => {
+                let entries = message.records().iter().filter_map(|record| record.entry.as_ref());
+                let mut heights = entries.filter_map(|entry| Some(Header::of_block(entry).ok()?.height));
+                match (heights.next(), heights.next_back()) {
+                    (Some(first), Some(last)) => write!(f, "{message}: blocks {first}..{last}"),
+                    (Some(height), None) => write!(f, "{message}: block {height}"),
+                    (None, _) if message.records().is_empty() => message.fmt(f),
+                    (None, _) => write!(f, "{message}: no-op"),
+                }
+            }
             Self::Forward { request, .. } => {
                 let writes = if request.writes() { "write" } else { "read" };
                 write!(f, "forwards a client's {writes}")
@@ -226,18 +237,22 @@ impl fmt::Display for Body {
                 Some(error) => write!(f, "responds to a forwarded request: {}", error.code),
             },
             Self::Answer { reply: None, .. } => write!(f, "returns a forwarded request: not the leader"),
-            Self::Beacon { height, .. } => write!(f, "is alive, at height {height}"),
+            Self::Beacon { height, .. } => write!(f, "is alive, at block {height}"),
             Self::Relays(_) => write!(f, "reports its relays"),
-            Self::Promises { yours, .. } => write!(f, "remembers that it has stored record {}", yours.index),
+            Self::Promises { yours, .. } => write!(f, "remembers that it has stored index {}", yours.index),
             Self::Members { .. } => write!(f, "sends the latest member list"),
-            Self::SignHead { size, .. } => write!(f, "requests a signature for the chain of {size} blocks"),
-            Self::HeadSigned { size, .. } => write!(f, "signs the chain of {size} blocks"),
+            Self::SignHead { size, .. } => {
+                write!(f, "requests a signature for the chain up to block {}", size.saturating_sub(1))
+            }
+            Self::HeadSigned { size, .. } => write!(f, "signs the chain up to block {}", size.saturating_sub(1)),
             Self::Head { .. } => write!(f, "sends a checkpoint signed by a quorum"),
             Self::Refused { why, .. } => write!(f, "rejects its messages: {}", why.reason()),
-            Self::HaveHead { size, .. } => write!(f, "requests a comparison of its chain of {size} blocks"),
+            Self::HaveHead { size, .. } => {
+                write!(f, "requests a comparison of its chain up to block {}", size.saturating_sub(1))
+            }
             Self::Survey { .. } => write!(f, "queries the supported feature level"),
             Self::Surveyed { level, .. } => write!(f, "supports feature level {level}"),
-            Self::Proposed { index, .. } => write!(f, "has put forwarded requests into record {index}"),
+            Self::Proposed { index, .. } => write!(f, "has put forwarded requests into the record at index {index}"),
         }
     }
 }

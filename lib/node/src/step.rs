@@ -73,7 +73,7 @@ impl Node {
         self.build_empty_block();
         self.expire_requests();
         self.retry_requests();
-        if self.peers.beacon(self.chain.height(), &mut self.cx) {
+        if self.peers.beacon(self.standing(), &mut self.cx) {
             self.cx.others().into_iter().for_each(|peer| self.send_promises(peer));
         }
         self.review_fencing();

@@ -122,6 +122,9 @@ impl Clients {
             NodeReply::Executed(reply) => {
                 return self.take(token).map(|responder| self.workers.complete_write(reply, responder, node)).is_some();
             }
+            NodeReply::Consensus(reply) => {
+                return self.take(token).map(|responder| self.workers.complete_log(reply, responder)).is_some();
+            }
             NodeReply::WrittenMany { results } if self.explained.contains(&token) => {
                 writes::explain_batch(results, node)
             }

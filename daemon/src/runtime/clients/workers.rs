@@ -5,11 +5,12 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use raftbank_api::consensus::{ConsensusReply, LOG_RECORDS_MAX};
 use raftbank_api::route::{IndexQuery, Listing};
 use raftbank_api::{AccountReply, FailKind, HistoryQuery, MANY_REQUESTS_MAX, NodeReply, VerifiedReply};
 use raftbank_index::View;
 use raftbank_ledger::{Account, AccountState, Hash, Prefix, State};
-use raftbank_node::Node;
+use raftbank_node::{Node, log_record};
 use raftbank_query::listing::{self, NameOrder};
 use raftbank_query::{Error, Sink, Source};
 use raftbank_store::{SledReader, StoreError};
@@ -258,6 +259,26 @@ impl Workers {
         self.spawn(&self.block_reads, responder, move |reader, _| match recent {
             NodeReply::Held(recent) => raftbank_query::expired(&reader.index().view(), recent, &after, until_ms),
             refusal => Ok(refusal),
+        });
+    }
+
+    /// Adds the newest records that the node does not have in memory, as after a restart, and responds.
+    pub(super) fn complete_log(&self, mut reply: Box<ConsensusReply>, responder: Responder<NodeReply>) {
+        let end = reply.status.last_index + 1;
+        let first = end.saturating_sub(LOG_RECORDS_MAX).max(1);
+        let missing = reply.log.as_ref().map_or(0..0, |log| first..log.first().map_or(end, |record| record.index));
+        if missing.is_empty() {
+            responder.finish(&NodeReply::Consensus(reply));
+            return;
+        }
+        self.spawn(&self.block_reads, responder, move |reader, _| -> Result<_, Error> {
+            // One at a time, because a record can have megabytes.
+            for index in missing.rev() {
+                let records = reader.ready_records(index, 1).map_err(|error| Error::Storage(Box::new(error)))?;
+                let Some(record) = records.first() else { break };
+                reply.log.get_or_insert_default().insert(0, log_record(record, reply.status.commit_index));
+            }
+            Ok(NodeReply::Consensus(reply))
         });
     }
 

@@ -140,6 +140,7 @@ requests! {
     Turnover: level 5, Read, User;
     Payment: level 5, Read, User;
     AccountTotals: level 5, Read, User;
+    Consensus: level 5, Read, User;
 }
 
 #[cfg(test)]

@@ -229,6 +229,16 @@ impl Replica {
         }
     }
 
+    /// This node's vote in its current term, once it is durable.
+    pub fn stored_vote(&self) -> Option<NodeId> {
+        self.hard_synced.vote.filter(|_| self.hard_synced.term == self.hard.term)
+    }
+
+    /// The end of the log as far as it is in memory, oldest first. All earlier records are committed and durable.
+    pub fn cached_records(&self) -> impl DoubleEndedIterator<Item = &Record> {
+        self.log.cached()
+    }
+
     /// How many of the next ticks will produce an empty output, unless another input arrives first. A driver may defer
     /// them and step them together, before the next input other than [`Input::Synced`].
     pub fn quiet_ticks(&self) -> u32 {

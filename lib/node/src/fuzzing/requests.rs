@@ -192,6 +192,7 @@ fn detailed(program: &mut Program<'_>, timeout_ms: u32) -> NodeRequest {
         7 => NodeRequest::Account { account: account(program).to_string(), local: flag, timeout_ms },
         8 => NodeRequest::Settings { after: flag.then(|| program.chunk().to_vec()) },
         9 => NodeRequest::LeaderStatus { timeout_ms },
+        _ if flag => NodeRequest::Consensus { with_log: true },
         _ => NodeRequest::Calendar,
     }
 }

@@ -136,6 +136,13 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
         (NodeRequest::Lead { node, .. }, NodeReply::Leads { node: answered, .. }) => node == answered,
         (NodeRequest::Queue, NodeReply::Queue(QueueReply { total, rows, .. })) => rows.len() as u64 <= *total,
         (NodeRequest::Status | NodeRequest::LeaderStatus { .. }, NodeReply::Status(_)) => true,
+        (NodeRequest::Consensus { with_log }, NodeReply::Consensus(reply)) => {
+            let mut records = reply.log.iter().flatten().rev().zip((1..=reply.status.last_index).rev());
+            reply.log.is_some() == *with_log
+                && records.all(|(record, index)| {
+                    record.index == index && record.is_committed == (index <= reply.status.commit_index)
+                })
+        }
         (NodeRequest::Watch(interest), NodeReply::Event(event)) if !last => match event {
             WatchEvent::Message { .. } => *interest == Interest::Messages,
             WatchEvent::Balance { .. } => *interest == Interest::Balances,

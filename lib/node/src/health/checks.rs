@@ -28,7 +28,11 @@ impl Node {
             .leader()
             .map(|leader| Finding::ok("cluster.leader", format!("{} is the leader", self.cx.name(leader))));
         let all = self.peers.missing(&self.cx).is_empty();
-        let all = all.then(|| Finding::ok("cluster.majority", format!("all {members} members are reachable")));
+        let reachable = match members {
+            1 => "the only member is reachable".to_owned(),
+            _ => format!("all {members} members are reachable"),
+        };
+        let all = all.then(|| Finding::ok("cluster.majority", reachable));
         let relays = self.peers.relays();
         let relay = (!relays.is_empty() && relays.iter().all(is_healthy) && members > 1)
             .then(|| Finding::ok("relay.link", format!("the node is connected to {}", relay_noun(relays.len()))));

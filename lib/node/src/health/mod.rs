@@ -9,6 +9,7 @@
 
 mod checks;
 mod clocks;
+pub(crate) mod consensus;
 pub(crate) mod disk;
 pub(crate) mod findings;
 mod member_checks;

@@ -12,9 +12,9 @@ use crate::message::DropReason;
 use crate::node::Node;
 
 impl Node {
-    pub(crate) fn status(&self) -> NodeReply {
+    pub(crate) fn status(&self) -> StatusReply {
         let (state, engine) = (self.chain.state(), self.engine.status());
-        NodeReply::Status(StatusReply {
+        StatusReply {
             node: self.cx.name(self.cx.id()).to_owned(),
             role: self.wire_role(),
             leader: self.leader_name(),
@@ -34,7 +34,7 @@ impl Node {
             incarnation: self.cx.config().incarnation,
             software: self.cx.config().software.clone(),
             uptime_ms: self.cx.uptime_ms(),
-        })
+        }
     }
 
     pub(crate) fn diagnosis(&self) -> NodeReply {
@@ -116,7 +116,7 @@ impl Node {
         WatchEvent::Role { role: self.wire_role(), leader: self.leader_name(), term: self.leadership.term() }
     }
 
-    fn wire_role(&self) -> NodeRole {
+    pub(crate) fn wire_role(&self) -> NodeRole {
         match self.leadership.role() {
             Role::Leader => NodeRole::Leader,
             Role::Candidate => NodeRole::Candidate,

@@ -140,7 +140,7 @@ impl Node {
     }
 
     pub(crate) fn link_changed(&mut self, change: LinkChange) {
-        let height = self.chain.height();
+        let standing = self.standing();
         match change {
             LinkChange::Relays(relays) => {
                 for now in &relays {
@@ -150,11 +150,11 @@ impl Node {
                     }
                 }
                 if self.peers.set_relays(relays) {
-                    self.peers.announce_height(height, &mut self.cx);
+                    self.peers.announce(standing, &mut self.cx);
                 }
             }
             LinkChange::Up(peer) if self.peers.get(peer).is_some() => {
-                self.cx.send_beacon(peer, height);
+                self.cx.send_beacon(peer, standing);
                 self.send_promises(peer);
                 self.relay_reports.link_reset(peer);
                 self.checkpoints.send_latest(peer, &mut self.cx);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::RelayConnection;
+use raftbank_api::consensus::Standing;
 use raftbank_api::software::Software;
 use raftbank_consensus::NodeId;
 
@@ -19,6 +20,8 @@ pub(crate) struct Peer {
     heard_ms: Option<u64>,
     /// Its height as of its last beacon.
     pub height: u64,
+    /// What its last beacon said about it, and when that arrived.
+    pub standing: Option<(Standing, u64)>,
     /// Its wall clock as of its last message.
     pub wall_ms: u64,
     /// Its program as of its last beacon.
@@ -200,6 +203,7 @@ impl Peers {
         (peer.wall_ms, peer.last_drop) = (wall_ms, None);
         if let Body::Beacon { height, software, .. } = &body {
             peer.height = *height;
+            peer.standing = Standing::announced(software, *height).map(|standing| (standing, cx.now_ms()));
             peer.software = Some(Software::parse(software));
             let is_announced = software.split(' ').any(|word| word == CHECKS_PROMISES);
             peer.promises.is_supported = Some(is_announced && cx.config().level_max >= PROMISES_LEVEL);
@@ -238,18 +242,18 @@ impl Peers {
     }
 
     /// Sends beacons every ten heartbeats, and within one heartbeat of a change in height. Returns whether it did.
-    pub fn beacon(&mut self, height: u64, cx: &mut Context) -> bool {
-        let heartbeats = if self.has_announced(height) { 10 } else { 1 };
+    pub fn beacon(&mut self, standing: Standing, cx: &mut Context) -> bool {
+        let heartbeats = if self.has_announced(standing.height) { 10 } else { 1 };
         let is_due = self.is_linked() && cx.since_ms(self.announced.1) >= heartbeats * cx.heartbeat_ms();
         if is_due {
-            self.announce_height(height, cx);
+            self.announce(standing, cx);
         }
         is_due
     }
 
-    pub fn announce_height(&mut self, height: u64, cx: &mut Context) {
-        self.announced = (height, cx.now_ms());
-        cx.others().into_iter().for_each(|id| cx.send_beacon(id, height));
+    pub fn announce(&mut self, standing: Standing, cx: &mut Context) {
+        self.announced = (standing.height, cx.now_ms());
+        cx.others().into_iter().for_each(|id| cx.send_beacon(id, standing));
     }
 
     pub fn has_announced(&self, height: u64) -> bool {

@@ -78,7 +78,7 @@ impl Node {
                 let next = values.next().and(keys.last()).map(|(key, _)| key.clone());
                 NodeReply::Keys(KeysReply { height, keys, next })
             }
-            Read::Status => self.status(),
+            Read::Status => NodeReply::Status(self.status()),
             Read::Leads(node) => NodeReply::Leads { node: node.to_string(), term: self.leadership.term() },
         }
     }

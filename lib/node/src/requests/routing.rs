@@ -41,7 +41,8 @@ impl Node {
 
     fn serve_locally(&mut self, token: u64, request: LocalRequest) {
         let reply = match request {
-            LocalRequest::Status => self.status(),
+            LocalRequest::Status => NodeReply::Status(self.status()),
+            LocalRequest::Consensus { with_log } => self.consensus(with_log),
             LocalRequest::Diagnose => self.diagnosis(),
             LocalRequest::Queue => self.queue_status(),
             LocalRequest::Settings { after } => self.settings(after.as_deref()),
