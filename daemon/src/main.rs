@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use clap::Parser;
 use raftbankd::args::Args;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, set_parent_process_death_signal, test_kill_process};
@@ -23,5 +22,5 @@ fn end_with_bankctl() {
 
 fn main() -> ExitCode {
     end_with_bankctl();
-    raftbank_service::exit("raftbankd", raftbankd::commands::run(&Args::parse()))
+    raftbank_service::exit("raftbankd", raftbankd::commands::run(&raftbank_args::parse::<Args>()))
 }

@@ -1,0 +1,225 @@
+//! One row for each member of a cluster, from the nodes that can be asked.
+//!
+//! A node speaks for itself. For a member on another machine, or one that does not respond, a row repeats what a node
+//! last heard from it, and says so.
+
+use raftbank_client::api::consensus::{ConsensusReply, LogRecord, Standing};
+use raftbank_client::api::{
+    FailKind, MemberPart, MemberStatus, NodeReply, NodeRequest, NodeRole, StatusReply, UNSUPPORTED,
+};
+use raftbank_client::{ApiError, NodeClient};
+
+use crate::words::ago;
+
+/// The role of a member that no responding node is in contact with.
+pub const UNREACHABLE: &str = "unreachable";
+/// The role of a leader that has yet to learn of its successor.
+pub const DEPOSED: &str = "deposed";
+
+/// What one node says. A node before 0.7.0 gives only its status.
+#[derive(Clone, Debug)]
+pub struct NodeView {
+    /// Its status.
+    pub status: StatusReply,
+    /// `raft` or `paxos`. Without it, the vote is unknown too.
+    pub engine: Option<String>,
+    /// The member that has its stored vote in its current term.
+    pub vote: Option<String>,
+    /// Its newest records, oldest first, if they were asked for.
+    pub log: Option<Vec<LogRecord>>,
+    peers: Vec<(String, Standing, u64)>,
+}
+
+impl NodeView {
+    /// Asks a node, which needs no quorum to respond.
+    ///
+    /// # Errors
+    /// It does not respond.
+    pub async fn read(node: &NodeClient, with_log: bool) -> Result<Self, ApiError> {
+        match node.ask(NodeRequest::Consensus { with_log }).await {
+            Ok(NodeReply::Consensus(reply)) => {
+                let ConsensusReply { status, engine, vote, peers, log, .. } = *reply;
+                Ok(Self { status, engine: Some(engine), vote, log, peers })
+            }
+            Ok(_) => Err(ApiError::new(FailKind::Internal, "internal", "the response does not match the request")),
+            Err(error) if error.code == UNSUPPORTED => node.status().await.map(Self::from),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// This node's row for a member.
+    fn row(&self, member: &MemberStatus) -> Member {
+        let status = &self.status;
+        let id = member.id.clone();
+        if id == status.node {
+            let StatusReply { role, term, height, head, .. } = *status;
+            return Member {
+                id,
+                role: role.as_str(),
+                term: Some(term),
+                height: Some(height),
+                head: Some(head),
+                via: None,
+            };
+        }
+        let heard = self.peers.iter().find(|(peer, ..)| *peer == id);
+        let standing = heard.map(|(_, standing, _)| standing);
+        let role = match standing {
+            _ if !member.reachable => UNREACHABLE,
+            Some(standing) => standing.role.as_str(),
+            None if status.leader.as_ref() == Some(&id) => NodeRole::Leader.as_str(),
+            None if member.part == MemberPart::Voter => NodeRole::Follower.as_str(),
+            None => NodeRole::Learner.as_str(),
+        };
+        Member {
+            id,
+            role,
+            term: standing.map(|standing| standing.term),
+            // A member that was never heard from has height 0 in a status.
+            height: Some(member.height).filter(|height| *height > 0 || member.reachable || standing.is_some()),
+            head: standing.map(|standing| standing.head),
+            via: Some(Via { node: status.node.clone(), age_ms: heard.map(|(.., age_ms)| *age_ms) }),
+        }
+    }
+}
+
+impl From<StatusReply> for NodeView {
+    fn from(status: StatusReply) -> Self {
+        Self { status, engine: None, vote: None, log: None, peers: Vec::new() }
+    }
+}
+
+/// A member's state. What is unknown is `None`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// Its name.
+    pub id: String,
+    /// Its role in consensus, [`DEPOSED`] or [`UNREACHABLE`].
+    pub role: &'static str,
+    /// Its term.
+    pub term: Option<u64>,
+    /// The height of its last block.
+    pub height: Option<u64>,
+    /// The hash of that block.
+    pub head: Option<[u8; 32]>,
+    /// Set if the row is second-hand.
+    pub via: Option<Via>,
+}
+
+/// The origin of a second-hand row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Via {
+    /// The node that passed it on.
+    pub node: String,
+    /// How long ago that node heard it.
+    pub age_ms: Option<u64>,
+}
+
+impl Member {
+    /// Whether it leads the newest term that is known to have a leader.
+    pub fn is_leader(&self) -> bool {
+        self.role == NodeRole::Leader.as_str()
+    }
+
+    /// Marks a row that is second-hand or old. Empty if the member has responded itself.
+    pub fn source(&self) -> String {
+        let Some(Via { node, age_ms }) = &self.via else { return String::new() };
+        let age = age_ms.map(|ms| format!(", {}", ago(ms))).unwrap_or_default();
+        match (self.role, self.height) {
+            (UNREACHABLE, None) => format!("never heard by {node}"),
+            (UNREACHABLE, Some(_)) => format!("old: via {node}{age}"),
+            _ => format!("via {node}{age}"),
+        }
+    }
+}
+
+/// The node with the newest member list, and among those the most advanced.
+pub fn newest(nodes: &[NodeView]) -> Option<&NodeView> {
+    nodes.iter().max_by_key(|NodeView { status, .. }| (status.members_version, status.term, status.height))
+}
+
+/// The best row for each member of the newest member list: its own, or else the most recent that a peer has.
+pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
+    let best_row = |id: &str| {
+        let rows = nodes.iter().filter_map(|node| Some(node.row(node.status.members.iter().find(|it| it.id == id)?)));
+        rows.min_by_key(|row| row.via.as_ref().map(|via| (row.role == UNREACHABLE, via.age_ms.unwrap_or(u64::MAX))))
+    };
+    let listed = newest(nodes).into_iter().flat_map(|node| &node.status.members);
+    let mut members = Vec::from_iter(listed.filter_map(|member| best_row(&member.id)));
+    let newest_term = members.iter().filter(|member| member.is_leader()).filter_map(|member| member.term).max();
+    for member in &mut members {
+        if member.is_leader() && member.term.is_some() && member.term < newest_term {
+            member.role = DEPOSED;
+        }
+    }
+    members
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A node of the cluster n1, n2, n3 that can reach these peers, each of which it last saw at height 4.
+    fn node(name: &str, role: NodeRole, term: u64, reachable: &[&str]) -> NodeView {
+        let member = |id: &str| MemberStatus {
+            id: id.to_owned(),
+            number: 1,
+            part: MemberPart::Voter,
+            key: [0; 32],
+            reachable: id == name || reachable.contains(&id),
+            height: 4,
+        };
+        NodeView::from(StatusReply {
+            node: name.to_owned(),
+            role,
+            leader: None,
+            term,
+            height: 5,
+            head: [5; 32],
+            members: ["n1", "n2", "n3"].map(member).to_vec(),
+            members_version: 1,
+            change_under_way: false,
+            relays: Vec::new(),
+            last_index: 7,
+            commit_index: 7,
+            applied_index: 7,
+            findings: Vec::new(),
+            cluster_id: [0; 32],
+            incarnation: 1,
+            pending: 0,
+            uptime_ms: 0,
+            software: String::new(),
+        })
+    }
+
+    fn rows(nodes: &[NodeView]) -> Vec<String> {
+        Vec::from_iter(merge(nodes).iter().map(|row| format!("{} {:?} {}", row.role, row.term, row.source())))
+    }
+
+    #[test]
+    fn each_row_comes_from_the_best_source_and_names_it() {
+        let follower = |term| Standing::new(NodeRole::Follower, term, 4, [4; 32]);
+        let mut isolated = node("n1", NodeRole::Leader, 1, &[]);
+        isolated.peers = vec![("n2".to_owned(), follower(1), 15_000), ("n3".to_owned(), follower(1), 15_000)];
+        let mut successor = node("n2", NodeRole::Leader, 2, &["n3"]);
+        successor.peers = vec![("n3".to_owned(), follower(2), 300)];
+        let old = "unreachable Some(1) old: via n1, 15 s ago";
+        assert_eq!(rows(&[isolated.clone()]), ["leader Some(1) ", old, old]);
+        assert_eq!(
+            rows(&[isolated, successor]),
+            ["deposed Some(1) ", "leader Some(2) ", "follower Some(2) via n2, 0.3 s ago"]
+        );
+    }
+
+    #[test]
+    fn nothing_is_invented_for_peers_that_say_nothing_about_themselves() {
+        let mut old = node("n1", NodeRole::Follower, 3, &["n2"]);
+        old.status.leader = Some("n2".to_owned());
+        old.status.members[2].height = 0;
+        assert_eq!(
+            rows(&[old.clone()]),
+            ["follower Some(3) ", "leader None via n1", "unreachable None never heard by n1"]
+        );
+        assert_eq!(Vec::from_iter(merge(&[old]).iter().map(|row| row.height)), [Some(5), Some(4), None]);
+    }
+}
