@@ -71,11 +71,13 @@ pub struct Bank {
 }
 
 /// `[page]`
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Page {
     /// Lets users with the `operate` role cut links between nodes. For development clusters only.
     pub switchboard: bool,
+    /// The control socket of `bankctl dev up`, which sets this. With it, those users can also kill and start nodes.
+    pub dev_socket: PathBuf,
 }
 
 /// `[witness]`

@@ -279,6 +279,12 @@ class Page(Case):
         browser.click("#heal")
         browser.until(lambda: browser.run(cut) == 0)
         browser.until(lambda: "behind" not in browser.text(".bank"))
+        browser.click(f"#kill-{first}")
+        browser.says(f"Not shown: {first}", "#logs")
+        self.visit_all({"failover": ("/", "Elections"), "blocks": ("/blocks", "Newest first")})
+        self.go("/")
+        browser.click(f"#start-{first}")
+        browser.until(lambda: "Not shown" not in browser.text("#logs"))
 
     def test_a_receipt_is_checked_and_a_forged_one_refused_also_offline(self):
         browser, keys = self.browser, self.bank.bankctl("keys")

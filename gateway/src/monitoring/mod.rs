@@ -7,14 +7,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::{Query, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
-use raftbank_client::ledger::{Account, Asset};
-use raftbank_client::{ApiError, NodeClient};
+use raftbank_client::ledger::{Account, Asset, Hash};
+use raftbank_client::{ApiError, NodeClient, OTHER_CLUSTER};
+use serde::Deserialize;
 
 pub use self::operations::OperationIds;
 use crate::app::App;
@@ -48,11 +49,21 @@ async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Respon
     Ok(([(CONTENT_TYPE, OPEN_METRICS)], text).into_response())
 }
 
-/// Ready means that a balance can be read.
-async fn ready(State(app): State<Arc<App>>) -> Response {
-    match read_balance(&app.client).await {
-        Ok(height) => format!("ready at height {height}\n").into_response(),
-        Err(error) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, &error.code, error.message).into_response(),
+#[derive(Deserialize)]
+struct ReadyParams {
+    /// The id of the ledger that the caller expects.
+    cluster: Option<String>,
+}
+
+/// Ready means that a balance can be read, and with `?cluster=ID` that it is one of that ledger.
+async fn ready(State(app): State<Arc<App>>, Query(params): Query<ReadyParams>) -> Result<String, Problem> {
+    let unavailable = |code: &str, why: String| Problem::new(StatusCode::SERVICE_UNAVAILABLE, code, why);
+    let height = read_balance(&app.client).await.map_err(|error| unavailable(&error.code, error.message))?;
+    let Some(expected) = params.cluster else { return Ok(format!("ready at height {height}\n")) };
+    // The client stays with the cluster that it reached first. The error names no id: a health check looks for it.
+    match app.client.cluster().map(|id| Hash(id).to_string()) {
+        Some(id) if id.eq_ignore_ascii_case(&expected) => Ok(format!("ready at height {height}, cluster {id}\n")),
+        _ => Err(unavailable(OTHER_CLUSTER, "this gateway serves another ledger".to_owned())),
     }
 }
 

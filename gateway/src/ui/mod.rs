@@ -4,7 +4,8 @@
 //! Every read and write takes the same path as the API, with the same permissions.
 //!
 //! - `document`, `layout`, `error_page`, `amounts`, `activity`: shared markup. `session`: login and CSRF protection.
-//! - `overview`, `chart`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
+//! - `overview`, `chart`, `topology`, `logs`, `status_poller`, `consensus_history`: the cluster's state.
+//!   `fault_controls`: fault injection.
 //! - `payments`, `search`, `chain`: finding requests. `payment_summary`, `payment_state`: the amount and state of one.
 //! - `payment`, `movements`, `hold_history`, `timeline`: its page.
 //! - `receipts`, `proofs`, `check`: offering, issuing and verifying receipts and balance proofs.
@@ -20,6 +21,7 @@ mod balance_chart;
 mod chain;
 mod chart;
 mod check;
+mod consensus_history;
 mod document;
 mod error_page;
 mod fault_controls;
@@ -28,6 +30,7 @@ mod hold_actions;
 mod hold_history;
 mod holds;
 mod layout;
+mod logs;
 mod month;
 mod month_end;
 mod movements;

@@ -1,4 +1,4 @@
-//! The overview page: leader, replication lag, cut links, throughput and read latency.
+//! The Cluster page: leader, members, logs, cut links, throughput and read latency.
 
 use std::sync::Arc;
 
@@ -7,13 +7,14 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use maud::{Markup, html};
 use raftbank_client::api::Level;
+use raftbank_client::ledger::Hash;
 
+use super::chain::short_hash;
 use super::chart::Chart;
-use super::fault_controls;
 use super::layout::page;
 use super::session::Visitor;
 use super::status_poller::{SAMPLES_MAX, Sample, Snapshot, StatusPoller};
-use super::topology;
+use super::{fault_controls, logs, topology};
 use crate::app::App;
 
 /// The most findings that are shown.
@@ -56,7 +57,8 @@ fn draw(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
         @for finding in bad {
             p.says.bad {
                 (finding.message)
-                @if let Some(remedy) = &finding.remedy { br; span.faint { (remedy) } }
+                // A remedy is about units and machines, which a development cluster lacks.
+                @if let Some(remedy) = finding.remedy.as_ref().filter(|_| !fault_controls::has_supervisor(app)) { br; span.faint { (remedy) } }
             }
         }
         div.two {
@@ -64,23 +66,44 @@ fn draw(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                 h2 { (topology::summary(snapshot)) }
                 @if !snapshot.members.is_empty() { (topology::draw(snapshot, has_controls)) }
             }
-            section.card { (requests(snapshot)) (reads(snapshot)) }
+            (members(app, visitor, snapshot))
         }
+        @if visitor.caller.token.rights.sees_all() {
+            div.two.unequal { (logs::table(snapshot)) (logs::elections(visitor, snapshot)) }
+        }
+        @if has_controls { (fault_controls::panel(app, visitor, snapshot)) }
+        div.two { section.card { (requests(snapshot)) } section.card { (reads(snapshot)) } }
+    }
+}
+
+fn members(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
+    let has_controls = fault_controls::is_available(app, visitor);
+    let sees_all = visitor.caller.token.rights.sees_all();
+    let engine = snapshot.nodes.iter().find_map(|(_, node)| node.engine.as_deref());
+    let known = |number: Option<u64>| html! { @if let Some(number) = number { (number) } @else { "–" } };
+    html! {
         section.card {
-            div.table { table {
+            div.row { h2 { "Members" } @if let Some(engine) = engine { span.faint { "Engine: " (engine) } } }
+            div.table { table.members {
                 thead { tr {
-                    th { "Node" } th { "Role" } th.number { "Term" } th.number { "Height" } @if has_controls { th {} }
+                    th { "Node" } th { "Role" } th.number { "Term" } th.number { "Height" }
+                    @if sees_all { th.wide { "Head" } }
                 } }
-                tbody { @for member in &snapshot.members { tr {
-                    th scope="row" { (member.id) }
-                    td { (member.role) }
-                    td.number { @if let Some(term) = member.term { (term) } @else { "–" } }
-                    td.number { (member.height) }
-                    @if has_controls { td.number { (fault_controls::isolate_button(visitor, snapshot, &member.id)) } }
-                } } }
+                @for member in &snapshot.members { tbody {
+                    tr {
+                        th scope="row" { (member.id) }
+                        td { (member.role) @if member.via.is_some() { span.faint { (member.source()) } } }
+                        td.number { (known(member.term)) }
+                        td.number { (known(member.height)) }
+                        @if sees_all { td.wide { @if let Some(head) = member.head { (short_hash(Hash(head), 6)) } } }
+                    }
+                    @if has_controls { tr.controls {
+                        td {}
+                        td colspan="4" { div.row { (fault_controls::node_buttons(app, visitor, snapshot, member)) } }
+                    } }
+                } }
             } }
         }
-        @if has_controls { (fault_controls::panel(visitor, snapshot)) }
     }
 }
 

@@ -8,13 +8,15 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use raftbank_client::Events;
-use raftbank_client::api::{
-    Finding, Interest, LinkCommand, LinkReply, NodeRole, PartitionCommand, PartitionReply, StatusReply, WatchEvent,
-};
+use raftbank_client::api::{Finding, Interest, NodeRole, WatchEvent};
+use raftbank_frontend::faults::Faults;
+use raftbank_frontend::members::{self, Member, NodeView};
+use raftbank_os::time::now_ms;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{interval, timeout};
 
+use super::consensus_history::History;
 use crate::app::App;
 
 /// Polling interval.
@@ -31,6 +33,10 @@ pub const SAMPLES_MAX: usize = 120;
 pub struct Snapshot {
     /// The members of the newest configuration.
     pub members: Vec<Member>,
+    /// The nodes that have responded, each with its index in `app.nodes`.
+    pub nodes: Vec<(usize, NodeView)>,
+    /// What has changed between the polls.
+    pub history: History,
     /// Each relay's address, with the nodes connected to it.
     pub relays: BTreeMap<String, Vec<String>>,
     /// Injected faults, as reported by a relay.
@@ -41,24 +47,17 @@ pub struct Snapshot {
     pub samples: VecDeque<Sample>,
 }
 
-/// One member of the cluster.
-#[derive(Clone, Debug)]
-pub struct Member {
-    /// Node name.
-    pub id: String,
-    /// Its consensus role, `deposed` or `offline`.
-    pub role: &'static str,
-    /// Its term, if it responded itself.
-    pub term: Option<u64>,
-    /// Height of its last block.
-    pub height: u64,
-}
+impl Snapshot {
+    /// What a member has said itself, and its index in `app.nodes`.
+    pub fn node(&self, name: &str) -> Option<&(usize, NodeView)> {
+        self.nodes.iter().find(|(_, node)| node.status.node == name)
+    }
 
-/// The partition and link faults that are injected.
-#[derive(Clone, Debug)]
-pub struct Faults {
-    partition: PartitionReply,
-    links: LinkReply,
+    /// The index in `app.nodes` of the leader of the newest term, and its height.
+    fn leader(&self) -> Option<(usize, u64)> {
+        let leaders = self.nodes.iter().filter(|(_, node)| node.status.role == NodeRole::Leader);
+        leaders.max_by_key(|(_, node)| node.status.term).map(|(at, node)| (*at, node.status.height))
+    }
 }
 
 /// The measurements of one interval; `None` where one failed.
@@ -105,10 +104,16 @@ impl StatusPoller {
     }
 
     async fn run(self: Arc<Self>, app: Arc<App>) {
-        let (mut ticks, mut samples, mut counter) = (interval(INTERVAL), VecDeque::new(), RequestCounter::default());
+        let mut ticks = interval(INTERVAL);
+        let mut samples = VecDeque::new();
+        let mut counter = RequestCounter::default();
+        let mut history = History::default();
         while self.is_wanted() {
-            let ((mut snapshot, leader), read_ms) =
+            let (mut snapshot, read_ms) =
                 counter.during(async { tokio::join!(poll(&app), read_latency_ms(&app)) }).await;
+            let leader = snapshot.leader();
+            history.observe(snapshot.nodes.iter().map(|(_, node)| node), now_ms());
+            snapshot.history.clone_from(&history);
             samples.push_back(Sample { requests: counter.rate(), read_ms });
             if samples.len() > SAMPLES_MAX {
                 samples.pop_front();
@@ -121,79 +126,27 @@ impl StatusPoller {
     }
 }
 
-/// Queries all nodes concurrently. Also returns the leader's index in `app.nodes`, and its height.
-async fn poll(app: &App) -> (Snapshot, Option<(usize, u64)>) {
-    let is_ours = |status: &StatusReply| app.client.cluster().is_none_or(|cluster| cluster == status.cluster_id);
-    let nodes =
-        app.nodes.iter().map(async |(_, node)| timeout(POLL_TIMEOUT, node.status()).await.ok()?.ok().filter(is_ours));
-    let (nodes, faults) = tokio::join!(join_all(nodes), faults(app));
-    let leader = nodes.iter().enumerate().filter_map(|(at, node)| Some((at, node.as_ref()?)));
-    let leader = leader.filter(|(_, node)| node.role == NodeRole::Leader).max_by_key(|(_, node)| node.term);
-    let leader = leader.map(|(at, node)| (at, node.height));
-    let nodes: Vec<StatusReply> = nodes.into_iter().flatten().collect();
-    (Snapshot { faults, ..merge(&nodes) }, leader)
-}
-
-/// Merges the nodes' views into one.
-fn merge(nodes: &[StatusReply]) -> Snapshot {
-    let Some(newest) = nodes.iter().max_by_key(|node| (node.members_version, node.term, node.height)) else {
-        return Snapshot::default();
-    };
-    let term = nodes.iter().filter(|node| node.role == NodeRole::Leader).map(|node| node.term).max();
-    let members = newest.members.iter().map(|member| {
-        let id = member.id.clone();
-        match nodes.iter().find(|node| node.node == id) {
-            // It has not yet learned of the newer term.
-            Some(node) if node.role == NodeRole::Leader && Some(node.term) < term => {
-                Member { id, role: "deposed", term: Some(node.term), height: node.height }
-            }
-            Some(node) => Member { id, role: node.role.as_str(), term: Some(node.term), height: node.height },
-            None => {
-                let role = match member {
-                    _ if !member.reachable => "offline",
-                    _ if newest.leader.as_ref() == Some(&id) => "leader",
-                    _ => "follower",
-                };
-                Member { id, role, term: None, height: member.height }
-            }
-        }
-    });
+/// Queries all nodes and a relay concurrently, and merges their views into one.
+async fn poll(app: &App) -> Snapshot {
+    let is_ours = |node: &NodeView| app.client.cluster().is_none_or(|cluster| cluster == node.status.cluster_id);
+    let read = app.nodes.iter().map(|(_, node)| timeout(POLL_TIMEOUT, NodeView::read(node, true)));
+    let (responses, faults) = tokio::join!(join_all(read), Faults::read(&app.relays, POLL_TIMEOUT));
+    let responses = responses.into_iter().enumerate().filter_map(|(at, node)| Some((at, node.ok()?.ok()?)));
+    let (positions, nodes): (Vec<usize>, Vec<NodeView>) = responses.filter(|(_, node)| is_ours(node)).unzip();
     let mut relays = BTreeMap::<String, Vec<String>>::new();
-    for node in nodes {
-        for relay in &node.relays {
+    for NodeView { status, .. } in &nodes {
+        for relay in &status.relays {
             let connected = relays.entry(relay.address.clone()).or_default();
-            connected.extend(relay.connected.then(|| node.node.clone()));
+            connected.extend(relay.connected.then(|| status.node.clone()));
         }
     }
-    Snapshot { members: members.collect(), relays, findings: newest.findings.clone(), ..Snapshot::default() }
-}
-
-/// The faults according to the first relay that responds.
-async fn faults(app: &App) -> Option<Faults> {
-    for relay in &app.relays {
-        let query = async {
-            let partition = relay.partition(PartitionCommand::Show).await.ok()?;
-            Some(Faults { partition, links: relay.link(LinkCommand::Show).await.ok()? })
-        };
-        if let Ok(Some(faults)) = timeout(POLL_TIMEOUT, query).await {
-            return Some(faults);
-        }
-    }
-    None
-}
-
-impl Faults {
-    /// Whether traffic in this direction is blocked.
-    pub fn is_cut(&self, from: &str, to: &str) -> bool {
-        let group =
-            |node: &str| self.partition.groups.iter().position(|group| group.iter().any(|member| member == node));
-        group(from) != group(to) || self.links.cuts.iter().any(|cut| cut.from == from && cut.to == to)
-    }
-
-    /// Whether any fault is injected.
-    pub fn any(&self) -> bool {
-        let LinkReply { cuts, delay_ms, loss_percent, .. } = &self.links;
-        self.partition.groups.len() > 1 || !cuts.is_empty() || *delay_ms != (0, 0) || *loss_percent > 0.0
+    Snapshot {
+        members: members::merge(&nodes),
+        findings: members::newest(&nodes).map(|node| node.status.findings.clone()).unwrap_or_default(),
+        nodes: positions.into_iter().zip(nodes).collect(),
+        relays,
+        faults,
+        ..Snapshot::default()
     }
 }
 

@@ -3,8 +3,9 @@
 use std::f64::consts::{PI, TAU};
 
 use maud::{Markup, html};
+use raftbank_frontend::members::{Member, UNREACHABLE};
 
-use super::status_poller::{Member, Snapshot};
+use super::status_poller::Snapshot;
 
 /// At most this many nodes fit in the ring.
 const NODES_MAX: usize = 9;
@@ -23,7 +24,7 @@ pub fn draw(snapshot: &Snapshot, is_clickable: bool) -> Markup {
         let angle = first + TAU * at as f64 / members.len() as f64;
         (CENTRE.0 + RING.0 * angle.cos(), CENTRE.1 + RING.1 * angle.sin())
     };
-    let highest = members.iter().map(|member| member.height).max().unwrap_or(0);
+    let highest = members.iter().filter_map(|member| member.height).max().unwrap_or(0);
     // Relays go below the lowest node and its caption.
     let relays = (0..members.len()).map(|at| position(at).1).fold(0.0, f64::max).round() + NODE + 28.0;
     let height = if snapshot.relays.is_empty() { relays } else { relays + 48.0 };
@@ -65,14 +66,14 @@ fn link(
 }
 
 fn node(member: &Member, (x, y): (f64, f64), highest: u64) -> Markup {
-    let behind = highest - member.height.min(highest);
+    let behind = highest - member.height.unwrap_or(highest).min(highest);
     let (x, y) = (x.round(), y.round());
     html! {
         g {
             circle class={ "node " (member.role) } cx=(x) cy=(y) r=(NODE) {}
             text x=(x) y=(y - 3.0) font-weight="600" { (short(&member.id, 8)) title { (member.id) } }
             text.role x=(x) y=(y + 13.0) { (member.role) }
-            @if behind > 0 && member.role != "offline" { text.faint x=(x) y=(y + NODE + 14.0) { (behind) " behind" } }
+            @if behind > 0 && member.role != UNREACHABLE { text.faint x=(x) y=(y + NODE + 14.0) { (behind) " behind" } }
         }
     }
 }
@@ -95,9 +96,13 @@ fn listed(names: &[String]) -> String {
 
 /// The state in one sentence, used as the heading and for screen readers.
 pub fn summary(snapshot: &Snapshot) -> String {
-    match snapshot.members.iter().find(|member| member.role == "leader") {
+    match snapshot.members.iter().find(|member| member.is_leader()) {
         _ if snapshot.members.is_empty() => "No node is reachable.".to_owned(),
         Some(leader) => format!("{} is the leader of a {}-node cluster.", leader.id, snapshot.members.len()),
+        // A gateway on the small side of a partition cannot know more.
+        None if snapshot.members.iter().any(|member| member.role == UNREACHABLE) => {
+            format!("The {}-node cluster has no leader that this gateway knows of.", snapshot.members.len())
+        }
         None => format!("The {}-node cluster has no leader.", snapshot.members.len()),
     }
 }

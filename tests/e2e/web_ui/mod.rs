@@ -1,12 +1,14 @@
 //! The web UI as a console for support and accounting, checked in the HTML that the gateway serves.
 
 mod cards;
+mod cluster;
 mod payments;
 mod proofs;
 mod reviews;
 mod wallets;
 
 use std::io::{Read, Write};
+use std::net::TcpStream;
 
 use raftbank_client::ledger::Day;
 use raftbank_client::when;
@@ -77,13 +79,7 @@ impl Market {
     }
 
     fn send(&self, token: &str, what: &str, form: &str) -> Page {
-        let (mut stream, mut response) = (self.gateway.connect().unwrap(), String::new());
-        let head = format!("{what} HTTP/1.0\r\ncookie: raftbank={token}\r\ncontent-length: {}", form.len());
-        write!(stream, "{head}\r\n\r\n{form}").unwrap();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, html) = response.split_once("\r\n\r\n").unwrap();
-        let location = head.lines().find_map(|line| line.strip_prefix("location: ")).unwrap_or_default().to_owned();
-        Page { status: head[9..12].parse().unwrap(), location, head: head.to_owned(), html: html.to_owned() }
+        Page::fetch(self.gateway.connect().unwrap(), token, what, form)
     }
 
     fn get_as(&self, token: &str, path: &str) -> Page {
@@ -113,6 +109,16 @@ impl Market {
 }
 
 impl Page {
+    fn fetch(mut stream: TcpStream, token: &str, what: &str, form: &str) -> Self {
+        let head = format!("{what} HTTP/1.0\r\ncookie: raftbank={token}\r\ncontent-length: {}", form.len());
+        write!(stream, "{head}\r\n\r\n{form}").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        let (head, html) = response.split_once("\r\n\r\n").unwrap();
+        let location = head.lines().find_map(|line| line.strip_prefix("location: ")).unwrap_or_default().to_owned();
+        Self { status: head[9..12].parse().unwrap(), location, head: head.to_owned(), html: html.to_owned() }
+    }
+
     /// The text of its `main` element.
     fn text(&self) -> String {
         let parts = between(&self.html, "<main>", "</main>").split('<');
