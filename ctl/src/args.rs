@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
-use raftbank_client::{Calendar, Span, when};
+use raftbank_client::bodies::Amount;
+use raftbank_client::{Calendar, Span, money, when};
 use raftbank_ledger::{Day, TIMEOUT_MS_MAX};
 
+use crate::failure::Failure;
 use crate::typed::Moment;
 
 /// The `--id` flag of a write.
@@ -57,6 +59,30 @@ pub struct MemoArg {
     /// A description of up to 256 bytes, stored with the transfer.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true, allow_hyphen_values = true)]
     pub memo: String,
+}
+
+/// An optional amount, which may follow the other arguments or `--amount`. Each command describes it in its own words.
+#[derive(Clone, Debug, Args)]
+#[group(id = "any_amount", multiple = false)]
+pub struct AmountArg {
+    #[arg(allow_hyphen_values = true)]
+    amount: Option<String>,
+    /// The same as AMOUNT. Scripts should use it: if a variable is empty, this form fails, and the other takes its default.
+    #[arg(long = "amount", value_name = "AMOUNT", allow_hyphen_values = true)]
+    amount_flag: Option<String>,
+}
+
+impl AmountArg {
+    /// The amount, in whichever form it was given. The ledger's advice for a negative one is to swap the accounts, and
+    /// these commands name none.
+    pub fn get(self) -> Result<Option<Amount>, Failure> {
+        match self.amount.or(self.amount_flag) {
+            Some(text) if text.strip_prefix('-').is_some_and(|rest| money::check(rest).is_ok()) => {
+                Err(Failure::usage("bad_amount", format!("the amount must be positive, not {text}")))
+            }
+            amount => Ok(amount.map(Amount)),
+        }
+    }
 }
 
 /// The expected asset of a write's amount.

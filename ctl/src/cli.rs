@@ -1,13 +1,13 @@
 //! The list of all commands, grouped as in `--help`. Each command's arguments and examples are in its own file.
 
-use std::collections::BTreeSet;
+mod parse;
 
 use clap::builder::StyledStr;
-use clap::error::ErrorKind;
-use clap::{Arg, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Command, CommandFactory, Parser, Subcommand};
 
+pub use self::parse::{advice, parse};
 use crate::context::{Context, Options};
-use crate::failure::Failure;
+use crate::failure::{Failure, NO_QUORUM_HINT};
 use crate::verbs::{
     accounts, asset, backup, balance, blocks, checkpoint, consistency, controls, debug, diff, doctor, draw, export,
     faults, find, get, history, holds, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse,
@@ -29,7 +29,7 @@ const EXAMPLES: &str = "\
 Examples:
   bankctl transfer alice bob 40 --memo rent --id rent-2026-11
   bankctl transfer --batch payments.csv --id-prefix 2026-11
-  bankctl -o json status
+  bankctl status --json
   bankctl transfer --help           help for one command
 
 Exit codes:
@@ -67,16 +67,16 @@ pub enum Verb {
     Open(writes::OpenArgs),
     /// Deposit money from `world` into an account
     #[command(
-        visible_alias = "deposit",
-        after_help = "Examples:\n  bankctl credit alice 100\n  bankctl credit alice 100 --memo \"first deposit\""
+        visible_alias = "credit",
+        after_help = "Examples:\n  bankctl deposit alice 100\n  bankctl deposit alice 100 --memo \"first deposit\""
     )]
-    Credit(writes::CashArgs),
+    Deposit(writes::CashArgs),
     /// Withdraw money from an account to `world`
     #[command(
-        visible_alias = "withdraw",
-        after_help = "Examples:\n  bankctl debit alice 100\n  bankctl debit alice 100 --memo \"at the counter\""
+        visible_alias = "debit",
+        after_help = "Examples:\n  bankctl withdraw alice 100\n  bankctl withdraw alice 100 --memo \"at the counter\""
     )]
-    Debit(writes::CashArgs),
+    Withdraw(writes::CashArgs),
     /// Transfer money between accounts, singly or from a file
     Transfer(transfer::TransferArgs),
     /// Pay from several accounts in order
@@ -90,11 +90,11 @@ Example:
     Sweep(draw::SweepArgs),
     /// Execute several transfers atomically
     Linked(linked::LinkedArgs),
-    /// Execute transfers, holds, posts and refunds atomically
+    /// Execute transfers, holds, captures and refunds atomically
     Transaction(transaction::TransactionArgs),
     /// Refund a payment in full or in part
-    #[command(visible_alias = "refund")]
-    Reverse(reverse::ReverseArgs),
+    #[command(visible_alias = "reverse")]
+    Refund(reverse::ReverseArgs),
     /// Show an account's balance and the amount on hold
     Balance(balance::BalanceArgs),
     /// List all accounts (the trial balance; it sums to 0)
@@ -127,17 +127,17 @@ Example:
     ///
     /// Scripts can also write commands to it, one per line. Commands are pipelined and results are printed in order. A
     /// command that may depend on an earlier one waits for it; type `help` in the shell for the rules.
-    #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > credit 10\n  > query")]
+    #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > deposit 10\n  > query")]
     Shell,
 
     /// Place a hold: reserve funds now, capture them later
     Hold(transfer::HoldArgs),
-    /// List holds (pending transfers)
-    #[command(visible_alias = "holds")]
-    Pending(pending::PendingArgs),
-    /// Post (capture) a hold in full or in part
-    #[command(visible_alias = "capture")]
-    Post(holds::PostArgs),
+    /// List the open holds
+    #[command(visible_alias = "pending")]
+    Holds(pending::PendingArgs),
+    /// Capture a hold in full or in part
+    #[command(visible_alias = "post")]
+    Capture(holds::CaptureArgs),
     /// Raise, lower or extend a hold
     Adjust(holds::AdjustArgs),
     /// Void a hold, releasing its funds
@@ -161,8 +161,15 @@ Example:
     /// List blocks
     Blocks(blocks::BlocksArgs),
 
-    /// Show the status of a node and its peers
-    #[command(after_help = "Example:\n  bankctl -o json status")]
+    /// Show each member's role, term, height and head
+    #[command(after_help = "\
+Asks every node on this machine, unless --node, --socket or BANKCTL_SOCKET selects some. The row of any other member \
+is what a node last heard from it, and is marked.
+
+Examples:
+  bankctl status
+  bankctl status --node n2      # only what n2 knows
+  bankctl status --json")]
     Status,
     /// Set up a cluster, or a machine as one of its members
     Cluster(cluster::ClusterArgs),
@@ -230,6 +237,9 @@ Example:
     Demo(demo::DemoArgs),
     /// Benchmark a running cluster (writes to its ledger)
     Bench(bench::BenchArgs),
+    /// Print bankctl's version
+    #[command(after_help = "`bankctl upgrade` shows the versions of the nodes.\n\nExample:\n  bankctl version")]
+    Version,
 }
 
 /// Returns the clap command, with its subcommands grouped in `--help`.
@@ -252,47 +262,31 @@ pub fn command() -> Command {
     command.help_template(StyledStr::from(template))
 }
 
-/// Parses a command line, including the program name.
-pub fn parse(words: impl IntoIterator<Item = impl Into<std::ffi::OsString> + Clone>) -> Result<Args, clap::Error> {
-    let words: Vec<std::ffi::OsString> = words.into_iter().map(Into::into).collect();
-    let mut matches = command().try_get_matches_from(&words)?;
-    // Counted first, because `authors` builds and parses the whole command a second time.
-    let by_count = words.iter().filter(|word| word.as_encoded_bytes().starts_with(b"--by")).count();
-    if by_count > 1 && matches.contains_id("by") && authors(&words).len() > 1 {
-        return Err(command().error(ErrorKind::ArgumentConflict, "--by is given twice, with different names"));
-    }
-    Args::from_arg_matches_mut(&mut matches)
-}
-
-/// The values of `--by` on both sides of a command's name. clap keeps only the last value of a global option.
-fn authors(words: &[std::ffi::OsString]) -> BTreeSet<String> {
-    fn with_own_flag(command: Command) -> Command {
-        command.arg(Arg::new("by").long("by")).mut_subcommands(with_own_flag)
-    }
-    let command = Args::command().mut_arg("by", |by| by.global(false)).mut_subcommands(with_own_flag);
-    let matches = command.try_get_matches_from(words).ok();
-    let levels = std::iter::successors(matches.as_ref(), |level| Some(level.subcommand()?.1));
-    levels.filter_map(|level| level.get_one::<String>("by").cloned()).collect()
-}
-
 /// Runs one command. A failure mentions any injected faults that may have caused it.
 pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> {
-    match run(context, verb).await {
-        Err(failure) => Err(faults::explain(context, failure).await),
-        done => done,
+    let takes_local = match &verb {
+        Verb::Balance(args) => args.is_current(),
+        Verb::Accounts(args) => args.is_current(),
+        Verb::Get(_) => true,
+        _ => false,
+    };
+    let Err(mut failure) = run(context, verb).await else { return Ok(()) };
+    if takes_local && failure.next == [NO_QUORUM_HINT] {
+        failure.next.push("use --local to read this node's possibly stale state".to_owned());
     }
+    Err(faults::explain(context, failure).await)
 }
 
 async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
     match verb {
         Verb::Open(args) => writes::open(context, args).await,
-        Verb::Credit(args) => writes::credit(context, args).await,
-        Verb::Debit(args) => writes::debit(context, args).await,
+        Verb::Deposit(args) => writes::deposit(context, args).await,
+        Verb::Withdraw(args) => writes::withdraw(context, args).await,
         Verb::Transfer(args) => transfer::run(context, args).await,
         Verb::Draw(args) => draw::draw(context, args).await,
         Verb::Sweep(args) => draw::sweep(context, args).await,
         Verb::Linked(args) => linked::run(context, args).await,
-        Verb::Reverse(args) => reverse::run(context, args).await,
+        Verb::Refund(args) => reverse::run(context, args).await,
         Verb::Overdraft(args) => writes::overdraft(context, args).await,
         Verb::Annotate(args) => writes::annotate(context, args).await,
         Verb::Close(args) => writes::close(context, args).await,
@@ -312,8 +306,8 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         // The shell runs the other commands, so `run` in lib.rs starts it.
         Verb::Shell => unreachable!("the shell is not dispatched"),
         Verb::Hold(args) => transfer::run(context, args.into()).await,
-        Verb::Pending(args) => pending::run(context, args).await,
-        Verb::Post(args) => holds::post(context, args).await,
+        Verb::Holds(args) => pending::run(context, args).await,
+        Verb::Capture(args) => holds::capture(context, args).await,
         Verb::Adjust(args) => holds::adjust(context, args).await,
         Verb::Void(args) => holds::void(context, args).await,
         Verb::Show(args) => show::run(context, args).await,
@@ -349,6 +343,11 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Dev { action } => dev::run(context, action).await,
         Verb::Demo(args) => demo::run(context, args).await,
         Verb::Bench(args) => bench::run(context, args).await,
+        Verb::Version => {
+            let version = env!("CARGO_PKG_VERSION");
+            context.out.result(serde_json::json!({ "version": version }), || format!("bankctl {version}"));
+            Ok(())
+        }
     }
 }
 

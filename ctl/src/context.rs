@@ -10,6 +10,7 @@ use raftbank_client::{ApiError, Calendar, NodeClient, RelayClient};
 use tokio::time::timeout;
 
 use crate::args::duration;
+use crate::failure::Failure;
 use crate::local::sockets;
 use crate::output::{Format, Out, note, waiting};
 use crate::typed::Moment;
@@ -29,6 +30,10 @@ pub struct Options {
     #[arg(long = "socket", global = true, value_name = "PATH")]
     pub sockets: Vec<PathBuf>,
 
+    /// The node to use, by its name: one of those sockets, or a node on this machine.
+    #[arg(long = "node", global = true, value_name = "NAME")]
+    pub node_name: Option<String>,
+
     /// The relay's Unix socket, used by `partition` and `link`. If repeated, the first that responds is used. Default:
     /// BANKCTL_RELAY_SOCKET, then the socket next to the node's, then the local relay, then any relay through the
     /// node, which takes changes only from root.
@@ -38,6 +43,10 @@ pub struct Options {
     /// Output format.
     #[arg(short, long, global = true, value_enum, value_name = "FORMAT", default_value = "table")]
     pub output: Format,
+
+    /// Short for --output json.
+    #[arg(long, global = true)]
+    pub json: bool,
 
     /// Format CSV for spreadsheets: add a UTF-8 byte order mark, and prefix an apostrophe to ids, names and memos that
     /// would otherwise be read as numbers or dates.
@@ -51,6 +60,18 @@ pub struct Options {
     /// Request timeout, such as 30s or 500ms. Default: 5s, or longer if the cluster is configured with slow timers.
     #[arg(long, global = true, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
+}
+
+impl Options {
+    /// Replaces `--node` by that node's socket. A line of the shell inherits the shell's sockets as candidates.
+    pub async fn with_node_selected(mut self, inherited: &[PathBuf]) -> Result<Self, Failure> {
+        let Some(name) = self.node_name.take() else { return Ok(self) };
+        let lists = [self.sockets, inherited.to_vec(), from_environment("BANKCTL_SOCKET")];
+        let listed = lists.into_iter().find(|sockets| !sockets.is_empty());
+        let candidates = listed.unwrap_or_else(|| sockets::all_nodes(Path::new("/"), Path::new("")));
+        self.sockets = vec![sockets::of_node(&name, candidates).await?];
+        Ok(self)
+    }
 }
 
 /// The state that all commands share.
@@ -70,14 +91,14 @@ pub struct Context {
     pub by: Option<String>,
     /// The node sockets that the user specified.
     pub sockets: Vec<PathBuf>,
-    /// The preferred node's socket.
-    first: PathBuf,
+    /// The sockets of `node`, the preferred one first.
+    pub node_sockets: Vec<PathBuf>,
 }
 
 impl Context {
     /// Builds the context from the flags, without connecting.
     pub fn new(options: Options) -> Self {
-        let Options { sockets, relay_sockets, output, excel, by, timeout } = options;
+        let Options { sockets, relay_sockets, output, excel, by, timeout, .. } = options;
         if excel {
             crate::csv::for_excel();
         }
@@ -87,8 +108,8 @@ impl Context {
         let nodes = if sockets.is_empty() { sockets::nodes(root, Path::new("")) } else { sockets.clone() };
         let is_relay_named = !relay_sockets.is_empty();
         let relays = if is_relay_named { relay_sockets } else { sockets::relays(&nodes[0], root) };
-        let (first, limit) = (nodes[0].clone(), timeout.unwrap_or(TIMEOUT));
-        let node = NodeClient::of_any(nodes, limit);
+        let limit = timeout.unwrap_or(TIMEOUT);
+        let node = NodeClient::of_any(nodes.clone(), limit);
         let node = by.as_ref().map_or(node.clone(), |by| node.on_behalf_of(by));
         Self {
             node: if timeout.is_none() { node.paced() } else { node },
@@ -98,14 +119,14 @@ impl Context {
             timeout: limit,
             by,
             sockets,
-            first,
+            node_sockets: nodes,
         }
     }
 
     /// The context of one line of the shell. Its output format stays the shell's, which programs parse.
     pub fn overridden_by(&self, line: Options) -> Self {
         let mut context = self.clone();
-        let Options { sockets, relay_sockets, by, timeout, output: _, excel: _ } = line.clone();
+        let Options { sockets, relay_sockets, by, timeout, .. } = line.clone();
         if !sockets.is_empty() {
             let (by, timeout) = (self.by.clone(), Some(self.node.timeout()));
             context = Self { out: self.out, ..Self::new(Options { by, timeout, excel: false, ..line }) };
@@ -125,9 +146,14 @@ impl Context {
 
     /// Prints a note if a local read was served by another node than the preferred one.
     pub async fn say_who(&self) {
-        let socket = self.node.socket().await;
-        if socket != self.first {
-            note(&format!("served by {} instead of {}", socket.display(), self.first.display()));
+        self.say_served_by(&self.node.socket().await);
+    }
+
+    /// Prints a note unless this is the preferred node's socket.
+    pub fn say_served_by(&self, socket: &Path) {
+        let preferred = &self.node_sockets[0];
+        if socket != preferred {
+            note(&format!("served by {} instead of {}", socket.display(), preferred.display()));
         }
     }
 

@@ -1,19 +1,18 @@
 //! Requests, times and sizes in words.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-
 use raftbank_api::{ApiError, HELD_ROWS_MAX};
 use raftbank_client::text::visible;
 use raftbank_client::{Moved, NodeClient};
+use raftbank_frontend::words::{counted, duration};
 use raftbank_ledger::{
     Account, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Movement, Operation,
     Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
 };
+use std::collections::{BTreeMap, BTreeSet};
 
-/// A time span, in words.
-pub fn duration(ms: u64) -> String {
-    humantime::format_duration(Duration::from_millis(ms)).to_string()
+/// What a line did to its amount. The ledger's released word for a capture is "posted".
+pub fn participle(kind: LineKind) -> &'static str {
+    if kind.captures() { "captured" } else { kind.participle() }
 }
 
 /// Formats a size in binary units.
@@ -48,7 +47,7 @@ pub fn about(operation: &Operation) -> Vec<String> {
             let sums = totals.rows().iter().map(total);
             return [format!("{prefix}*  as of height {as_of}")].into_iter().chain(sums).collect();
         }
-        Operation::Asset(asset) => format!("{asset}, {} decimals", asset.decimals()),
+        Operation::Asset(asset) => format!("{asset}, {}", counted(asset.decimals(), "decimal")),
         Operation::Reverse { original, memo, .. } => {
             let mut lines = Vec::new();
             movements(operation, None, |Movement { from, to, amount, .. }| {
@@ -59,7 +58,7 @@ pub fn about(operation: &Operation) -> Vec<String> {
         }
         Operation::Transfer { from, to, amount, memo } => with_memo(format!("{from} -> {to}  {amount}"), memo),
         Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
-            let eyes = if *four_eyes { ", to be posted by somebody else" } else { "" };
+            let eyes = if *four_eyes { ", to be captured by somebody else" } else { "" };
             with_memo(format!("{from} -> {to}  {amount}  for {}{eyes}", duration(*timeout_ms)), memo)
         }
         Operation::Linked { legs } => {
@@ -135,7 +134,7 @@ pub fn effects(entry: &Entry) -> Vec<String> {
         }
         let payment = refunds.map(|id| format!(" of {id}")).unwrap_or_default();
         let part = refunded_step.map(|step| format!(", step {step}")).unwrap_or_default();
-        format!("{} {amount}{payment}{part}: {from} -> {to}{}", kind.participle(), forced(*is_forced))
+        format!("{} {amount}{payment}{part}: {from} -> {to}{}", participle(*kind), forced(*is_forced))
     };
     let (lines, mut texts) = (entry.lines(&[]), Vec::new());
     for (number, step) in transaction.steps.iter().enumerate().filter(|(_, step)| step.leg().is_none()) {

@@ -4,6 +4,9 @@ use clap::error::ErrorKind;
 use raftbank_api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED};
 use raftbank_client::Culprit;
 
+/// The hint for a read that found no quorum.
+pub const NO_QUORUM_HINT: &str = "bankctl status shows which members are missing";
+
 /// A failed command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
@@ -53,7 +56,11 @@ impl Failure {
         let text = error.to_string();
         // Take the whole first paragraph: clap lists missing arguments on its continuation lines.
         let lines: Vec<&str> = text.lines().map(str::trim).take_while(|line| !line.is_empty()).collect();
-        Self::usage("usage", lines.join(" ").trim_start_matches("error: "))
+        let tips = text.lines().filter_map(|line| line.strip_prefix("  tip: "));
+        Self {
+            next: tips.map(str::to_owned).collect(),
+            ..Self::usage("usage", lines.join(" ").trim_start_matches("error: "))
+        }
     }
 
     /// A bug or an operating system error.
@@ -103,13 +110,11 @@ impl From<ApiError> for Failure {
             "member_unreachable" => "check that it is running: run bankctl doctor on its machine",
             "member_behind" | "not_taken_over" => "check each member's height with bankctl status, then retry",
             "no_leader" => "check bankctl status",
-            "timeout" if message.starts_with("no quorum") || message.starts_with("no majority") => {
-                "check bankctl status; use --local to read this node's possibly stale state"
-            }
+            "timeout" if message.starts_with("no quorum") || message.starts_with("no majority") => NO_QUORUM_HINT,
             "timeout" => "check bankctl status, or wait longer with --timeout 30s",
             "bad_block" | "malformed" | "wrong_keys" | "not_signed" | "not_proven" => "bankctl verify",
             "balance_differs" => "run bankctl verify, then compare with another node using bankctl diff",
-            "unknown_pending" => "bankctl pending lists the open holds",
+            "unknown_pending" => "bankctl holds lists the open holds",
             UPGRADE_REQUIRED => "bankctl upgrade shows what each member supports",
             OLD_CLIENTS => "upgrade or stop them, or override with bankctl upgrade finalize --force",
             "asset_missing" => "specify the asset with --asset CODE",

@@ -12,6 +12,7 @@ mod describe;
 mod dev;
 mod failure;
 mod files;
+mod interrupt;
 mod local;
 mod output;
 mod payment_file;
@@ -59,8 +60,8 @@ pub fn run() -> u8 {
             return 1;
         }
     };
-    let mut context = Context::new(args.options);
     let done = runtime.block_on(async {
+        let mut context = Context::new(args.options.with_node_selected(&[]).await?);
         match args.verb {
             Verb::Shell => shell::run(&mut context).await,
             verb => cli::dispatch(&mut context, verb).await,
@@ -85,12 +86,12 @@ fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
     }
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
     let json = words.windows(2).any(|pair| ["-o", "--output"].contains(&&*pair[0]) && pair[1].starts_with("json"))
-        || words.iter().any(|word| ["-ojson", "-o=json", "--output=json"].iter().any(|start| word.starts_with(start)));
+        || words.iter().any(|word| ["-ojson", "-o=json", "--output=json"].iter().any(|start| word.starts_with(start)))
+        || words.iter().any(|word| word == "--json");
     if json {
         Out::new(Format::Json).failure(&Failure::from_clap(error));
     } else {
-        // clap's own printing would pass on any control characters in the argument that it quotes.
-        output::note(output::bounded(&error.to_string()).trim_end());
+        Out::new(Format::Table).usage(error);
     }
     2
 }

@@ -46,7 +46,7 @@ pub enum Format {
 pub enum Printed {
     /// Bytes for standard output.
     Data(Vec<u8>),
-    /// A line for standard error.
+    /// A line for standard error, in which users' text is escaped.
     Note(String),
     /// A generated request id, which was already printed.
     Id(String),
@@ -145,7 +145,7 @@ impl Out {
         if self.is_json() {
             return json_line(failure_json(failure));
         }
-        styled_note(&format!("{} {}", self.red("error:"), visible_lines(&bounded(&failure.message))));
+        self.error(&failure.message);
         if let Some((height, index, duplicate)) = failure.recorded {
             let again = if duplicate { ", by an earlier attempt" } else { "" };
             note(&format!("       recorded at height {height}, index {index}{again}"));
@@ -156,6 +156,21 @@ impl Out {
         for next in &failure.next {
             note(&format!("  next: {}", bounded(next)));
         }
+    }
+
+    /// Prints what clap has to say. Its own printing would pass on any control characters in a word that it quotes.
+    pub fn usage(&self, error: &clap::Error) {
+        let text = error.to_string();
+        match text.trim_end().strip_prefix("error: ") {
+            Some(message) => self.error(message),
+            None => note(&bounded(text.trim_end())),
+        }
+    }
+
+    fn error(&self, message: &str) {
+        // With `2>log`, only standard output is a terminal.
+        let label = if io::stderr().is_terminal() { self.red("error:") } else { "error:".to_owned() };
+        escaped_note(&format!("{label} {}", visible_lines(&bounded(message))));
     }
 
     /// Bold on a terminal.
@@ -281,10 +296,11 @@ pub fn visible_lines(text: &str) -> String {
 
 /// A line on standard error. Messages quote what users wrote, so control characters are escaped here, for all of them.
 pub fn note(text: &str) {
-    styled_note(&visible_lines(text));
+    escaped_note(&visible_lines(text));
 }
 
-fn styled_note(text: &str) {
+/// A line on standard error whose only escape codes are this program's own, because the rest was escaped already.
+pub fn escaped_note(text: &str) {
     if !try_capture(|| Printed::Note(text.to_owned())) {
         let _ = writeln!(io::stderr(), "{text}"); // standard error may be closed
     }

@@ -21,17 +21,17 @@ use crate::files;
 use crate::output::{Format, Out, Printed, bounded, capture, line, note, reader_has_gone, visible_lines};
 
 const HELP: &str = "\
-use ACCOUNT       select the account for query, credit N and debit N
+use ACCOUNT       select the account for query, deposit N and withdraw N
 query [ACCOUNT]   show its balance
-credit N          deposit (also: deposit N); add a description with --memo TEXT
-debit N           withdraw (also: withdraw N)
+deposit N         (also: credit N); add a description with --memo TEXT
+withdraw N        (also: debit N)
 exit              quit (or Ctrl-D)
-bankctl's own commands also work: open, annotate, balance, accounts, transfer, draw, sweep, hold, holds (pending),
-capture (post), adjust, void, linked, put, get, show, history, statement, search (find), transaction, refund, freeze,
-unfreeze, period, receipt, status, block, blocks, verify, partition, link
+bankctl's own commands also work: open, annotate, balance, accounts, transfer, draw, sweep, hold, holds, capture,
+adjust, void, linked, put, get, show, history, statement, search, transaction, refund, freeze, unfreeze, period,
+receipt, status, block, blocks, verify, partition, link
 
 Commands are pipelined: you can enter the next before the previous one completes. Results are printed in order.
-- payments (transfer, hold, credit, debit) run concurrently, unless one pays into an account that another draws on
+- payments (transfer, hold, deposit, withdraw) run concurrently, unless one pays into an account that another draws on
 - queries (balance, query, accounts, get) run concurrently, but wait for all earlier payments
 - any other command waits for all earlier commands";
 
@@ -106,8 +106,8 @@ impl CommandEffect {
         match verb {
             Verb::Transfer(args) => args.parties().map(|(from, to)| payment(from, to)),
             Verb::Hold(args) => Some(payment(&args.from, &args.to)),
-            Verb::Credit(args) => Some(payment("world", &args.account)),
-            Verb::Debit(args) => Some(payment(&args.account, "world")),
+            Verb::Deposit(args) => Some(payment("world", &args.account)),
+            Verb::Withdraw(args) => Some(payment(&args.account, "world")),
             Verb::Balance(args) => args.is_current().then_some(Self::Query),
             Verb::Accounts(_) | Verb::Get(_) => Some(Self::Query),
             _ => None,
@@ -229,13 +229,19 @@ impl Shell {
                 self.begin(text, CommandEffect::Local, async move {
                     match out.is_json() && error.use_stderr() {
                         true => out.failure(&Failure::from_clap(&error)),
-                        false => note(bounded(&error.to_string()).trim_end()),
+                        false => out.usage(&error),
                     }
                 });
                 return true;
             }
         };
-        let mut context = context.overridden_by(options);
+        let mut context = match options.with_node_selected(&context.sockets).await {
+            Ok(options) => context.overridden_by(options),
+            Err(failure) => {
+                self.reject(text, out, failure);
+                return true;
+            }
+        };
         let Some(effect) = CommandEffect::of(&verb) else {
             self.wait_for(&context, |_| true).await;
             if let Err(failure) = cli::dispatch(&mut context, verb).await {
@@ -288,7 +294,8 @@ impl Shell {
             words[0] = "balance";
         }
         if cli::command().find_subcommand(words[0]).is_none() {
-            return usage(format!("Invalid command {:?}; help lists the commands", words[0]));
+            let failure = Failure::usage("usage", format!("Invalid command {:?}; help lists the commands", words[0]));
+            return Err(LineError::Usage(Failure { next: Vec::from_iter(cli::advice(words[0])), ..failure }));
         }
         let args = cli::parse(std::iter::once("bankctl").chain(words)).map_err(LineError::Arguments)?;
         match args.verb {

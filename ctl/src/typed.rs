@@ -45,6 +45,12 @@ pub fn moment(text: &str) -> Result<Moment, String> {
     Ok(Moment { text: text.to_owned(), in_utc: when::when(text)? })
 }
 
+/// Reads a [`Moment`] for a report that goes by value date, and so must not suggest a time or a height.
+pub fn day(text: &str) -> Result<Moment, String> {
+    let in_utc = when::when(text).map_err(|_| "expected a date such as 2026-11-30, today or yesterday")?;
+    Ok(Moment { text: text.to_owned(), in_utc })
+}
+
 /// Reads the point to restore to, where a misreading would drop or keep the wrong payments.
 pub fn restore_point(text: &str) -> Result<When, String> {
     if let Some(warning) = clock_without_colon(text) {

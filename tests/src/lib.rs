@@ -22,6 +22,7 @@ pub mod rules;
 pub mod sim;
 pub mod supervisor;
 pub mod tap;
+pub mod terminal;
 pub mod torture;
 pub mod vectors;
 pub mod volume;

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use raftbank_frontend::words;
 use raftbank_ledger::Asset;
 use serde_json::{Value, json};
 
@@ -40,7 +41,7 @@ pub fn announcement(args: &BenchArgs, plan: &LoadPlan, run: &str, asset: Asset) 
         nodes => format!("{nodes} nodes"),
     };
     let how = match plan.rate {
-        None => format!("from {} clients on {nodes}", plan.clients),
+        None => format!("from {} on {nodes}", words::counted(plan.clients, "client")),
         Some(rate) => format!("at {rate} requests per second on {nodes}"),
     };
     let _ = match args.mode {
@@ -157,7 +158,11 @@ fn load(args: &BenchArgs, plan: &LoadPlan) -> String {
     let rate = args.rate.map(|rate| format!(", {rate} requests due a second")).unwrap_or_default();
     let connections = plan.connections();
     let (mode, skew) = (value_name(mode), value_name(skew));
-    format!("{mode}{batch}, {clients} clients on {connections} connections{rate}, {accounts} accounts ({skew})")
+    format!(
+        "{mode}{batch}, {} on {}{rate}, {accounts} accounts ({skew})",
+        words::counted(clients, "client"),
+        words::counted(connections, "connection")
+    )
 }
 
 fn counted(sum: u64, codes: &std::collections::BTreeMap<String, u64>) -> String {

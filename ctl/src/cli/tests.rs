@@ -83,6 +83,75 @@ fn aliases_mean_their_commands() {
 }
 
 #[test]
+fn misspelt_option_creates_nothing_and_selects_no_prefix() {
+    for (line, word) in [
+        ("open", "--dryrun"),
+        ("put", "--x v"),
+        ("attest", "--hlep"),
+        ("totals", "--all"),
+        ("turnover", "--all"),
+        ("get --list", "--all"),
+    ] {
+        let error = parse(&format!("{line} {word}")).expect_err(line);
+        assert!(error.contains("unknown option --") && error.contains("as in: -- --"), "{error}");
+        parse(&format!("{line} -- {word}")).expect(line);
+        parse(&format!("{line} {}", &word[1..].replace("-h", "-x"))).expect("one hyphen is as released");
+    }
+    assert!(parse("open --dryrun").expect_err("a slip").contains("did you mean --dry-run?"));
+    assert!(parse("accounts --prefix --all").expect_err("a slip").contains("write --prefix=--all"));
+    for line in ["accounts --prefix=--all", "get --x", "balance --x", "transfer --x --y 1", "put k --x", "close --x"] {
+        parse(line).expect(line);
+    }
+    let error = parse("transfer --from alice --to bob --amount 5").expect_err("these are arguments");
+    assert!(error.starts_with("error: unknown option --to\n"), "{error}");
+}
+
+#[test]
+fn amount_has_two_forms_and_only_one_at_a_time() {
+    for command in ["capture h", "refund r", "adjust h"] {
+        for form in ["3", "--amount 3", "--amount=3"] {
+            assert!(meaning(&format!("{command} {form}")).contains("Some(\"3\")"), "{command} {form}");
+        }
+        parse(&format!("{command} 3 --amount 4")).expect_err(command);
+    }
+    parse("capture h 3 --partial").expect("a part");
+}
+
+#[test]
+fn unknown_command_leads_nowhere_harmful() {
+    for (word, advice) in [
+        ("delete", "a ledger deletes nothing"),
+        ("token", "raftbank-httpd token"),
+        ("send", "use transfer"),
+        ("tranfser", "did you mean transfer?"),
+        ("stat", "did you mean status?"),
+        ("deleted", "--help lists the commands"),
+        ("debug-it", "--help lists the commands"),
+    ] {
+        let error = parse(&format!("{word} alice")).expect_err(word);
+        assert!(error.contains(advice) && !error.contains("debit"), "{error}");
+    }
+}
+
+#[test]
+fn json_flag_is_the_json_format() {
+    for line in ["--json status", "status --json", "status --json -o json", "find -ojson"] {
+        let args = super::parse(std::iter::once("bankctl").chain(line.split(' '))).expect(line);
+        assert_eq!(args.options.output, crate::output::Format::Json, "{line}");
+    }
+    parse("-o csv accounts --json").expect_err("two formats");
+}
+
+#[test]
+fn turnover_suggests_only_days() {
+    let error = parse("turnover a --from 30.11").expect_err("malformed");
+    assert!(error.contains("expected a date such as 2026-11-30, today or yesterday") && !error.contains("18:00"));
+    for day in ["2026-11-30", "today", "yesterday"] {
+        assert!(meaning(&format!("turnover a --from {day}")).contains("in_utc: Day("), "{day}");
+    }
+}
+
+#[test]
 fn hold_is_always_a_pending_transfer() {
     assert_eq!(meaning("hold a b 5"), meaning("transfer a b 5 --pending 7d"));
     let options = "--four-eyes --asset EUR --memo rent --id h --meta k=v --dry-run";

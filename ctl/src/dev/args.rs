@@ -8,8 +8,8 @@ use clap::Subcommand;
 use raftbank_client::money;
 use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
 
-use super::events::Pair;
 use super::genesis::Accounts;
+use super::messages::Pair;
 use crate::args::{asset_definition, duration, number};
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
@@ -79,6 +79,13 @@ Examples:
         #[arg(long)]
         migrate: bool,
     },
+    /// Stop a running `dev up`, and keep its data
+    #[command(after_help = "Example:\n  bankctl dev down")]
+    Down {
+        /// The directory of the running `dev up`.
+        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+        dir: PathBuf,
+    },
     /// Exit with 0 if the gateway reaches a leader that has a quorum, and otherwise with 1
     #[command(after_help = "Example:\n  bankctl dev health --timeout 3s")]
     Health {
@@ -115,6 +122,9 @@ Examples:
     },
     /// Stream the messages between nodes
     #[command(after_help = "\
+An index is a position in the log. Each term begins with a no-op record, so a block's index is above its height. A \
+message that a partition or a cut link drops is marked. Under `link loss`, only the relay knows which ones are lost.
+
 Examples:
   bankctl dev messages             # in another terminal: bankctl dev kill n1
   bankctl dev messages --between n1,n2 --for 10s")]

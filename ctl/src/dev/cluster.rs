@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use raftbank_client::NodeClient;
+use raftbank_frontend::members::NodeView;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
@@ -20,7 +21,7 @@ use crate::local::paths::CONTROL_SOCKET;
 
 /// How long a slow process may delay readiness once there is a leader.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The same for the gateway, which an application calls as soon as the cluster is ready.
+/// How long the gateway may take to serve the ledger. An application calls it as soon as the cluster is ready.
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long each request may take while members join a migrated cluster.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -69,8 +70,7 @@ impl Cluster {
         let is_migration_due = migrate::is_due(&layout, options.migrate)?;
         process::stop_orphans(&layout).await;
         // After the orphans have released the port, and before a cluster is created.
-        let port = gateway::reserve_port(&layout, options.listen)?;
-        layout.make_way_for(&port)?;
+        let port = gateway::reserve_port(&mut layout, options.listen)?;
         layout.write_configs(options.slow)?;
         if is_migration_due {
             migrate::run(&daemon, &layout).await?;
@@ -141,18 +141,21 @@ impl Cluster {
         self.supervisor.pid(name)
     }
 
-    /// Waits until a linearizable read succeeds, then briefly for the remaining processes to accept connections.
-    pub async fn wait_until_ready(&self) {
+    /// Waits until a linearizable read succeeds, then briefly for the remaining nodes to accept connections. Returns
+    /// the view of the node that served the read.
+    pub async fn wait_until_ready(&self) -> NodeView {
         let nodes = &self.layout().nodes;
         let client = |node: &String| NodeClient::new(self.layout().socket(node), Duration::from_secs(1));
-        'leader: loop {
-            for node in nodes {
-                if client(node).accounts(false).await.is_ok() {
-                    break 'leader;
+        let view = 'leader: loop {
+            for node in nodes.iter().map(client) {
+                if node.accounts(false).await.is_ok()
+                    && let Ok(view) = NodeView::read(&node, false).await
+                {
+                    break 'leader view;
                 }
             }
             sleep(POLL_INTERVAL).await;
-        }
+        };
         let all = async {
             for node in nodes {
                 while self.pid(node).is_some() && client(node).connect().await.is_err() {
@@ -161,14 +164,25 @@ impl Cluster {
             }
         };
         let _ = timeout(STRAGGLER_TIMEOUT, all).await; // a straggler must not block readiness
-        let listening = async {
-            while let Some(http) = self.http()
-                && !http.is_listening().await
-            {
+        view
+    }
+
+    /// Waits until the gateway serves the ledger with this id. Whatever listens at its address may be another's.
+    pub async fn wait_for_gateway(&self, cluster: &[u8; 32]) -> Result<(), Failure> {
+        let Some(http) = self.supervisor.http() else { return Ok(()) };
+        let mut cause = "it does not respond".to_owned();
+        let served = async {
+            loop {
+                match http.check(cluster).await {
+                    Ok(()) => break,
+                    Err(why) => cause = why,
+                }
                 sleep(POLL_INTERVAL).await;
             }
         };
-        let _ = timeout(GATEWAY_TIMEOUT, listening).await; // the nodes are usable without it
+        let Err(_) = timeout(GATEWAY_TIMEOUT, served).await else { return Ok(()) };
+        let log = self.layout().log(HTTP);
+        Err(Failure::internal(cause).hint(format!("see {}, or start without a gateway: --no-http", log.display())))
     }
 
     /// Stops every process.

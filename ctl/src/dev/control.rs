@@ -1,10 +1,9 @@
-//! The control socket, through which other `bankctl dev` commands reach the running `dev up`.
-//!
-//! A connection carries one request line (`hello`, `start NAME` or `kill NAME`). The response is `ok` or an error message.
+//! The control socket, through which other `bankctl dev` commands and the gateway reach the running `dev up`.
 
 use std::path::Path;
 use std::time::Duration;
 
+pub use raftbank_frontend::supervisor::send;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::timeout;
@@ -32,15 +31,6 @@ pub async fn command(dir: &Path, what: &str, limit: Duration) -> Result<(), Fail
         Ok(Err(_)) => Err(not_running(dir)),
         Ok(Ok(_)) | Err(_) => Err(Failure::internal(format!("`bankctl dev up` did not {what} in time"))),
     }
-}
-
-/// Sends one request line and returns the response.
-pub async fn send(path: &Path, request: &str) -> std::io::Result<String> {
-    let mut stream = UnixStream::connect(path).await?;
-    stream.write_all(format!("{request}\n").as_bytes()).await?;
-    let mut response = String::new();
-    stream.take(4_096).read_to_string(&mut response).await?;
-    Ok(response.trim_end().to_owned())
 }
 
 pub async fn serve(listener: UnixListener, supervisor: Supervisor) {

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 
 use raftbank_ledger::LEVEL_SETTINGS;
 use serde_json::{Value, json};
-use tokio::net::TcpStream;
 
 use super::cluster::Options;
 use super::layout::{self, HTTP, Layout};
 use super::port::Port;
-use super::process;
+use super::{health, process};
 use crate::failure::Failure;
 use crate::local::command::{binary, find_own};
 use crate::local::files::table;
+use crate::local::paths::CONTROL_SOCKET;
 use crate::local::tokens::gateway_tokens;
 use crate::output::note;
 
@@ -50,7 +50,7 @@ impl Gateway {
         let mut settings = json!({
             "http": { "listen": listen, "tokens": layout.dir.join(TOKENS_FILE) },
             "bank": { "nodes": sockets(&layout.nodes), "relays": sockets(&layout.relays()) },
-            "page": { "switchboard": true },
+            "page": { "switchboard": true, "dev_socket": layout.dir.join(CONTROL_SOCKET) },
         });
         if uses_cluster_tokens(layout) {
             settings["http"]["cluster_tokens"] = json!(true);
@@ -76,14 +76,16 @@ impl Gateway {
         json!({ "pid": pid, "url": self.url(), "token": self.token })
     }
 
-    pub async fn is_listening(&self) -> bool {
-        TcpStream::connect(reachable(self.port.address)).await.is_ok()
+    /// Checks that it serves the ledger with this id.
+    pub async fn check(&self, cluster: &[u8; 32]) -> Result<(), String> {
+        health::check_gateway(&reachable(self.port.address).to_string(), cluster).await
     }
 }
 
 /// Reserves the address that the user chose, or else the default.
-pub fn reserve_port(layout: &Layout, listen: Option<SocketAddr>) -> Result<Port, Failure> {
+pub fn reserve_port(layout: &mut Layout, listen: Option<SocketAddr>) -> Result<Port, Failure> {
     let Some(address) = listen else { return default_port(layout) };
+    layout.make_way_for(address.port())?;
     Port::reserve(address).map_err(|error| {
         let (code, hint) = match error.kind() {
             ErrorKind::AddrInUse => ("in_use", "stop the program that uses the port, or choose another with --listen"),

@@ -33,14 +33,23 @@ pub async fn run(context: &Context, dir: &Path) -> Result<(), Failure> {
 async fn check(dir: &Path, limit: Duration) -> Result<(), String> {
     // Otherwise `cluster.json` is stale, and another program may have the port.
     control::send(&dir.join(CONTROL_SOCKET), "hello").await.map_err(|_| control::not_running(dir).message)?;
-    let Some(address) = layout::gateway_of(dir) else {
-        let sockets: Vec<PathBuf> = layout::nodes_of(dir).into_values().collect();
-        if sockets.is_empty() {
-            return Err(format!("{} has no readable cluster.json", dir.display()));
+    let sockets: Vec<PathBuf> = layout::nodes_of(dir).into_values().collect();
+    if sockets.is_empty() {
+        return Err(format!("{} has no readable cluster.json", dir.display()));
+    }
+    let nodes = NodeClient::of_any(sockets, limit);
+    match layout::gateway_of(dir) {
+        Some(address) => {
+            check_gateway(&address, &nodes.status().await.map_err(|error| error.message)?.cluster_id).await
         }
-        return NodeClient::of_any(sockets, limit).newest_height().await.map(drop).map_err(|error| error.message);
-    };
-    let response = readiness(&address).await.map_err(|error| format!("no gateway responds at {address}: {error}"))?;
+        None => nodes.newest_height().await.map(drop).map_err(|error| error.message),
+    }
+}
+
+/// Checks that the gateway at this address can read the ledger with this id.
+pub async fn check_gateway(address: &str, cluster: &[u8; 32]) -> Result<(), String> {
+    let response = readiness(address, cluster).await;
+    let response = response.map_err(|error| format!("no gateway responds at {address}: {error}"))?;
     if response.split(' ').nth(1) == Some("200") {
         return Ok(());
     }
@@ -50,9 +59,9 @@ async fn check(dir: &Path, limit: Duration) -> Result<(), String> {
 }
 
 /// The raw response of `/readyz`.
-async fn readiness(address: &str) -> io::Result<String> {
+async fn readiness(address: &str, cluster: &[u8; 32]) -> io::Result<String> {
     let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(b"GET /readyz HTTP/1.0\r\n\r\n").await?;
+    stream.write_all(format!("GET /readyz?cluster={} HTTP/1.0\r\n\r\n", hex::encode(cluster)).as_bytes()).await?;
     let mut response = String::new();
     stream.take(RESPONSE_BYTES_MAX).read_to_string(&mut response).await?;
     Ok(response)

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use raftbank_api::relay_list::LISTED_MAX;
+use raftbank_frontend::words::counted;
 use raftbank_ledger::NodeName;
 use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
@@ -45,8 +46,11 @@ impl Layout {
         let nodes = if genesis.exists() {
             let mut found = members(&genesis)?;
             if nodes.is_some_and(|wanted| usize::from(wanted) != found.len()) {
-                let message =
-                    format!("{} contains a cluster that was created with {} nodes", dir.display(), found.len());
+                let message = format!(
+                    "{} contains a cluster that was created with {}",
+                    dir.display(),
+                    counted(found.len(), "node")
+                );
                 return Err(Failure::usage("other_cluster", message).hint("omit -n, or use another --dir"));
             }
             // The members of a migrated cluster have joined it, but are in its genesis file too.
@@ -73,8 +77,8 @@ impl Layout {
     }
 
     /// Moves a relay that happens to have the port that the gateway wants.
-    pub fn make_way_for(&mut self, gateway: &Port) -> Result<(), Failure> {
-        if let Some(port) = self.ports.iter_mut().find(|port| port.address.port() == gateway.address.port()) {
+    pub fn make_way_for(&mut self, gateway_port: u16) -> Result<(), Failure> {
+        if let Some(port) = self.ports.iter_mut().find(|port| port.address.port() == gateway_port) {
             *port = Port::on_loopback(0)?;
         }
         Ok(())
@@ -214,6 +218,14 @@ pub fn nodes_of(dir: &Path) -> BTreeMap<String, PathBuf> {
     nodes.iter().filter_map(node).collect()
 }
 
+/// The nodes and relays of the cluster running in `dir` that are down.
+pub fn stopped_processes(dir: &Path) -> Vec<String> {
+    let cluster = cluster(dir).unwrap_or_default();
+    let all = ["relays", "nodes"].into_iter().filter_map(|list| cluster[list].as_array()).flatten();
+    let sockets = all.filter(|process| process["pid"].is_null()).filter_map(|process| process["socket"].as_str());
+    sockets.filter_map(|socket| Some(Path::new(socket).file_stem()?.to_str()?.to_owned())).collect()
+}
+
 /// The host and port of the gateway of the cluster running in `dir`, if it has one.
 pub fn gateway_of(dir: &Path) -> Option<String> {
     cluster(dir)?["http"]["url"].as_str()?.strip_prefix("http://").map(str::to_owned)
@@ -309,8 +321,9 @@ mod tests {
     fn relay_makes_way_for_the_gateway() {
         let dir = tempfile::tempdir().unwrap();
         let mut layout = Layout::prepare(dir.path(), None, None).unwrap();
-        let gateway = Port::reserve(layout.ports[1].address).unwrap();
-        layout.make_way_for(&gateway).unwrap();
+        let wanted = layout.ports[1].address;
+        layout.make_way_for(wanted.port()).unwrap();
+        let gateway = Port::reserve(wanted).unwrap();
         let addresses = [layout.ports[0].address, layout.ports[1].address, gateway.address];
         let listeners = addresses.map(TcpListener::bind);
         assert!(listeners.iter().all(Result::is_ok), "{listeners:?}");

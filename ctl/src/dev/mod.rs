@@ -1,14 +1,17 @@
 //! `bankctl dev`: runs a whole cluster on this machine without root, one process per daemon.
 
 mod add;
+pub mod advice;
 mod args;
 mod cluster;
 mod control;
+mod down;
 mod events;
 mod gateway;
 mod genesis;
 mod health;
 mod layout;
+mod messages;
 mod migrate;
 mod port;
 mod process;
@@ -17,6 +20,7 @@ mod supervisor;
 use std::path::Path;
 use std::time::Duration;
 
+use raftbank_frontend::words::counted;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
@@ -24,8 +28,8 @@ pub use self::args::DevAction;
 pub use self::cluster::{Cluster, Options};
 pub use self::layout::RELAY;
 
-use self::events::MessageFilter;
 pub use self::genesis::GenesisOptions;
+use self::messages::MessageFilter;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
@@ -56,6 +60,7 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
             let options = Options { nodes, relays, genesis, http, listen, token, restart: !no_restart, slow, migrate };
             up(&dir, options).await
         }
+        DevAction::Down { dir } => down::run(&dir).await,
         DevAction::Health { dir } => health::run(context, &dir).await,
         DevAction::Add { node, dir } => add::run(&dir, &node, context.by.as_deref(), context.timeout).await,
         DevAction::Kill { node, dir } => {
@@ -69,7 +74,7 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
             Ok(())
         }
         DevAction::Messages { between, all, for_, dir } => tokio::select! {
-            ended = events::messages(context, &dir, MessageFilter { between, all }) => ended,
+            ended = messages::run(context, &dir, MessageFilter { between, all }) => ended,
             _ = tokio::signal::ctrl_c() => Ok(()),
             () = sleep(for_.unwrap_or(Duration::MAX)) => Ok(()),
         },
@@ -83,8 +88,8 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
     let cluster = Cluster::start(dir, options).await?;
     let layout = cluster.layout();
     note(&format!(
-        "running a cluster of {} nodes in {}; press Ctrl-C to stop it",
-        layout.nodes.len(),
+        "running a cluster of {} in {}; press Ctrl-C to stop it",
+        counted(layout.nodes.len(), "node"),
         layout.dir.display()
     ));
     // bankctl finds the default directory without a flag.
@@ -93,14 +98,21 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
         false => format!("--socket {} ", layout.socket(&layout.nodes[0]).display()),
     };
     let leaders = tokio::spawn(events::report_leaders(layout.dir.clone()));
-    {
-        let served = cluster.wait_until_ready();
+    let result = {
+        let served = async {
+            let node = cluster.wait_until_ready().await;
+            cluster.wait_for_gateway(&node.status.cluster_id).await.map(|()| node.engine)
+        };
         tokio::pin!(served);
         let mut waiting = true;
         loop {
             tokio::select! {
-                () = &mut served, if waiting => {
+                served = &mut served, if waiting => {
                     waiting = false;
+                    match served {
+                        Ok(engine) => engine.iter().for_each(|engine| note(&format!("consensus engine: {engine}"))),
+                        Err(failure) => break Err(failure),
+                    }
                     line("ready");
                     note(&format!("try: bankctl {socket}status"));
                     if let Some(http) = cluster.http() {
@@ -108,13 +120,13 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
                         note(&format!("see: {}\n     log in with {token}", http.url()));
                     }
                 }
-                _ = tokio::signal::ctrl_c() => break,
-                _ = terminate.recv() => break,
+                _ = tokio::signal::ctrl_c() => break Ok(()),
+                _ = terminate.recv() => break Ok(()),
             }
         }
-    }
+    };
     leaders.abort();
     note("stopping");
     cluster.stop().await;
-    Ok(())
+    result
 }

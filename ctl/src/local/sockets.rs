@@ -3,11 +3,17 @@
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use raftbank_client::NodeClient;
 use serde_json::Value;
 
 use super::files;
-use super::paths::{DEV_DIR, instances};
+use super::paths::{DEV_DIR, NodePaths, instances};
+use crate::failure::Failure;
+
+/// How long a node with an unreadable configuration has to say its name.
+const NAME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the node sockets to try: that of `raftbankd.service`, or else those of the instances, or else those in
 /// `./raftbank-dev`. Returns the first if none exists. `root` is `/` and `here` the working directory, except in tests.
@@ -26,6 +32,36 @@ pub fn nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
     // Without an installation, default to a stopped development cluster.
     let is_installed = root.join("etc/raftbank/raftbankd.toml").exists();
     vec![of_dev.into_iter().next().filter(|_| !is_installed).unwrap_or(packaged)]
+}
+
+/// Returns the sockets of all nodes of the installation that [`nodes`] chooses, including those that are down.
+pub fn all_nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
+    let mut chosen = nodes(root, here);
+    let of_dev = of_dev(&here.join(DEV_DIR));
+    if of_dev.contains(&chosen[0]) {
+        return of_dev;
+    }
+    let others = Vec::from_iter(instances(root).into_iter().filter(|socket| !chosen.contains(socket)));
+    chosen.extend(others);
+    chosen
+}
+
+/// Finds the socket of the node with this name. Its configuration knows the name also while the node is down.
+pub async fn of_node(name: &str, candidates: Vec<PathBuf>) -> Result<PathBuf, Failure> {
+    let mut names = Vec::new();
+    for socket in candidates {
+        let mut found = NodePaths::of_socket(&socket, Path::new("/")).file().ok().and_then(|file| file.id);
+        if found.is_none() {
+            found = NodeClient::of_any_cluster(&socket, NAME_TIMEOUT).status().await.ok().map(|status| status.node);
+        }
+        if found.as_deref() == Some(name) {
+            return Ok(socket);
+        }
+        names.extend(found);
+    }
+    let known = if names.is_empty() { "no node was found".to_owned() } else { format!("found {}", names.join(", ")) };
+    let failure = Failure::usage("unknown_member", format!("{name} is not a node that bankctl can reach; {known}"));
+    Err(failure.hint("run the command on that node's machine, or give its socket with --socket PATH"))
 }
 
 /// Returns the relay sockets beside a node's, as `bankctl dev up` lays them out, or else that of
@@ -60,7 +96,7 @@ mod tests {
     use std::path::Path;
     use std::slice::from_ref;
 
-    use super::{DEV_DIR, nodes, relays};
+    use super::{DEV_DIR, all_nodes, nodes, relays};
 
     #[test]
     fn installed_node_takes_precedence_over_a_development_cluster() {
@@ -84,6 +120,7 @@ mod tests {
         let entries = ["n1", "n2", "n3"].map(entry).join(",");
         fs::write(dev.join("cluster.json"), format!("{{\"relay\":{{}},\"nodes\":[{entries}]}}")).expect("written");
         assert_eq!(nodes(&root, &here), [socket("n1"), socket("n3")]);
+        assert_eq!(all_nodes(&root, &here), ["n1", "n2", "n3"].map(socket));
         assert_eq!(relays(&socket("n1"), &root), [socket("relay"), socket("relay2")]);
 
         let instance = run.join("n7/raftbankd.sock");
@@ -91,6 +128,7 @@ mod tests {
         assert_eq!(nodes(&root, &here), from_ref(&instance));
 
         make(&packaged);
-        assert_eq!(nodes(&root, &here), [packaged]);
+        assert_eq!(nodes(&root, &here), from_ref(&packaged));
+        assert_eq!(all_nodes(&root, &here), [packaged, instance], "never a development cluster's");
     }
 }

@@ -8,7 +8,7 @@ use rustyline::validate::Validator;
 
 use crate::cli;
 
-const SHELL_COMMANDS: [&str; 7] = ["use", "query", "credit", "debit", "help", "exit", "quit"];
+const SHELL_COMMANDS: [&str; 5] = ["use", "query", "help", "exit", "quit"];
 
 /// Completes the first word.
 pub struct Completion {

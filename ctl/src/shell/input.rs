@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::completion::Completion;
 use crate::context::SPINNER_DELAY;
 use crate::failure::Failure;
-use crate::output::{Printed, bytes, note};
+use crate::output::{Printed, bytes, escaped_note};
 
 /// The longest line; the largest command, with a value of 64 KiB, is much shorter.
 const LINE_BYTES_MAX: u64 = 1 << 20;
@@ -81,7 +81,7 @@ impl Input {
                 }
                 Printed::Note(text) if printer.is_some() && stderr().is_terminal() => above += &format!("{text}\n"),
                 Printed::Data(data) => bytes(&data),
-                Printed::Note(text) => note(&text),
+                Printed::Note(text) => escaped_note(&text),
                 Printed::Id(_) => {}
             }
         }

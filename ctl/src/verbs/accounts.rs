@@ -45,6 +45,13 @@ pub struct AccountsArgs {
     prefix: Option<String>,
 }
 
+impl AccountsArgs {
+    /// Whether it asks for the present balances.
+    pub fn is_current(&self) -> bool {
+        self.at.is_none()
+    }
+}
+
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
     let (context, at) = context.for_balances(args.at.as_ref()).await?;
     let (format, prefix) = (context.out.format, args.prefix.unwrap_or_default());

@@ -1,15 +1,16 @@
 //! `block` and `blocks`: show the chain.
 
 use std::fmt::Display;
+use std::ops::Range;
 
 use clap::Args;
 use raftbank_api::When;
-use raftbank_client::when;
+use raftbank_client::{ApiError, NodeClient, when};
 use raftbank_ledger::{Block, Entry, Header, Outcome};
 use raftbank_proofs::block_json;
 use serde_json::json;
 
-use crate::args::{SpanArg, height};
+use crate::args::{SpanArg, height, number};
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
@@ -22,33 +23,55 @@ const COLUMNS: usize = 80;
 
 /// `block`.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = "Example:\n  bankctl block 12")]
+#[command(after_help = "Examples:\n  bankctl block 12\n  bankctl block latest")]
 pub struct BlockArgs {
-    /// Block height.
-    #[arg(allow_hyphen_values = true, value_parser = height)]
-    height: u64,
+    /// Block height, or `latest`.
+    #[arg(allow_hyphen_values = true, value_parser = choice)]
+    height: Choice,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Choice {
+    Height(u64),
+    Latest,
+}
+
+fn choice(text: &str) -> Result<Choice, String> {
+    if text == "latest" { Ok(Choice::Latest) } else { height(text).map(Choice::Height) }
 }
 
 /// `blocks`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
+  bankctl blocks --limit 10
   bankctl blocks --from 10 --to 20
   bankctl blocks --from -1h")]
 pub struct BlocksArgs {
     #[command(flatten)]
     span: SpanArg,
+    /// Only the newest N blocks of the range.
+    #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u64, 1, { u64::MAX }>)]
+    limit: Option<u64>,
 }
 
 pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure> {
-    let block = context.node.block(args.height).await?;
+    let (context, height) = match args.height {
+        Choice::Height(height) => (context.clone(), height),
+        Choice::Latest => {
+            let context = context.caught_up(None).await?;
+            let height = context.node.status().await?.height;
+            (context, height)
+        }
+    };
+    let block = context.node.block(height).await?;
     context.out.result(block_json(&block), || block_text(&block));
     Ok(())
 }
 
 pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failure> {
     if context.out.is_json() {
-        return each(context, args.span, |block| export_line(block_json(block))).await;
+        return each(context, args.span, args.limit, |block| export_line(block_json(block))).await;
     }
     let out = context.out;
     if out.format == Format::Csv {
@@ -60,7 +83,7 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
             });
             out.result(object, String::new);
         };
-        return each(context, args.span, row).await;
+        return each(context, args.span, args.limit, row).await;
     }
     let mut title = Some(["HEIGHT", "TIME", "HASH", "TERM", "PROPOSER", "REQUESTS"]);
     let show = |block: &Block| {
@@ -72,15 +95,25 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
         line(&row([height, &time, &&hash[..16], term, &proposer.as_str(), request_count]));
         requests_text(block).iter().for_each(|text| line(text));
     };
-    each(context, args.span, show).await
+    each(context, args.span, args.limit, show).await
 }
 
-/// Calls `show` for each block in `span`, and stops early if standard output is closed.
-pub async fn each(context: &mut Context, span: SpanArg, mut show: impl FnMut(&Block)) -> Result<(), Failure> {
+/// Calls `show` for each block in `span`, or for its newest `limit`. Stops early if standard output is closed.
+pub async fn each(
+    context: &mut Context,
+    span: SpanArg,
+    limit: Option<u64>,
+    mut show: impl FnMut(&Block),
+) -> Result<(), Failure> {
     let (context, calendar) = context.for_report(span.to.as_ref()).await?;
     let span = span.on(&calendar);
-    let from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
-    let to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
+    let mut from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
+    let mut to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
+    if let Some(limit) = limit {
+        let Some(heights) = heights(&context.node, from, to).await? else { return Ok(()) };
+        from = When::Height(heights.end.saturating_sub(limit).max(heights.start));
+        to = Some(When::Height(heights.end - 1));
+    }
     let mut blocks = context.node.blocks(from, to).await?;
     while !reader_has_gone()
         && let Some(block) = blocks.next().await?
@@ -88,6 +121,21 @@ pub async fn each(context: &mut Context, span: SpanArg, mut show: impl FnMut(&Bl
         show(&block);
     }
     Ok(())
+}
+
+/// The heights of a span without reading all of its blocks; `None` if it has none.
+async fn heights(node: &NodeClient, from: When, to: Option<When>) -> Result<Option<Range<u64>>, ApiError> {
+    let first_from = async |from: When, to: Option<When>| {
+        Ok::<_, ApiError>(node.blocks(from, to).await?.next().await?.map(|block| block.header.height))
+    };
+    let Some(start) = first_from(from, to).await? else { return Ok(None) };
+    let chain_end = node.status().await?.height + 1;
+    let end = match to {
+        Some(When::Height(height)) => Some(height.saturating_add(1)),
+        Some(When::Time(time_ms)) => first_from(When::Time(time_ms.saturating_add(1)), None).await?,
+        _ => None,
+    };
+    Ok(Some(start..end.unwrap_or(chain_end).min(chain_end)).filter(|heights| !heights.is_empty()))
 }
 
 /// Formats a row of `blocks`. The widths are fixed because rows are streamed.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::Args;
 use raftbank_client::bodies::CheckpointBody;
+use raftbank_frontend::words::counted;
 use raftbank_proofs::Checkpoint;
 
 use crate::args::height;
@@ -44,6 +45,7 @@ pub fn from_file(path: Option<&Path>, height: u64) -> Result<Option<Checkpoint>,
         return Ok(Some(checkpoint));
     }
     let (size, path) = (checkpoint.head.size, path.display());
-    let message = format!("{path} covers only {size} blocks, but the proof is for the block at height {height}");
+    let message =
+        format!("{path} covers only {}, but the proof is for the block at height {height}", counted(size, "block"));
     Err(Failure::usage("bad_range", message).hint("use a newer checkpoint"))
 }

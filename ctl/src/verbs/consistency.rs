@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
+use raftbank_frontend::words::counted;
 use raftbank_ledger::merkle;
 use raftbank_proofs::{Checkpoint, ConsistencyProof, Head, Keys};
 use serde_json::json;
@@ -187,5 +188,5 @@ fn new_identity(old: &Head, new: &Head, extends: bool, failure: Failure) -> Fail
 }
 
 fn format_head(head: &Head) -> String {
-    format!("{} blocks, root {}, origin {}", head.size, head.root, raftbank_proofs::origin(&head.cluster_id))
+    format!("{}, root {}, origin {}", counted(head.size, "block"), head.root, raftbank_proofs::origin(&head.cluster_id))
 }

@@ -9,6 +9,7 @@ use std::cmp::Ordering;
 
 use clap::Args;
 use raftbank_api::FailKind;
+use raftbank_frontend::words::counted;
 use raftbank_ledger::{Block, Books, Hash};
 use serde_json::{Value, json};
 
@@ -158,12 +159,12 @@ impl DiffReport<'_> {
             None => {
                 let [a, b] = [0, 1].map(|at| self.side_totals[at].blocks + self.side_totals[at].uncommitted);
                 lines.push(match a.cmp(&b) {
-                    Ordering::Equal => format!("chains        the same {a} blocks"),
+                    Ordering::Equal => format!("chains        the same {}", counted(a, "block")),
                     Ordering::Less => {
-                        format!("chains        the same; {} has {} blocks more", self.names[1], b - a)
+                        format!("chains        the same; {} has {} more", self.names[1], counted(b - a, "block"))
                     }
                     Ordering::Greater => {
-                        format!("chains        the same; {} has {} blocks more", self.names[0], a - b)
+                        format!("chains        the same; {} has {} more", self.names[0], counted(a - b, "block"))
                     }
                 });
             }

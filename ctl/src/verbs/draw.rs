@@ -27,10 +27,10 @@ pub struct DrawArgs {
 /// `sweep`, and what `draw` shares with it.
 #[derive(Clone, Debug, Args)]
 pub struct SweepArgs {
-    /// The accounts to debit, in order: up to 8, separated by commas.
+    /// The accounts that pay, in order: up to 8, separated by commas.
     #[arg(value_name = "FROM[,FROM...]", allow_hyphen_values = true)]
     from: String,
-    /// The account to credit.
+    /// The account that is paid.
     #[arg(allow_hyphen_values = true)]
     to: String,
     #[command(flatten)]

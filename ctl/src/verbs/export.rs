@@ -69,7 +69,7 @@ pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure>
 
 async fn chain(context: &mut Context, span: SpanArg) -> Result<(), Failure> {
     let mut has_begun = false;
-    let result = blocks::each(context, span, |block| {
+    let result = blocks::each(context, span, None, |block| {
         has_begun = true;
         export_line(block_json(block));
     })

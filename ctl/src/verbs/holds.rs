@@ -1,31 +1,33 @@
-//! `post`, `adjust` and `void`: the writes that use a hold. `hold` and `transfer --pending` create one.
+//! `capture`, `adjust` and `void`: the writes that use a hold. `hold` and `transfer --pending` create one.
 
 use clap::Args;
 use raftbank_client::Form;
-use raftbank_client::bodies::{Amount, NewStep};
+use raftbank_client::bodies::NewStep;
 use raftbank_ledger::Step;
 
 use super::submit::{build_step, send_built, send_step};
-use crate::args::{AssetArg, DateArg, MemoArg, WriteArgs, hold_timeout};
+use crate::args::{AmountArg, AssetArg, DateArg, MemoArg, WriteArgs, hold_timeout};
 use crate::context::Context;
 use crate::failure::Failure;
 
-/// `post`.
+/// `capture`.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = "\
+#[command(
+    mut_arg("amount", |amount| amount.help("The amount to capture. Default: all that is still held")),
+    after_help = "\
 Examples:
-  bankctl post hold-7
-  bankctl post hold-7 --amount 25 --memo \"room 12\"    # releases the rest
-  bankctl post hold-7 --amount 25 --partial           # keeps the rest held")]
-pub struct PostArgs {
+  bankctl capture hold-7
+  bankctl capture hold-7 25 --memo \"room 12\"    # releases the rest
+  bankctl capture hold-7 25 --partial           # keeps the rest held"
+)]
+pub struct CaptureArgs {
     /// The id of the hold.
-    #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
-    pending: String,
-    /// The amount to post. Default: all that is still held.
-    #[arg(long, allow_hyphen_values = true)]
-    amount: Option<String>,
-    /// Keep the rest held, for further posts.
-    #[arg(long, requires = "amount")]
+    #[arg(value_name = "HOLD-ID", allow_hyphen_values = true)]
+    hold: String,
+    #[command(flatten)]
+    amount: AmountArg,
+    /// Keep the rest held, for further captures.
+    #[arg(long, requires = "any_amount")]
     partial: bool,
     #[command(flatten)]
     asset: AssetArg,
@@ -37,30 +39,33 @@ pub struct PostArgs {
     write: WriteArgs,
 }
 
-pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> {
-    let (amount, asset, memo) = (args.amount.map(Amount), args.asset.asset, args.memo.memo);
-    let step = NewStep::Post { hold: args.pending, amount, asset, memo, is_final: Some(!args.partial) };
+pub async fn capture(context: &mut Context, args: CaptureArgs) -> Result<(), Failure> {
+    let (amount, asset, memo) = (args.amount.get()?, args.asset.asset, args.memo.memo);
+    let step = NewStep::Post { hold: args.hold, amount, asset, memo, is_final: Some(!args.partial) };
     send_step(context, args.write, args.date, step, Form::Single).await
 }
 
 /// `adjust`.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = "\
+#[command(
+    mut_arg("amount", |amount| amount.help("The amount to hold from now on, besides what was captured. Default: unchanged")),
+    group = clap::ArgGroup::new("change").args(["amount", "amount_flag", "expires_in"]).multiple(true).required(true),
+    after_help = "\
 A four-eyes hold, and a hold on a frozen account, can only be lowered or shortened. To release all of a hold, void it.
 
 Examples:
   bankctl adjust hold-7 150                  # hold 150 from now on
-  bankctl adjust hold-7 --pending 3d         # expire three days from now")]
+  bankctl adjust hold-7 --expires-in 3d      # expire three days from now"
+)]
 pub struct AdjustArgs {
     /// The id of the hold.
-    #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
+    #[arg(value_name = "HOLD-ID", allow_hyphen_values = true)]
     hold: String,
-    /// The amount to hold from now on, besides what was already posted. Default: unchanged.
-    #[arg(required_unless_present = "pending", allow_hyphen_values = true)]
-    amount: Option<String>,
+    #[command(flatten)]
+    amount: AmountArg,
     /// Let the hold expire this long from now: 1ms to 366d. Default: unchanged.
-    #[arg(long, visible_alias = "expires-in", value_name = "DURATION", value_parser = hold_timeout)]
-    pending: Option<u64>,
+    #[arg(long, visible_alias = "pending", value_name = "DURATION", value_parser = hold_timeout)]
+    expires_in: Option<u64>,
     #[command(flatten)]
     asset: AssetArg,
     #[command(flatten)]
@@ -68,12 +73,12 @@ pub struct AdjustArgs {
 }
 
 pub async fn adjust(context: &mut Context, args: AdjustArgs) -> Result<(), Failure> {
-    let (amount, asset) = (args.amount.map(Amount), args.asset.asset);
-    let step = NewStep::Adjust { hold: args.hold, amount, asset, expires_in_s: args.pending.map(|_| 1) };
+    let (amount, asset) = (args.amount.get()?, args.asset.asset);
+    let step = NewStep::Adjust { hold: args.hold, amount, asset, expires_in_s: args.expires_in.map(|_| 1) };
     let mut built = build_step(context, &args.write, step, Form::Single).await?;
     // The flag has milliseconds, and a step in JSON only seconds.
     if let [Step::Adjust { timeout_ms, .. }] = &mut built.prepared.transaction.steps[..] {
-        *timeout_ms = args.pending;
+        *timeout_ms = args.expires_in;
     }
     send_built(context, args.write, DateArg::default(), built).await
 }
@@ -83,7 +88,7 @@ pub async fn adjust(context: &mut Context, args: AdjustArgs) -> Result<(), Failu
 #[command(after_help = "Example:\n  bankctl void hold-7")]
 pub struct VoidArgs {
     /// The id of the hold.
-    #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
+    #[arg(value_name = "HOLD-ID", allow_hyphen_values = true)]
     pending: String,
     #[command(flatten)]
     write: WriteArgs,

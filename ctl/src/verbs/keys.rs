@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftbank_client::bodies::KeysBody;
 use raftbank_client::{NodeClient, keys_of, voter_keys};
+use raftbank_frontend::words::counted;
 use raftbank_ledger::Genesis;
 use raftbank_proofs::{KEYS_BYTES_MAX, Keys, VotersProof};
 
@@ -56,7 +57,7 @@ pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     if context.out.is_json() {
         json_line(to_object(&body));
     }
-    note(&format!("wrote the keys of {} members to {}", body.members.len(), path.display()));
+    note(&format!("wrote the keys of {} to {}", counted(body.members.len(), "member"), path.display()));
     Ok(())
 }
 

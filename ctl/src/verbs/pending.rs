@@ -5,6 +5,7 @@ use raftbank_client::bodies::{HoldBody, HoldsBody};
 use raftbank_client::journal::csv::{cells, write_rows};
 use raftbank_client::text::write_row;
 use raftbank_client::{Held, account, when};
+use raftbank_frontend::words::counted;
 use raftbank_ledger::{Account, Pending};
 use serde_json::json;
 
@@ -18,9 +19,9 @@ use crate::report::ReportOutput;
 const SHOWN_MAX: usize = 1_000;
 const COLUMNS: [&str; 8] = ["id", "from", "to", "amount", "asset", "expires", "status", "not_by"];
 
-/// `pending`.
+/// `holds`.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = "Examples:\n  bankctl pending\n  bankctl pending alice\n  bankctl -o json pending")]
+#[command(after_help = "Examples:\n  bankctl holds\n  bankctl holds alice\n  bankctl holds --json")]
 pub struct PendingArgs {
     /// Only holds from or to this account.
     #[arg(allow_hyphen_values = true)]
@@ -91,13 +92,13 @@ async fn print_table(context: &Context, account: Option<&Account>) -> Result<(),
         let Pending { from, to, amount, expires_ms, status, not_by, posted, .. } = pending;
         let notes = [
             Some(status.code().to_owned()),
-            (*posted > 0).then(|| format!("{} posted so far", amount.asset.tell((*posted).into()))),
-            not_by.as_ref().map(|author| format!("not to be posted by {author}")),
+            (*posted > 0).then(|| format!("{} captured so far", amount.asset.tell((*posted).into()))),
+            not_by.as_ref().map(|author| format!("not to be captured by {author}")),
         ];
         let status = Vec::from_iter(notes.into_iter().flatten()).join(", ");
         [id.to_string(), from.to_string(), to.to_string(), amount.to_string(), when::local(*expires_ms), status]
     });
     context.out.tell(&table(["ID", "FROM", "TO", ">AMOUNT", "EXPIRES", "STATUS"], cells));
-    note(&format!("{} pending at height {height}, {}{more}", rows.len(), when::local(time_ms)));
+    note(&format!("{} at height {height}, {}{more}", counted(rows.len(), "open hold"), when::local(time_ms)));
     Ok(())
 }

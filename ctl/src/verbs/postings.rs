@@ -72,7 +72,7 @@ impl PostingWriter {
 fn step_note(Posting { kind, pending, amount, .. }: &Posting) -> Option<String> {
     Some(match ((*kind)?, pending) {
         (LineKind::Adjust, Some(hold)) => format!("adjusts {hold} to {}", (*amount)?),
-        (LineKind::PartialCapture, Some(hold)) => format!("posts part of {hold}"),
+        (LineKind::PartialCapture, Some(hold)) => format!("captures part of {hold}"),
         (LineKind::Open, _) => "opens the account".to_owned(),
         (LineKind::Draw, _) if amount.is_none() => "draws nothing".to_owned(),
         _ => return None,

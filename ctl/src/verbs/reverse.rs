@@ -1,34 +1,36 @@
-//! `reverse` (alias `refund`): refunds a payment.
+//! `refund` (alias `reverse`): refunds a payment.
 
 use clap::Args;
-use raftbank_client::bodies::{Amount, NewStep};
+use raftbank_client::bodies::NewStep;
 use raftbank_client::{Form, request_id};
 use raftbank_ledger::Operation;
 
 use super::submit;
-use crate::args::{AssetArg, DateArg, MemoArg, WriteArgs, number};
+use crate::args::{AmountArg, AssetArg, DateArg, MemoArg, WriteArgs, number};
 use crate::context::Context;
 use crate::failure::Failure;
 
-/// `reverse`.
+/// `refund`.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = "\
+#[command(
+    mut_arg("amount", |amount| amount.help("The amount to refund. Default: everything not yet refunded")),
+    after_help = "\
 Refunds cannot total more than the original amount. To refund part of a transaction or of a linked transfer,
 name its step.
 
 Examples:
-  bankctl reverse order-17 --id refund-17             # full refund
-  bankctl refund order-17 5.00 --memo \"broken cup\"    # partial; refund is an alias of reverse
+  bankctl refund order-17 --id refund-17              # full refund
+  bankctl refund order-17 5.00 --memo \"broken cup\"    # partial
   bankctl refund capture-17 4.00 --step 1             # part of the second step
-  bankctl reverse top-up-9 --force                    # a chargeback of money that was spent")]
+  bankctl refund top-up-9 --force                     # a chargeback of money that was spent"
+)]
 pub struct ReverseArgs {
-    /// The id of the original payment: a transfer, credit, debit, linked request, transaction or posted hold.
+    /// The id of the original payment: a transfer, deposit, withdrawal, linked transfer, transaction or captured hold.
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     payment: String,
-    /// The amount to refund. Default: everything not yet refunded.
-    #[arg(allow_hyphen_values = true)]
-    amount: Option<String>,
-    /// Refund only this step of a transaction, or this leg of a linked transfer. The first is 0.
+    #[command(flatten)]
+    amount: AmountArg,
+    /// Refund only this step of a transaction or of a linked transfer. The first is 0.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u8, 0, 127>)]
     step: Option<u8>,
     /// Refund even if that overdraws the payee, or it is frozen, as for a chargeback. Allowed only for root and the
@@ -47,7 +49,7 @@ pub struct ReverseArgs {
 
 pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure> {
     let payment = request_id(&args.payment)?;
-    let (amount, asset, memo) = (args.amount.map(Amount), args.asset.asset, args.memo.memo);
+    let (amount, asset, memo) = (args.amount.get()?, args.asset.asset, args.memo.memo);
     let step = NewStep::Reverse { request: args.payment, step: args.step, amount, asset, memo, force: args.force };
     let reversal = submit::build_step(context, &args.write, step, Form::Single).await;
     if let Err(error) = &reversal

@@ -87,21 +87,21 @@ fn status(hold: &Hold) -> String {
     };
     let (captured, expiry) = (amount.asset.tell((*posted).into()), when::local(*expires_ms));
     match status {
-        PendingStatus::Pending if *posted > 0 => format!("posted {captured} so far; {amount} held until {expiry}"),
+        PendingStatus::Pending if *posted > 0 => format!("captured {captured} so far; {amount} held until {expiry}"),
         // The request shows the amount that was held at first.
         PendingStatus::Pending if !hold.changes.is_empty() => format!("{amount} held until {expiry}"),
         PendingStatus::Pending => format!("held until {expiry}"),
-        PendingStatus::Posted if *partial > 0 => format!("posted {captured} in all, last {by}"),
-        PendingStatus::Posted => format!("posted {} of {amount} {by}", amount.asset.show((*posted).into())),
-        PendingStatus::Voided if *posted > 0 => format!("posted {captured}; the rest voided {by}"),
+        PendingStatus::Posted if *partial > 0 => format!("captured {captured} in all, last {by}"),
+        PendingStatus::Posted => format!("captured {} of {amount} {by}", amount.asset.show((*posted).into())),
+        PendingStatus::Voided if *posted > 0 => format!("captured {captured}; the rest voided {by}"),
         PendingStatus::Voided => format!("voided {by}"),
-        PendingStatus::Expired if *posted > 0 => format!("posted {captured}; the rest expired {expiry}"),
+        PendingStatus::Expired if *posted > 0 => format!("captured {captured}; the rest expired {expiry}"),
         PendingStatus::Expired => format!("expired {expiry}; nothing was moved"),
     }
 }
 
 fn change(HoldChange { id, kind, amount, expires_ms, height, .. }: &HoldChange) -> String {
-    let what = if kind.captures() { "posted  " } else { "adjusted to" };
+    let what = if kind.captures() { "captured" } else { "adjusted to" };
     let until = expires_ms.map(|ms| format!(" until {}", when::local(ms))).unwrap_or_default();
     format!("{what} {amount}{until} by {id}, block {height}")
 }

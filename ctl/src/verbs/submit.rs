@@ -125,7 +125,7 @@ fn print(context: &Context, text: String, execution: Execution) {
 
 /// What a single capture, void or refund has moved or released.
 fn single_effects(operation: &Operation, effects: &[Effect]) -> Vec<String> {
-    let verb = operation.single_step().map_or("", |step| step.kind.participle());
+    let verb = operation.single_step().map_or("", |step| describe::participle(step.kind));
     effects.iter().map(|Effect { from, to, amount, .. }| format!("{verb} {amount}: {from} -> {to}")).collect()
 }
 
@@ -209,13 +209,13 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
     };
     let hint = match code.as_str() {
         "unknown_account" => Some("bankctl open NAME opens an account; bankctl accounts lists them"),
-        "unknown_pending" => Some("bankctl pending lists the open holds"),
+        "unknown_pending" => Some("bankctl holds lists the open holds"),
         "already_posted" | "already_voided" | "pending_expired" | "exceeds_pending" => {
-            Some("bankctl show ID shows the hold; bankctl pending lists the open holds")
+            Some("bankctl show ID shows the hold; bankctl holds lists the open holds")
         }
         "exceeds_original" => Some("bankctl show ID shows how much was paid, and how much has already been refunded"),
-        "same_author" => Some("a different user must post it: bankctl post ID"),
-        "four_eyes_hold" => Some("bankctl void ID releases it; bankctl transfer --pending --four-eyes places another"),
+        "same_author" => Some("a different user must capture it: bankctl capture ID"),
+        "four_eyes_hold" => Some("bankctl void ID releases it; bankctl hold FROM TO AMOUNT --four-eyes places another"),
         "account_closed" => Some("bankctl open NAME reopens a closed account"),
         "account_frozen" => Some("bankctl unfreeze NAME lets money leave the account again"),
         "period_closed" => Some("bankctl period shows the last closed day; use a later --date"),
@@ -229,7 +229,10 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
     // The outcome of an id is final.
     let again =
         if duplicate { "this id was already refused; use a new id to try again" } else { "use a new id to try again" };
-    let next = hint.into_iter().chain([again]).map(str::to_owned).collect();
+    let is_final = ["already_posted", "already_voided", "pending_expired", "exceeds_original"].contains(&code.as_str());
+    // The same request would be refused under any id.
+    let again = (!is_final).then_some(again);
+    let next = hint.into_iter().chain(again).map(str::to_owned).collect();
     Err(Failure { id: Some(id.to_owned()), recorded: Some((height, index, duplicate)), next, ..failure })
 }
 

@@ -21,16 +21,15 @@ Examples:
   bankctl transfer alice bob 40 --id inv-17     # idempotent: safe to retry
   bankctl transfer alice bob 40 --meta order=17 --dry-run   # show the outcome, record nothing
   bankctl transfer alice bob 12.50 --date 2026-11-30        # with a value date
-  bankctl transfer alice bob 40 --pending 24h --id hold-7   # a hold, to post or void later
   bankctl transfer alice fees 15 --force        # even if alice lacks the funds
   bankctl transfer --batch payments.csv         # rows: from,to,amount,id,memo
   bankctl transfer --batch payments.csv --dry-run   # preview the parsed rows
   bankctl transfer --batch - --id-prefix may < payments.csv   # ids may:1, may:2, ...")]
 pub struct TransferArgs {
-    /// The account to debit.
+    /// The account that pays.
     #[arg(required_unless_present = "batch", allow_hyphen_values = true)]
     from: Option<String>,
-    /// The account to credit.
+    /// The account that is paid.
     #[arg(required_unless_present = "batch", allow_hyphen_values = true)]
     to: Option<String>,
     /// The amount, such as 40 or 12.50, with at most as many decimals as the accounts' asset.
@@ -42,11 +41,10 @@ pub struct TransferArgs {
     memo: MemoArg,
     #[command(flatten)]
     date: DateArg,
-    /// Place a hold (pending transfer) that expires after this long: 1ms to 366d, measured in block time. `post` moves
-    /// the funds and `void` releases them.
+    /// Place a hold instead, as `bankctl hold` does, which expires after this long: 1ms to 366d, measured in block time.
     #[arg(long, value_name = "DURATION", conflicts_with = "batch", value_parser = hold_timeout)]
     pending: Option<u64>,
-    /// Require a different user to post the hold.
+    /// Require a different user to capture the hold.
     // clap waives `requires` if the required argument conflicts with one that is present, so the conflict is repeated.
     #[arg(long, requires = "pending", conflicts_with = "batch")]
     four_eyes: bool,
@@ -89,7 +87,7 @@ pub struct HoldArgs {
     /// The account whose funds are held.
     #[arg(allow_hyphen_values = true)]
     pub from: String,
-    /// The account that a capture credits.
+    /// The account that a capture pays.
     #[arg(allow_hyphen_values = true)]
     pub to: String,
     /// The amount, such as 40 or 12.50, with at most as many decimals as the accounts' asset.
@@ -141,9 +139,9 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
         return Err(Failure::usage("usage", message));
     }
     if args.pending.is_some() && args.date.date.is_some() {
-        let message = "a hold has no value date because it moves no money until it is posted";
+        let message = "a hold has no value date because it moves no money until it is captured";
         return Err(
-            Failure::usage("bad_date", message).hint("set the date when posting it: bankctl post ID --date DAY")
+            Failure::usage("bad_date", message).hint("set the date when capturing it: bankctl capture ID --date DAY")
         );
     }
     let [from, to, amount] = [args.from, args.to, args.amount].map(Option::unwrap_or_default);

@@ -14,7 +14,7 @@ use crate::csv;
 use crate::failure::Failure;
 use crate::output::{Format, progress};
 use crate::report::{ReportOutput, Table};
-use crate::typed::{Moment, moment};
+use crate::typed::{Moment, day};
 
 /// `turnover`.
 #[derive(Clone, Debug, Args)]
@@ -31,10 +31,10 @@ pub struct TurnoverArgs {
     #[arg(allow_hyphen_values = true)]
     prefix: String,
     /// The first day, such as 2026-11-01. Default: the start of the ledger.
-    #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = moment)]
+    #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = day)]
     from: Option<Moment>,
     /// The last day, inclusive. Default: today, or the first day if that is later.
-    #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = moment)]
+    #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = day)]
     to: Option<Moment>,
     /// One row for each account, day, month or counterpart. Only accounts have an opening and a closing balance.
     #[arg(long, value_name = "GROUP", default_value = "account", value_parser = group)]

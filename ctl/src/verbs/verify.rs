@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftbank_api::{FailKind, VerifiedReply};
 use raftbank_client::signer;
+use raftbank_frontend::words::counted;
 use raftbank_ledger::Hash;
 use raftbank_proofs::{Checkpoint, Head, Keys};
 use serde_json::json;
@@ -154,7 +155,12 @@ fn print(out: Out, report: &VerifyReport, against: Option<&RequiredCheckpoint>, 
     }
     out.result(object, || {
         let mut lines = vec![
-            format!("{}: {blocks} blocks, {transactions} requests, height {height}", out.green("ok")),
+            format!(
+                "{}: {}, {}, height {height}",
+                out.green("ok"),
+                counted(blocks, "block"),
+                counted(transactions, "request")
+            ),
             format!("head {head}"),
         ];
         lines.extend(report.log_root.iter().map(|root| format!("log root {root}")));
@@ -165,7 +171,10 @@ fn print(out: Out, report: &VerifyReport, against: Option<&RequiredCheckpoint>, 
         }
         if let Some(RequiredCheckpoint { checkpoint, signers }) = against {
             let signed = signers.as_ref().map_or("not verified".to_owned(), |names| names.join(", "));
-            lines.push(format!("contains the checkpoint of {} blocks; signatures: {signed}", checkpoint.head.size));
+            lines.push(format!(
+                "contains the checkpoint of {}; signatures: {signed}",
+                counted(checkpoint.head.size, "block")
+            ));
         }
         lines.join("\n")
     });

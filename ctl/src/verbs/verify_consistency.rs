@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use raftbank_frontend::words::counted;
 use raftbank_proofs::{ConsistencyProof, PROOF_BYTES_MAX};
 use serde_json::json;
 
@@ -46,7 +47,11 @@ pub fn run(context: &Context, args: VerifyConsistencyArgs) -> Result<(), Failure
     let proof = read()?;
     let signers = proof.check(&old.head, Some(&keys)).map_err(|error| explained(&proof, fail(error)))?;
     let (old, new) = (&old.head, &proof.new.head);
-    let sentence = format!("the chain of {} blocks begins with all {} blocks of the older one", new.size, old.size);
+    let sentence = format!(
+        "the chain of {} begins with the {} of the older one",
+        counted(new.size, "block"),
+        counted(old.size, "block")
+    );
     let fields = json!({ "kind": "consistency", "old_size": old.size, "old_root": old.root.to_string() });
     Proven::new(sentence, fields, new, &signers, &keys).print(context.out);
     Ok(())

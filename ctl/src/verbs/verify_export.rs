@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
+use raftbank_frontend::words::counted;
 use raftbank_ledger::{Block, Hash, State, Verifier, Violation};
 use raftbank_proofs::{Export, ExportError, Head, Keys, ProofError, node_key_name, origin};
 
@@ -92,7 +93,8 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
     let (state, blocks) = (verifier.state(), verifier.blocks());
     let short = against.filter(|head| head.size > blocks).map(|head| {
         let size = head.size;
-        let truncated = format!("the chain was truncated: it has {blocks} blocks, but the checkpoint covers {size}");
+        let truncated =
+            format!("the chain was truncated: it has {}, but the checkpoint covers {size}", counted(blocks, "block"));
         check_same_cluster(state, head).err().unwrap_or(truncated)
     });
     Ok(VerifyReport {

@@ -1,4 +1,4 @@
-//! The simple writes: `open`, `overdraft`, `annotate`, `close`, `credit`, `debit` and `put`.
+//! The simple writes: `open`, `overdraft`, `annotate`, `close`, `deposit`, `withdraw` and `put`.
 
 use std::path::Path;
 
@@ -111,7 +111,7 @@ pub async fn close(context: &mut Context, args: CloseArgs) -> Result<(), Failure
     send(context, args.write, DateArg::default(), operation).await
 }
 
-/// `credit` and `debit`.
+/// `deposit` and `withdraw`.
 #[derive(Clone, Debug, Args)]
 pub struct CashArgs {
     /// The account.
@@ -130,12 +130,12 @@ pub struct CashArgs {
     write: WriteArgs,
 }
 
-pub async fn credit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
-    cash(context, args, Form::Deposit, "to withdraw, use: debit").await
+pub async fn deposit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
+    cash(context, args, Form::Deposit, "to take money out, use: withdraw").await
 }
 
-pub async fn debit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
-    cash(context, args, Form::Withdrawal, "to deposit, use: credit").await
+pub async fn withdraw(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
+    cash(context, args, Form::Withdrawal, "to put money in, use: deposit").await
 }
 
 /// For a negative amount, the hint suggests the opposite command.

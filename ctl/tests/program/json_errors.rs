@@ -61,6 +61,7 @@ fn unreachable_node_and_missing_file_errors_are_json() {
         reverse r;refund r 1;overdraft a 1;close a;find x;totals a;attest a;asset;upgrade;upgrade finalize;\
         draw a,b c 1;sweep a b;adjust p 1;annotate a --meta k=v;transfer a b 1 --force;reverse r --force;\
         transaction -;freeze a;unfreeze a;period;period close 2024-01-31;backup b;restore b --config c;\
+        deposit a 1;withdraw a 1;holds;capture p 1;block latest;dev down;status --node n1;\
         time-zone;turnover a;cluster new d n1=a n1=b;cluster install f;cluster add n4=a";
     for line in lines.split(';').map(str::trim) {
         let words: Vec<&str> = ["-o", "json"].into_iter().chain(line.split(' ')).collect();
@@ -70,7 +71,7 @@ fn unreachable_node_and_missing_file_errors_are_json() {
         assert_eq!(codes(&output).len(), 1, "{line}");
     }
     let verbs = bankctl::command();
-    let exempt = ["shell", "doctor", "debug", "demo"]; // these keep running, or report findings instead
+    let exempt = ["shell", "doctor", "debug", "demo", "version"]; // these keep running, report findings or cannot fail
     let tried = |verb: &str| lines.split(';').any(|line| line.trim().split(' ').next() == Some(verb));
     let missing: Vec<&str> = verbs.get_subcommands().map(clap::Command::get_name).collect();
     let missing: Vec<&str> = missing.into_iter().filter(|verb| !tried(verb) && !exempt.contains(verb)).collect();

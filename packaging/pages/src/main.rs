@@ -122,6 +122,10 @@ fn write(path: &Path, bytes: &[u8]) -> Result<()> {
     fs::write(path, bytes).with_context(|| format!("cannot write {}", path.display()))
 }
 
+// Here, because no other crate has the definitions of all programs.
+#[cfg(test)]
+mod swallowed_options;
+
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
@@ -151,7 +155,7 @@ mod tests {
                 assert!(read(file).contains(word), "{file}: {word}");
             }
         }
-        assert!(read("man/bankctl-capture.1").contains(".SH ALIASES\n.nf\ncapture\n"));
+        assert!(read("man/bankctl-capture.1").contains(".SH ALIASES\n.nf\npost\n"));
         assert!(read("man/bankctl.1").contains("GETTING STARTED") && read("man/bankctl-hold.1").contains("expires"));
         assert!(read("bash/raftbankd").contains("--join"));
     }

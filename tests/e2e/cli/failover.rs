@@ -124,7 +124,7 @@ async fn shell_pipelines_commands() {
         let is_next = response["id"] == format!("given-{}", index / 2).as_str();
         assert_eq!(is_next, index % 2 == 0, "in the order of the commands: {responses:?}");
     }
-    for (response, advice) in responses[40..42].iter().zip(["debit a0 5", "credit a0 5"]) {
+    for (response, advice) in responses[40..42].iter().zip(["withdraw a0 5", "deposit a0 5"]) {
         assert_eq!(response["error"]["code"], "bad_amount");
         assert!(response["next"][0].as_str().unwrap().contains(advice), "{response}");
     }

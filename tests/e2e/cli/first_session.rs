@@ -87,7 +87,7 @@ fn show_follows_a_hold_through_its_life_cycle() {
     shell.succeeds("bankctl transfer a b 40 --pending 1h --id hold-1 --memo room");
     prints("show hold-1", "status   held until 20");
     let captured = shell.json("post hold-1 --amount 25 --id capture-1")["height"].clone();
-    prints("show hold-1", "status   posted 25 of 40 by capture-1, block 5, 20");
+    prints("show hold-1", "status   captured 25 of 40 by capture-1, block 5, 20");
     prints("show capture-1", "hold     hold-1  a -> b  40  \"room\"");
     let hold = shell.json("show hold-1")["hold"].clone();
     let (status, posted, by) = (&hold["status"], &hold["posted"], &hold["ended_by"]);

@@ -9,4 +9,5 @@ mod failover;
 mod faults;
 mod first_session;
 mod options;
+mod status;
 mod terminal;

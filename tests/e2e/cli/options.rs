@@ -14,8 +14,8 @@ use raftbank_tests::cluster::{Cluster, Plan};
 /// where it was released and cannot change what is paid, recorded or allowed. `*` marks a write, whose options are tried.
 const USES: &str = "
 *bankctl open kim: asset overdraft WRITE
-*bankctl credit a0 1: MONEY
-*bankctl debit a0 1: MONEY
+*bankctl deposit a0 1: MONEY
+*bankctl withdraw a0 1: MONEY
 *bankctl transfer a0 a1 1: pending force MONEY
 *bankctl transfer a0 a1 1 --pending 1h: four-eyes asset memo WRITE
 *bankctl hold a0 a1 1: expires-in four-eyes asset memo WRITE
@@ -24,10 +24,10 @@ bankctl transfer --batch rows.csv: id-prefix meta dry-run FILE
 *bankctl transaction steps.json: date WRITE
 *bankctl draw a0,a1 a2 1: MONEY
 *bankctl sweep a2 a0: MONEY
-*bankctl reverse paid: step force MONEY
-*bankctl adjust held 4: pending asset WRITE
-*bankctl post held: amount MONEY
-*bankctl post held --amount 1: partial MONEY
+*bankctl refund paid: amount step force MONEY
+*bankctl adjust held --amount 4: expires-in asset WRITE
+*bankctl capture held: amount MONEY
+*bankctl capture held --amount 1: partial MONEY
 *bankctl void held-too: WRITE
 *bankctl overdraft a2 1: WRITE
 *bankctl annotate a2 --meta kyc=passed: WRITE
@@ -54,7 +54,7 @@ bankctl history a0: from to limit
 bankctl statement a0: from to limit after
 bankctl find: account amount meta from to
 bankctl export: format from to
-bankctl blocks: from to
+bankctl blocks: from to limit
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat restore
 bankctl cluster install n1.bundle --restore copy: nat to keys
@@ -91,6 +91,7 @@ bankctl link delay 1s: for
 bankctl link loss 1: for
 bankctl dev up: nodes relays dir asset accounts engine time-zone level listen token no-http no-restart slow migrate
 bankctl dev up --no-http: nodes relays dir asset accounts engine time-zone level no-restart slow migrate
+bankctl dev down: dir
 bankctl dev health: dir
 bankctl dev add n4: dir
 bankctl dev kill n1: dir
@@ -297,7 +298,42 @@ async fn global_options_apply_in_any_position() {
 
     assert_eq!(ctl.fails(2, &["--by", "kim", "credit", "a0", "1", "--by", "ada"]).unwrap(), "usage");
     assert_eq!(ctl.fails(2, &["period", "--by=kim", "close", "2020-01-01", "--by=ada"]).unwrap(), "usage");
-    ctl.json(&["--by", "kim", "credit", "a0", "1", "--by", "kim", "--memo", "--by=ada"]).unwrap();
+    ctl.json(&["--by", "kim", "credit", "a0", "1", "--by", "kim", "--memo=--by=ada"]).unwrap();
+}
+
+#[tokio::test]
+async fn an_empty_variable_moves_no_money() {
+    let cluster = ready(Plan::new(1)).await;
+    let ctl = cluster.ctl(0);
+    let height = || ctl.json(&["status"]).unwrap()["height"].clone();
+    let before = height();
+    for line in [
+        "transfer a0 a1 5 --memo --dry-run",
+        "transfer a0 a1 5 --memo --id=rent",
+        "transfer a0 a1 5 --id -ojson",
+        "hold a0 a1 5 --memo --four-eyes",
+        "sweep a0 a1 --id --help",
+        "open --dryrun",
+    ] {
+        let (code, error) = ctl.object(&Vec::from_iter(line.split(' '))).unwrap();
+        assert!(code == 2 && error["next"].to_string().contains("write "), "{line}: {error}");
+        let output = ctl.run_with(&["shell"], line.as_bytes()).unwrap();
+        assert!(output.stdout.is_empty() && output.stderr.starts_with(b"error: "), "{line}: {output:?}");
+    }
+    assert_eq!(height(), before);
+    for name in ["raftbankd", "raftbank-httpd", "raftbank-relayd"] {
+        let output = Command::new(program(name).unwrap()).args(["--config", "--check-config"]).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(2) && error.contains("--config needs a value"), "{error}");
+    }
+
+    ctl.json(&["open", "--", "--odd"]).unwrap();
+    for (number, memo) in ["-5%", "-old stock", "--legal"].into_iter().enumerate() {
+        let id = format!("-{number}");
+        ctl.json(&["transfer", "a0", "--odd", "1", "--memo", memo, "--id", &id]).unwrap();
+        assert!(ctl.json(&["show", &id]).unwrap().to_string().contains(&format!(r#""memo":"{memo}""#)));
+    }
+    assert!(ctl.text(&["history", "--odd", "--from", "-7d"]).unwrap().contains("-old stock"));
 }
 
 #[tokio::test]

@@ -1,19 +1,21 @@
-//! `bankctl` on a terminal and in a script: ambiguous amounts, and text that would control the terminal.
-
-use std::process::{Command, Stdio};
+//! `bankctl` on a terminal and in a script: the shell, prompts, progress bars, colours, ambiguous amounts, and text that
+//! would control the terminal.
 
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::Ctl;
+use raftbank_tests::terminal::Terminal;
 
-/// The exit code and everything that appears on the terminal, which util-linux's `script` provides.
+const RED_ERROR: &str = "\x1b[31merror:\x1b[0m ";
+
+fn terminal(ctl: &Ctl, words: &[&str]) -> Terminal {
+    Terminal::start(&ctl.command(words).unwrap()).unwrap()
+}
+
+/// The exit code and everything that appears on the terminal, without the colour of `error:`.
 fn on_terminal(ctl: &Ctl, words: &[&str]) -> (Option<i32>, String) {
-    let command = ctl.command(words).unwrap();
-    let words = [command.get_program()].into_iter().chain(command.get_args());
-    let line = Vec::from_iter(words.map(|word| format!("'{}'", word.display()))).join(" ");
-    let mut script = Command::new("script");
-    script.args(["--quiet", "--return", "--command", &line, "/dev/null"]).env("NO_COLOR", "1").env("TERM", "dumb");
-    let output = script.stdin(Stdio::null()).output().unwrap();
-    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+    let (code, shown) = terminal(ctl, words).finish().unwrap();
+    // On a busy machine, a status line is drawn and erased.
+    (code, shown.replace(RED_ERROR, "error: ").replace("\x1b[2K", ""))
 }
 
 async fn ready(plan: Plan) -> Cluster {
@@ -87,4 +89,76 @@ async fn no_error_and_no_value_controls_the_terminal() {
     assert_eq!(ctl.text(&["get", "key"]).unwrap(), format!("one\n\t{TEXT}"));
     let echoed = ctl.run_with(&["shell"], format!("credit a0 1\ncredit a0 1 --memo {TEXT}\n").as_bytes()).unwrap();
     assert!(!echoed.stderr.contains(&0x1b) && !echoed.stdout.contains(&0x1b), "{echoed:?}");
+}
+
+#[tokio::test]
+async fn shell_shows_errors_in_red_and_users_escapes_as_text() {
+    let cluster = ready(Plan::new(1)).await;
+    let mut shell = terminal(&cluster.ctl(0), &["shell"]);
+    for (keys, shown) in [
+        ("query\r", format!("{RED_ERROR}no account selected")),
+        ("withdraw a0 999999999\r", format!("{RED_ERROR}insufficient")),
+        ("transfer a0 a1 1 --memo --dry-run\r", format!("{RED_ERROR}--memo needs a value")),
+        ("delete a0\r", "a ledger deletes nothing".to_owned()),
+        ("[\"deposit\",\"a0\",\"1\",\"--date\",\"\\u001b[5m\"]\r", r#""\u{1b}[5m" is not a valid date"#.to_owned()),
+        ("transf\ta0 a1 1 --node n1\r", "committed at height".to_owned()),
+    ] {
+        shell.expect("bank> ").unwrap();
+        shell.press(keys).unwrap();
+        shell.expect(&shown).unwrap();
+    }
+    shell.expect("bank> ").unwrap();
+    shell.press("\x04").unwrap();
+    let (code, shown) = shell.finish().unwrap();
+    assert!(code == Some(0) && !shown.contains("\x1b[5m") && !shown.contains(r"\u{1b}[31m"), "{shown:?}");
+}
+
+#[tokio::test]
+async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
+    let cluster = ready(Plan { assets: &["EUR"], ..Plan::new(1) }).await;
+    let ctl = cluster.ctl(0);
+    // Or is it 12.50?
+    std::fs::write(ctl.file("doubtful.csv"), "from,to,amount,id\na0,a1,12,50\n").unwrap();
+    for (answer, exit_code, result) in [("\r", 4, "cancelled; nothing was executed"), ("y\r", 0, "1 committed")] {
+        let mut batch = terminal(&ctl, &["transfer", "--batch", "doubtful.csv"]);
+        batch.expect("[y/N] ").unwrap();
+        batch.press(answer).unwrap();
+        let (code, shown) = batch.finish().unwrap();
+        assert!(code == Some(exit_code) && shown.contains(result), "{shown}");
+        assert_eq!(shown.contains("1 transfer totalling"), exit_code == 0, "{shown}");
+    }
+    let mut bench = terminal(&ctl, &["bench"]);
+    bench.expect("[y/N] ").unwrap();
+    bench.press("n\r").unwrap();
+    assert_ne!(bench.finish().unwrap().0, Some(0));
+    ctl.fails(3, &["balance", "bench-0"]).unwrap();
+    terminal(&ctl, &["verify"]).expect("\x1b[32mok\x1b[0m: ").unwrap();
+}
+
+#[tokio::test]
+async fn interrupted_batch_says_what_it_paid_and_resumes() {
+    // More than the rows that are in flight at once.
+    const ROWS: u64 = 20_000;
+    let mut cluster = ready(Plan::new(1)).await;
+    let ctl = cluster.ctl(0).within("60s");
+    ctl.json(&["open", "payer", "--overdraft", "unlimited"]).unwrap();
+    ctl.json(&["open", "payee"]).unwrap();
+    let rows = String::from_iter((0..ROWS).map(|row| format!("payer,payee,2,row-{row}\n")));
+    std::fs::write(ctl.file("rows.csv"), rows).unwrap();
+    let mut batch = terminal(&ctl, &["transfer", "--batch", "rows.csv"]);
+    batch.expect(&format!("/{ROWS} transfers")).unwrap();
+    // Nothing more is confirmed, and so nothing more is sent, before the signal has arrived.
+    cluster.pause(0).unwrap();
+    batch.press("\x03").unwrap();
+    batch.expect("^C").unwrap();
+    cluster.resume(0).unwrap();
+    let (code, shown) = batch.finish().unwrap();
+    let summary = &shown[shown.len() - 400..];
+    let paid = ctl.json(&["balance", "payee"]).unwrap()["balance"].as_str().unwrap().parse::<u64>().unwrap();
+    assert_eq!(code, Some(130), "{summary}");
+    assert!(summary.contains(&format!("confirmed as paid so far: {paid}, of {}", 2 * ROWS)), "{summary}");
+    assert!(summary.contains("to resume, rerun the same file"), "{summary}");
+    assert!(summary.contains(&format!("interrupted with {} rows not sent", ROWS - paid / 2)), "{summary}");
+    ctl.text(&["transfer", "--batch", "rows.csv"]).unwrap();
+    assert_eq!(ctl.json(&["balance", "payee"]).unwrap()["balance"], (2 * ROWS).to_string());
 }

@@ -202,7 +202,7 @@ fn holds_change_under_one_id(bank: &Bank) -> Result<()> {
     assert_eq!(effects(&bank.json("adjust stay 150 --pending 3d --id raise")?), ["card hotel 150.00"]);
     bank.text("post stay --amount 60 --partial --id night-1")?;
     assert_eq!(rows(&bank.json("pending card")?["pending"], "amount held posted"), ["90.00 90.00 60.00"]);
-    assert_contains(&bank.text("show stay")?, &["posted 60.00 EUR so far; 90.00 EUR held", "adjusted to 150.00 EUR"]);
+    assert_contains(&bank.text("show stay")?, &["captured 60.00 EUR so far; 90.00 EUR held", "adjusted to 150.00 EUR"]);
     bank.text("post stay --amount 50 --id night-2")?;
 
     let hold = &bank.json("show stay")?["hold"];
@@ -210,7 +210,7 @@ fn holds_change_under_one_id(bank: &Bank) -> Result<()> {
     let changes = ["raise adjust 150.00", "night-1 post 60.00", "night-2 post 50.00"];
     assert_eq!(rows(&hold["changes"], "id op amount"), changes);
     assert_eq!(hold["changes"][0]["expires_ms"], hold["expires_ms"]);
-    assert_contains(&bank.text("history card")?, &["adjusts stay to 150.00 EUR", "posts part of stay"]);
+    assert_contains(&bank.text("history card")?, &["adjusts stay to 150.00 EUR", "captures part of stay"]);
 
     bank.text("transfer card hotel 5 --pending 1h --four-eyes --id approval")?;
     assert_eq!(bank.refused("adjust approval 6")?, "four_eyes_hold");

@@ -116,7 +116,9 @@ pub fn flags_exist(release: &Path) -> Result<()> {
         let help = String::from_utf8(succeed(help.args(words).arg("--help"))?.stdout)?;
         // Only the list of options counts: an example may still mention a flag that is gone.
         let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
-        let listed: BTreeSet<_> = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3)).collect();
+        let mut listed: BTreeSet<_> = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3)).collect();
+        let aliases = help.lines().filter_map(|line| line.trim_start().strip_prefix("[alias"));
+        listed.extend(aliases.flat_map(|line| line.split([' ', ',', ']'])));
         for flag in flags.split_whitespace() {
             ensure!(listed.contains(flag), "`{command}` no longer has {flag}");
         }

@@ -13,15 +13,17 @@ use std::path::Path;
 
 use raftbank_api::Many;
 use raftbank_client::request;
+use raftbank_frontend::words::counted;
 use raftbank_ledger::{Metadata, Money, Operation, Request};
 
 use self::forecast::Forecast;
-use self::tally::Tally;
+use self::tally::{SentRow, Tally};
 use super::faults;
 use super::submit;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
+use crate::interrupt::DeferredSignal;
 use crate::output::{note, progress_bar};
 use crate::payment_file::{self, Allow, Column, FileArgs, PaymentFile, Priced, Row, Schema};
 
@@ -61,10 +63,11 @@ pub async fn run(
     if args.dry_run {
         preview(context, &mut priced, &recorded, metadata).await?;
     } else if !context.out.is_json() && priced.transfers > 0 {
-        note(&format!("{} transfers totalling {}", priced.transfers, priced.totals_text()));
+        note(&format!("{} totalling {}", counted(priced.transfers, "transfer"), priced.totals_text()));
     }
     if !context.out.is_json() && !recorded.is_empty() {
-        note(&format!("{} of them were recorded by an earlier run and will not be executed again", recorded.len()));
+        let verb = if recorded.len() == 1 { "was" } else { "were" };
+        note(&format!("{} of them {verb} recorded by an earlier run and will not be executed again", recorded.len()));
     }
     if args.dry_run { Ok(()) } else { send(context, &mut priced, metadata).await }
 }
@@ -116,12 +119,14 @@ async fn preview(context: &Context, priced: &mut Priced, recorded: &[u64], metad
 async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Result<(), Failure> {
     let bar = progress_bar("transfers");
     bar.set_length(u64::try_from(priced.file.row_count()).unwrap_or(0));
-    let mut tally = Tally::default();
+    let mut tally = Tally::new(priced);
+    let signal =
+        DeferredSignal::begin().map_err(|error| Failure::internal(format!("cannot handle Ctrl-C: {error}")))?;
     let mut in_flight = VecDeque::new();
     // If the copy of the file fails now, the frames in flight are still reported.
     let mut read_failure = None;
     let ready = |row: Result<(Row, Money), Failure>| {
-        row.and_then(|(row, amount)| Ok((row.line, transfer(row, amount, metadata)?)))
+        row.and_then(|(row, amount)| Ok((row.line, amount, transfer(row, amount, metadata)?)))
     };
     let mut rows = priced
         .rows()?
@@ -130,7 +135,9 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
         .fuse()
         .peekable();
     loop {
+        // After a signal the frames in flight are still awaited, so that every row has a known outcome.
         while in_flight.len() < FRAMES_IN_FLIGHT_MAX
+            && !signal.has_arrived()
             && let Some((sent, requests)) = pack(&mut rows)
         {
             let node = context.node.clone();
@@ -143,21 +150,22 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
         let (results, culprits) = response.unwrap_or_else(|error| (vec![Err(error); sent.len()], Vec::new()));
         let (count, mut culprits) = (sent.len(), culprits.into_iter());
         bar.suspend(|| {
-            for ((number, id), result) in sent.iter().zip(results) {
+            for (row, result) in sent.iter().zip(results) {
+                let id = &row.id;
                 let result = result.map_err(|error| submit::failed(id, error)).and_then(|written| {
                     submit::written(id, written, &[])
                         .map_err(|failure| Failure { culprit: culprits.next().unwrap_or_default(), ..failure })
                 });
-                tally.row(context, *number, id, result);
+                tally.row(context, row, result);
             }
         });
         bar.inc(u64::try_from(count).unwrap_or(0));
     }
     bar.finish_and_clear();
     drop(rows);
-    if !context.out.is_json() {
+    if !context.out.is_json() || signal.has_arrived() {
         note(&tally.summary());
-        if tally.is_incomplete() {
+        if tally.is_incomplete() && !signal.has_arrived() {
             for fault in faults::active(context).await {
                 note(&format!("{}\n  next: {}", fault.message, fault.remedy.unwrap_or_default()));
             }
@@ -175,17 +183,14 @@ fn transfer(Row { id, from, to, memo, date, .. }: Row, amount: Money, metadata: 
     Ok(Request { metadata: metadata.clone(), ..request(id, date, Operation::Transfer { from, to, amount, memo })? })
 }
 
-/// Lines and ids of the rows in one frame.
-type SentRows = Vec<(u64, String)>;
-
 /// Packs the next rows into one frame.
-fn pack(rows: &mut Peekable<impl Iterator<Item = (u64, Request)>>) -> Option<(SentRows, Many)> {
+fn pack(rows: &mut Peekable<impl Iterator<Item = (u64, Money, Request)>>) -> Option<(Vec<SentRow>, Many)> {
     let (mut sent, mut many) = (Vec::new(), Many::default());
     while sent.len() < FRAME_ROWS_MAX
-        && let Some((line, request)) = rows.peek()
+        && let Some((line, amount, request)) = rows.peek()
         && many.push(&request.encode())
     {
-        sent.push((*line, request.id.as_str().to_owned()));
+        sent.push(SentRow { line: *line, id: request.id.as_str().to_owned(), amount: *amount });
         rows.next();
     }
     (!many.is_empty()).then_some((sent, many))

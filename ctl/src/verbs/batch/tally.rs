@@ -1,15 +1,35 @@
 //! Prints the result of each row of a batch, and counts them for the summary and the exit code.
 
+use std::collections::BTreeMap;
+
 use raftbank_api::FailKind;
 use raftbank_client::bodies::WrittenBody;
+use raftbank_frontend::words::counted;
+use raftbank_ledger::{Asset, Balance, Money};
 use serde_json::json;
 
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{Format, failure_json, to_object};
+use crate::payment_file::Priced;
+
+/// A row that waits for its result.
+pub struct SentRow {
+    pub line: u64,
+    pub id: String,
+    pub amount: Money,
+}
 
 #[derive(Debug, Default)]
 pub struct Tally {
+    /// The rows without a result.
+    unsent: usize,
+    /// The file's total.
+    total: String,
+    /// The lines that repeat an earlier row's id, in order.
+    repeats: Vec<u64>,
+    /// What this run and earlier ones have paid of that total.
+    paid: BTreeMap<Asset, Balance>,
     committed: usize,
     /// Committed by an earlier run or row.
     duplicates: usize,
@@ -20,9 +40,24 @@ pub struct Tally {
 }
 
 impl Tally {
-    pub fn row(&mut self, context: &Context, number: u64, id: &str, result: Result<(WrittenBody, String), Failure>) {
+    pub fn new(priced: &Priced) -> Self {
+        Self {
+            unsent: priced.file.row_count(),
+            total: priced.totals_text(),
+            repeats: priced.file.repeats.clone(),
+            paid: priced.totals.keys().map(|asset| (*asset, 0)).collect(),
+            ..Self::default()
+        }
+    }
+
+    pub fn row(&mut self, context: &Context, row: &SentRow, result: Result<(WrittenBody, String), Failure>) {
+        let SentRow { line: number, id, amount } = row;
+        self.unsent -= 1;
         match result {
             Ok((body, text)) => {
+                if !body.duplicate || self.repeats.binary_search(number).is_err() {
+                    *self.paid.entry(amount.asset).or_default() += Balance::from(*amount);
+                }
                 *(if body.duplicate { &mut self.duplicates } else { &mut self.committed }) += 1;
                 let mut object = to_object(body);
                 object["line"] = json!(number);
@@ -63,11 +98,11 @@ impl Tally {
 
     /// Some rows have no outcome yet.
     pub fn is_incomplete(&self) -> bool {
-        self.not_executed + self.unknown > 0
+        self.not_executed + self.unknown + self.unsent > 0
     }
 
     pub fn summary(&self) -> String {
-        let Self { committed, duplicates, refused, not_executed, unknown, failed } = self;
+        let Self { committed, duplicates, refused, not_executed, unknown, failed, unsent, .. } = self;
         let mut text =
             format!("{committed} committed, {refused} refused, {not_executed} not executed, {unknown} unknown");
         if *duplicates > 0 {
@@ -77,8 +112,13 @@ impl Tally {
         if *failed > 0 {
             text += &format!(", {failed} failed");
         }
+        if *unsent > 0 {
+            text += &format!("\ninterrupted with {} not sent", counted(unsent, "row"));
+        }
         if self.is_incomplete() {
-            text += "\nrerun the same file with the same ids; no row is executed twice";
+            let paid = Vec::from_iter(self.paid.iter().map(|(asset, sum)| asset.tell(*sum))).join(" and ");
+            text += &format!("\nconfirmed as paid so far: {paid}, of {}", self.total);
+            text += "\nto resume, rerun the same file with the same ids; no row is executed twice";
         }
         text
     }

@@ -66,7 +66,9 @@ pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure>
     }
     let limit = context.timeout.mul_f64(PART_OF_TIMEOUT);
     let view = HostView::gather(context, &args.config, limit).await;
-    let findings = examine(Arc::new(view)).await;
+    let socket = view.paths.socket.clone();
+    let mut findings = examine(Arc::new(view)).await;
+    crate::dev::advice::adapt(&mut findings, &socket);
     context.out.result(as_json(&findings), || as_text(&findings, context.out));
     if has_problem(&findings) { Err(Failure::printed(FailKind::Internal)) } else { Ok(()) }
 }

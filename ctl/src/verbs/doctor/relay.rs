@@ -3,6 +3,7 @@
 use raftbank_api::Finding;
 use raftbank_api::relay_list::{MOVING, command};
 use raftbank_api::relay_problem::RelayProblem;
+use raftbank_frontend::words::counted;
 
 use super::view::HostView;
 use crate::cluster::STOP_RELAY;
@@ -97,8 +98,9 @@ fn faults(view: &HostView) -> Option<Finding> {
             "fault injection is active on the relay (a partition, cut link, delay or message loss)",
             "bankctl partition heal; bankctl link clear",
         ),
-        false => {
-            Finding::ok(check, format!("{connected} of {} members connected, no injected faults", status.members.len()))
-        }
+        false => Finding::ok(
+            check,
+            format!("{connected} of {} connected, no injected faults", counted(status.members.len(), "member")),
+        ),
     })
 }

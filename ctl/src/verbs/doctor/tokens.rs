@@ -7,6 +7,7 @@ use raftbank_client::NodeClient;
 
 use super::view::HostView;
 use crate::local::in_time;
+use crate::local::paths::CONTROL_SOCKET;
 use crate::local::tokens::{GATEWAY_CONFIG, GatewayTokens, cluster_has_tokens, gateway_tokens};
 
 const CHECK: &str = "gateway.tokens";
@@ -19,7 +20,12 @@ pub async fn check(view: &HostView) -> Option<Finding> {
         // As in a development cluster.
         None => view.paths.config.as_ref()?.with_file_name("http.toml"),
     };
-    let gateway = in_time(view.limit / 2, move || gateway_tokens(&config)).await.ok()?.ok()?;
+    let read = move || {
+        // `dev up` keeps its own token in the file, and has no second gateway that could miss one.
+        let is_dev = config.with_file_name(CONTROL_SOCKET).exists();
+        gateway_tokens(&config).map(|tokens| GatewayTokens { in_file: tokens.in_file.filter(|_| !is_dev), ..tokens })
+    };
+    let gateway = in_time(view.limit / 2, read).await.ok()?.ok()?;
     let node = NodeClient::new(&view.paths.socket, view.limit / 2);
     judge(&gateway, members, cluster_has_tokens(&node, true).await.ok()?)
 }

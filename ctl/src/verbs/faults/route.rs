@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use raftbank_api::{
     ApiError, FailKind, NodeReply, NodeRequest, RelayReply, RelayRequest, RelayStatusReply, UNSUPPORTED,
 };
+use raftbank_frontend::words::counted;
 
 use super::QUERY_TIMEOUT;
 use crate::context::Context;
@@ -30,7 +31,8 @@ pub async fn ask(context: &Context, request: RelayRequest) -> Result<RelayReply,
     {
         let connected = status.members.iter().filter(|member| member.connected).count();
         note(&format!(
-            "only {connected} members are connected to this relay; other relays, if any, get this change once a quorum is"
+            "this relay has only {}; other relays, if any, get this change once it has a quorum",
+            counted(connected, "connected member")
         ));
     }
     Ok(reply)

@@ -1,0 +1,84 @@
+//! Parses a command line, with the checks and the advice that clap lacks.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+
+use clap::error::{ContextKind, ErrorKind};
+use clap::{Arg, Command, CommandFactory, Error, FromArgMatches};
+
+use super::{Args, command};
+use crate::output::Format;
+
+/// Words that people try as commands, and what to do instead.
+const NOT_COMMANDS: [(&[&str], &str); 4] = [
+    (&["token", "tokens"], "the gateway manages tokens: see raftbank-httpd token --help"),
+    (
+        &["delete", "remove", "rm", "undo", "cancel"],
+        "a ledger deletes nothing: close an account, void a hold, or refund a payment",
+    ),
+    (&["send", "pay"], "to pay, use transfer"),
+    (&["up", "down", "kill", "start", "stop"], "bankctl dev --help lists the commands of a development cluster"),
+];
+
+/// Parses a command line, including the program name.
+pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Args, Error> {
+    let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+    let is_new_name = |verb: &Command, arg: &Arg| match (verb.get_name(), arg.get_id().as_str()) {
+        (_, "prefix") | ("open", "account") | ("put", "key") => true,
+        // There the key is a prefix.
+        ("get", "key") => words.iter().any(|word| word == "--list"),
+        _ => false,
+    };
+    let mut matches = raftbank_args::matches(command(), &words, is_new_name).map_err(|error| advise(error, &words))?;
+    // Counted first, because `authors` builds and parses the whole command a second time.
+    let by_count = words.iter().filter(|word| word.as_encoded_bytes().starts_with(b"--by")).count();
+    if by_count > 1 && matches.contains_id("by") && authors(&words).len() > 1 {
+        return Err(command().error(ErrorKind::ArgumentConflict, "--by is given twice, with different names"));
+    }
+    let mut args = Args::from_arg_matches_mut(&mut matches)?;
+    // clap sees no conflict between global options on different sides of the command's name.
+    if args.options.json {
+        if matches!(args.options.output, Format::Csv | Format::Jsonl) {
+            return Err(command().error(ErrorKind::ArgumentConflict, "--json contradicts --output"));
+        }
+        args.options.output = Format::Json;
+    }
+    Ok(args)
+}
+
+/// What to type instead of a word that is not a command.
+pub fn advice(word: &str) -> Option<String> {
+    if let Some((_, advice)) = NOT_COMMANDS.iter().find(|(words, _)| words.contains(&word)) {
+        return Some((*advice).to_owned());
+    }
+    let all = Args::command();
+    let names = all.get_subcommands().flat_map(Command::get_name_and_visible_aliases);
+    raftbank_args::closest(word, names).map(|name| format!("did you mean {name}?"))
+}
+
+/// Replaces clap's suggestions for an unknown command, which can be of a quite different one that moves money.
+fn advise(error: Error, words: &[OsString]) -> Error {
+    let Some(word) = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string) else { return error };
+    let mut all = command();
+    let earlier = words.iter().skip(1).take_while(|earlier| **earlier != *word);
+    let parent = earlier.into_iter().find_map(|earlier| all.find_subcommand(earlier));
+    let tip = match (parent.map(Command::get_name), word.as_str()) {
+        _ if error.kind() != ErrorKind::InvalidSubcommand => return error,
+        (None, _) => advice(&word).unwrap_or_else(|| "bankctl --help lists the commands".to_owned()),
+        (Some("dev" | "cluster"), "status") => "use bankctl status".to_owned(),
+        (Some("dev"), "stop") => "use bankctl dev down, or bankctl dev kill NODE".to_owned(),
+        _ => return error,
+    };
+    all.error(ErrorKind::InvalidSubcommand, format!("unknown command {word}\n\n  tip: {tip}"))
+}
+
+/// The values of `--by` on both sides of a command's name. clap keeps only the last value of a global option.
+fn authors(words: &[OsString]) -> BTreeSet<String> {
+    fn with_own_flag(command: Command) -> Command {
+        command.arg(Arg::new("by").long("by")).mut_subcommands(with_own_flag)
+    }
+    let command = Args::command().mut_arg("by", |by| by.global(false)).mut_subcommands(with_own_flag);
+    let matches = raftbank_args::matches(command, words, |_, _| false).ok();
+    let levels = std::iter::successors(matches.as_ref(), |level| Some(level.subcommand()?.1));
+    levels.filter_map(|level| level.get_one::<String>("by").cloned()).collect()
+}
