@@ -2276,10 +2276,17 @@ def state_of(outcome: str, movements: list[Movement]) -> str:
         return FORCED
     return f"committed: {ONLY_HELD}" if still_held(movements) and not payments_of(movements) else "committed"
 
+def is_local_date(day: str, time: int) -> bool:
+    """Whether this was the current date somewhere, from UTC-12 to UTC+14. A receipt does not prove the time zone."""
+    first, last = (utc(min(max(time + hours * 3_600_000, 0), MAX_TIME))[:10] for hours in (-12, 14))
+    return first <= day <= last
+
 def value_date(day: str | None, time: int) -> str:
     recorded = utc(min(time, MAX_TIME))[:10]
-    if day in (None, recorded):
+    if day is None or day == recorded:
         return f"{recorded}, the day it was recorded (UTC)"
+    if is_local_date(day, time):
+        return f"{day}, the day it was recorded (in a time zone {'east' if day > recorded else 'west'} of UTC)"
     return f"{day}, {'LATER' if day > recorded else 'EARLIER'} than the day it was recorded ({recorded} UTC)"
 
 def entry_facts(entry: Entry, movements: list[Movement], time: int) -> Facts:
@@ -2368,11 +2375,16 @@ def long_date(day: str) -> str:
     return f"{int(day[8:10])} {MONTHS[int(day[5:7]) - 1]} {day[:4]}"
 
 def on_day(time: int, dated: str | None = None) -> str:
-    """The UTC day of a block's time, and a value date that differs from it."""
+    """The UTC day of a block's time, and a value date that differs from it. One that was current somewhere is first."""
     day = utc(min(time, MAX_TIME))[:10]
-    if dated in (None, day):
+    if dated is None or dated == day:
         return f"on {long_date(day)}"
+    if is_local_date(dated, time):
+        return f"on {long_date(dated)} (recorded {at_minute(time)})"
     return f"on {long_date(day)}, with the {'LATER' if dated > day else 'EARLIER'} value date {long_date(dated)}"
+
+def at_minute(time: int) -> str:
+    return f"{on_day(time)} at {utc(min(time, MAX_TIME))[11:16]} UTC"
 
 def listed(texts: list[str]) -> str:
     return " and ".join(filter(None, [", ".join(texts[:-1]), texts[-1]]))
@@ -2478,7 +2490,7 @@ def entry_summary(entry: Entry, movements: list[Movement], time: int) -> str:
     return f"{EVENTS[verb].format_map(entry.json)} {when}: not a payment"
 
 def balance_summary(account: str, balance: str, overdraft: str, time: int) -> str:
-    when = f"{on_day(time)} at {utc(min(time, MAX_TIME))[11:16]} UTC"
+    when = at_minute(time)
     if balance == "none":
         return f"There was no account {account} {when}"
     return f"The balance of {account} was {balance} {when}" + ": the account was closed" * (overdraft == "closed")

@@ -48,6 +48,7 @@ function quotedBytes(encoded) {
   }
 }
 
+const HOUR_MS = 3_600_000n;
 export const isoTime = time => new Date(Number(time < TIME_MAX ? time : TIME_MAX)).toISOString();
 export const utcDay = time => isoTime(time).slice(0, 10);
 export const utcTime = time => time > TIME_MAX ? `${time} ms after 1970`
@@ -170,9 +171,15 @@ function stateOf({ outcome }, movements) {
   return stillHeld(movements).length && !paymentsOf(movements).length ? `committed: ${ONLY_HELD}` : "committed";
 }
 
+/** Whether this was the current date somewhere, from UTC−12 to UTC+14. A receipt does not prove the time zone. */
+export const isLocalDate = (date, time) => utcDay(time - 12n * HOUR_MS) <= date && date <= utcDay(time + 14n * HOUR_MS);
+
 function valueDate(date, time) {
   const day = utcDay(time);
   if (!date || date === day) return `${day}, the day it was recorded (UTC)`;
+  if (isLocalDate(date, time)) {
+    return `${date}, the day it was recorded (in a time zone ${date > day ? "east" : "west"} of UTC)`;
+  }
   return `${date}, ${date > day ? "LATER" : "EARLIER"} than the day it was recorded (${day} UTC)`;
 }
 

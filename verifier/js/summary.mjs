@@ -1,5 +1,5 @@
 // One sentence for a customer, in the words of verify.py. It quotes no memo, and never starts with a chosen name.
-import { ONLY_HELD, isoTime, reasonOf, utcDay } from "./facts.mjs";
+import { ONLY_HELD, isLocalDate, isoTime, reasonOf, utcDay } from "./facts.mjs";
 import { magnitude, money, sumOf, unitsOf, withUnits } from "./money.mjs";
 import { paymentsOf, stillHeld, world } from "./movements.mjs";
 
@@ -49,12 +49,14 @@ export function noticeOf({ checkpoint: { signers } }) {
 const longDate = day => `${Number(day.slice(8))} ${MONTHS[day.slice(5, 7) - 1]} ${day.slice(0, 4)}`;
 const listed = texts => [texts.slice(0, -1).join(", "), texts.at(-1)].filter(Boolean).join(" and ");
 const parties = accounts => new Set(accounts).size === 1 ? accounts[0] : `${new Set(accounts).size} accounts`;
+const atMinute = time => `${onDay(time)} at ${isoTime(time).slice(11, 16)} UTC`;
 export const capitalized = text => text[0].toUpperCase() + text.slice(1);
 
-/** The UTC day of a block's time, and a value date that differs from it. */
+/** The UTC day of a block's time, and a value date that differs from it. One that was current somewhere comes first. */
 export function onDay(time, date) {
   const day = utcDay(time);
   if (!date || date === day) return `on ${longDate(day)}`;
+  if (isLocalDate(date, time)) return `on ${longDate(date)} (recorded ${atMinute(time)})`;
   return `on ${longDate(day)}, with the ${date > day ? "LATER" : "EARLIER"} value date ${longDate(date)}`;
 }
 
@@ -157,7 +159,7 @@ function attestationSummary({ prefix, totals }, when) {
 }
 
 function balanceSummary({ account, state, header: { time } }) {
-  const when = `${onDay(time)} at ${isoTime(time).slice(11, 16)} UTC`;
+  const when = atMinute(time);
   if (!state) return `There was no account ${account} ${when}`;
   const closed = state.overdraft === "closed" ? ": the account was closed" : "";
   return `The balance of ${account} was ${money(state)} ${when}${closed}`;

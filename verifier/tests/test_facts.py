@@ -6,6 +6,27 @@ import sys
 import bank as made
 from common import VECTORS, VERIFY, Case, verify
 
+HOUR_MS = 3_600_000
+# The block's time and the value date, at both edges of the window, and their words in the summary and in the row.
+VALUE_DATES = [
+    (36 * HOUR_MS - 1, "1970-01-01", "on 1 January 1970 (recorded on 2 January 1970 at 11:59 UTC)",
+     "the day it was recorded (in a time zone west of UTC)"),
+    (36 * HOUR_MS, "1970-01-01", "on 2 January 1970, with the EARLIER value date 1 January 1970",
+     "EARLIER than the day it was recorded (1970-01-02 UTC)"),
+    (34 * HOUR_MS, "1970-01-03", "on 3 January 1970 (recorded on 2 January 1970 at 10:00 UTC)",
+     "the day it was recorded (in a time zone east of UTC)"),
+    (34 * HOUR_MS - 1, "1970-01-03", "on 2 January 1970, with the LATER value date 3 January 1970",
+     "LATER than the day it was recorded (1970-01-02 UTC)"),
+    (34 * HOUR_MS, "1970-01-02", "on 2 January 1970", "the day it was recorded (UTC)"),
+]
+
+
+def dated_receipt(time: int, day: str) -> tuple[bytes, bytes]:
+    """The receipt of a payment with this value date in a block of this time, and its keys."""
+    bank = made.Bank()
+    bank.block([("committed", "transfer", "t", "alice", "bob", 13, {"date": day})], time=time)
+    return bank.receipt(1, 0, 2, bank.checkpoint(2)), bank.keys()
+
 
 def printed(*requests):
     """The lines for the last of these requests, in a block of 1970-01-02."""
@@ -23,12 +44,12 @@ class Facts(Case):
         self.assertRegex(lines[2], "^ok: block 1 .* insufficient_funds, as request 0")
         self.assertIn("action     not executed: transfer 9999 from bob to alice", lines)
 
-    def test_value_date_stands_out_on_another_day(self):
-        for day, text in [("1970-12-01", "LATER than the day it was recorded (1970-01-02 UTC)"),
-                          ("1970-01-01", "EARLIER than the day it was recorded (1970-01-02 UTC)"),
-                          ("1970-01-02", "the day it was recorded (UTC)")]:
-            lines = printed(("committed", "transfer", "t", "alice", "bob", 13, {"date": day}))
-            self.assertEqual(lines[4], f"value date {day}, {text}")
+    def test_value_date_stands_out_unless_it_was_current_somewhere(self) -> None:
+        for time, day, headline, row in VALUE_DATES:
+            proof, keys = dated_receipt(time, day)
+            lines = verify.check_receipt(proof, verify.check_keys(keys)).splitlines()
+            self.assertEqual(lines[0], f"13 paid from alice to bob {headline}")
+            self.assertEqual(lines[4], f"value date {day}, {row}")
 
     def test_hold_and_full_capture(self):
         hold = ("committed", "pending", "h", "alice", "bob", 7, 60_000, False)

@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 from common import ROOT, VECTORS, flips, verify
+from test_facts import VALUE_DATES, dated_receipt
 
 VERIFY_ALL = """
 import { Invalid, Usage, verify } from "./js/verify.mjs";
@@ -12,6 +13,15 @@ const results = [];
 for (const files of input) {
   results.push(await verify(...files.map(file => Buffer.from(file, "hex")))
     .catch(error => error instanceof Invalid ? 6 : error instanceof Usage ? 2 : error.stack));
+}
+"""
+JUDGE = """
+import { standsOut, verdictOf } from "./page/verdict.mjs";
+const results = [];
+for (const [receipt, keys] of input) {
+  const verdict = await verdictOf({ receipt, keys, attestation: "", request: "" });
+  const rows = verdict.tables?.[0].rows ?? [];
+  results.push({ ...verdict, rows: Object.fromEntries(rows), marked: rows.filter(row => standsOut(...row)) });
 }
 """
 # Only dishonest signers produce such pairs, so the results of valid proofs are changed instead.
@@ -63,6 +73,13 @@ class JavaScript(unittest.TestCase):
         for (case, files), found in zip(cases, verdicts):
             with self.subTest(case["args"]):
                 self.assertEqual(found, case["exit"] or verify.verify(*files))
+
+    def test_value_date_stands_out_unless_it_was_current_somewhere(self) -> None:
+        calls = [[file.decode() for file in dated_receipt(time, day)] for time, day, _, _ in VALUE_DATES]
+        for (_, day, headline, row), verdict in zip(VALUE_DATES, results(JUDGE, calls)):
+            self.assertEqual(verdict["title"], f"13 paid from alice to bob {headline}")
+            self.assertEqual(verdict["rows"]["value date"], f"{day}, {row}")
+            self.assertEqual(bool(verdict["marked"]), " than " in row)
 
     def test_no_flipped_bit_passes(self) -> None:
         valid = [files for case, files in vectors() if case["exit"] == 0]

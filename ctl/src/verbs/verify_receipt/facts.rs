@@ -6,8 +6,8 @@ mod account;
 use raftbank_client::text::visible;
 use raftbank_client::when;
 use raftbank_ledger::{
-    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, MemberChange, Metadata, Money, MovementRecord,
-    Operation, Original, Outcome, Step, movements,
+    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, LocalDate, MemberChange, Metadata, Money,
+    MovementRecord, Operation, Original, Outcome, Step, movements,
 };
 
 pub use self::account::of_account;
@@ -128,9 +128,18 @@ pub fn reason(outcome: Outcome) -> String {
     reason.replace('_', " ")
 }
 
+/// Whether this was the current date somewhere at that time. A receipt does not prove the ledger's time zone.
+pub fn is_local_date(date: Day, time_ms: u64) -> bool {
+    LocalDate::of(Some(date), time_ms).get().is_some()
+}
+
 fn value_date(date: Option<Day>, time_ms: u64) -> String {
     let day = Day::of(time_ms);
     match date {
+        Some(date) if date != day && is_local_date(date, time_ms) => {
+            let side = if date > day { "east" } else { "west" };
+            format!("{date}, the day it was recorded (in a time zone {side} of UTC)")
+        }
         Some(date) if date > day => format!("{date}, LATER than the day it was recorded ({day} UTC)"),
         Some(date) if date < day => format!("{date}, EARLIER than the day it was recorded ({day} UTC)"),
         _ => format!("{day}, the day it was recorded (UTC)"),

@@ -7,7 +7,7 @@ use raftbank_ledger::{
     Account, AccountState, Asset, Attestation, Balance, Day, Entry, LineKind, MovementRecord, Operation, Outcome,
 };
 
-use super::facts::{ONLY_HELD, reason};
+use super::facts::{ONLY_HELD, is_local_date, reason};
 use super::flows::{self, Flow};
 
 /// How many pairs of accounts, or assets, a sentence names one by one.
@@ -85,8 +85,7 @@ pub fn of_movements(
 
 /// The sentence for an account after a block of this time.
 pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64) -> String {
-    let minutes = time_ms / 60_000;
-    let when = format!("{} at {:02}:{:02} UTC", on_day(time_ms, None), minutes / 60 % 24, minutes % 60);
+    let when = at_minute(time_ms);
     let Some(state) = state else { return format!("There was no account {account} {when}") };
     let closed = if state.is_closed() { ": the account was closed" } else { "" };
     format!("The balance of {account} was {} {when}{closed}", state.asset.tell(state.balance))
@@ -208,12 +207,20 @@ fn listed(texts: &[String]) -> String {
     }
 }
 
-/// The UTC day of a block's time, and a value date that differs from it.
+/// The UTC day of a block's time, and a value date that differs from it. One that was current somewhere comes first.
 fn on_day(time_ms: u64, date: Option<Day>) -> String {
     let day = Day::of(time_ms);
     let Some(date) = date.filter(|date| *date != day) else { return format!("on {}", long_date(day)) };
+    if is_local_date(date, time_ms) {
+        return format!("on {} (recorded {})", long_date(date), at_minute(time_ms));
+    }
     let word = if date > day { "LATER" } else { "EARLIER" };
     format!("on {}, with the {word} value date {}", long_date(day), long_date(date))
+}
+
+fn at_minute(time_ms: u64) -> String {
+    let minutes = time_ms / 60_000;
+    format!("{} at {:02}:{:02} UTC", on_day(time_ms, None), minutes / 60 % 24, minutes % 60)
 }
 
 /// The notice for signers who have left, each with the time at which it did.
@@ -228,4 +235,25 @@ pub fn of_signers_left(left: &[(String, u64)]) -> String {
 fn long_date(date: Day) -> String {
     let (year, month, day) = date.parts();
     format!("{day} {} {year}", MONTHS.split(' ').nth(month as usize - 1).expect("a month"))
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_ledger::Day;
+
+    use super::on_day;
+
+    #[test]
+    fn value_date_is_flagged_unless_it_was_current_somewhere() {
+        const HOUR_MS: u64 = 3_600_000;
+        for (time_ms, date, words) in [
+            (36 * HOUR_MS - 1, "1970-01-01", "on 1 January 1970 (recorded on 2 January 1970 at 11:59 UTC)"),
+            (36 * HOUR_MS, "1970-01-01", "on 2 January 1970, with the EARLIER value date 1 January 1970"),
+            (34 * HOUR_MS, "1970-01-03", "on 3 January 1970 (recorded on 2 January 1970 at 10:00 UTC)"),
+            (34 * HOUR_MS - 1, "1970-01-03", "on 2 January 1970, with the LATER value date 3 January 1970"),
+            (34 * HOUR_MS, "1970-01-02", "on 2 January 1970"),
+        ] {
+            assert_eq!(on_day(time_ms, Day::parse(date)), words);
+        }
+    }
 }
