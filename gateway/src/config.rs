@@ -1,6 +1,6 @@
 //! The gateway's configuration: one TOML file, each key of which an environment variable can override.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use axum::http::uri::Authority;
@@ -202,6 +202,15 @@ impl Http {
         format!("{}{path}", self.public_url.trim_end_matches('/'))
     }
 
+    /// Whether links lead to plain HTTP beyond loopback, where browsers withhold the Web Crypto API from the verifier.
+    pub fn has_insecure_links(&self) -> bool {
+        let Some(address) = self.public_url.strip_prefix("http://") else { return false };
+        let Ok(address) = address.trim_end_matches('/').to_ascii_lowercase().parse::<Authority>() else { return false };
+        let host = address.host().trim_matches(['[', ']', '.']);
+        let is_loopback = host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+        !is_loopback && host != "localhost" && !host.ends_with(".localhost")
+    }
+
     /// The verifier trusts only the keys at the root of its host, so there is no path.
     fn check_public_url(&self) -> Result<(), String> {
         let url = &self.public_url;
@@ -279,6 +288,20 @@ mod tests {
         let link = |text| read(text, &[]).unwrap().http.url_of("/check");
         assert_eq!(link(""), "/check");
         assert_eq!(link("[http]\npublic_url = \"https://bank.example/\""), "https://bank.example/check");
+    }
+
+    #[test]
+    fn links_over_plain_http_are_insecure_beyond_loopback() {
+        let is_insecure =
+            |url| read("", &[("RAFTBANK_HTTPD_HTTP__PUBLIC_URL", url)]).unwrap().http.has_insecure_links();
+        for url in ["http://bank.example/", "http://192.0.2.1:8645", "http://localhost.example"] {
+            assert!(is_insecure(url), "{url}");
+        }
+        for url in
+            ["https://bank.example", "http://Localhost:1/", "http://a.localhost", "http://127.0.0.2", "http://[::1]:1"]
+        {
+            assert!(!is_insecure(url), "{url}");
+        }
     }
 
     #[test]

@@ -33,6 +33,8 @@ impl Link {
 
     fn new(fields: &[(&str, &str)], lacks_request: bool) -> Self {
         let fragment = serde_urlencoded::to_string(fields).expect("pairs of strings");
+        // Mail and chat apps take these for emphasis, and drop them.
+        let fragment = fragment.replace('*', "%2A").replace('_', "%5F");
         Self { path: format!("/check#{fragment}"), lacks_request }
     }
 
@@ -47,7 +49,22 @@ impl Link {
     }
 }
 
+/// The link that was meant, if a mail filter has encoded its `#`, which makes the fragment part of the path.
+pub fn mended(path: &str) -> Option<String> {
+    path.strip_prefix("/check%23").map(|fragment| format!("/check#{fragment}"))
+}
+
 /// A request as the verifiers read it: with its keys in the order in which they are hashed.
 pub fn request_line(request: &EntryBody) -> String {
     serde_json::to_value(request).map(|value| format!("{value}\n")).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Link;
+
+    #[test]
+    fn link_has_no_marks_of_emphasis() {
+        assert_eq!(Link::of_proof("*a* _b_ ~c~ `d`\n").path, "/check#receipt=%2Aa%2A+%5Fb%5F+%7Ec%7E+%60d%60%0A");
+    }
 }

@@ -25,6 +25,8 @@ use crate::witness::{self, Setup};
 /// Name and version.
 pub const SOFTWARE: &str = concat!("raftbank-httpd/", env!("CARGO_PKG_VERSION"));
 const EXPOSED: &str = "http.insecure_plaintext serves other machines without TLS; this is not for production";
+const INSECURE_LINKS: &str = "http.public_url is plain HTTP, over which browsers cannot verify the links to receipts; \
+                              publish /check over HTTPS";
 /// The capacity of the signal queue.
 const SIGNALS_MAX: usize = 16;
 /// How often the tokens file is polled. The streams of a revoked token end within this time.
@@ -61,6 +63,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if args.check_config {
         dates?;
         tokens.check(&config.http.tokens)?;
+        if config.http.has_insecure_links() {
+            output::note(format_args!("warning: {INSECURE_LINKS}"));
+        }
         output::text(summary(&config, &tokens, witnesses.as_ref()))?;
         return Ok(0);
     }
@@ -74,6 +79,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     if config.http.is_exposed() {
         tracing::warn!("{EXPOSED}");
+    }
+    if config.http.has_insecure_links() {
+        tracing::warn!("{INSECURE_LINKS}");
     }
     // There is no better certificate to keep, and a wrong clock at boot must not leave the gateway down.
     if let Err(error) = dates {

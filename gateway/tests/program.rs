@@ -46,6 +46,13 @@ fn invalid_configuration_is_refused_with_its_reason() {
 }
 
 #[test]
+fn public_url_without_https_loads_with_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let (code, _, messages) = run(dir.path(), "public_url = \"http://bank.example\"", "--check-config");
+    assert!(code == 0 && messages.contains("warning: http.public_url is plain HTTP"), "{code} {messages}");
+}
+
+#[test]
 fn unknown_key_fails_list_and_check_config_with_its_line() {
     let dir = tempfile::tempdir().unwrap();
     let run = |arguments: &str| run(dir.path(), "", arguments);

@@ -2,10 +2,11 @@
 
 import json
 from pathlib import Path
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 from urllib.request import Request, urlopen
 
 from case import PHONE, Case
+from driver import INSECURE_HOST
 from launcher import wait_for
 from market import write
 
@@ -17,7 +18,7 @@ REMEMBERED = "return localStorage.getItem('raftbank keys')"
 class OneTap(Case):
     @classmethod
     def setUpClass(cls) -> None:
-        sale = {"op": "transfer", "from": "ada", "to": "shop", "amount": "30", "memo": "Café"}
+        sale = {"op": "transfer", "from": "ada", "to": "shop", "amount": "30", "memo": "*Café*"}
         fee = {"op": "transfer", "from": "shop", "to": "fees", "amount": "0.90"}
         write(cls.bank, "transactions", "sale", {"steps": [sale, fee], "metadata": {"10": "x" * 500, "9": "y"}})
 
@@ -64,6 +65,27 @@ class OneTap(Case):
         self.open(self.receipt("?account=shop")["link"], "good", "shop")
         self.shoot("tap-shop")
         self.open(self.receipt("")["link"], "good", "0.90 EUR paid from shop to fees")
+
+    def test_a_link_that_an_app_has_changed_gets_its_verdict_or_advice(self) -> None:
+        link = self.receipt()["link"]
+        for changed in (link.replace("*", ""), link[:-1], link.replace("#", "%23"), quote(link),
+                        self.receipt("")["link"].replace("#", "%23")):
+            self.open(changed, "good", "30.00 EUR paid from ada to shop")
+        self.open(link[:-5], "open", "The link is incomplete")
+        self.shoot("tap-cut")
+        self.paste("open", "The link is incomplete")
+        whole = self.receipt("")["link"]
+        self.open(whole[:-5], "open", "The link is incomplete")
+        self.paste("good", "30.00 EUR paid", receipt=f"Dear Ada,\n\nyour receipt: <{self.bank.url}{whole}>.\n")
+        self.shoot("tap-pasted")
+        self.open(link.replace("30.00", "90.00"), "bad", "Do not accept it")
+        self.shoot("tap-changed")
+
+    def test_a_link_over_plain_http_asks_for_https(self) -> None:
+        self.browser.go(self.bank.url.replace("127.0.0.1", INSECURE_HOST) + self.receipt()["link"])
+        self.browser.says("This page needs HTTPS", "#result.open")
+        self.assertNotIn("Reload", self.browser.text("#result"))
+        self.shoot("tap-insecure")
 
     def test_the_web_ui_gives_the_link(self) -> None:
         self.log_in(self.bank.token)

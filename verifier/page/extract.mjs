@@ -1,5 +1,7 @@
-// Finds the proof in what a customer pastes: an e-mail, or a saved response of the API.
+// Finds the proof in what a customer pastes: a link, an e-mail, or a saved response of the API.
 import { SIGNATURE } from "../js/layout.mjs";
+import { normalized } from "../js/text.mjs";
+import { fieldsOf, fragmentsIn } from "./link.mjs";
 
 /** A quoted one counts too, so that the verdict on one receipt is not taken for that on another. */
 const FIRST_LINE = /^[> ]*raftbank (?:receipt|balance) v[0-9]+$/;
@@ -7,9 +9,27 @@ const JSON_FIELD = /"(?:receipt|proof)"\s*:\s*("raftbank (?:receipt|balance) v[^
 
 /**
  * The proofs in a normalised text. Each has its `text`, and `hasSurroundings` if that is not all of the given text. One
- * from a response also has that response's `request`, if it needs it.
+ * from a response or a link also has its `request`, if it needs it. One from a link has `link`: "whole" or "cut".
  */
 export function proofsIn(text) {
+  const written = writtenProofsIn(text);
+  // A link beside a proof may be part of its memo.
+  if (written.length) return written;
+  // A mail may have the same link as its text and as its target.
+  const linked = new Map(fragmentsIn(text).flatMap(linkedProofs).map(proof => [proof.text, proof]));
+  return [...linked.values()].map(proof => ({ ...proof, hasSurroundings: proof.hasSurroundings || /\s./s.test(text) }));
+}
+
+function linkedProofs(fragment) {
+  const { receipt, request, isCut } = fieldsOf(fragment);
+  const text = normalized(receipt);
+  const found = writtenProofsIn(text);
+  if (!found.length) return [{ text, link: "cut" }];
+  return found.map(proof =>
+    ({ ...proof, ...request && { request: normalized(request.split("\n")[0]) }, link: isCut ? "cut" : "whole" }));
+}
+
+function writtenProofsIn(text) {
   const lines = text.slice(0, -1).split("\n");
   const starts = [...lines.keys()].filter(at => FIRST_LINE.test(lines[at]));
   const inJson = [...text.matchAll(JSON_FIELD)].map(([, quoted]) => quoted);

@@ -2,16 +2,17 @@
 import { need } from "../js/errors.mjs";
 import { visible } from "../js/facts.mjs";
 import { INPUT_MAX, textOfFile } from "../js/text.mjs";
+import { fieldsOf } from "./link.mjs";
 import { IS_ON_SITE, known, loadKeys, remember, rememberIfProven, sourceOf } from "./trust.mjs";
 import { standsOut, unverified, verdictOf } from "./verdict.mjs";
 
 const FIELDS = ["receipt", "keys", "attestation", "request"];
+const NO_SITE_KEYS = "This site’s keys could not be loaded. Reload to try again.";
 const byId = id => document.getElementById(id);
 /** Rises with every change, which outdates a running verification. */
 let revision = 0;
 /** For each field, the reading of the file that is to fill it. */
 const loading = new Map();
-
 /** Until the keys are in their field. */
 const keysLoaded = loadKeys().then(() => {
   byId("keys").value ||= known.remembered;
@@ -65,14 +66,22 @@ async function check(skipsWitnesses = false) {
   const inputs = Object.fromEntries(FIELDS.map(id => [id, byId(id).value]));
   const reference = known.site || known.remembered;
   const trusted = reference.trim() === inputs.keys.trim() ? "" : reference;
-  const verdict = await verdictOf(inputs, { trusted, skipsWitnesses });
+  const verdict = await verdictOf(withLink(inputs), { trusted, skipsWitnesses });
   const usedKeys = verdict.tables || verdict.lacks || verdict.isRejected;
   if (IS_ON_SITE && verdict.tables) await rememberIfProven(inputs.keys);
   if (revision !== started) return;
   for (const id of FIELDS) if (inputs[id] || id === verdict.wants) unfold(id);
-  if (IS_ON_SITE && usedKeys) verdict.notes.push(whoseKeys(inputs.keys));
-  if (IS_ON_SITE && !inputs.keys) verdict.notes.push("This site’s keys could not be loaded. Reload to try again.");
-  show(verdict, usedKeys ? offers(verdict, inputs.keys) : []);
+  const notes = [...verdict.notes];
+  if (IS_ON_SITE && usedKeys) notes.push(whoseKeys(inputs.keys));
+  if (IS_ON_SITE && isSecureContext && !inputs.keys) notes.push(NO_SITE_KEYS);
+  show({ ...verdict, notes }, usedKeys ? offers(verdict, inputs.keys) : []);
+}
+
+/** The link in the place of the fields that it filled, unless they were edited. Only it shows whether it was cut. */
+function withLink(inputs) {
+  const given = fieldsOf(location.hash.slice(1));
+  const isUnedited = given.receipt && given.receipt === inputs.receipt && given.request === inputs.request;
+  return isUnedited && location.hash.startsWith("#receipt") ? { ...inputs, receipt: location.hash } : inputs;
 }
 
 const whoseKeys = keys => ({
@@ -122,9 +131,9 @@ async function load(id, files) {
 
 /** Keys never come from the link, which would then decide whom to believe. */
 function followLink() {
-  const given = new URLSearchParams(location.hash.slice(1));
-  for (const id of FIELDS) if (id !== "keys") fill(id, given.get(id) ?? "");
-  if (byId("receipt").value) check();
+  const given = fieldsOf(location.hash.slice(1));
+  for (const id of FIELDS) if (id !== "keys") fill(id, given[id]);
+  if (given.receipt) check();
 }
 
 /** Downloads this page with the keys, and without any proof or verdict. */

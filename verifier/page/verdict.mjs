@@ -15,6 +15,20 @@ const AROUND = "The text around the proof was ignored. None of it is proven.";
 const UNWITNESSED = "No witness was checked, although these keys require it.";
 const ASK_FOR_THE_FILE = "Nothing was verified. Mail programs wrap lines and change characters: ask for the original "
   + "file as an attachment, or for its link.";
+const BROKEN_LINK = {
+  tone: "open",
+  title: "The link is incomplete or damaged.",
+  notes: ["Nothing was verified. Mail and chat apps cut and change long links: copy the whole link and paste it below, "
+    + "or ask for the receipt as a file."],
+};
+const CHANGED_LINK = "Do not accept it. The receipt was altered, or a mail or chat app changed its link. Ask for the "
+  + "receipt as a file.";
+const NEEDS_HTTPS = {
+  tone: "open",
+  title: "This page needs HTTPS.",
+  notes: ["Nothing was verified. Browsers verify signatures only on https pages, on localhost and in saved files. Open "
+    + "this address with https://, or ask its operator for an HTTPS link."],
+};
 const SITE_HAS_OTHER_KEYS = {
   warning: "This site publishes other keys, which accept this proof.",
   notes: ["Nothing was verified. A ledger gets new keys when it is restored from a backup. If you trust this site, "
@@ -35,16 +49,24 @@ const OTHER_KEYS = {
  * the verdict has a `warning`.
  */
 export async function verdictOf(inputs, { trusted, skipsWitnesses } = {}) {
+  if (globalThis.isSecureContext === false) return NEEDS_HTTPS;
   let subject = "input";
   let texts = [];
+  /** That of the proof that is being checked, if it came in one. */
+  let link;
   const given = id => inputs[id].trim() ? normalized(inputs[id]) : undefined;
   const check = async keysText => {
     subject = "keys file";
+    link = undefined;
     const keys = { ...await keysOf(keysText), ...skipsWitnesses && { required: 0 } };
     const proofs = [];
-    for (const { text, request } of texts) {
+    for (const proof of texts) {
+      const { text, request } = proof;
+      link = proof.link;
       subject = NOUNS[kindOf(text)] ?? "receipt";
-      proofs.push(await checkProof(text, keys, kindOf(text) === "receipt" ? given("request") ?? request : undefined));
+      // The field may still have the request of a link that was cut short.
+      const apart = link ? request ?? given("request") : given("request") ?? request;
+      proofs.push(await checkProof(text, keys, kindOf(text) === "receipt" ? apart : undefined));
     }
     return proofs;
   };
@@ -53,7 +75,7 @@ export async function verdictOf(inputs, { trusted, skipsWitnesses } = {}) {
     if (!fields.length) return incomplete("Provide a receipt or a balance proof.");
     if (fields.some(found => found.length > 1)) return unverified("this text has several proofs. Verify one at a time");
     if (fields.some(found => !found.length)) {
-      return unverified('a proof begins with a line "raftbank receipt" or "raftbank balance", and this text has none');
+      return unverified('this text has no link to a proof, and no line "raftbank receipt" or "raftbank balance"');
     }
     texts = fields.flat();
     if (!given("keys")) return incomplete("Provide the ledger’s public keys below, then press Verify.");
@@ -65,8 +87,9 @@ export async function verdictOf(inputs, { trusted, skipsWitnesses } = {}) {
     const tone = (warning || skipsWitnesses) && verdict.tone === "good" ? "open" : verdict.tone;
     return { ...verdict, tone, warning, notes: [...verdict.notes, ...cautions.filter(Boolean)] };
   } catch (error) {
+    if (link && error instanceof Damaged || link === "cut" && error instanceof Invalid) return BROKEN_LINK;
     if (error instanceof Invalid) {
-      const verdict = rejection(error, subject, texts[0]?.text);
+      const verdict = rejection(error, subject, texts[0]?.text, link);
       const isOfSite = verdict.lacks && trusted && await check(trusted).then(() => true, () => false);
       return isOfSite ? { ...verdict, ...SITE_HAS_OTHER_KEYS } : verdict;
     }
@@ -76,13 +99,15 @@ export async function verdictOf(inputs, { trusted, skipsWitnesses } = {}) {
   }
 }
 
-function rejection(error, subject, text) {
+function rejection(error, subject, text, link) {
   const notes = [`Reason: ${error.message}`];
   if (error instanceof Damaged) {
     return { tone: "open", title: `The ${subject} seems damaged in transit.`, notes: [ASK_FOR_THE_FILE] };
   }
   if (!(error instanceof OtherKeys) || subject === "keys file") {
-    return { tone: "bad", title: `The ${subject} is not valid.`, notes, isRejected: subject !== "keys file" };
+    // Characters that an app has dropped from a link cannot be told from an alteration.
+    const why = link ? [CHANGED_LINK] : notes;
+    return { tone: "bad", title: `The ${subject} is not valid.`, notes: why, isRejected: subject !== "keys file" };
   }
   const { lacks } = error;
   const warning = lacks === "ledger" && `Another ledger: ${/^raftbank\/[0-9a-f]{64}$/m.exec(text)?.[0] ?? "unknown"}`;
@@ -174,10 +199,6 @@ function rowsOf(proven) {
 }
 
 function browserFault(error) {
-  if (!globalThis.isSecureContext) {
-    return "browsers verify signatures only on https pages, on localhost and in saved files. "
-      + "Open this page over https, or save it and open the file.";
-  }
   const isOld = error.name === "NotSupportedError" || !globalThis.crypto?.subtle || !"".isWellFormed;
   return isOld ? "this browser does not support Ed25519. Use a newer browser, or verify.py." : `${error}`;
 }

@@ -113,6 +113,10 @@ pub fn router() -> Router<Arc<App>> {
 
 /// The page for an unknown address. It has the navigation if the visitor is logged in.
 pub async fn not_found(app: &Arc<App>, mut parts: Parts) -> Response {
+    if let Some(link) = crate::link::mended(parts.uri.path()) {
+        return ([(CONTENT_SECURITY_POLICY, POLICY), (REFERRER_POLICY, "no-referrer")], proofs::redirect(&link))
+            .into_response();
+    }
     let title = "Page not found";
     let body =
         html! { section.card { p { "There is no page at this address. " a href="/" { "Back to the overview" } } } };

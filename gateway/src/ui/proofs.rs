@@ -153,7 +153,8 @@ fn failure(visitor: &Visitor, problem: Problem, what: &str, again: &str) -> Resu
     Ok((problem.code(), page(visitor, "", "Not witnessed yet", &body)).into_response())
 }
 
-fn redirect(to: &str) -> Response {
+/// Redirects to a link of any length.
+pub fn redirect(to: &str) -> Response {
     if to.len() > LOCATION_BYTES_MAX {
         return html! { (DOCTYPE) meta http-equiv="refresh" content={ "0;url=" (to) }; }.into_response();
     }

@@ -32,6 +32,8 @@ async fn customers_and_staff_get_account_receipts_and_balance_proofs() {
     for what in ["GET /proof?account=buyer", "GET /receipt?id=capture-17"] {
         let page = market.send(&buyer, what, "");
         assert!(page.location.starts_with("/check#receipt=raftbank"), "{page:?}");
+        let filtered = format!("GET {}", page.location.replace('#', "%23"));
+        assert_eq!(market.send("expired", &filtered, "").location, page.location);
     }
     let page = market.get_as(&buyer, "/receipt?file=link&id=capture-17").html;
     assert!(page.contains("href=\"/check#receipt=raftbank"), "{page}");
