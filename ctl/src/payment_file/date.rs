@@ -1,7 +1,9 @@
 //! Value dates as spreadsheets write them: `2026-11-30`, `30.11.2026`, `11/30/26`, `30 Nov 2026`.
 
-use raftbank_client::when;
+use raftbank_api::When;
+use raftbank_client::{Calendar, when};
 use raftbank_ledger::Day;
+use raftbank_os::zone::utc_offset_s;
 
 use super::amount::is_digits;
 use super::options::DateOrder;
@@ -9,6 +11,8 @@ use super::quoted;
 use crate::failure::Failure;
 
 pub const ORDERS: [DateOrder; 3] = [DateOrder::Dmy, DateOrder::Mdy, DateOrder::Ymd];
+
+const UTC_SUFFIXES: [&str; 7] = ["Z", "+00:00", "+0000", "+00", "+0000 UTC", "UTC", "GMT"];
 
 const MONTHS: [&str; 12] = [
     "january",
@@ -64,6 +68,38 @@ pub fn fits(text: &str, order: DateOrder) -> bool {
     day(text, order).is_some_and(is_possible)
 }
 
+/// The cell has a time, and says that it is in UTC.
+pub fn is_in_utc(text: &str) -> bool {
+    text.contains(':') && UTC_SUFFIXES.iter().any(|suffix| text.ends_with(suffix))
+}
+
+/// Refuses a time in UTC that falls on another day in the ledger's zone than the `day` that was read from it.
+///
+/// Converting it would be a guess: exports also write a plain date as midnight in UTC.
+pub fn check_day(text: &str, day: Day, zone: &str) -> Result<(), Failure> {
+    if !is_in_utc(text) {
+        return Ok(());
+    }
+    let invalid = || Failure::usage("bad_date", format!("{} has a malformed time", quoted(text)));
+    let time_ms = utc_time_ms(text, day).ok_or_else(invalid)?;
+    let local = Day::local(time_ms, utc_offset_s(zone, time_ms).unwrap_or(0));
+    if local == day {
+        return Ok(());
+    }
+    let message = format!("{} is on {day} in UTC, but on {local} in the ledger's time zone {zone}", quoted(text));
+    let hint = format!("write the day that you mean, such as {local}, or export the file with times in {zone}");
+    Err(Failure::usage("bad_date", message).hint(hint))
+}
+
+/// The start of the minute in the cell. Seconds cannot change the day.
+fn utc_time_ms(text: &str, day: Day) -> Option<u64> {
+    let (hours, rest) = text[without_time(text)?.len() + 1..].split_once(':')?;
+    let hours = hours.parse::<u64>().ok().filter(|hours| *hours < 24)?;
+    let minutes = rest.get(..2)?.parse::<u64>().ok().filter(|minutes| *minutes < 60)?;
+    let Ok(When::Time(midnight_ms)) = Calendar::default().in_blocks(When::Day(day.number()), true) else { return None };
+    Some(midnight_ms + (hours * 60 + minutes) * 60_000)
+}
+
 fn is_possible(day: Day) -> bool {
     day <= when::today() || when::day(&day.to_string()).is_ok()
 }
@@ -106,8 +142,7 @@ fn month_named(text: &str) -> Option<u32> {
 fn without_time(text: &str) -> Option<&str> {
     let Some((before, _)) = text.split_once(':') else { return Some(text) };
     let (date, time) = text.split_at(before.rfind([' ', 'T'])?);
-    let suffixes = ["Z", "+00:00", "+0000", "+00", "+0000 UTC", "UTC", "GMT", "AM", "PM"];
-    let time = suffixes.iter().find_map(|suffix| time.strip_suffix(suffix)).unwrap_or(time);
+    let time = UTC_SUFFIXES.iter().chain(&["AM", "PM"]).find_map(|suffix| time.strip_suffix(suffix)).unwrap_or(time);
     time[1..].trim_end().split([':', '.']).all(is_digits).then_some(date)
 }
 

@@ -6,7 +6,7 @@
 //! 1. [`text`] makes a private UTF-8 copy, and [`layout`] finds the delimiter and the columns.
 //! 2. [`survey`] collects the conventions of the whole file for amounts, dates and ids.
 //! 3. [`row`] checks every row. No node is needed up to here.
-//! 4. [`pricing`] checks the rows against the ledger: their assets, and the accounts in ignored text ([`parties`]).
+//! 4. [`pricing`] checks the rows against the ledger: assets, days, and the accounts in ignored text ([`parties`]).
 //! 5. [`ambiguities`] lists the rows that still have a second reading, and asks for confirmation on a terminal.
 
 mod ambiguities;

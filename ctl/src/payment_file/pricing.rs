@@ -1,4 +1,5 @@
-//! Reads the amounts of a file in the assets of its accounts, which only the ledger knows.
+//! Reads the amounts of a file in the assets of its accounts, and checks its dates against the time zone. Only the
+//! ledger knows those.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ const BYTES_EACH: usize = 256 << 10;
 const GROUPED_HINT: &str =
     "round the amounts; if the mark separates thousands, name the other one: --decimal-mark MARK";
 
-/// The asset lookups that pricing needs from a node.
+/// The lookups that pricing needs from a node.
 pub trait AssetLookup: Sync {
     /// All assets, and those of these accounts; `None` for an account that the node does not know.
     fn assets(
@@ -30,6 +31,9 @@ pub trait AssetLookup: Sync {
 
     /// The asset of an account that the node did not know, according to a quorum.
     fn asset_of(&self, from: &Account, to: &Account) -> impl Future<Output = Result<Asset, ApiError>> + Send;
+
+    /// The ledger's time zone, if it has one.
+    fn time_zone(&self) -> impl Future<Output = Result<Option<String>, ApiError>> + Send;
 }
 
 impl AssetLookup for NodeClient {
@@ -39,6 +43,10 @@ impl AssetLookup for NodeClient {
 
     async fn asset_of(&self, from: &Account, to: &Account) -> Result<Asset, ApiError> {
         Self::asset_of(self, from, Some(to)).await
+    }
+
+    async fn time_zone(&self) -> Result<Option<String>, ApiError> {
+        Ok(self.calendar().await?.time_zone().map(str::to_owned))
     }
 }
 
@@ -74,7 +82,9 @@ impl Priced {
         }
         let (count, repeats) = (file.row_count(), std::mem::take(&mut file.repeats));
         let (mut amounts, mut totals) = (Vec::with_capacity(count), BTreeMap::new());
+        let zone = if file.conventions.has_utc_time { ledger.time_zone().await? } else { None };
         each_row(&mut file, ledger, |source, row, parties| {
+            source.check_day(row, zone.as_deref())?;
             let amount = source.price(row, parties, &mut ambiguities)?;
             if repeats.binary_search(&row.line).is_err() {
                 *totals.entry(amount.asset).or_default() += Balance::from(amount);

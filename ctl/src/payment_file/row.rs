@@ -110,6 +110,11 @@ impl<'a> Source<'a> {
         }
     }
 
+    /// Refuses a date that is another day in the ledger's time zone.
+    pub fn check_day(self, row: &Row, zone: Option<&str>) -> Result<(), Failure> {
+        row.date.zip(zone).map_or(Ok(()), |(day, zone)| date::check_day(self.value(Column::Date), day, zone))
+    }
+
     /// The amount in the asset of the payer.
     pub fn price(self, row: &Row, parties: Parties<'_>, ambiguities: &mut Ambiguities) -> Result<Money, Failure> {
         let Self { record, format, conventions } = self;

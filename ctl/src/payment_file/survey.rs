@@ -21,6 +21,8 @@ pub struct Conventions {
     pub has_ambiguous_amount: bool,
     /// The orders that fit every date.
     pub orders: Vec<DateOrder>,
+    /// Some date has a time in UTC, so its day depends on the ledger's zone.
+    pub has_utc_time: bool,
     pub next_column: NextColumn,
     pub ignored: Ignored,
     pub other_parties: OtherParties,
@@ -102,6 +104,7 @@ impl Conventions {
                 self.other_marks.push(mark);
             }
         }
+        self.has_utc_time |= date::is_in_utc(layout.value(record, Column::Date));
         if args.date_order.is_none() {
             self.note_date(layout.value(record, Column::Date), record.line)?;
         }

@@ -34,6 +34,10 @@ impl AssetLookup for OneAsset {
     async fn asset_of(&self, _: &Account, _: &Account) -> Result<Asset, ApiError> {
         Ok(self.0)
     }
+
+    async fn time_zone(&self) -> Result<Option<String>, ApiError> {
+        Ok(None)
+    }
 }
 
 pub(super) fn priced(schema: &'static Schema, asset: Asset, file: &[u8], flags: &[&str]) -> Result<Priced, Failure> {

@@ -130,3 +130,29 @@ fn new_ledger_starts_with_its_zone_and_its_balances_count_today() {
     let genesis = String::from_utf8(BASE64_STANDARD.decode(origin).unwrap()).unwrap();
     assert!(genesis.contains("time_zone = \"Asia/Tokyo\""), "{genesis}");
 }
+
+#[test]
+fn payment_file_is_refused_if_a_time_in_utc_is_on_another_day_of_the_ledger() {
+    let dir = tempfile::tempdir().unwrap();
+    let up = DevUp::start(&dir.path().join("bank"), &["-n", "1", "--no-http", "--accounts", "a:100,b:0"]).unwrap();
+    let ctl = up.ctl("n1");
+    let write = |date: &str| {
+        std::fs::write(ctl.file("rows.csv"), format!("from,to,amount,date\na,b,1,{date}\na,b,2,{date}\n")).unwrap();
+    };
+    for (zone, refused, accepted) in [
+        ("America/Los_Angeles", "2024-12-01T07:59:59.9Z", "2024-12-01T08:00:00Z"),
+        ("America/Los_Angeles", "1 Jul 2024 6:59 GMT", "1 Jul 2024 7:00 GMT"),
+        ("America/Los_Angeles", "2024-12-01 00:00:00+00", "2024-12-01 00:00:00"),
+        ("Asia/Kolkata", "2024-11-30 18:30:00 +0000 UTC", "2024-11-30 18:29:59 UTC"),
+        ("Asia/Kolkata", "2024-11-30T24:00:00Z", "2024-11-30"),
+    ] {
+        ctl.text(&["time-zone", zone]).unwrap();
+        for command in [&["transfer", "--batch", "rows.csv", "--id-prefix", "p"][..], &["linked", "rows.csv"]] {
+            write(refused);
+            assert_eq!(ctl.fails(2, command).unwrap(), "bad_date", "{refused}");
+            write(accepted);
+            ctl.text(&[command, &["--dry-run"]].concat()).unwrap();
+        }
+    }
+    assert_eq!(ctl.json(&["balance", "b"]).unwrap()["balance"], "0");
+}
