@@ -3,6 +3,7 @@
 
 mod args;
 mod bench;
+mod caveats;
 mod cli;
 mod cluster;
 mod context;

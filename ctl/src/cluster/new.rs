@@ -17,6 +17,7 @@ use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin, unwritable};
 use super::relays::placement;
 use super::{next_steps, one_machine};
+use crate::caveats;
 use crate::failure::Failure;
 use crate::output::{Out, note, table};
 
@@ -89,6 +90,7 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     // The keys are public. A file system without modes may refuse this.
     let _ = fs::set_permissions(&keys_path, Permissions::from_mode(0o644));
 
+    caveats::of_ledger(&args.assets, args.time_zone.as_deref());
     warnings(args).iter().for_each(|warning| note(&format!("warning: {warning}")));
     let (dir, expires) = (args.dir.display(), bundles[0].expires());
     let mut next = vec![

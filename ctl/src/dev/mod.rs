@@ -30,6 +30,7 @@ pub use self::layout::RELAY;
 
 pub use self::genesis::GenesisOptions;
 use self::messages::MessageFilter;
+use crate::caveats;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
@@ -85,7 +86,9 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
 async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate()).map_err(|error| Failure::internal(error.to_string()))?;
     let has_own_token = options.token.is_some();
+    let genesis = options.genesis.clone();
     let cluster = Cluster::start(dir, options).await?;
+    caveats::of_ledger(&genesis.assets, genesis.time_zone.as_deref());
     let layout = cluster.layout();
     note(&format!(
         "running a cluster of {} in {}; press Ctrl-C to stop it",

@@ -6,6 +6,7 @@ use raftbank_ledger::{Asset, Operation};
 
 use super::submit;
 use crate::args::{DateArg, DryRunArg, IdArg, MetaArg, WriteArgs, number};
+use crate::caveats;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::table;
@@ -47,7 +48,9 @@ pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> 
     if let Some(AssetAction::Add { code, decimals, id, dry_run }) = args.action {
         let asset = Asset::new(&code, decimals).map_err(|error| Failure::usage("bad_asset", error.to_string()))?;
         let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
-        return submit::send(context, write, DateArg::default(), Operation::Asset(asset)).await;
+        submit::send(context, write, DateArg::default(), Operation::Asset(asset)).await?;
+        caveats::of_asset(asset);
+        return Ok(());
     }
     let (assets, _) = context.node.assets(&[]).await?;
     context.out.result(AssetsBody::from(&assets), || match assets.iter().next() {

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::submit::send;
 use crate::args::{DateArg, DryRunArg, IdArg, MetaArg, WriteArgs};
+use crate::caveats;
 use crate::context::Context;
 use crate::failure::Failure;
 
@@ -40,6 +41,7 @@ pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: Time
         return Err(Failure::new(FailKind::Refused, UPGRADE_REQUIRED, message)
             .hint("upgrade every member, then run: bankctl upgrade finalize"));
     }
+    caveats::of_zone(&zone);
     let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
     let operation = Operation::Put { key: TIME_ZONE_KEY.to_vec(), value: zone.into_bytes() };
     send(context, write, DateArg::default(), operation).await
@@ -47,6 +49,7 @@ pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: Time
 
 async fn show(context: &Context) -> Result<(), Failure> {
     let calendar = context.node.calendar().await?;
+    calendar.time_zone().into_iter().for_each(caveats::of_zone);
     let today = calendar.today();
     context.out.result(json!({ "time_zone": calendar.time_zone(), "today": today.to_string() }), || {
         match calendar.time_zone() {

@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod bench;
+mod caveats;
 mod debug_bundle;
 mod dev;
 mod doctor;

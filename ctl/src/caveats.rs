@@ -1,0 +1,39 @@
+//! What a user should know about an asset or a time zone that they have chosen. It goes to standard error, because
+//! scripts parse the results.
+
+use raftbank_ledger::{Asset, BALANCE_MAX};
+use raftbank_os::zone::utc_offset_s;
+
+use crate::output::note;
+
+/// With more decimals, no account can hold a billion.
+const AMPLE_DECIMALS_MAX: u8 = 9;
+
+/// The caveats of a new ledger's assets and zone.
+pub fn of_ledger(assets: &[Asset], zone: Option<&str>) {
+    assets.iter().copied().for_each(of_asset);
+    zone.into_iter().for_each(of_zone);
+}
+
+/// States an asset's largest balance, with a warning if that is small.
+pub fn of_asset(asset: Asset) {
+    let largest = format!("an account can hold at most {}", asset.tell(BALANCE_MAX));
+    match asset.decimals() {
+        ..=AMPLE_DECIMALS_MAX => note(&largest),
+        decimals => note(&format!(
+            "warning: with {decimals} decimals, {largest}, and decimals cannot be changed; for larger balances, create \
+             an asset with fewer"
+        )),
+    }
+}
+
+/// Warns of a zone such as `Etc/GMT+9`, whose sign IANA defines as POSIX does: positive to the west.
+pub fn of_zone(zone: &str) {
+    let offset_s = zone.starts_with("Etc/GMT").then(|| utc_offset_s(zone, 0)).flatten();
+    let Some(hours) = offset_s.map(|offset_s| offset_s / 3_600).filter(|hours| *hours != 0) else { return };
+    let side = if hours < 0 { "behind" } else { "ahead of" };
+    note(&format!(
+        "warning: {zone} is UTC{hours:+03}:00, {side} UTC, because the sign in such names is inverted; prefer the name \
+         of a place, such as Asia/Tokyo"
+    ));
+}
