@@ -15,15 +15,18 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date
 from decimal import Decimal
+from itertools import count
 from pathlib import Path
 
-from raftbank import Bank, Draw, Event, IdReused, NewHold, Open, Post, Refund, Refused, Sweep, Transfer, Void
+from raftbank import Bank, Draw, Event, IdReused, NewHold, Open, Post, Refund, Refused, Step, Sweep, Transfer, Void
 
 ISSUED, EXPIRED, POOL = "platform:issued", "platform:expired", "platform:quota"
 # In the order in which they are spent.
 GRANTS = ("lapsed", "promo", "plan", "paid")
 # Longer than any call, and shorter than a day.
 RESERVATION_S = 600
+# How long the credit for a call stays reserved after its settlement was refused.
+OVERDUE_S = 365 * 86_400
 COLLECT_ATTEMPTS = 5
 
 
@@ -34,6 +37,24 @@ def key(*parts: object) -> str:
 
 def account(kind: str, customer: str) -> str:
     return f"{kind}:{customer}"
+
+
+def attempts(id: str) -> Iterator[str]:
+    """The ids of one write. Each is used only after the one before was refused, so at most one commits."""
+    yield id
+    yield from (f"{id}:{number}" for number in count(1))
+
+
+def book(bank: Bank, steps: list[Step], id: str) -> None:
+    """Executes a transaction once. A refusal is final for its id, so the next call makes a new attempt."""
+    for attempt in attempts(id):
+        try:
+            bank.transaction(steps, id=attempt)
+        except Refused as refusal:
+            if not refusal.duplicate:
+                raise
+        else:
+            return
 
 
 @dataclass(frozen=True)
@@ -66,8 +87,8 @@ def sign_up(bank: Bank, customer: str) -> None:
 def grant(bank: Bank, customer: str, kind: str, amount: Decimal, reference: str) -> None:
     """`reference` is the same for each delivery of one grant, such as the payment provider's id."""
     sign_up(bank, customer)
-    bank.transaction([Transfer(ISSUED, account(kind, customer), amount),
-                      Transfer(POOL, account("total", customer), amount)], id=key("grant", customer, reference))
+    book(bank, [Transfer(ISSUED, account(kind, customer), amount),
+                Transfer(POOL, account("total", customer), amount)], key("grant", customer, reference))
 
 
 def cap_account(customer: str, day: date) -> str:
@@ -81,7 +102,7 @@ def start_day(bank: Bank, customer: str, day: date, cap: Decimal) -> None:
     sign_up(bank, customer)
     # The cap may have changed since that first call.
     with suppress(IdReused):
-        bank.transaction([Sweep(today, POOL), *refill], id=key("cap", customer, day))
+        book(bank, [Sweep(today, POOL), *refill], key("cap", customer, day))
 
 
 def reserve(bank: Bank, call: Call) -> None:
@@ -93,24 +114,44 @@ def reserve(bank: Bank, call: Call) -> None:
 
 
 def settle(bank: Bank, call: Call, cost: Decimal) -> None:
-    """Charges up to the estimate, and releases the rest. A call that failed has a cost of 0."""
+    """Charges up to the estimate, and releases the rest. A call that failed has a cost of 0.
+
+    After `Refused` the call is still owed: keep it, and settle it again once the cause is gone.
+    """
     if cost == 0:
-        bank.transaction([Void(call.key("total")), Void(call.key("cap"))], id=call.key("settle"))
+        # Holds that have expired need no release.
+        with suppress(Refused):
+            bank.transaction([Void(call.key("total")), Void(call.key("cap"))], id=call.key("settle"))
         return
     cost = min(cost, call.estimate)
-    grants = [account(kind, call.customer) for kind in GRANTS]
-    bank.transaction([Draw(grants, f"usage:{call.product}", cost), Post(call.key("total"), cost),
-                      Post(call.key("cap"), cost)], id=call.key("settle"), metadata={"call": call.id})
+    draw = Draw([account(kind, call.customer) for kind in GRANTS], f"usage:{call.product}", cost)
+    steps: list[Step] = [draw, Post(call.key("total"), cost), Post(call.key("cap"), cost)]
+    for attempt in attempts(call.key("settle")):
+        try:
+            bank.transaction(steps, id=attempt, metadata={"call": call.id})
+        except Refused as refusal:
+            if refusal.code == "pending_expired":
+                # Charge without the hold that has expired. The cap's never outlasts the total's.
+                unreserved = Transfer(account("total", call.customer), POOL, cost)
+                steps = steps[:2] if refusal.step == 2 else [draw, unreserved]
+            elif not refusal.duplicate:
+                # Otherwise the same credit would admit call after call. It fails if the total is frozen or not held.
+                with suppress(Refused):
+                    bank.adjust(call.key("total"), seconds=OVERDUE_S)
+                raise
+        else:
+            return
 
 
 def refund(bank: Bank, call: Call) -> None:
-    """Gives the credit back, but not the day's cap."""
-    bank.transaction([Refund(call.key("settle"), step=0), Refund(call.key("settle"), step=1)], id=call.key("refund"))
+    """Gives the credit for a settled call back, but not the day's cap."""
+    settled = next(id for id in attempts(call.key("settle")) if bank.request(id).outcome == "committed")
+    book(bank, [Refund(settled, step=0), Refund(settled, step=1)], call.key("refund"))
 
 
 def expire(bank: Bank, customer: str, kind: str, period: str) -> None:
-    """Ends a grant. Its account can take the next one as soon as this returns."""
-    bank.sweep(account(kind, customer), account("lapsed", customer), id=key("expire", customer, kind, period))
+    """Ends a grant. Its account can take the next one as soon as this returns. After `Refused`, call it again."""
+    book(bank, [Sweep(account(kind, customer), account("lapsed", customer))], key("expire", customer, kind, period))
     collect(bank, customer)
 
 

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import date, timedelta
 from decimal import Decimal
 
-from cluster import ROOT, TIMEOUT_S, Cluster, needs_programs
+from cluster import ROOT, TIMEOUT_S, Cluster, needs_programs, wait_for
 from examples import credits
 from examples.credits import Call, account
 from raftbank import Bank, Refused
@@ -61,6 +61,49 @@ class Credits(unittest.TestCase):
         credits.start_day(bank, "bob", tomorrow, Decimal(5))
         credits.settle(bank, late, Decimal(1))
         self.assertEqual(bank.balance(credits.cap_account("bob", tomorrow)).available, 5)
+
+    @needs_programs
+    def test_a_refused_settlement_or_expiry_can_be_repeated(self) -> None:
+        with Cluster("-n", "1", *ASSETS) as cluster:
+            credits.set_up(cluster.bank, ["chat"])
+            for frozen, expired in [("paid", []), ("paid", ["cap"]), ("cap", []), ("total", ["total", "cap"])]:
+                with self.subTest(frozen=frozen, expired=expired):
+                    self.check_that_a_call_is_charged_after_a_freeze(cluster.bank, frozen, expired)
+            self.check_that_a_refused_expiry_can_be_repeated(cluster.bank)
+
+    def check_that_a_call_is_charged_after_a_freeze(self, bank: Bank, frozen: str, expired: list[str]) -> None:
+        customer = f"{frozen}-{len(expired)}"
+        names = {kind: account(kind, customer) for kind in ("paid", "total")}
+        names["cap"] = credits.cap_account(customer, DAY)
+        call = Call("call", customer, "chat", DAY, Decimal(4))
+        credits.grant(bank, customer, "paid", Decimal(5), "invoice")
+        credits.start_day(bank, customer, DAY, Decimal(9))
+        credits.reserve(bank, call)
+        bank.freeze(names[frozen])
+        for _ in range(2):
+            self.assertRaises(Refused, credits.settle, bank, call, Decimal(3))
+        bank.unfreeze(names[frozen])
+        [hold] = bank.holds(names["total"])
+        lasts_ms = hold.expires_ms - bank.request(call.key("reserve")).time_ms
+        self.assertEqual(lasts_ms > credits.RESERVATION_S * 1000, frozen != "total")
+        for kind in expired:
+            bank.adjust(call.key(kind), seconds=1)
+        wait_for("the holds to expire", lambda: not any(list(bank.holds(names[kind])) for kind in expired))
+        for write, arguments, left in [(credits.settle, [Decimal(3)], 2), (credits.refund, [], 5)]:
+            for _ in range(2):
+                write(bank, call, *arguments)
+            self.assertEqual([bank.balance(names[kind]).available for kind in ("paid", "total")], [left, left])
+
+    def check_that_a_refused_expiry_can_be_repeated(self, bank: Bank) -> None:
+        self.assertRaises(Refused, credits.expire, bank, "ada", "plan", "may")
+        credits.grant(bank, "ada", "plan", Decimal(5), "may")
+        bank.freeze("plan:ada")
+        self.assertRaises(Refused, credits.expire, bank, "ada", "plan", "may")
+        bank.unfreeze("plan:ada")
+        credits.expire(bank, "ada", "plan", "may")
+        credits.grant(bank, "ada", "plan", Decimal(7), "june")
+        credits.expire(bank, "ada", "plan", "may")
+        self.assertEqual([bank.balance(name).balance for name in ("plan:ada", "total:ada")], [7, 7])
 
     @needs_programs
     def test_concurrent_callers_beside_an_expiry_job_and_a_killed_leader(self) -> None:
