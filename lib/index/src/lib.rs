@@ -43,7 +43,7 @@ mod worker;
 pub use self::error::{Error, os_error};
 pub use self::indexer::Indexer;
 pub use self::shared::{Index, Usage};
-pub use self::view::View;
+pub use self::view::{View, Zone};
 pub use self::worker::{Lag, Worker};
 
 /// Thresholds for flushes, merges and snapshots.

@@ -106,6 +106,7 @@ impl Index {
                 flushing: None,
                 memtable: Arc::default(),
                 chunks: ChunkCache::default(),
+                zone: None,
                 blocks,
             };
             if segments.is_empty() || is_committed(&view)? {

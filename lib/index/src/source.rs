@@ -40,6 +40,10 @@ impl Source for View {
         self.height()
     }
 
+    fn local_day(&self, time_ms: u64) -> Option<Day> {
+        self.zone.as_ref().map(|offset_s| Day::local(time_ms, offset_s(time_ms)))
+    }
+
     fn header(&self, height: u64) -> Result<Header, QueryError> {
         Ok(self.header(height)?)
     }

@@ -28,7 +28,12 @@ pub struct View {
     pub(crate) memtable: Arc<RwLock<Memtable>>,
     pub(crate) blocks: u64,
     pub(crate) chunks: ChunkCache,
+    /// The ledger's current zone, which is in its state and not in the index.
+    pub(crate) zone: Option<Zone>,
 }
+
+/// Returns a time zone's offset from UTC in seconds, at a Unix time in milliseconds.
+pub type Zone = Arc<dyn Fn(u64) -> i32 + Send + Sync>;
 
 /// The rows of a span of blocks.
 #[derive(Clone, Copy)]
@@ -48,6 +53,12 @@ pub(crate) struct Scan<'a> {
 }
 
 impl View {
+    /// This view of a ledger that has this time zone.
+    #[must_use]
+    pub fn in_zone(self, zone: Option<Zone>) -> Self {
+        Self { zone, ..self }
+    }
+
     /// The height of the last indexed block.
     pub fn height(&self) -> u64 {
         self.blocks.saturating_sub(1)

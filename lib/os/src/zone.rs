@@ -41,8 +41,16 @@ pub fn checked_name(name: &str) -> Result<String, String> {
 
 /// How many seconds a zone is ahead of UTC at a Unix time in milliseconds. `None` if the zone is unknown.
 pub fn utc_offset_s(name: &str, time_ms: u64) -> Option<i32> {
-    let time = i64::try_from(time_ms).ok().and_then(|time_ms| Timestamp::from_millisecond(time_ms).ok());
-    Some(find(name)?.to_offset(time.unwrap_or(Timestamp::MAX)).seconds())
+    offsets(name).map(|offset_s| offset_s(time_ms))
+}
+
+/// [`utc_offset_s`] for many times, with one lookup of the zone.
+pub fn offsets(name: &str) -> Option<impl Fn(u64) -> i32 + use<>> {
+    let zone = find(name)?;
+    Some(move |time_ms: u64| {
+        let time = i64::try_from(time_ms).ok().and_then(|time_ms| Timestamp::from_millisecond(time_ms).ok());
+        zone.to_offset(time.unwrap_or(Timestamp::MAX)).seconds()
+    })
 }
 
 /// Whether the system's database is known to be at least as new as the built-in one.

@@ -9,6 +9,7 @@ use raftbank_ledger::{
     Account, Day, Entry, Money, Operation, Outcome, Pending, Refusal, RequestId, State, Step, accounts_named,
 };
 
+use crate::day::{block_day, listed_day};
 use crate::facts::Finder;
 use crate::warnings::{incoming_holds, period_unchanged, possibly_later_payments, refund_predates};
 use crate::{Error, Position, Sink, Source, explain, recorded_cause};
@@ -87,7 +88,7 @@ pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day) -
     let booked = if reply.written.duplicate { Day::of(source.header(position.0)?.time_ms) } else { today };
     for payment in possibly_later_payments(request, &holds) {
         let Some((_, time_ms, paying)) = finder.find(payment)? else { continue };
-        let paid = paying.request.date.unwrap_or(Day::of(*time_ms));
+        let paid = listed_day(paying, *time_ms, block_day(source, *time_ms));
         reply.warnings.extend(refund_predates(request.date.unwrap_or(booked), payment, paid));
     }
     Ok(())

@@ -51,13 +51,25 @@ pub fn main_line<'l, 'a>(lines: &'l [EntryLine<'a>]) -> Option<&'l EntryLine<'a>
 /// Whether the payers of a payment got everything back. Each part has its payer and payee, what it moved, and what is
 /// left of that to refund. As in [`headline_amounts`], money that is only passed on, such as a seller's fee, does not count.
 pub fn is_refunded_in_full(parts: &[([&Account; 2], u64, u64)]) -> bool {
+    let is_payer = payers(parts);
+    parts.iter().all(|([from, _], _, left)| *left == 0 || !is_payer(from))
+}
+
+/// What a payer got back of each of the parts of [`is_refunded_in_full`].
+pub(crate) fn returned_to_payers(parts: &[([&Account; 2], u64, u64)]) -> impl Iterator<Item = u64> {
+    let is_payer = payers(parts);
+    parts.iter().map(move |([from, _], paid, left)| if is_payer(from) { paid - left } else { 0 })
+}
+
+/// Tells the accounts that pay more than they receive. If the money goes in a circle, all of them count.
+fn payers(parts: &[([&Account; 2], u64, u64)]) -> impl Fn(&Account) -> bool {
     let mut paid = BTreeMap::<&Account, Balance>::new();
     for ([from, to], units, _) in parts {
         *paid.entry(from).or_default() += Balance::from(*units);
         *paid.entry(to).or_default() -= Balance::from(*units);
     }
     let has_payer = paid.values().any(|units| *units > 0);
-    parts.iter().all(|([from, _], _, left)| *left == 0 || has_payer && paid[from] <= 0)
+    move |account| !has_payer || paid[account] > 0
 }
 
 /// The lines of each draw, and of each refund of one, together: they share one amount. Other lines come alone.

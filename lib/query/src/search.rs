@@ -7,8 +7,9 @@ use raftbank_api::{
     FailKind, LineSearch, NodeReply, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TAG_CLAUSES_MAX,
     TaggedSearch,
 };
-use raftbank_ledger::{Account, Day, Entry, METADATA_PAIRS_MAX, RelatedHold};
+use raftbank_ledger::{Account, Entry, METADATA_PAIRS_MAX, RelatedHold};
 
+use crate::day::{block_day, listed_day, local_heights};
 use crate::line_filter::Sieve;
 use crate::movements::Rows;
 use crate::sink::deliver;
@@ -134,7 +135,9 @@ fn rarest_pair<'a>(
 impl<S: Source, K: Sink> Searcher<'_, S, K> {
     /// The part of the chain that can hold a match. Payments may be dated into a span from outside its blocks.
     fn positions(&self) -> Result<Option<RangeInclusive<Position>>, Error> {
-        let Bounds { start, end, .. } = self.bounds;
+        let local = local_heights(self.source, self.bounds)?;
+        let start = self.bounds.start.min(local.start);
+        let end = self.bounds.end.max(local.end);
         let dated = crate::dated::extent(self.source, self.account, self.bounds)?;
         let (first, end) =
             dated.map_or((start, end), |(first, last)| (start.min(first.height()), end.max(last.height() + 1)));
@@ -187,7 +190,7 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
 
     /// Returns whether to go on.
     fn visit(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<bool, Error> {
-        let date = entry.request.date.unwrap_or_else(|| Day::of(time_ms));
+        let date = listed_day(entry, time_ms, block_day(self.source, time_ms));
         if self.bounds.admits(Some(date)) && self.matcher.has_author(entry) && self.sieve.admits_steps(entry) {
             let holds = related_holds(self.source, entry, position)?;
             self.spent += READ_COST * holds.len() as u64;

@@ -54,6 +54,9 @@ pub trait Source {
     /// The height of the last block.
     fn head(&self) -> u64;
 
+    /// The date at a block's time in the ledger's current zone; `None` if the ledger has no zone.
+    fn local_day(&self, time_ms: u64) -> Option<Day>;
+
     /// A block's header.
     fn header(&self, height: u64) -> Result<Header, Error>;
 

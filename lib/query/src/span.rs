@@ -111,7 +111,7 @@ fn height(source: &impl Source, when: When, is_first: bool, head: u64) -> Result
 }
 
 /// Counts the leading blocks that satisfy `is_early`, by binary search: block times never decrease.
-fn count(source: &impl Source, head: u64, is_early: impl Fn(&Header) -> bool) -> Result<u64, Error> {
+pub fn count(source: &impl Source, head: u64, is_early: impl Fn(&Header) -> bool) -> Result<u64, Error> {
     let (mut low, mut high) = (0, head + 1);
     while low < high {
         let middle = low + (high - low) / 2;

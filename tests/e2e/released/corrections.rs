@@ -14,11 +14,39 @@ pub fn correct(fixture: &Path, request: &Value, released: &mut Value) {
         add_declined_steps(request, released);
         remove_false_warnings(released);
     }
+    if fixture.ends_with("0.6.0/raft") || fixture.ends_with("0.6.0/paxos") {
+        move_to_local_day(released);
+    }
+}
+
+/// 0.6.0 listed what moves no money on the day in UTC. Its fixture's zone is in the west.
+fn move_to_local_day(released: &mut Value) {
+    let is_unmoved = released["outcome"].as_str().is_some_and(|outcome| outcome != "committed")
+        || released["change"] == "0.00"
+        || ["pending", "attest"].iter().any(|verb| released["verb"] == *verb);
+    if is_unmoved && released["date"] == "2100-01-01" {
+        released["date"] = json!("2099-12-31");
+    }
+    match released {
+        Value::Array(items) => items.iter_mut().for_each(move_to_local_day),
+        Value::Object(fields) => fields.values_mut().for_each(move_to_local_day),
+        _ => {}
+    }
 }
 
 /// The replacement of a reply in `socket.jsonl`, if it has one.
 pub fn corrected_reply(release: &Path, command: &Value, released: NodeReply) -> Option<NodeReply> {
+    if let NodeReply::Executed(mut reply) = released {
+        // 0.6.0 took the day in UTC of a hold for a value date.
+        reply.warnings.retain(|text| !text.ends_with("the payment stay, 2100-01-01"));
+        return release.ends_with("0.6.0").then_some(NodeReply::Executed(reply));
+    }
     let NodeReply::Report(mut report) = released else { return None };
+    if let ReportRows::Postings { rows, .. } = &mut report.rows {
+        // As in `move_to_local_day`.
+        rows.iter_mut().filter(|row| row.change == 0).for_each(|row| row.request.day = 20_991_231);
+        return release.ends_with("0.6.0").then_some(NodeReply::Report(report));
+    }
     let ReportRows::Statement(figures) = &mut report.rows else { return None };
     // 0.4.0 did not count the declined `refund-minibar-too-much`.
     figures.turnover.lines += 1;

@@ -132,7 +132,7 @@ impl Clients {
         };
         if let NodeReply::Account(account) = reply {
             match (self.histories.remove(&token), self.take(token)) {
-                (Some(query), Some(responder)) => self.workers.history(query, account, responder),
+                (Some(query), Some(responder)) => self.workers.history(query, account, responder, node.state()),
                 (None, Some(responder)) => self.workers.complete_account(account, responder),
                 (_, None) => return false,
             }

@@ -3,13 +3,13 @@
 //! Each class of work has its own threads, so that a slow class cannot starve a quick one.
 
 use std::cell::Cell;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use raftbank_api::consensus::{ConsensusReply, LOG_RECORDS_MAX};
 use raftbank_api::route::{IndexQuery, Listing};
 use raftbank_api::{AccountReply, FailKind, HistoryQuery, MANY_REQUESTS_MAX, NodeReply, VerifiedReply};
-use raftbank_index::View;
-use raftbank_ledger::{Account, AccountState, Hash, Prefix, State};
+use raftbank_index::{View, Zone};
+use raftbank_ledger::{Account, AccountState, Hash, Prefix, State, TIME_ZONE_KEY};
 use raftbank_node::{Node, log_record};
 use raftbank_query::listing::{self, NameOrder};
 use raftbank_query::{Error, Sink, Source};
@@ -99,6 +99,14 @@ fn view(reader: &SledReader, height: u64) -> Result<View, Error> {
     Ok(reader.index().view_through(height)?)
 }
 
+/// The ledger's time zone. Like the leader, a node that does not know its name goes by UTC.
+pub(super) fn zone_of(state: &State) -> Option<Zone> {
+    let name = std::str::from_utf8(state.value(TIME_ZONE_KEY)?).ok()?.to_owned();
+    // Looked up by the worker that first needs it, because that may read a file.
+    let offset_s = LazyLock::new(move || raftbank_os::zone::offsets(&name));
+    Some(Arc::new(move |time_ms| offset_s.as_ref().map_or(0, |offset_s| offset_s(time_ms))))
+}
+
 impl Workers {
     /// Corruption that a worker finds is sent to the event loop.
     pub fn new(reader: SledReader, scrubber: Scrubber, state: &State, to_loop: mpsc::Sender<WorkerEvent>) -> Self {
@@ -178,7 +186,10 @@ impl Workers {
             Q::Voters => &self.replays,
             Q::Report(_) | Q::Search { .. } | Q::Movements { .. } | Q::History { .. } => &self.queries,
         };
-        self.spawn(pool, responder, move |reader, caller| raftbank_query::answer(&query, &view(reader, head)?, caller));
+        let zone = zone_of(state);
+        self.spawn(pool, responder, move |reader, caller| {
+            raftbank_query::answer(&query, &view(reader, head)?.in_zone(zone), caller)
+        });
     }
 
     /// Runs a short read for a write, once the index has reached block `height`.
@@ -228,8 +239,10 @@ impl Workers {
             Listing::Current | Listing::Past { .. } | Listing::Totals { .. } => &self.streams,
         };
         let (snapshot, order) = (state.account_snapshot(), Arc::clone(&self.name_order));
+        let zone = zone_of(state);
         self.spawn(pool, responder, move |reader, caller| {
             let (_pinned, height) = (pinned, snapshot.height);
+            let view = |reader, height| view(reader, height).map(|view| view.in_zone(zone));
             match request {
                 Listing::Page(query) => Ok(listing::page(&snapshot, &order, &query)),
                 Listing::PageTotals(query) => Ok(listing::totals(&snapshot, &query)),
@@ -293,10 +306,17 @@ impl Workers {
     }
 
     /// Serves a page of an account's history that is at least as recent as a read of the account.
-    pub(super) fn history(&self, query: HistoryQuery, account: AccountReply, responder: Responder<NodeReply>) {
+    pub(super) fn history(
+        &self,
+        query: HistoryQuery,
+        account: AccountReply,
+        responder: Responder<NodeReply>,
+        state: &State,
+    ) {
+        let zone = zone_of(state);
         self.spawn(&self.short_lists, responder, move |reader, caller| -> Result<_, Error> {
             let state = AccountState::decode(&account.balance.state).expect("this node has encoded it");
-            let view = view(reader, account.balance.height)?;
+            let view = view(reader, account.balance.height)?.in_zone(zone);
             raftbank_query::history_page(&view, &query, state.asset, caller).map(NodeReply::HistoryPage)
         });
     }

@@ -7,7 +7,7 @@ use raftbank_query::{Error, Gathering, completion};
 use raftbank_wire::server::Responder;
 
 use super::response::{Response, failed};
-use super::workers::Workers;
+use super::workers::{Workers, zone_of};
 
 impl Workers {
     /// Serves the facts of a write, no older than block `height_min`.
@@ -40,7 +40,9 @@ impl Workers {
         }
         let (head, is_recorded) = (state.tip().height, height <= state.tip().height);
         let today = Day::of(if is_recorded { state.tip().time_ms } else { raftbank_os::time::now_ms() });
+        let zone = zone_of(state);
         self.for_write(height.min(head), responder, move |view| {
+            let view = view.map(|view| view.in_zone(zone));
             let completed: Result<(), Error> = view.and_then(|view| completion::from_index(&mut reply, &view, today));
             let mut response = Response::from(completed.map(|()| NodeReply::Executed(reply)));
             // Any other error would say that the write had no effect.

@@ -45,6 +45,10 @@ impl Source for Counting {
         self.0.head()
     }
 
+    fn local_day(&self, time_ms: u64) -> Option<Day> {
+        self.0.local_day(time_ms)
+    }
+
     fn header(&self, height: u64) -> Result<Header, Error> {
         self.count().header(height)
     }

@@ -9,6 +9,9 @@ use raftbank_ledger::{
 };
 use raftbank_query::{Moved, post};
 
+use super::chain::IndexedChain;
+use crate::View;
+
 /// A request with all that a query selects by.
 pub struct Booked {
     pub moved: Moved,
@@ -57,6 +60,8 @@ impl Booked {
 pub struct Model<'a> {
     pub states: &'a [State],
     pub requests: Vec<Booked>,
+    /// The offset of the ledger's zone from UTC.
+    offset_s: i64,
 }
 
 pub type Span = (Option<When>, Option<When>);
@@ -129,7 +134,26 @@ impl<'a> Model<'a> {
                 requests.push(Booked { moved, day: request.date.unwrap_or(Day::of(time_ms)), named, changes });
             }
         }
-        Self { states, requests }
+        Self { states, requests, offset_s: 0 }
+    }
+
+    /// The model of a view, in that view's zone.
+    pub fn of(chain: &'a IndexedChain, view: &View, height: u64) -> Self {
+        let offset_s = view.zone.as_ref().map_or(0, |zone| zone(0).into());
+        Self { offset_s, ..Self::new(&chain.blocks[..=height as usize], &chain.states[..=height as usize]) }
+    }
+
+    pub fn block_day(&self, moved: &Moved) -> Day {
+        Day::of(moved.time_ms.saturating_add_signed(self.offset_s * 1_000))
+    }
+
+    pub fn listed_day(&self, moved: &Moved) -> Day {
+        let Entry { request, outcome } = &moved.entry;
+        if request.operation.moves_money() && *outcome == Outcome::Committed {
+            request.date.unwrap_or(Day::of(moved.time_ms))
+        } else {
+            self.block_day(moved)
+        }
     }
 
     pub fn head(&self) -> u64 {
@@ -211,7 +235,7 @@ impl<'a> Model<'a> {
             let was_opened = self
                 .requests
                 .iter()
-                .any(|booked| Day::of(booked.moved.time_ms).number() <= day && booked.opens(account));
+                .any(|booked| self.block_day(&booked.moved).number() <= day && booked.opens(account));
             (balance != 0 || was_opened || account.is_world())
                 .then(|| (account.to_string(), state.with_overdraft(0).with_balance(balance).encode()))
         });
@@ -271,11 +295,11 @@ impl<'a> Model<'a> {
         self.requests.iter().flat_map(|booked| booked.moved.entry.ids()).cloned().collect()
     }
 
-    /// By account, metadata and span. Without an account, a refused request that is dated elsewhere may go unseen.
+    /// By account, metadata and span.
     pub fn search(&self, query: &SearchQuery) -> Vec<MovementRow> {
         let (first, last) = self.heights((query.from, query.to));
         let is_match = |booked: &&Booked| {
-            let (request, day) = (&booked.moved.entry.request, booked.day.number());
+            let (request, day) = (&booked.moved.entry.request, self.listed_day(&booked.moved).number());
             (first..=last).contains(&booked.moved.height)
                 && !matches!(query.from, Some(When::Day(first)) if day < first)
                 && !matches!(query.to, Some(When::Day(last)) if day > last)

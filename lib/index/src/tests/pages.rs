@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use raftbank_api::route::IndexQuery;
 use raftbank_api::{
@@ -20,6 +21,7 @@ use super::chain::{IndexedChain, SMALL, TestSink, code, genesis};
 use super::counts::Counting;
 use super::model::{Model, Span};
 use super::random::Random;
+use super::replayed::Comparison;
 use super::{DAY, NOON, account, cases, credit, id, money, open, request};
 use crate::{Limits, View};
 
@@ -97,6 +99,16 @@ fn is_of_days(span: Span) -> bool {
     [span.0, span.1].iter().any(|when| matches!(when, Some(When::Day(_))))
 }
 
+/// The blocks that can have a line of the span.
+fn blocks_of(span: Span) -> Span {
+    if is_of_days(span) { (None, None) } else { span }
+}
+
+fn has_day(span: Span, day: Day) -> bool {
+    !matches!(span.0, Some(When::Day(first)) if day.number() < first)
+        && !matches!(span.1, Some(When::Day(last)) if day.number() > last)
+}
+
 /// The model's requests of a span in chain order, with their related holds; and the balance before them.
 fn requests(model: &Model<'_>, view: &View, name: Option<&Account>, span: Span) -> (Vec<Moved>, Balance) {
     let (rows, around) = model.movements(name, span, None);
@@ -109,9 +121,15 @@ fn requests(model: &Model<'_>, view: &View, name: Option<&Account>, span: Span) 
 }
 
 fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span) -> (Balance, Vec<Posting>) {
-    let (state, (requests, opening)) = (model.states.last().unwrap(), requests(model, view, Some(name), span));
+    let state = model.states.last().unwrap();
+    let opening = model.movements(Some(name), span, None).1.before;
     let mut postings = Vec::new();
-    requests.iter().for_each(|moved| post(name, moved, |posting| postings.push(posting)));
+    for moved in &requests(model, view, Some(name), blocks_of(span)).0 {
+        post(name, moved, |posting| {
+            let date = if posting.change == 0 { model.block_day(moved) } else { posting.date };
+            postings.extend(has_day(span, date).then_some(Posting { date, ..posting }));
+        });
+    }
     if is_of_days(span) {
         postings.sort_by_key(|posting| posting.date);
     }
@@ -262,7 +280,12 @@ fn compare_metadata_search(reader: &Reader<'_, View>, model: &Model<'_>, random:
     assert!(others.is_sorted_by(|one, next| (one.height, one.index) < (next.height, next.index)));
     let (key, value) = &page.metadata[0];
     for name in random.accounts() {
-        for Moved { height, index, entry, .. } in requests(model, reader.source, Some(&name), reader.span).0 {
+        let mut listed = requests(model, reader.source, Some(&name), blocks_of(reader.span)).0;
+        listed.retain(|moved| {
+            let has_moved = moved.lines().iter().any(|line| line.moved);
+            has_day(reader.span, if has_moved { model.listed_day(moved) } else { model.block_day(moved) })
+        });
+        for Moved { height, index, entry, .. } in listed {
             let is_payment = expected.iter().any(|(_, id, _)| id == entry.request.id.as_str());
             let is_other = others.iter().any(|row| (row.height, row.index) == (height, index));
             assert!(
@@ -292,6 +315,34 @@ fn pages_equal_a_replay_of_the_chain_up_to_their_height() {
                     compare_metadata_search(&reader, &model, &mut random);
                 }
             }
+        }
+    }
+}
+
+#[test]
+fn what_moves_no_money_is_listed_on_its_local_day_around_both_midnights() {
+    let hours = if cases(0, 1) == 1 { Vec::from_iter(-11..=14) } else { vec![-11, -8, 9, 14] };
+    for (seed, offset_s) in (3..).zip(hours.into_iter().map(|hours| hours * 3_600).chain([20_700])) {
+        println!("seed {seed}, offset {offset_s} s");
+        let mut random = Random::new(seed);
+        let mut chain = IndexedChain::with(&random.genesis(), Limits { flush_requests: 48, merge_segments: 2 });
+        let in_utc = [2, 3, 4].map(|day| NOON - DAY / 2 + day * DAY);
+        let local = in_utc.map(|midnight| midnight.saturating_add_signed(-i64::from(offset_s) * 1_000));
+        let mut times = Vec::from_iter(in_utc.into_iter().chain(local).flat_map(|midnight| [midnight - 1, midnight]));
+        times.sort_unstable();
+        for time_ms in times {
+            random.time_ms = time_ms;
+            chain.push(time_ms, random.batch());
+        }
+        let view = chain.view().in_zone(Some(Arc::new(move |_| offset_s)));
+        let model = Model::of(&chain, &view, chain.head());
+        let comparison = Comparison::new(&chain, &view);
+        for day in 0..6 {
+            let reader =
+                Reader { source: &view, span: days(NOON + day * DAY, NOON + (day + day % 2) * DAY), height: None };
+            compare_statement(&reader, &model, &mut random);
+            compare_metadata_search(&reader, &model, &mut random);
+            comparison.queries(&mut random).unwrap();
         }
     }
 }
@@ -427,14 +478,15 @@ fn digests_give_the_figures_of_single_requests() {
     let (view, alice) = (chain.view(), account("alice"));
     for (span, height) in [((None, None), 6), (days(NOON, NOON + 2 * DAY), 6), (days(NOON + DAY, NOON + DAY), 4)] {
         let model = Model::new(&chain.blocks[..=height], &chain.states[..=height]);
-        let (all, around) = model.movements(Some(&alice), span, None);
+        let around = model.movements(Some(&alice), span, None).1;
+        let mut all = Vec::from_iter(model.requests.iter().map(|booked| &booked.moved));
+        all.retain(|moved| has_day(span, model.listed_day(moved)));
+        let mut lines = 0;
+        all.iter().for_each(|moved| post(&alice, moved, |_| lines += 1));
         let reader = Reader { source: &view, span, height: Some(height as u64) };
         let (figures, rows) = reader.statement("alice", PostingFilter::All, FIRST, PAGE_ROWS_MAX);
         let money_in = rows.iter().map(|row| row.change.max(0)).sum();
-        assert_eq!(
-            (figures.rows, figures.opening, figures.turnover.money_in),
-            (all.len() as u64, around.before, money_in)
-        );
+        assert_eq!((figures.rows, figures.opening, figures.turnover.money_in), (lines, around.before, money_in));
         for until in (1..=rows.len()).step_by(431) {
             let start = StatementStart::Window { until: Some(until as u64), rows: 1 };
             let page = reader.page(reader.open("alice", PostingFilter::All, start, 1).1).rows;
@@ -513,7 +565,7 @@ fn closed_period_keeps_its_statement() {
     assert_eq!(statement(&chain), closed);
     chain.push(NOON + 2 * DAY, vec![request("reopen", Operation::ReopenPeriod { from: Day::of(NOON) })]);
     let refunded = Some(("4".to_owned(), "back".to_owned()));
-    assert_eq!(statement(&chain), (2, vec![("in".to_owned(), refunded), ("late".to_owned(), None)]));
+    assert_eq!(statement(&chain), (1, vec![("in".to_owned(), refunded)]), "a declined payment has its block's day");
 }
 
 /// All rows of an account's history.

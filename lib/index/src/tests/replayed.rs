@@ -23,8 +23,7 @@ pub struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     pub fn new(chain: &'a IndexedChain, view: &'a View) -> Self {
-        let end = view.blocks as usize;
-        Self { chain, view, model: Model::new(&chain.blocks[..end], &chain.states[..end]) }
+        Self { chain, view, model: Model::of(chain, view, view.height()) }
     }
 
     fn ask(&self, request: &NodeRequest) -> Result<(Vec<MovementRow>, NodeReply), QueryError> {
@@ -109,7 +108,7 @@ impl<'a> Comparison<'a> {
         }
 
         let only = random.one_in(2).then(|| account.to_string());
-        let (from, to) = self.span(random, if only.is_some() { 3 } else { 2 });
+        let (from, to) = self.span(random, 3);
         let (metadata, limit) = (Vec::from_iter(random.one_in(2).then(|| random.pair())), random.pick(&[3, 50]));
         let mut query = SearchQuery { account: only, metadata, from, to, limit, ..SearchQuery::default() };
         let (expected, mut found) = (self.model.search(&query), Vec::new());

@@ -1,17 +1,28 @@
 //! Lists and totals of accounts at a past height, time or value date.
 
+use std::ops::Range;
+
 use raftbank_api::{AccountsReply, NodeReply, When};
 use raftbank_ledger::{Account, AccountSnapshot, AccountState, Day, Prefix, Totals, accounts_named};
 
 use super::booked;
 use crate::blocks::decoded;
+use crate::day::local_heights;
 use crate::sink::step;
 use crate::source::visit;
 use crate::span::{Bounds, Span};
 use crate::{Error, Position, Sink, Source, listing};
 
+/// A point in the chain.
+#[derive(Clone, Copy)]
+struct Point {
+    bounds: Bounds,
+    /// The number of blocks whose new accounts exist by then. On a day, that is up to midnight in the ledger's zone.
+    local_end: u64,
+}
+
 /// Resolves a point in the chain. Also returns the height of the last block that counts.
-fn resolve(source: &impl Source, at: When) -> Result<(Bounds, u64), Error> {
+fn resolve(source: &impl Source, at: When) -> Result<(Point, u64), Error> {
     let head = source.head();
     if let When::Height(height) = at
         && height > head
@@ -19,22 +30,40 @@ fn resolve(source: &impl Source, at: When) -> Result<(Bounds, u64), Error> {
         return Err(Error::unknown_block(height, head));
     }
     let bounds = Span { from: None, to: Some(at) }.bounds(source, head)?;
-    Ok((bounds, if bounds.days.is_some() { head } else { bounds.end - 1 }))
+    let point = Point { bounds, local_end: local_heights(source, bounds)?.end };
+    Ok((point, if bounds.days.is_some() { head } else { bounds.end - 1 }))
 }
 
 /// An account at a point in the chain. On a day it includes every payment dated up to then, whenever it was booked.
-fn state(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<AccountState>, Error> {
-    let mut state = booked(source, account, bounds.end)?;
-    if let Some((_, Some(day))) = bounds.days {
-        let balance = state.map_or(0, |state| state.balance) + source.date_correction(account, day)?;
-        // A backdated payment can precede the account, and a `world` is never opened.
-        if state.is_none() && (account.is_world() || has_payment_dated_through(source, account, day)?) {
-            state = booked(source, account, source.head() + 1)?;
-        }
-        // Overdrafts and closures have no value date.
-        state = state.map(|state| state.with_overdraft(0).with_balance(balance));
+fn state(source: &impl Source, account: &Account, point: Point) -> Result<Option<AccountState>, Error> {
+    let Point { bounds, local_end } = point;
+    let in_utc = booked(source, account, bounds.end)?;
+    let Some((_, Some(day))) = bounds.days else { return Ok(in_utc) };
+    let balance = in_utc.map_or(0, |state| state.balance) + source.date_correction(account, day)?;
+    let mut state = if local_end == bounds.end { in_utc } else { booked(source, account, local_end)? };
+    // A backdated payment can precede the account, and a `world` is never opened.
+    if state.is_none()
+        && (account.is_world()
+            || has_payment_dated_through(source, account, day)?
+            || has_undated_payment(source, account, local_end..bounds.end)?)
+    {
+        state = booked(source, account, source.head() + 1)?;
     }
-    Ok(state)
+    // Overdrafts and closures have no value date.
+    Ok(state.map(|state| state.with_overdraft(0).with_balance(balance)))
+}
+
+/// Whether a payment in these blocks counts on its block's day in UTC, as those before the ledger had a zone do.
+fn has_undated_payment(source: &impl Source, account: &Account, heights: Range<u64>) -> Result<bool, Error> {
+    let mut is_found = false;
+    if !heights.is_empty() {
+        let span = Position::new(heights.start, 0)..=Position::end_of(heights.end - 1);
+        visit(source.summed_mentions(account, span)?, |mention| {
+            is_found = mention.movements > 0 && mention.date.is_none();
+            Ok(!is_found)
+        })?;
+    }
+    Ok(is_found)
 }
 
 /// Whether a payment that was booked on another day counts on this one or earlier.
@@ -47,13 +76,13 @@ fn has_payment_dated_through(source: &impl Source, account: &Account, day: Day) 
     Ok(is_found)
 }
 
-fn row(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<(String, Vec<u8>)>, Error> {
-    Ok(state(source, account, bounds)?.map(|state| (account.as_str().to_owned(), state.encode())))
+fn row(source: &impl Source, account: &Account, point: Point) -> Result<Option<(String, Vec<u8>)>, Error> {
+    Ok(state(source, account, point)?.map(|state| (account.as_str().to_owned(), state.encode())))
 }
 
 pub fn account_at(source: &impl Source, account: &Account, at: When) -> Result<NodeReply, Error> {
-    let (bounds, height) = resolve(source, at)?;
-    Ok(NodeReply::Accounts(AccountsReply { height, accounts: row(source, account, bounds)?.into_iter().collect() }))
+    let (point, height) = resolve(source, at)?;
+    Ok(NodeReply::Accounts(AccountsReply { height, accounts: row(source, account, point)?.into_iter().collect() }))
 }
 
 /// All accounts at a point in the chain, in name order: as a stream, or else in one reply. `known` supplies the names.
@@ -67,12 +96,12 @@ pub fn accounts_at(
     is_stream: bool,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
-    let (bounds, height) = resolve(source, at)?;
+    let (point, height) = resolve(source, at)?;
     let newer = newer_names(source, known, height)?;
     let names = sorted(known, &newer, &Prefix::default());
     let rows = (0..)
         .zip(&names)
-        .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, bounds)));
+        .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, point)));
     let rows = rows.filter_map(Result::transpose);
     if is_stream {
         return listing::stream(height, rows, sink);
@@ -91,12 +120,12 @@ pub fn totals_at(
     at: When,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
-    let (bounds, height) = resolve(source, at)?;
+    let (point, height) = resolve(source, at)?;
     let (newer, mut totals) = (newer_names(source, known, height)?, Totals::default());
     let names = sorted(known, &newer, prefix);
     for (done, account) in (0..).zip(&names) {
         step(sink, done, names.len() as u64)?;
-        state(source, account, bounds)?.into_iter().for_each(|state| totals.add(state));
+        state(source, account, point)?.into_iter().for_each(|state| totals.add(state));
     }
     Ok(NodeReply::Totals { height, totals: totals.encode() })
 }

@@ -4,12 +4,12 @@ use raftbank_api::{HistoryPageReply, HistoryQuery, PostingRow};
 use raftbank_ledger::{Account, Asset};
 
 use super::budget::{Budget, metadata_bytes};
-use super::postings::check_change;
+use super::postings::{check_change, post_in_zone};
 use super::refunded;
 use crate::balances::balance_before;
 use crate::source::visit;
 use crate::wire::asset_row;
-use crate::{Error, Moved, Position, Sink, Source, add_up, post};
+use crate::{Error, Moved, Position, Sink, Source, add_up};
 
 /// Reads a page of history. The caller supplies the `asset`, because the index does not know an unused `world`.
 ///
@@ -43,7 +43,7 @@ pub fn history_page(
         }
         let moved = Moved::read(source, mention.position)?;
         budget.read(mention.position, moved.related.len())?;
-        post(&account, &moved, |posting| postings.push(posting));
+        post_in_zone(source, &account, &moved, &mut postings);
         let before = if is_reverse { balance.wrapping_sub(mention.change) } else { balance };
         let after = add_up(before, &mut postings);
         check_change(&account, mention, after.wrapping_sub(before))?;

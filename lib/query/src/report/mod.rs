@@ -11,6 +11,7 @@ mod payments;
 mod postings;
 mod refunded;
 mod statement;
+mod unmoved;
 mod walk;
 
 use raftbank_api::{ApiError, NodeReply, ReportPart, ReportQuery, ReportReply, ReportRows};

@@ -6,6 +6,7 @@ use raftbank_ledger::{Account, EntryLine, Money};
 use super::Page;
 use super::budget::{Budget, metadata_bytes};
 use super::walk::{Candidates, SortKey, Walk};
+use crate::day::local_heights;
 use crate::headline::{headline_amounts, shares};
 use crate::payment::payments_where;
 use crate::search::check_size;
@@ -153,8 +154,7 @@ pub fn other_requests(
     let (mut budget, mut rows, mut next) = (Budget::new(page.limit, sink), Vec::new(), None);
     let Some(pair) = plan.pair else { return Ok((ReportRows::OtherRequests(rows), None)) };
     let query = SearchQuery { author: page.author.clone(), ..plan.query };
-    // A refused request can be dated into the span from any block.
-    let heights = bounds.dated_heights();
+    let heights = local_heights(source, bounds)?;
     let blocks = Bounds { start: heights.start, end: heights.end, days: None, ..bounds };
     let walk = Walk { source, candidates: Candidates::Metadata(pair), bounds: blocks, by_date: false };
     walk.run(SortKey::of(page.cursor), |key, _| {
@@ -165,7 +165,7 @@ pub fn other_requests(
         let moved = Moved::read(source, key.position)?;
         budget.read(key.position, moved.related.len())?;
         let moves_money = moved.lines().iter().any(|line| line.moved);
-        if !moves_money && bounds.admits(Some(moved.date())) && matches_search(&moved, &query) {
+        if !moves_money && matches_search(&moved, &query) {
             let row = MovementRow::from(&moved);
             budget.add_row(row.entry.len());
             rows.push(row);

@@ -4,18 +4,21 @@ use raftbank_api::{PostingFilter, PostingRow, PostingsPage, ReportPart, ReportRo
 use raftbank_ledger::{Account, Balance};
 
 use super::budget::{Budget, metadata_bytes};
-use super::walk::{Candidates, SortKey, Walk};
+use super::unmoved::Unmoved;
+use super::walk::{Candidates, Lookahead, SortKey, Walk};
 use super::{Page, refunded};
+use crate::day::block_day;
 use crate::span::Bounds;
-use crate::{Error, Mention, Moved, Sink, Source, add_up, post};
+use crate::{Error, Mention, Moved, Posting, Sink, Source, add_up, post};
 
 /// The postings that a statement or history consists of.
 pub struct Scope<'a, S> {
     pub walk: Walk<'a, S>,
     pub account: &'a Account,
     pub filter: PostingFilter,
-    /// The span's days lie in the closed period. Neither a later refund nor an attempt to backdate may then change the
-    /// statement.
+    /// In a span of days, the lines that move no money. `walk` then supplies only those that do.
+    pub unmoved: Option<Unmoved<'a, S>>,
+    /// The span's days lie in the closed period, so a later refund must not change the statement.
     is_closed: bool,
 }
 
@@ -26,22 +29,60 @@ impl<'a, S: Source> Scope<'a, S> {
             _ => false,
         };
         let walk = Walk { source, candidates: Candidates::Account(account), bounds, by_date: bounds.days.is_some() };
-        Ok(Self { walk, account, filter, is_closed })
+        let unmoved = bounds.days.map(|_| Unmoved::new(source, account, bounds)).transpose()?;
+        Ok(Self { walk, account, filter, unmoved, is_closed })
     }
 
-    #[inline]
-    pub fn hides(&self, mention: &Mention) -> bool {
-        self.is_closed && mention.is_period_closed
+    /// The lines of `unmoved`, if they are rows.
+    pub fn unmoved_rows(&self) -> Option<&Unmoved<'a, S>> {
+        self.unmoved.as_ref().filter(|_| self.filter == PostingFilter::All)
     }
 
     /// The number of rows that a request contributes.
     #[inline]
     pub fn rows_of(&self, mention: &Mention) -> u32 {
         match self.filter {
-            _ if self.hides(mention) => 0,
             PostingFilter::All => mention.lines,
             PostingFilter::Movements => mention.movements,
         }
+    }
+
+    /// Like [`Walk::run`], merged with [`Scope::unmoved_rows`]. A mention has only the lines that are listed under its
+    /// key, so a backdated transaction that pays and places a hold comes twice.
+    pub fn run(
+        &self,
+        first: SortKey,
+        mut each: impl FnMut(SortKey, Option<&Mention>) -> Result<bool, Error>,
+    ) -> Result<(), Error> {
+        let Some(unmoved) = self.unmoved_rows() else { return self.walk.run(first, each) };
+        let mut unmoved = Lookahead::new(unmoved.from(first)?);
+        let mut take_through = |last: Option<SortKey>| -> Result<Option<(SortKey, Mention)>, Error> {
+            let Some(&mention) = unmoved.peek()?.first() else { return Ok(None) };
+            let key = SortKey { day: mention.day.number(), position: mention.position };
+            let is_due = last.is_none_or(|last| key <= last);
+            unmoved.consumed += usize::from(is_due);
+            Ok(is_due.then_some((key, mention)))
+        };
+        let mut goes_on = true;
+        self.walk.run(first, |key, mention| {
+            let mut listed = mention.map(|mention| Mention { lines: mention.movements, ..*mention });
+            while let Some((other_key, other)) = take_through(Some(key))? {
+                if other_key == key {
+                    listed = Some(listed.map_or(other, |moved| Mention { lines: moved.lines + other.lines, ..moved }));
+                    break;
+                }
+                goes_on = each(other_key, Some(&other))?;
+                if !goes_on {
+                    return Ok(false);
+                }
+            }
+            goes_on = each(key, listed.as_ref())?;
+            Ok(goes_on)
+        })?;
+        while goes_on && let Some((key, mention)) = take_through(None)? {
+            goes_on = each(key, Some(&mention))?;
+        }
+        Ok(())
     }
 }
 
@@ -52,7 +93,7 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
         return Ok((ReportRows::Postings { rows, balance }, None));
     }
     let (mut budget, mut postings) = (Budget::new(page.limit, sink), Vec::new());
-    scope.walk.run(first, |key, mention| {
+    scope.run(first, |key, mention| {
         let mention = mention.filter(|mention| scope.rows_of(mention) > 0);
         // A full page goes on to the next row, so that the last page is known to be the last.
         if budget.is_spent() || (budget.is_full() && mention.is_some()) {
@@ -63,7 +104,10 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
         let moved = Moved::read(source, mention.position)?;
         budget.read(mention.position, moved.related.len())?;
         postings.clear();
-        post(scope.account, &moved, |posting| postings.push(posting));
+        post_in_zone(source, scope.account, &moved, &mut postings);
+        postings.retain(
+            |posting| if posting.change == 0 { mention.lines > mention.movements } else { mention.movements > 0 },
+        );
         let after = add_up(balance, &mut postings);
         check_change(scope.account, mention, after.wrapping_sub(balance))?;
         if !scope.is_closed {
@@ -87,6 +131,16 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
     })?;
     let next = next.map(|cursor| ReportPart::Postings(PostingsPage { cursor, balance, ..page.clone() }));
     Ok((ReportRows::Postings { rows, balance }, next))
+}
+
+/// Appends a request's postings, with those that move no money under their block's day.
+pub fn post_in_zone(source: &impl Source, account: &Account, moved: &Moved, postings: &mut Vec<Posting>) {
+    post(account, moved, |mut posting| {
+        if posting.change == 0 {
+            posting.date = block_day(source, moved.time_ms);
+        }
+        postings.push(posting);
+    });
 }
 
 /// The statement's figures come from the index and its rows from the entries, so the two must agree.

@@ -42,8 +42,10 @@ struct FirstRow {
 struct SpanScan {
     turnover: Turnover,
     rows: u64,
+    /// How many of the rows are of [`Scope::unmoved`].
+    unmoved_rows: u64,
     chart: Chart,
-    /// They let a second walk reach any row quickly. The first precedes all rows.
+    /// They let a second walk reach any row quickly. The first precedes all rows. They do not count [`Scope::unmoved`].
     waypoints: Vec<Waypoint>,
 }
 
@@ -76,6 +78,10 @@ pub fn figures<S: Source>(
             if with_chart && scan.turnover.lines <= DETAILED_CHART_LINES_MAX {
                 scan.chart = scan_span(scope, Candidates::Account(account), opening, true, sink)?.chart;
             }
+            let unmoved_lines = scope.unmoved.as_ref().map_or(Ok(0), |unmoved| unmoved.count(None))?;
+            scan.turnover.lines += unmoved_lines;
+            scan.unmoved_rows = if scope.unmoved_rows().is_some() { unmoved_lines } else { 0 };
+            scan.rows += scan.unmoved_rows;
             let start = match start {
                 StatementStart::At(cursor) => seek_cursor(scope, &scan, cursor)?,
                 StatementStart::Window { until: Some(until), rows } => {
@@ -118,10 +124,11 @@ fn scan_span<'a, S: Source>(
             check_connected(sink)?;
             waypoints.push(Waypoint { key, rows, balance });
         }
-        let Some(mention) = mention.filter(|mention| !scope.hides(mention)) else { return Ok(true) };
-        rows += u64::from(scope.rows_of(mention));
+        let Some(mention) = mention else { return Ok(true) };
+        let lines = if scope.unmoved.is_some() { mention.movements } else { mention.lines };
+        rows += u64::from(scope.rows_of(&Mention { lines, ..*mention }));
         balance += mention.change;
-        turnover.lines += u64::from(mention.lines);
+        turnover.lines += u64::from(lines);
         turnover.movements += u64::from(mention.movements);
         turnover.money_in += mention.money_in;
         if with_chart && mention.movements > 0 {
@@ -130,7 +137,7 @@ fn scan_span<'a, S: Source>(
         Ok(true)
     })?;
     turnover.money_out = opening + turnover.money_in - balance;
-    Ok(SpanScan { turnover, rows, chart, waypoints })
+    Ok(SpanScan { turnover, rows, unmoved_rows: 0, chart, waypoints })
 }
 
 /// Walks from the last waypoint that `precedes` the target to the first request with rows that `is_target` accepts.
@@ -141,9 +148,22 @@ fn seek<S: Source>(
     precedes: impl Fn(&Waypoint) -> bool,
     is_target: impl Fn(&Waypoint, u32) -> bool,
 ) -> Result<(Waypoint, u32), Error> {
-    let mut point = scan.waypoints[scan.waypoints.partition_point(precedes).saturating_sub(1)];
+    // Sums of the two kinds of lines overlap in the chain, so each probe of this binary search counts the unmoved ones.
+    let mut point = scan.waypoints[0];
+    let mut candidates = &scan.waypoints[1..];
+    while let Some(mut middle) = candidates.get(candidates.len() / 2).copied() {
+        if let Some(unmoved) = scope.unmoved_rows().filter(|_| scan.unmoved_rows > 0) {
+            middle.rows += unmoved.count(Some(middle.key))?;
+        }
+        if precedes(&middle) {
+            point = middle;
+            candidates = &candidates[candidates.len() / 2 + 1..];
+        } else {
+            candidates = &candidates[..candidates.len() / 2];
+        }
+    }
     let mut found = None;
-    scope.walk.run(point.key, |key, mention: Option<&Mention>| {
+    scope.run(point.key, |key, mention: Option<&Mention>| {
         let Some(mention) = mention else { return Ok(true) };
         let rows = scope.rows_of(mention);
         point.key = key;

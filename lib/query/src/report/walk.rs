@@ -179,20 +179,22 @@ fn with_metadata<'a>(
     })
 }
 
-struct Lookahead<'a> {
+/// A sequence of mentions whose next ones can be looked at.
+pub struct Lookahead<'a> {
     /// `None` once it is exhausted.
     mentions: Option<Mentions<'a>>,
     batch: Vec<Mention>,
-    consumed: usize,
+    /// The number of mentions of the batch that the reader is done with.
+    pub consumed: usize,
 }
 
 impl<'a> Lookahead<'a> {
-    fn new(mentions: Mentions<'a>) -> Self {
+    pub fn new(mentions: Mentions<'a>) -> Self {
         Self { mentions: Some(mentions), batch: Vec::new(), consumed: 0 }
     }
 
     /// The next mentions; empty only at the end.
-    fn peek(&mut self) -> Result<&[Mention], Error> {
+    pub fn peek(&mut self) -> Result<&[Mention], Error> {
         while self.consumed == self.batch.len()
             && let Some(mentions) = &mut self.mentions
         {

@@ -1,0 +1,94 @@
+//! The lines of an account that move no money, in a span of days: holds, voids, declines and changes of the account.
+//!
+//! They belong to their block's day in the ledger's zone, and the index knows only days in UTC. But block times never
+//! decrease, so a local day is a range of blocks, and these lines are in order in the chain.
+
+use std::ops::Range;
+
+use raftbank_ledger::{Account, Day};
+
+use super::walk::SortKey;
+use crate::day::{block_day, blocks_before_local, local_heights};
+use crate::source::visit;
+use crate::span::Bounds;
+use crate::{Error, Mention, Mentions, Position, Source};
+
+/// Those of one account and span.
+pub struct Unmoved<'a, S> {
+    source: &'a S,
+    account: &'a Account,
+    head: u64,
+    positions: Range<Position>,
+}
+
+impl<'a, S: Source> Unmoved<'a, S> {
+    pub fn new(source: &'a S, account: &'a Account, bounds: Bounds) -> Result<Self, Error> {
+        let heights = local_heights(source, bounds)?;
+        let positions = Position::new(heights.start, 0)..Position::new(heights.end, 0);
+        Ok(Self { source, account, head: bounds.head, positions })
+    }
+
+    /// The position that divides the lines before a key from the others.
+    fn position_of(&self, key: SortKey) -> Result<Position, Error> {
+        let Range { start, end } = self.positions;
+        if key.day == 0 {
+            return Ok(start);
+        }
+        let day_start = Position::new(blocks_before_local(self.source, self.head, key.day)?, 0);
+        let day_end = Position::new(blocks_before_local(self.source, self.head, key.day.saturating_add(1))?, 0);
+        Ok(key.position.max(day_start).min(day_end).max(start).min(end))
+    }
+
+    /// The number of lines, or of those before a key. It reads only sums.
+    pub fn count(&self, before: Option<SortKey>) -> Result<u64, Error> {
+        let end = before.map_or(Ok(self.positions.end), |key| self.position_of(key))?;
+        let mut lines = 0;
+        if self.positions.start < end {
+            visit(self.source.summed_mentions(self.account, self.positions.start..=Position(end.0 - 1))?, |sum| {
+                lines += u64::from(sum.lines - sum.movements);
+                Ok(true)
+            })?;
+        }
+        Ok(lines)
+    }
+
+    /// The requests from a key on, each reduced to these lines and under its local day. Every batch ends with the
+    /// last request that was read, even if that has no such line, so that a page can end among millions of payments.
+    pub fn from(&self, first: SortKey) -> Result<Mentions<'a>, Error> {
+        let source = self.source;
+        let start = self.position_of(first)?;
+        if start >= self.positions.end {
+            return Ok(Box::new(|_| Ok(false)));
+        }
+        let mut mentions = source.mentions(self.account, start..=Position(self.positions.end.0 - 1), false)?;
+        Ok(Box::new(move |batch| {
+            let has_more = mentions(batch)?;
+            let last = batch.last().map(|mention| mention.position);
+            batch.retain(|mention| mention.lines > mention.movements || Some(mention.position) == last);
+            for mention in batch.iter_mut() {
+                let lines = mention.lines - mention.movements;
+                *mention = Mention { lines, ..Mention::bare(mention.position, mention.day) };
+            }
+            if source.local_day(0).is_some() {
+                set_local_days(source, batch)?;
+            }
+            Ok(has_more)
+        }))
+    }
+}
+
+/// Reads few headers: what lies between two blocks of one day is of that day too.
+fn set_local_days(source: &impl Source, mentions: &mut [Mention]) -> Result<(), Error> {
+    let day_of = |mention: &Mention| -> Result<Day, Error> {
+        Ok(block_day(source, source.header(mention.position.height())?.time_ms))
+    };
+    let (Some(first), Some(last)) = (mentions.first(), mentions.last()) else { return Ok(()) };
+    let day = day_of(first)?;
+    if first.position.height() == last.position.height() || day == day_of(last)? {
+        mentions.iter_mut().for_each(|mention| mention.day = day);
+        return Ok(());
+    }
+    let (earlier, later) = mentions.split_at_mut(mentions.len() / 2);
+    set_local_days(source, earlier)?;
+    set_local_days(source, later)
+}

@@ -1,0 +1,120 @@
+//! A payment's amount, refunded amount and state. Every interface shows these, and only formats them.
+//!
+//! They come from the lines that a reader may see, so they say nothing about the steps of others.
+
+mod progress;
+mod state;
+
+use raftbank_ledger::{Account, Amount, Day, Entry, EntryLine, LineKind, Money, Outcome, Pending, RequestId};
+
+pub use self::progress::Progress;
+pub use self::state::{State, main_step};
+use crate::headline::returned_to_payers;
+use crate::{headline_amounts, is_refunded_in_full, main_line, principal_lines};
+
+/// What a request comes to, and what has become of it.
+#[derive(Debug)]
+pub struct Summary {
+    /// Its amount in each asset, as [`headline_amounts`] defines it. Empty if it has no lines. A hold counts with what
+    /// it has captured and still holds.
+    pub amounts: Vec<Money>,
+    /// How much of that has moved, and so can be refunded. An asset with nothing is left out, as in `refunded`.
+    pub paid: Vec<Money>,
+    /// How much of that its payers got back.
+    pub refunded: Vec<Money>,
+    /// Its state.
+    pub state: State,
+    /// If it has refunds: each line that is not refunded in full, as its amount left, its payer and its payee.
+    pub not_refunded: Vec<(Money, [Account; 2])>,
+    /// The memo of its largest line, or else of another line of that payer.
+    pub memo: String,
+    /// The position of its largest line among the given ones.
+    pub main: Option<usize>,
+    /// Whether it committed and adds nothing to other rows of a list: it moved no money, and every hold that it placed
+    /// has ended in captures, which are rows of their own.
+    pub is_redundant: bool,
+    /// The requests that have ended the holds that it placed.
+    pub ended_by: Vec<RequestId>,
+}
+
+impl Summary {
+    /// The summary of these lines of one request, on the ledger's day `today`.
+    pub fn of(entry: &Entry, lines: &[EntryLine<'_>], progress: &Progress, today: Day) -> Self {
+        let is_committed = entry.outcome == Outcome::Committed;
+        // The hold of a declined transaction does not exist, and a later hold may have taken its id.
+        let nothing = Progress::default();
+        let progress = if is_committed { progress } else { &nothing };
+        let mut principal = principal_lines(lines);
+        for line in &mut principal {
+            line.amount = progress.placed(line).map_or(line.amount, hold_amount);
+        }
+        let main = main_line(&principal);
+        let balances = progress.balances(entry, &principal);
+        let parts = principal.iter().zip(&balances).map(|(line, (paid, left))| (line.accounts(), *paid, *left));
+        let parts = Vec::from_iter(parts);
+        let refunded = headline_of(&principal, returned_to_payers(&parts));
+        let moved = |line: &EntryLine<'_>| match progress.placed(line) {
+            Some(hold) => hold.posted,
+            None => u64::from(line.moved) * line.amount.amount.get(),
+        };
+
+        // An open hold comes first, because it still needs action.
+        let open = principal.iter().filter_map(|line| progress.placed(line)).find(|hold| hold.is_open());
+        let state = if !is_committed {
+            State::Declined
+        } else if balances.iter().any(|(paid, left)| left < paid) {
+            let is_all = open.is_none() && is_refunded_in_full(&parts);
+            if is_all { State::Refunded } else { State::PartlyRefunded }
+        } else if entry.request.date.is_some_and(|date| date > today) {
+            State::FutureDated
+        } else {
+            match (open.or_else(|| progress.placed(main?)), main.map(|line| line.kind)) {
+                (Some(hold), _) => State::of_hold(hold),
+                (None, Some(LineKind::Void)) => State::Voided,
+                (None, Some(kind)) if kind.captures() => State::Captured,
+                _ => State::Completed,
+            }
+        };
+
+        let is_live = |line: &EntryLine<'_>| {
+            line.moved || progress.placed(line).is_some_and(|hold| hold.is_open() || hold.posted == 0)
+        };
+        let rest = |(line, (_, left)): (&EntryLine<'_>, &(u64, u64))| {
+            Some((Money { amount: Amount::new(*left).ok()?, ..line.amount }, line.accounts().map(Clone::clone)))
+        };
+        // The memo of a fee that the payee pays says nothing about the sale.
+        let of_payer = lines.iter().filter(|line| main.is_some_and(|main| main.from == line.from));
+        let memo = main.into_iter().chain(of_payer).map(|line| line.memo).find(|memo| !memo.is_empty());
+        Self {
+            amounts: headline_amounts(&principal),
+            paid: headline_of(&principal, principal.iter().map(moved)),
+            refunded,
+            state,
+            not_refunded: principal.iter().zip(&balances).filter_map(rest).collect(),
+            memo: memo.unwrap_or_default().to_owned(),
+            main: main.and_then(|main| {
+                lines.iter().position(|line| line.step == main.step && line.accounts() == main.accounts())
+            }),
+            is_redundant: is_committed && !lines.iter().any(is_live),
+            ended_by: lines.iter().filter_map(|line| progress.placed(line)?.ended_by.clone()).collect(),
+        }
+    }
+}
+
+/// The headline amounts of these lines if they had these minor units.
+fn headline_of(lines: &[EntryLine<'_>], units: impl Iterator<Item = u64>) -> Vec<Money> {
+    let mut changed = Vec::new();
+    for (line, units) in lines.iter().zip(units) {
+        let Ok(amount) = Amount::new(units) else { continue };
+        let mut line = line.clone();
+        line.amount.amount = amount;
+        changed.push(line);
+    }
+    headline_amounts(&changed)
+}
+
+/// What a hold has captured and may still capture, or else what it released.
+fn hold_amount(hold: &Pending) -> Money {
+    let held = if hold.is_open() { hold.amount.amount.get() } else { 0 };
+    Amount::new(hold.posted + held).map_or(hold.amount, |amount| Money { amount, ..hold.amount })
+}
