@@ -2381,7 +2381,11 @@ def on_day(time: int, dated: str | None = None) -> str:
         return f"on {long_date(day)}"
     if is_local_date(dated, time):
         return f"on {long_date(dated)} (recorded {at_minute(time)})"
-    return f"on {long_date(day)}, with the {'LATER' if dated > day else 'EARLIER'} value date {long_date(dated)}"
+    return f"{at_minute(time)}, with the {'LATER' if dated > day else 'EARLIER'} value date {long_date(dated)}"
+
+def when_of(time: int, dated: str | None, is_payment: bool) -> str:
+    """What moves no money has no value date, and its day in the ledger's zone is not proven: it gets its UTC time."""
+    return on_day(time, dated) if is_payment or dated else at_minute(time)
 
 def at_minute(time: int) -> str:
     return f"{on_day(time)} at {utc(min(time, MAX_TIME))[11:16]} UTC"
@@ -2476,9 +2480,10 @@ def attestation_summary(prefix: str, totals: list[tuple[int, Money, Money]], whe
     return text + (f", not counting negative balances of {summed(owed)}" if owed else "")
 
 def entry_summary(entry: Entry, movements: list[Movement], time: int) -> str:
-    verb, arguments, when = entry.verb, entry.arguments, on_day(time, entry.json.get("date"))
+    verb, arguments = entry.verb, entry.arguments
+    when = when_of(time, entry.json.get("date"), bool(payments_of(movements)) if movements else verb == "post")
     if entry.outcome != "committed":
-        return f"No money moved: request {entry.id} was refused {on_day(time)} ({reason_of(entry.outcome)})"
+        return f"No money moved: request {entry.id} was refused {at_minute(time)} ({reason_of(entry.outcome)})"
     if movements:
         return movements_summary(movements, None, when)
     if verb == "post" and arguments[1]:
@@ -2557,7 +2562,8 @@ def entry_verdict(entry: Entry, movements: list[Movement], index: int, header: H
 def account_verdict(account: str, request: dict, movements: list[Movement], index: int, header: Header,
                     head: Checkpoint) -> Verdict:
     what = f"{len(movements)} movement{'s' * (len(movements) != 1)} of {account} in {request['id']}"
-    return Verdict(movements_summary(movements, account, on_day(header.time_ms, request.get("date"))),
+    when = when_of(header.time_ms, request.get("date"), bool(payments_of(movements)))
+    return Verdict(movements_summary(movements, account, when),
                    f"block {header.height} of {head.origin} holds {what}, committed, as request {index}",
                    account_facts(account, request, movements, header.time_ms),
                    receipt_fields(request, movements, index) | {"account": account}, header, head)

@@ -26,9 +26,12 @@ const EVENTS = {
 /** The sentence for a valid proof. */
 export function summaryOf(proven) {
   if (proven.kind === "balance") return balanceSummary(proven);
-  const { request, movements, account, header: { time } } = proven, when = onDay(time, request.date);
+  const { request, movements, account, header: { time } } = proven;
+  const isPayment = movements.length ? paymentsOf(movements).length : request.verb === "post";
+  // What moves no money has no value date, and its day in the ledger's zone is not proven.
+  const when = isPayment || request.date ? onDay(time, request.date) : atMinute(time);
   if (request.outcome !== "committed") {
-    return `No money moved: request ${request.id} was refused ${onDay(time)} (${reasonOf(request.outcome)})`;
+    return `No money moved: request ${request.id} was refused ${atMinute(time)} (${reasonOf(request.outcome)})`;
   }
   if (movements.length) return movementsSummary(movements, account, when);
   if (request.verb === "post") {
@@ -57,7 +60,7 @@ export function onDay(time, date) {
   const day = utcDay(time);
   if (!date || date === day) return `on ${longDate(day)}`;
   if (isLocalDate(date, time)) return `on ${longDate(date)} (recorded ${atMinute(time)})`;
-  return `on ${longDate(day)}, with the ${date > day ? "LATER" : "EARLIER"} value date ${longDate(date)}`;
+  return `${atMinute(time)}, with the ${date > day ? "LATER" : "EARLIER"} value date ${longDate(date)}`;
 }
 
 /** Node 20 lacks `Map.groupBy`. */

@@ -11,11 +11,11 @@ HOUR_MS = 3_600_000
 VALUE_DATES = [
     (36 * HOUR_MS - 1, "1970-01-01", "on 1 January 1970 (recorded on 2 January 1970 at 11:59 UTC)",
      "the day it was recorded (in a time zone west of UTC)"),
-    (36 * HOUR_MS, "1970-01-01", "on 2 January 1970, with the EARLIER value date 1 January 1970",
+    (36 * HOUR_MS, "1970-01-01", "on 2 January 1970 at 12:00 UTC, with the EARLIER value date 1 January 1970",
      "EARLIER than the day it was recorded (1970-01-02 UTC)"),
     (34 * HOUR_MS, "1970-01-03", "on 3 January 1970 (recorded on 2 January 1970 at 10:00 UTC)",
      "the day it was recorded (in a time zone east of UTC)"),
-    (34 * HOUR_MS - 1, "1970-01-03", "on 2 January 1970, with the LATER value date 3 January 1970",
+    (34 * HOUR_MS - 1, "1970-01-03", "on 2 January 1970 at 09:59 UTC, with the LATER value date 3 January 1970",
      "LATER than the day it was recorded (1970-01-02 UTC)"),
     (34 * HOUR_MS, "1970-01-02", "on 2 January 1970", "the day it was recorded (UTC)"),
 ]
@@ -40,7 +40,8 @@ class Facts(Case):
     def test_refusal_comes_first(self):
         lines = printed(("insufficient_funds", "transfer", "t", "bob", "alice", 9999))
         self.assertEqual(lines[0], "refused: insufficient funds")
-        self.assertEqual(lines[1], "No money moved: request t was refused on 2 January 1970 (insufficient funds)")
+        self.assertEqual(lines[1],
+                         "No money moved: request t was refused on 2 January 1970 at 00:00 UTC (insufficient funds)")
         self.assertRegex(lines[2], "^ok: block 1 .* insufficient_funds, as request 0")
         self.assertIn("action     not executed: transfer 9999 from bob to alice", lines)
 

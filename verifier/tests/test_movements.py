@@ -5,12 +5,13 @@ tests/e2e/proofs/verbs/facts.rs checks that the other two verifiers give the sam
 from common import VECTORS, Case, check_export, verify
 
 DAY = "on 5 March 2027"
+TIME = f"{DAY} at 09:30 UTC"
 SUMMARIES = {
     "rent-v1": f"12.50 EUR paid from alice to shop {DAY}",
     "purchase-cash-ada": f"30.00 EUR paid from cash:ada to shop {DAY}",
     "purchase-v1": f"30.00 EUR paid from cash:ada to shop and 0.90 EUR paid from shop to fees {DAY}; "
                    "net change for shop: +29.10 EUR",
-    "dated-cash-ada": f"30.00 EUR paid from cash:ada to shop {DAY}, with the LATER value date 30 November 2027",
+    "dated-cash-ada": f"30.00 EUR paid from cash:ada to shop {TIME}, with the LATER value date 30 November 2027",
     "undone-cash-ada": "0.01 EUR net paid from cash:ada to shop "
                        f"(500.00 EUR less 499.99 EUR TAKEN BACK in the same request) {DAY}",
     "circle-cash-ada": f"500.00 EUR paid from cash:ada to shop and 500.00 EUR paid from alice to cash:ada {DAY}; "
@@ -21,13 +22,13 @@ SUMMARIES = {
     "funded-v1": f"8.00 EUR net paid from 2 accounts to 4 accounts in 5 movements {DAY}",
     "fine-alice": f"3.00 EUR paid from alice to fees {DAY}; FORCED, regardless of funds and freezes",
     "fine-cash-ada": f"1.00 EUR paid from cash:ada to shop {DAY}",
-    "book-alice": f"500.00 EUR held from alice for shop {DAY}: a hold, not yet a payment",
+    "book-alice": f"500.00 EUR held from alice for shop {TIME}: a hold, not yet a payment",
     "capture": f"0.01 EUR paid from alice to shop {DAY}",
     "capture-v1": f"Hold bike captured {DAY}: no amount is proven, and no accounts",
     "arrive-alice": f"20.00 EUR paid from alice to shop and 70.00 EUR held from alice for shop {DAY}; "
                     "what is held is not yet paid",
     "shrunk-alice": f"0.02 EUR paid from alice to shop {DAY}",
-    "dropped-alice": f"500.00 EUR no longer held from alice for shop {DAY}: not a payment",
+    "dropped-alice": f"500.00 EUR no longer held from alice for shop {TIME}: not a payment",
     "back-purchase-cash-ada": f"30.00 EUR refunded from shop to cash:ada {DAY}",
 }
 
@@ -52,12 +53,14 @@ class Summary(Case):
 
     def test_other_proofs(self) -> None:
         for name, summary in {
-            "movement-balance": f"The balance of cash:ada was 779.99 EUR {DAY} at 09:30 UTC",
+            "movement-balance": f"The balance of cash:ada was 779.99 EUR {TIME}",
             "money-balance-world-4": "There was no account world on 1 January 1970 at 00:00 UTC",
-            "market-receipt-freeze": "Account alice frozen on 10 February 1970: not a payment",
-            "wallet-receipt-sweep-nothing": "Request sweep-nothing moved no money on 1 January 1970: not a payment",
+            "market-receipt-freeze": "Account alice frozen on 10 February 1970 at 00:00 UTC: not a payment",
+            "wallet-receipt-sweep-nothing": "Request sweep-nothing moved no money on 1 January 1970 at 00:00 UTC: "
+                                            "not a payment",
             "attested-receipt-owed": 'The balances of all accounts whose names start with "customer:" totalled 70.00 '
-                                     "EUR and 2.50 USD on 1 January 1970, not counting negative balances of -5.00 EUR",
+                                     "EUR and 2.50 USD on 1 January 1970 at 00:00 UTC, not counting negative "
+                                     "balances of -5.00 EUR",
         }.items():
             self.assertEqual(verified(name)["summary"], summary)
         self.assertEqual(verify.verify(read("two-phase-receipt-part"), read("keys"))["summary"],

@@ -16,9 +16,10 @@ const MONTHS: &str = "January February March April May June July August Septembe
 
 /// The sentence for a request with these proven movements, in a block of this time.
 pub fn of_entry(Entry { request, outcome }: &Entry, movements: &[MovementRecord], time_ms: u64) -> String {
-    let (id, when) = (&request.id, on_day(time_ms, request.date));
+    let id = &request.id;
+    let when = when_of(time_ms, request.date, matches!(request.operation, Operation::Post { .. }));
     if *outcome != Outcome::Committed {
-        return format!("No money moved: request {id} was refused {} ({})", on_day(time_ms, None), reason(*outcome));
+        return format!("No money moved: request {id} was refused {} ({})", at_minute(time_ms), reason(*outcome));
     }
     if !movements.is_empty() {
         return of_movements(movements, None, time_ms, request.date);
@@ -78,7 +79,7 @@ pub fn of_movements(
     if movements.iter().any(|movement| movement.is_forced) {
         notes += "; FORCED, regardless of funds and freezes";
     }
-    let mut text = format!("{} {}{notes}", listed(&clauses), on_day(time_ms, date));
+    let mut text = format!("{} {}{notes}", listed(&clauses), when_of(time_ms, date, !payments.is_empty()));
     text[..1].make_ascii_uppercase();
     text
 }
@@ -215,7 +216,12 @@ fn on_day(time_ms: u64, date: Option<Day>) -> String {
         return format!("on {} (recorded {})", long_date(date), at_minute(time_ms));
     }
     let word = if date > day { "LATER" } else { "EARLIER" };
-    format!("on {}, with the {word} value date {}", long_date(day), long_date(date))
+    format!("{}, with the {word} value date {}", at_minute(time_ms), long_date(date))
+}
+
+/// What moves no money has no value date, and its day in the ledger's zone is not proven. So it gets its time in UTC.
+fn when_of(time_ms: u64, date: Option<Day>, is_payment: bool) -> String {
+    if is_payment || date.is_some() { on_day(time_ms, date) } else { at_minute(time_ms) }
 }
 
 fn at_minute(time_ms: u64) -> String {
@@ -248,9 +254,13 @@ mod tests {
         const HOUR_MS: u64 = 3_600_000;
         for (time_ms, date, words) in [
             (36 * HOUR_MS - 1, "1970-01-01", "on 1 January 1970 (recorded on 2 January 1970 at 11:59 UTC)"),
-            (36 * HOUR_MS, "1970-01-01", "on 2 January 1970, with the EARLIER value date 1 January 1970"),
+            (36 * HOUR_MS, "1970-01-01", "on 2 January 1970 at 12:00 UTC, with the EARLIER value date 1 January 1970"),
             (34 * HOUR_MS, "1970-01-03", "on 3 January 1970 (recorded on 2 January 1970 at 10:00 UTC)"),
-            (34 * HOUR_MS - 1, "1970-01-03", "on 2 January 1970, with the LATER value date 3 January 1970"),
+            (
+                34 * HOUR_MS - 1,
+                "1970-01-03",
+                "on 2 January 1970 at 09:59 UTC, with the LATER value date 3 January 1970",
+            ),
             (34 * HOUR_MS, "1970-01-02", "on 2 January 1970"),
         ] {
             assert_eq!(on_day(time_ms, Day::parse(date)), words);

@@ -135,7 +135,7 @@ fn the_released_lines_stay_between_a_refusal_and_the_facts() -> Result<()> {
     let call = ["receipt", "market-receipt-short.txt", "--keys", "market-keys.txt"].map(str::to_owned);
     let expected = "\
 refused: insufficient funds
-No money moved: request short was refused on 10 February 1970 (insufficient funds)
+No money moved: request short was refused on 10 February 1970 at 00:00 UTC (insufficient funds)
 proven:    request short: transaction 0: hold h4  alice -> shop  1.00 EUR  for 15 minutes; 1: transfer  fees -> shop  9.00 \
 EUR: refused (insufficient_funds)
 place      block 2, request 1, made at 1970-02-10 00:00:00+00:00
