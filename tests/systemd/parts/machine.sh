@@ -59,7 +59,7 @@ instance_is_added_again() {
   on_machine 'systemctl stop raftbankd@n3; rm -r /var/lib/raftbank-n3/n3' && until_true is_unreachable n3 >/dev/null &&
     on_machine 'bankctl cluster add n3=127.0.0.1; bankctl cluster install n3.bundle' && until_true is_voter n1 n3
 }
-is_unreachable() { on n1 bankctl status | grep -E "^$1 +no " >/dev/null; }
+is_unreachable() { on n1 bankctl status | grep -E "^$1 +unreachable " >/dev/null; }
 instance_is_replaced() {
   on_machine 'bankctl cluster replace n1 n4=127.0.0.1; bankctl cluster install n4.bundle' &&
     until_true is_voter n1 n4 >/dev/null && on_machine 'bankctl member remove n1; systemctl disable --now raftbankd@n1' &&
