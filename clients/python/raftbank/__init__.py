@@ -10,6 +10,8 @@ from .answers import (
     Match,
     Movement,
     Page,
+    Payment,
+    PaymentAmount,
     Posting,
     RecordedStep,
     Refundable,
@@ -32,7 +34,7 @@ from .proofs import InvalidProof, ProvenMovement, Verdict, verify
 __all__ = [
     "Account", "Adjust", "Amount", "AsyncBank", "AsyncEvents", "Balance", "Bank", "BankError", "Committed", "Draw",
     "Effect", "Event", "Events", "Hold", "HoldChange", "IdReused", "InvalidProof", "Match", "Movement", "NewHold",
-    "NotExecuted", "Open", "Page", "Post", "Posting", "ProvenMovement", "RecordedStep", "Refund", "Refundable",
-    "Refused", "Request", "Statement", "StatementPage", "Status", "Step", "Sweep", "Total", "Transfer", "TrialBalance",
-    "TurnoverRow", "Unknown", "Verdict", "Void", "WrongUsage", "verify",
+    "NotExecuted", "Open", "Page", "Payment", "PaymentAmount", "Post", "Posting", "ProvenMovement", "RecordedStep",
+    "Refund", "Refundable", "Refused", "Request", "Statement", "StatementPage", "Status", "Step", "Sweep", "Total",
+    "Transfer", "TrialBalance", "TurnoverRow", "Unknown", "Verdict", "Void", "WrongUsage", "verify",
 ]

@@ -1,7 +1,7 @@
 """Response types. Amounts are decimals; fields that do not apply are None or empty.
 
 A subclass's fields follow those of its base, so a field that is added to a base would shift the subclass's positional
-arguments. Where a base has grown, the private `_…Fields` classes keep the fields of release 0.3.0 in front.
+arguments. Where a base has grown, the private `_…Fields` classes keep the released fields in front.
 """
 import dataclasses
 import functools
@@ -190,6 +190,24 @@ class Refundable:
 
 
 @dataclass(frozen=True)
+class PaymentAmount:
+    """A payment's figures in one asset, without money that is only passed on, like a fee out of the seller's share."""
+
+    amount: Decimal  # what the payers pay
+    refunded: Decimal  # what they got back
+    unpaid: Decimal = Decimal(0)  # how much of `amount` is still on hold, or was never moved
+    asset: Optional[str] = None
+
+
+@dataclass(frozen=True)
+class Payment:
+    """A payment's state and amounts, as the web UI shows them."""
+
+    state: str  # "completed", "pending", "captured", "partly_refunded", "refunded", "declined", …
+    amounts: list[PaymentAmount]  # one for each asset
+
+
+@dataclass(frozen=True)
 class _RequestFields:
     id: str
     verb: str  # "transfer", "credit", "pending", "post", "reverse", …
@@ -205,7 +223,7 @@ class _RequestFields:
     memo: str = ""
     transfers: list[Movement] = field(default_factory=list)  # the legs of a linked request
     reverses: Optional[str] = None  # the id of the payment that it refunds
-    returned: Optional[str] = None  # how much of it was refunded; or "all" or "part" if it has several legs
+    returned: Optional[str] = None  # the refunds of all its steps, fees too, or "all" or "part"; see `payment`
     hold: Optional[Hold] = None  # the hold that was created, posted, voided or expired
     date: Optional[str] = None  # the value date
     day: Optional[str] = None  # the day that it closes or reopens
@@ -216,13 +234,19 @@ class _RequestFields:
 
 
 @dataclass(frozen=True)
-class Request(_RequestFields):
-    """A request with its outcome. Its verb determines which optional fields are set."""
-
+class _LaterRequestFields(_RequestFields):
     prefix: Optional[str] = None  # of an attestation: the start of the names of the accounts that it sums
     as_of: Optional[int] = None  # the height whose state it describes
     totals: list[Total] = field(default_factory=list)  # its sums
     forced: bool = False
+
+
+@dataclass(frozen=True)
+class Request(_LaterRequestFields):
+    """A request with its outcome. Its verb determines which optional fields are set."""
+
+    # Set by `Bank.request` if the request has an amount. Not compared, so that it equals a Request built without one.
+    payment: Optional[Payment] = field(default=None, compare=False)
 
     @property
     def returned_amount(self) -> Optional[Decimal]:
@@ -243,13 +267,16 @@ class _EventFields(_RequestFields):
 
 
 @dataclass(frozen=True)
-class Event(Request, _EventFields):
-    """A ledger event: a request, a step of a transaction, or the expiry of a hold (`verb` is "expire")."""
-
+class _LaterEventFields(_LaterRequestFields, _EventFields):
     step_count: Optional[int] = None  # of its transaction or linked transfers; not sent to `spend` tokens
     last: Optional[bool] = None  # of a step: whether this stream has no further step of its transaction
     pending: Optional[str] = None  # the hold that it adjusts, posts or voids
     timeout_ms: Optional[int] = None  # the time from `time_ms` until expiry that a hold or an adjustment sets
+
+
+@dataclass(frozen=True)
+class Event(Request, _LaterEventFields):
+    """A ledger event: a request, a step of a transaction, or the expiry of a hold (`verb` is "expire")."""
 
 
 @dataclass(frozen=True)

@@ -114,12 +114,15 @@ class Reports(Client):
                 return
 
     def turnover(self, prefix: str, from_: Optional[When] = None, to: Optional[When] = None, *,
-                 group: Literal["account", "day", "month", "counterpart"] = "account") -> AsyncIterator[TurnoverRow]:
+                 group: Literal["account", "day", "month", "counterpart"] = "account",
+                 exact: bool = False) -> AsyncIterator[TurnoverRow]:
         """Iterates over the money in and out of the accounts whose names start with `prefix`, by `group` and asset.
 
         `from_` and `to` are inclusive value dates such as "2026-11-30". Rows whose figures are all zero are left out.
+        With `exact`, `prefix` is the whole name of one account: "shop" then leaves out "shop2".
         """
-        query = {"prefix": prefix, "from": when_text(from_), "to": when_text(to), "group": group}
+        query = {"account" if exact else "prefix": prefix, "from": when_text(from_), "to": when_text(to),
+                 "group": group}
         return _items(lambda after: self._page(TurnoverRow, "turnover", "rows", {"after": after, **query}))
 
     def search(self, text: Optional[str] = None, *, account: Optional[str] = None, amount: Optional[Amount] = None,

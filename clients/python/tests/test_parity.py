@@ -76,7 +76,7 @@ ABILITIES = [
     ("statement", "GET /accounts/{account}/statement", "statement", f"{ACCOUNT}, {SPAN}"),
     ("statement", "GET /accounts/{account}/statement", "statement_pages",
      f"{ACCOUNT}, {SPAN}, limit limit limit, after after after"),
-    ("turnover", "GET /turnover", "turnover", f"- prefix prefix, group group group, {SPAN}"),
+    ("turnover", "GET /turnover", "turnover", f"- prefix prefix, account account exact, group group group, {SPAN}"),
     *[("find", "GET /search", method,
        f"- q text, account account account, amount amount amount, - by by, meta meta metadata, {SPAN}")
       for method in ("search", "search_page")],

@@ -5,7 +5,7 @@ import unittest
 from decimal import Decimal
 
 from cluster import Cluster, needs_programs
-from raftbank import Bank, NewHold, Post, Refused, Total, Transfer, Void, WrongUsage
+from raftbank import Bank, NewHold, Payment, PaymentAmount, Post, Refused, Total, Transfer, Void, WrongUsage
 
 
 @needs_programs
@@ -82,6 +82,17 @@ class Reports(unittest.TestCase):
         self.assertEqual([(row.month, row.asset, row.in_ - row.out) for row in rows],
                          [("2025-11", "EUR", Decimal("7.50")), ("2025-12", "EUR", Decimal("-0.50"))])
         self.assertRaises(WrongUsage, list, bank.turnover("al", 5))
+        bank.open("alice2")
+        bank.credit("alice2", "1")
+        self.assertEqual([row.account for row in bank.turnover("alice", exact=True)], ["alice"])
+
+    def test_refunded_amount_leaves_out_a_fee_that_was_passed_on(self):
+        bank = self.bank
+        bank.transaction([Transfer("alice", "shop", "10"), Transfer("shop", "fees", "1")], id="sale")
+        bank.refund("sale")
+        sale = bank.request("sale")
+        self.assertEqual(sale.payment, Payment("refunded", [PaymentAmount(Decimal(10), Decimal(10), asset="EUR")]))
+        self.assertEqual(sale.returned_amount, 11)
 
     def test_reports_span_pages_and_match_bankctl(self):
         bank, ids = self.bank, [f"sale-{number}" for number in range(1_100)]

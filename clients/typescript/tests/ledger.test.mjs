@@ -84,6 +84,8 @@ test("reports and pages", async () => {
   const turnover = await all(bank.turnover({ limit: 1 }));
   const { opening, in: moneyIn, out, closing } = await bank.statement("ada");
   assert.deepEqual(turnover[0], { account: "ada", asset: "EUR", opening, in: moneyIn, out, closing });
+  assert.deepEqual(await all(bank.turnover({ account: "ada" })), [turnover[0]]);
+  assert.equal((await bank.request("..")).payment.amounts[0].amount, found.amount);
   assert.deepEqual(turnover, await all(bank.turnover({ to: "today", group: "account" })));
   assert.deepEqual((await bank.assets()).assets, [{ asset: "EUR", decimals: 2 }]);
   assert.equal((await bank.status()).role, "leader");

@@ -76,11 +76,12 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
     context.out.result(&body, || {
         let AccountNow { name, state, held, pending, height, local } = &found;
         let show = |units| state.asset.show(units);
+        let available = if details.is_frozen { Some(0) } else { found.spending_limit() };
         let sign = if *pending > 0 { "+" } else { "" };
         let notes = [
             (*held > 0).then(|| format!("held {}", show(*held))),
-            (*held > 0 || state.overdraft() > 0)
-                .then(|| format!("available {}", found.spending_limit().map_or("unlimited".to_owned(), show))),
+            (*held > 0 || state.overdraft() > 0 || details.is_frozen)
+                .then(|| format!("available {}", available.map_or("unlimited".to_owned(), show))),
             (*pending != 0).then(|| format!("pending {sign}{}", show(*pending))),
             Some(terms(state)).filter(|text| !text.is_empty()),
             body.frozen.map(|_| "frozen".to_owned()),

@@ -1,9 +1,9 @@
 //! `show`: one request, with its outcome and its position.
 
 use clap::Args;
-use raftbank_client::bodies::RequestBody;
 use raftbank_client::{Culprit, Hold, HoldChange, RefundablePart, Returned, Shown, request_id, when};
-use raftbank_ledger::{LineKind, Pending, PendingStatus};
+use raftbank_frontend::payment::{RequestWithPayment, Summary, listed_day, refund_sentence, retain_lines_of};
+use raftbank_ledger::{Day, LineKind, Money, Pending, PendingStatus};
 
 use crate::context::Context;
 use crate::describe;
@@ -24,14 +24,22 @@ pub struct ShowArgs {
 
 pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let details = context.node.details(&request_id(&args.id)?).await?;
-    let shown = context.node.show_details(details, progress("blocks")).await?;
-    let is_text = context.out.format == Format::Table;
-    let inherited = if is_text { describe::inherited(&context.node.resolved(&shown.found).await?) } else { Vec::new() };
-    context.out.result(RequestBody::from(&shown), || text_of(&shown, &inherited));
+    let (shown, since) = context.node.show_with_progress(details, progress("blocks")).await?;
+    let calendar = context.node.calendar().await?;
+    let resolved = context.node.resolved(&shown.found).await?;
+    let mut lines = resolved.lines();
+    retain_lines_of(&args.id, &resolved.entry.request.id, &mut lines);
+    let summary = Summary::of(&resolved.entry, &lines, &since, calendar.today());
+    let mut body = RequestWithPayment::new(&shown, &summary, &calendar);
+    // Its list would become the rows of the file.
+    body.payment.take_if(|_| context.out.format == Format::Csv);
+    let day = listed_day(&resolved.entry, resolved.time_ms, calendar.day_of(resolved.time_ms));
+    context.out.result(body, || text_of(&shown, &summary, day, &describe::inherited(&resolved)));
     Ok(())
 }
 
-fn text_of(Shown { found, hold, returned, refundable, .. }: &Shown, inherited: &[String]) -> String {
+fn text_of(shown: &Shown, summary: &Summary, day: Day, inherited: &[String]) -> String {
+    let Shown { found, hold, returned, refundable, .. } = shown;
     let header = &found.block.header;
     let request = &found.entry.request;
     let verb = request.verb();
@@ -44,8 +52,11 @@ fn text_of(Shown { found, hold, returned, refundable, .. }: &Shown, inherited: &
         format!("place    block {}, request {}", header.height, found.index),
         format!("time     {}", when::local(header.time_ms)),
     ];
-    if request.operation.moves_money() {
-        lines.push(format!("date     {}", found.date()));
+    let asked = request.date.filter(|date| *date != day).map(|date| format!(" (it asked for the value date {date})"));
+    lines.push(format!("date     {day}{}", asked.unwrap_or_default()));
+    if !summary.amounts.is_empty() {
+        let amounts = Vec::from_iter(summary.amounts.iter().map(Money::to_string)).join(" and ");
+        lines.push(format!("payment  {amounts}, {}", summary.state.name().to_lowercase()));
     }
     if let Some(by) = &request.by {
         lines.push(format!("by       {by}"));
@@ -53,8 +64,10 @@ fn text_of(Shown { found, hold, returned, refundable, .. }: &Shown, inherited: &
     lines.extend(describe::pairs(&request.metadata).iter().map(|pair| format!("meta     {pair}")));
     lines.extend(inherited.iter().map(|line| format!("related  {line}")));
     if let Some(Returned { amount, parts, .. }) = returned {
-        lines.push(format!("returned {amount}"));
-        lines.extend(parts.iter().map(|(id, amount)| format!("         {amount} by {id}")));
+        lines.push(format!("refunds  {}", refund_sentence(summary, |money| money.to_string())));
+        // With several steps, a refund's total also has the fees, which the payers did not get.
+        let of_all = if refundable.len() > 1 && request.operation.has_steps() { " over all steps" } else { "" };
+        lines.extend(parts.iter().map(|(id, amount)| format!("         {amount}{of_all} by {id}")));
         // A linked transfer that was refunded in full needs no details.
         if amount != "all" && request.operation.has_steps() {
             lines.extend(refundable.iter().map(|RefundablePart { step, from, to, amount, refunded, .. }| {

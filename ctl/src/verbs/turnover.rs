@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use clap::Args;
 use raftbank_api::{TURNOVER_ROWS_MAX, TurnoverGroup};
 use raftbank_client::bodies::{TurnoverBody, TurnoverRowBody};
-use raftbank_client::{NodeClient, TurnoverReport, TurnoverRow, prefix};
+use raftbank_client::{NodeClient, TurnoverReport, TurnoverRow, account, prefix};
+use raftbank_frontend::turnover::count_accounts;
+use raftbank_frontend::words::counted;
 use raftbank_ledger::{Asset, Balance};
 
 use crate::args::SpanArg;
@@ -24,12 +26,15 @@ figures are all zero are left out.
 
 Examples:
   bankctl turnover sales: --from 2026-11-01 --to 2026-11-30
-  bankctl turnover sales: --group month
-  bankctl -o csv turnover customer:ada --group counterpart")]
+  bankctl turnover --account shop --group month
+  bankctl -o csv turnover --account customer:ada --group counterpart")]
 pub struct TurnoverArgs {
     /// The start of the accounts' names; "" for all accounts.
-    #[arg(allow_hyphen_values = true)]
-    prefix: String,
+    #[arg(allow_hyphen_values = true, required_unless_present = "account")]
+    prefix: Option<String>,
+    /// Exactly this account, in place of a prefix.
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true, conflicts_with = "prefix")]
+    account: Option<String>,
     /// The first day, such as 2026-11-01. Default: the start of the ledger.
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = day)]
     from: Option<Moment>,
@@ -46,12 +51,18 @@ fn group(name: &str) -> Result<TurnoverGroup, &'static str> {
 }
 
 pub async fn run(context: &mut Context, args: TurnoverArgs) -> Result<(), Failure> {
-    let prefix = prefix(&args.prefix)?;
+    let only = args.account.as_deref().map(account).transpose()?;
+    let prefix = prefix(args.account.as_deref().or(args.prefix.as_deref()).unwrap_or_default())?;
     let (context, calendar) = context.for_report(None).await?;
     let span = SpanArg { from: args.from, to: args.to }.on(&calendar);
-    let report = TurnoverReport::new(prefix, span, args.group, &calendar)?;
+    let mut report = TurnoverReport::new(prefix, span, args.group, &calendar)?;
+    if let Some(only) = &only {
+        // An account that does not exist is an error, and not an empty report.
+        context.node.account_details(only, true).await?;
+        report.patterns = vec![only.to_string()];
+    }
     let mut output = ReportOutput::new(context.out, "rows");
-    let result = write(&mut output, context.out.format, &context.node, &report).await;
+    let result = write(&mut output, context.out.format, &context.node, &report, args.account).await;
     output.finish(result).await
 }
 
@@ -60,17 +71,25 @@ async fn write(
     format: Format,
     node: &NodeClient,
     report: &TurnoverReport,
+    only: Option<String>,
 ) -> Result<(), Failure> {
     let read = async |after: Option<&str>| {
         node.turnover(report, after, TURNOVER_ROWS_MAX as usize, progress("accounts")).await
     };
     let mut page = read(None).await?;
-    let frame = TurnoverBody::new(report, page.height, &[], None);
+    let count = count_accounts(node, report, page.height).await?;
+    let mut frame = TurnoverBody::new(report, page.height, &[], None);
+    frame.account = only;
+    frame.accounts = Some(count);
     let mut table = TurnoverTable::new(report.group);
     match format {
         Format::Table => {
             let from = report.from.map_or("the start".to_owned(), |day| day.to_string());
-            output.text += &format!("by value date, from {from} through {}:\n", report.to);
+            let whose = match (&frame.account, report.prefix.as_str()) {
+                (Some(account), _) => format!("account {account}"),
+                (None, prefix) => format!("{prefix}* ({})", counted(count, "account")),
+            };
+            output.text += &format!("{whose}, by value date, from {from} through {}:\n", report.to);
         }
         Format::Csv => report.write_csv_header(&mut output.text),
         Format::Json | Format::Jsonl => output.begin_list(&frame, "rows"),

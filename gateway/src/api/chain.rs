@@ -1,5 +1,6 @@
 //! The chain's blocks and requests, its assets, and the cluster's status.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use axum::Json;
@@ -8,14 +9,16 @@ use axum::response::Response;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{AssetsBody, BlockBody, RequestBody, StatusBody};
 use raftbank_client::{NodeClient, check_height};
+use raftbank_frontend::payment::{PaymentSummaryBody, RequestWithPayment, Summary, retain_lines_of};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::openapi::{Ref, RefOr, Schema};
+use utoipa::{IntoParams, PartialSchema, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{Checked, Segment};
 use super::json::json;
-use super::lookup::shown;
+use super::lookup::{shown, visible_lines};
 use super::paging::limit;
 use super::query::NoQuery;
 use super::responses::{Lookups, Problems};
@@ -115,18 +118,53 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 
 /// Get a request.
 ///
-/// Returns its outcome, any refunds of it, and the current state of its hold. A `spend` token gets only its own
-/// steps and legs, and neither author nor metadata of a control request.
+/// Returns its outcome, any refunds of it, and the current state of its hold. `payment` has its amount, what its payers
+/// got back, and its state. A `spend` token gets only its own steps and legs, and neither author nor metadata of a
+/// control request.
 #[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "The request and its outcome.", body = RequestBody), Lookups))]
+    responses((status = 200, description = "The request and its outcome.", body = RequestSchema), Lookups))]
 async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Response, Problem> {
-    let shown = shown(&caller, &id).await?;
-    let mut body = RequestBody::from(&shown);
-    let needs_lines = caller.token.rights.is_confined() && body.entry.operation.failure.is_some();
-    let row = if needs_lines { Some(Box::pin(caller.client().resolved(&shown.found)).await?) } else { None };
-    let lines = row.as_ref().map(|row| row.lines()).unwrap_or_default();
-    caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found), &lines);
+    let (shown, progress) = shown(&caller, &id).await?;
+    let client = caller.client();
+    let (row, calendar) = tokio::try_join!(Box::pin(client.resolved(&shown.found)), client.calendar())?;
+    let mut lines = visible_lines(&caller, &row);
+    retain_lines_of(&id, &row.entry.request.id, &mut lines);
+    let summary = Summary::of(&row.entry, &lines, &progress, calendar.today());
+    let mut body = RequestWithPayment::new(&shown, &summary, &calendar);
+    let is_refused = body.request.entry.operation.failure.is_some();
+    let lines = if is_refused { row.lines() } else { Vec::new() };
+    caller.token.rights.redact_request(&mut body.request, caller.wrote(&shown.found), &lines);
     Ok(json(&body, None))
+}
+
+/// Describes [`RequestWithPayment`] as the released schema with one more field, so that generated types keep their names.
+struct RequestSchema;
+
+impl PartialSchema for RequestSchema {
+    fn schema() -> RefOr<Schema> {
+        let mut schema = RequestBody::schema();
+        let RefOr::T(Schema::AllOf(parts)) = &mut schema else { unreachable!("it has a flattened field") };
+        let Some(RefOr::T(Schema::Object(own))) = parts.items.last_mut() else {
+            unreachable!("its own fields are last")
+        };
+        let mut payment = Ref::from_schema_name(PaymentSummaryBody::name());
+        "Its amount, what its payers got back, and its state; absent if it has no amount."
+            .clone_into(&mut payment.description);
+        own.properties.insert("payment".to_owned(), payment.into());
+        schema
+    }
+}
+
+impl ToSchema for RequestSchema {
+    fn name() -> Cow<'static, str> {
+        RequestBody::name()
+    }
+
+    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+        RequestBody::schemas(schemas);
+        schemas.push((PaymentSummaryBody::name().into(), PaymentSummaryBody::schema()));
+        PaymentSummaryBody::schemas(schemas);
+    }
 }
 
 /// List assets.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use axum::Json;
-use raftbank_client::bodies::{NewMetadata, PeriodBody};
+use raftbank_client::bodies::NewMetadata;
 use raftbank_client::ledger::{Account, Asset, Day, Operation, RequestId};
 use raftbank_client::{account, money, when};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -181,12 +181,32 @@ async fn annotate(
     run(&caller, mode, id, operation, body.metadata).await
 }
 
+/// The closed accounting period.
+#[derive(Serialize, ToSchema)]
+struct PeriodBody {
+    /// The last closed day, or `null`. No payment can have a value date on or before it.
+    closed_through: Option<String>,
+    /// The ledger's time zone, such as `Europe/Berlin`; `null` if its days are those of UTC.
+    time_zone: Option<String>,
+    /// The ledger's day: the value date of a payment that is made now and states none.
+    #[schema(required = false)]
+    today: String,
+}
+
 /// Get the closed period.
+///
+/// Also returns the ledger's time zone and its current day.
 #[utoipa::path(get, path = "/v1/period", tag = "reports",
     responses((status = 200, description = "The last closed day.", body = PeriodBody), Problems))]
 async fn period(caller: Caller, _: NoQuery) -> Result<Json<PeriodBody>, Problem> {
-    let day = caller.client().closed_through(false).await?;
-    Ok(Json(PeriodBody { closed_through: day.map(|day| day.to_string()) }))
+    let client = caller.client();
+    let day = client.closed_through(false).await?;
+    let calendar = client.calendar().await?;
+    Ok(Json(PeriodBody {
+        closed_through: day.map(|day| day.to_string()),
+        time_zone: calendar.time_zone().map(str::to_owned),
+        today: calendar.today().to_string(),
+    }))
 }
 
 /// Close the period.

@@ -2,8 +2,9 @@
 //!
 //! Anyone can guess an id, so nothing is said about a request until the caller is known to have access to it.
 
-use raftbank_client::ledger::{Outcome, Pending, Request, RequestId};
-use raftbank_client::{ApiError, Found, PaymentDetails, Shown, request_id};
+use raftbank_client::ledger::{EntryLine, Outcome, Pending, Request, RequestId};
+use raftbank_client::{ApiError, Found, Moved, PaymentDetails, Shown, request_id};
+use raftbank_frontend::payment::Progress;
 
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -30,21 +31,21 @@ pub async fn unredacted(caller: &Caller, id: &RequestId) -> Result<Found, Proble
     }
 }
 
-/// As [`found`], with its hold and refunds.
+/// As [`found`], with its hold and refunds, and the input of its summary, which is not redacted.
 ///
 /// # Errors
 /// As [`found`].
-pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
+pub async fn shown(caller: &Caller, id: &str) -> Result<(Shown, Progress), Problem> {
     let (id, client) = (request_id(id)?, caller.client());
     let _turn = caller.short_read().await?;
     let details = match unless_hidden(caller, &id, client.current(|| client.details(&id)).await)? {
         Some(details) if has_access(caller, &id, &details.found).await? => details,
         _ => return Err(foreign(&id).into()),
     };
-    let mut shown = client.show_details(details, |_, _| {}).await?;
+    let (mut shown, progress) = client.show_with_progress(details, |_, _| {}).await?;
     caller.token.rights.redact_control(&mut shown.found.entry.request);
     caller.token.rights.redact_refundable(&mut shown);
-    Ok(shown)
+    Ok((shown, progress))
 }
 
 /// A request with the requests around it. Only [`PaymentDetails::found`] is not redacted, because receipts are made
@@ -138,4 +139,13 @@ pub(super) async fn ended_hold(caller: &Caller, request: &Request) -> Result<Opt
         found = look().await?;
     }
     Ok(found.map(|(_, pending)| pending))
+}
+
+/// The lines that touch an account that the caller may see. A request's author sees all of its lines.
+pub fn visible_lines<'a>(caller: &Caller, moved: &'a Moved) -> Vec<EntryLine<'a>> {
+    let token = &caller.token;
+    let is_author = token.is_author(moved.entry.request.by.as_ref(), moved.time_ms);
+    let mut lines = token.rights.redacted_lines(moved);
+    lines.retain(|line| is_author || token.rights.sees_line(line));
+    lines
 }

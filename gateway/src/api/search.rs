@@ -6,8 +6,8 @@ use axum::extract::Query;
 use axum::response::Response;
 use raftbank_client::api::{SEARCH_ROWS_MAX, SearchQuery};
 use raftbank_client::bodies::{EntryBody, LegBody};
-use raftbank_client::ledger::Day;
-use raftbank_client::{Moved, SearchPage, account};
+use raftbank_client::{Calendar, Moved, SearchPage, account};
+use raftbank_frontend::payment::listed_day;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -76,7 +76,7 @@ pub struct SearchResults {
 /// A request that a search has found.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct SearchHit {
-    /// The request, with its value date. If some of its steps or legs concern only other tokens' accounts, a `spend`
+    /// The request. Its `date` is its value date or, if it moved no money, its block's day. If some of its steps or legs concern only other tokens' accounts, a `spend`
     /// token gets its own, and other tokens get none.
     #[serde(flatten)]
     pub entry: EntryBody,
@@ -103,8 +103,9 @@ async fn search(
     let query = Criteria::of(pairs)?.query(&caller).await?;
     let permit = caller.large()?;
     let SearchPage { rows, end } = find(&caller, query).await?;
+    let calendar = caller.client().calendar().await?;
     let results = SearchResults {
-        requests: rows.iter().map(|row| SearchHit::new(row, &caller.token)).collect(),
+        requests: rows.iter().map(|row| SearchHit::new(row, &caller.token, &calendar)).collect(),
         next: end.next.map(|(height, index)| Position { height, index }.to_string()),
         examined: end.examined,
         searched_to_ms: end.next.map(|_| end.time_ms),
@@ -190,10 +191,11 @@ impl Criteria {
 }
 
 impl SearchHit {
-    fn new(moved: &Moved, token: &Token) -> Self {
+    fn new(moved: &Moved, token: &Token, calendar: &Calendar) -> Self {
         let (Moved { height, index, time_ms, entry, .. }, rights) = (moved, &token.rights);
         let (request, mut body) = (&entry.request, EntryBody::from(entry));
-        body.operation.date = Some(request.date.unwrap_or_else(|| Day::of(*time_ms)).to_string());
+        let date = listed_day(entry, *time_ms, calendar.day_of(*time_ms));
+        body.operation.date = Some(date.to_string());
         let (visible, hidden): (Vec<_>, Vec<_>) = moved.lines().into_iter().partition(|line| rights.sees_line(line));
         let movements = visible.iter().filter(|line| line.moved).map(LegBody::from).collect();
         rights.redact_entry(&mut body, token.is_author(request.by.as_ref(), *time_ms), &visible);

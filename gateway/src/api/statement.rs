@@ -94,16 +94,17 @@ async fn whole(caller: Caller, account: Account, span: Span) -> Result<Response,
     download.respond(start.into(), pieces).await
 }
 
-/// The file that `bankctl -o csv --excel statement` writes, as the body of a download.
+/// The file that `bankctl -o csv --excel statement` writes, with times in the ledger's zone, as the body of a download.
 ///
 /// # Errors
 /// The caller may not read the account, it does not exist, too many downloads are in flight, or no node responds.
 pub async fn csv(caller: Caller, account: Account, span: Span) -> Result<Response, Problem> {
     let (download, postings) = open(caller, account, span).await?;
-    let end = download.caller().client().calendar().await?.bounds(span).1;
+    let calendar = download.caller().client().calendar().await?;
+    let end = calendar.bounds(span).1;
     let StatementHeader { asset, opening, closing, .. } = *postings.header();
-    let (mut writer, mut start) =
-        (CsvWriter::new(Audience::Spreadsheet, postings.has_metadata().await?), BOM.to_owned());
+    let mut writer = CsvWriter::new(Audience::Spreadsheet, postings.has_metadata().await?).in_zone_of(calendar);
+    let mut start = BOM.to_owned();
     writer.posting_header(&mut start);
     writer.opening(&mut start, span, asset, opening);
     let pieces = pieces(download.caller(), postings, move |out, posting| match posting {

@@ -6,7 +6,9 @@ use axum::extract::Query;
 use axum::response::Response;
 use raftbank_client::api::TurnoverGroup;
 use raftbank_client::bodies::TurnoverBody;
-use raftbank_client::{Calendar, Span, TurnoverReport, prefix};
+use raftbank_client::ledger::Account;
+use raftbank_client::{Calendar, Span, TurnoverReport, account, prefix};
+use raftbank_frontend::turnover::count_accounts;
 use serde::Deserialize;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -15,7 +17,7 @@ use utoipa_axum::routes;
 use super::input::{Checked, span_on};
 use super::json;
 use super::paging::limit;
-use super::responses::Problems;
+use super::responses::Lookups;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -34,6 +36,8 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 struct TurnoverParams {
     /// Sum the accounts whose names start with this. Default: all accounts.
     prefix: Option<String>,
+    /// Sum exactly this account, in place of `prefix`.
+    account: Option<String>,
     /// The first value date, such as `2026-11-01`. Default: the start of the ledger.
     from: Option<String>,
     /// The last value date, inclusive. Default: today, or `from` if that is later.
@@ -48,21 +52,32 @@ struct TurnoverParams {
     after: Option<String>,
 }
 
-/// The report over those of the accounts that the caller may read. An empty `group` is the default.
+/// The report over those of the accounts that the caller may read: the ones that begin with `start`, or `only` that one.
+/// An empty `group` is the default.
 ///
 /// # Errors
-/// The prefix, the span or the group is invalid.
-pub fn report(
+/// The prefix, the span or the group is invalid, or the account does not exist or is not the caller's.
+pub async fn report(
     caller: &Caller,
     start: &str,
+    only: Option<&str>,
     span: Span,
     group: &str,
     calendar: &Calendar,
 ) -> Result<TurnoverReport, Problem> {
     let group = if group.is_empty() { Ok(TurnoverGroup::default()) } else { group.parse() };
     let group = group.map_err(|why| Problem::usage("bad_argument", why))?;
-    let mut report = TurnoverReport::new(prefix(start)?, span, group, calendar)?;
+    let only = only.map(account).transpose()?;
+    let mut report = TurnoverReport::new(prefix(only.as_ref().map_or(start, Account::as_str))?, span, group, calendar)?;
     report.patterns = caller.token.rights.patterns();
+    if let Some(only) = only {
+        if !start.is_empty() {
+            return Err(Problem::usage("bad_argument", "give a prefix or an account, not both"));
+        }
+        caller.see(&only)?;
+        caller.client().account_details(&only, true).await.map_err(|error| Problem::from(error).of_lookup())?;
+        report.patterns = vec![only.to_string()];
+    }
     Ok(report)
 }
 
@@ -71,7 +86,7 @@ pub fn report(
 /// Payments count on their value date. One between two of the accounts counts as money out and as money in. A token that
 /// is restricted to accounts gets the sums of those alone. All pages show the ledger as it was at the first one.
 #[utoipa::path(get, path = "/v1/turnover", tag = "reports", params(TurnoverParams),
-    responses((status = 200, description = "One page of rows.", body = TurnoverBody), Problems))]
+    responses((status = 200, description = "One page of rows.", body = TurnoverBody), Lookups))]
 async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverParams>>) -> Result<Response, Problem> {
     let limit = limit(query.limit, ROWS_MAX, ROWS_MAX)?;
     let client = caller.client();
@@ -79,7 +94,12 @@ async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverP
     client.catch_up().await?;
     let calendar = client.calendar().await?;
     let span = span_on(&calendar, query.from.as_deref(), query.to.as_deref())?;
-    let report = report(&caller, &query.prefix.unwrap_or_default(), span, &query.group.unwrap_or_default(), &calendar)?;
+    let start = query.prefix.unwrap_or_default();
+    let group = query.group.unwrap_or_default();
+    let report = report(&caller, &start, query.account.as_deref(), span, &group, &calendar).await?;
     let page = client.turnover(&report, query.after.as_deref(), limit, |_, _| {}).await?;
-    Ok(json::report(&TurnoverBody::new(&report, page.height, &page.rows, page.next), permit))
+    let mut body = TurnoverBody::new(&report, page.height, &page.rows, page.next);
+    body.account = query.account;
+    body.accounts = Some(count_accounts(&client, &report, page.height).await?);
+    Ok(json::report(&body, permit))
 }

@@ -53,7 +53,8 @@ async fn show(visitor: Visitor, Query(params): Query<StatementParams>) -> Result
                 @if !is_closed && !account.is_world() { (freeze_button(&visitor, &account, is_frozen)) }
             }
             dl {
-                @if now.available() != now.state.balance { dt { "Available" } dd { (available(asset, now.spending_limit())) } }
+                @if is_frozen { dt { "Available" } dd { (balance(asset, 0)) } }
+                @else if now.available() != now.state.balance { dt { "Available" } dd { (available(asset, now.spending_limit())) } }
                 @if now.held != 0 {
                     dt { "On hold" }
                     dd { (balance(asset, now.held)) " · " a href={ "/holds?account=" (account) } { "View holds" } }

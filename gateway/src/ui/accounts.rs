@@ -1,24 +1,20 @@
-//! The list of accounts, and opening one.
+//! The list of accounts.
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Query, State};
-use axum::response::Redirect;
-use axum::routing::{get, post};
+use axum::routing::get;
 use maud::{Markup, html};
+use raftbank_client::AccountPage;
 use raftbank_client::api::{AccountQuery, UNSUPPORTED};
-use raftbank_client::bodies::NewStep;
 use raftbank_client::ledger::Totals;
-use raftbank_client::{AccountPage, Form, account as name};
 use serde::Deserialize;
 
 use super::amounts::{balance, grouped};
 use super::error_page::ErrorPage;
-use super::form_id::fresh_id;
-use super::layout::{account, badge, count, guard, page, url};
-use super::session::{Submitted, Visitor};
-use crate::api::write::Write;
+use super::layout::{account, badge, count, page, url};
+use super::session::Visitor;
 use crate::app::App;
 use crate::problem::Problem;
 
@@ -35,16 +31,8 @@ struct AccountsParams {
     after: String,
 }
 
-#[derive(Deserialize)]
-struct OpenForm {
-    id: String,
-    account: String,
-    #[serde(default)]
-    asset: String,
-}
-
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/accounts", get(list)).route("/open", post(open))
+    Router::new().route("/accounts", get(list))
 }
 
 async fn list(
@@ -61,6 +49,7 @@ async fn list(
             form.inline {
                 label { "Name contains" input name="find" value=(find); }
                 button { "Filter" }
+                @if rights.may_open() { a.button href="/open" { "Open an account" } }
             }
             @if found.rows.is_empty() { p.faint { "No matching accounts." } } @else { (totals) (table(&visitor, &found)) }
             @if let Some((last, _)) = found.rows.last() && found.more > 0 {
@@ -70,33 +59,8 @@ async fn list(
                 }
             }
         }
-        @if rights.may_open() {
-            section.card {
-                h2 { "Open an account" }
-                form.fields method="post" action="/open" {
-                    (guard(&visitor))
-                    input type="hidden" name="id" value=(fresh_id(&visitor));
-                    label {
-                        "Name"
-                        input name="account" required maxlength="64" pattern="[a-zA-Z0-9._:\\-]+" autocomplete="off";
-                    }
-                    @if found.sums.len() > 1 {
-                        label { "Asset" select name="asset" { @for asset in found.sums.keys() { option { (asset) } } } }
-                    }
-                    button { "Open" }
-                }
-            }
-        }
     };
     Ok(page(&visitor, "/accounts", "Accounts", &body))
-}
-
-async fn open(Submitted(visitor, OpenForm { id, account, asset }): Submitted<OpenForm>) -> Result<Redirect, ErrorPage> {
-    let (id, account) = (raftbank_client::request_id(&id)?, name(&account)?);
-    let asset = Some(asset).filter(|code| !code.is_empty());
-    let step = NewStep::Open { account: account.to_string(), asset, overdraft: None };
-    Write::of(&visitor.caller, id, None, &[step], Form::Single).await?.send().await?;
-    Ok(Redirect::to(&format!("/account?name={account}")))
 }
 
 /// The total of the accounts that match a query, on this page and all others.

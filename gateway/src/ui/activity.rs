@@ -3,24 +3,16 @@
 use maud::{Markup, html};
 use raftbank_client::Moved;
 use raftbank_client::bodies::EntryBody;
-use raftbank_client::ledger::{Account, Entry, EntryLine, LineKind, Operation, Outcome, Step, Verb};
+use raftbank_client::ledger::{Account, Entry, LineKind, Operation, Outcome, Step, Verb};
 
 use super::amounts::money;
 use super::layout::{account, badge, count, forced, note, request, text, time};
 use super::payment_summary::decline_reason;
 use super::session::Visitor;
+use crate::api::lookup::visible_lines;
 
 /// The most lines of one request that a list shows.
 const LISTED_MAX: usize = 4;
-
-/// The lines that touch an account that the visitor may see. A request's author sees all of its lines.
-pub fn visible_lines<'a>(visitor: &Visitor, moved: &'a Moved) -> Vec<EntryLine<'a>> {
-    let token = &visitor.caller.token;
-    let is_author = token.is_author(moved.entry.request.by.as_ref(), moved.time_ms);
-    let mut lines = token.rights.redacted_lines(moved);
-    lines.retain(|line| is_author || token.rights.sees_line(line));
-    lines
-}
 
 /// The type of a request, as pages name it.
 pub fn kind(operation: &Operation) -> &'static str {
@@ -101,7 +93,7 @@ pub fn parties(visitor: &Visitor, from: &Account, to: &Account) -> Markup {
 
 /// The first few lines of a request, or else its subject.
 pub fn summary(visitor: &Visitor, moved: &Moved) -> Markup {
-    let lines = visible_lines(visitor, moved);
+    let lines = visible_lines(&visitor.caller, moved);
     let is_mixed = lines.iter().any(|line| line.kind != lines[0].kind);
     html! {
         @if lines.is_empty() { div { (subject(visitor, &moved.entry)) } }
@@ -129,7 +121,7 @@ pub fn table(visitor: &Visitor, rows: &[Moved]) -> Markup {
 
 fn row(visitor: &Visitor, moved: &Moved) -> Markup {
     let Entry { request, outcome } = &moved.entry;
-    let lines = visible_lines(visitor, moved);
+    let lines = visible_lines(&visitor.caller, moved);
     let memo = lines.first().map_or("", |line| line.memo);
     html! { tr {
         td.when {

@@ -6,10 +6,11 @@ use raftbank_client::ledger::{
 };
 use raftbank_client::{Moved, PaymentDetails};
 
-use super::activity::{parties, visible_lines};
+use super::activity::parties;
 use super::amounts::{balance, money};
 use super::layout::{request, text, time, url};
 use super::session::Visitor;
+use crate::api::lookup::visible_lines;
 
 /// The most other movements that are listed with a capture.
 const LISTED_MAX: usize = 3;
@@ -117,7 +118,7 @@ impl<'a> HoldHistory<'a> {
     }
 
     fn described(&self, visitor: &Visitor, row: &Moved) -> Markup {
-        let moved = visible_lines(visitor, row).into_iter().filter(|line| line.moved);
+        let moved = visible_lines(&visitor.caller, row).into_iter().filter(|line| line.moved);
         let (own, others): (Vec<_>, Vec<_>) = moved.partition(|line| self.is_captured_by(line));
         html! {
             (request(row.entry.request.id.as_str()))

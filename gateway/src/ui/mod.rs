@@ -6,10 +6,10 @@
 //! - `document`, `layout`, `error_page`, `amounts`, `activity`: shared markup. `session`: login and CSRF protection.
 //! - `overview`, `chart`, `topology`, `logs`, `status_poller`, `consensus_history`: the cluster's state.
 //!   `fault_controls`: fault injection.
-//! - `payments`, `search`, `chain`: finding requests. `payment_summary`, `payment_state`: the amount and state of one.
+//! - `payments`, `search`, `chain`: finding requests. `payment_summary`: words for the amount and state of one.
 //! - `payment`, `movements`, `hold_history`, `timeline`: its page.
 //! - `receipts`, `proofs`, `check`: offering, issuing and verifying receipts and balance proofs.
-//! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
+//! - `accounts`, `account`, `open_account`, `statement`, `balance_chart`, `month`: accounts and their statements.
 //! - `pay`, `refund`, `review`, `holds`, `hold_actions`: moving money. `form_id`: the idempotency keys of forms.
 //! - `month_end`, `turnover`, `trial_balance`, `period`, `totals`: reports, closing the books, and attestations.
 
@@ -34,10 +34,10 @@ mod logs;
 mod month;
 mod month_end;
 mod movements;
+mod open_account;
 mod overview;
 mod pay;
 mod payment;
-mod payment_state;
 mod payment_summary;
 mod payments;
 mod period;
@@ -86,6 +86,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(fault_controls::router())
         .merge(accounts::router())
         .merge(account::router())
+        .merge(open_account::router())
         .merge(statement::router())
         .merge(payments::router())
         .merge(search::router())

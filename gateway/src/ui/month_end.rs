@@ -45,6 +45,8 @@ async fn show(
     let turnover = turnover::section(&visitor, &turnover, day).await?;
     let period = period::section(&visitor, day).await?;
     let body = html! {
+        (trial_balance)
+        (turnover)
         div.two {
             (period)
             section.card {
@@ -61,9 +63,7 @@ async fn show(
                 }
             }
         }
-        (turnover)
         (super::totals::section(&visitor, day))
-        (trial_balance)
     };
     Ok(page(&visitor, "/month-end", "Month-end", &body))
 }

@@ -3,11 +3,12 @@
 use maud::{Markup, html};
 use raftbank_client::ledger::{Account, EntryLine, LineKind, Outcome, Pending, RequestId, Step};
 use raftbank_client::{Moved, RefundablePart};
+use raftbank_frontend::payment::State;
 
 use super::activity::{parties, step_kind, steps_of};
 use super::amounts::{balance, grouped, money};
 use super::layout::{account, badge, forced, request, text, time};
-use super::payment_state::PaymentState;
+use super::payment_summary::tone;
 use super::session::Visitor;
 
 /// What a page knows about the steps of a request.
@@ -106,8 +107,8 @@ impl Movements<'_> {
                 (request(id.as_str()))
                 @if let Some(step) = line.refunded_step { ", step " (step) }
             }
-            @if let Some(state) = placed.filter(|_| !is_only).map(|(_, hold)| PaymentState::of_hold(hold)) {
-                " " (badge(state.tone, state.name))
+            @if let Some(state) = placed.filter(|_| !is_only).map(|(_, hold)| State::of_hold(hold)) {
+                " " (badge(tone(state), state.name()))
             }
             @if line.is_forced { " " (forced()) }
             @if let Some(place) = place { span.faint { (place) } }

@@ -11,19 +11,21 @@ use maud::{Markup, html};
 use raftbank_client::PaymentDetails;
 use raftbank_client::ledger::{EntryLine, LineKind, Metadata, Operation, Outcome, Pending, RequestId};
 use raftbank_client::text::visible;
+use raftbank_frontend::payment::{Progress, Summary, retain_lines_of};
 use serde::Deserialize;
 
-use super::activity::{self, kind, visible_lines};
+use super::activity::{self, kind};
 use super::amounts::money;
 use super::error_page::ErrorPage;
 use super::hold_history::HoldHistory;
 use super::layout::{count, forced, metadata, page_with_own_heading, pairs, request, text, time, url};
 use super::movements::Movements;
-use super::payment_summary::{PaymentSummary, Progress, listed};
+use super::payment_summary::{detail, is_forced, listed, tone};
 use super::session::Visitor;
 use super::timeline::timeline;
 use super::{hold_actions, receipts, refund, totals};
 use crate::api::lookup;
+use crate::api::lookup::visible_lines;
 use crate::app::App;
 use crate::rights::{Denied, Hold};
 
@@ -53,16 +55,13 @@ async fn payment(
     let payment = lookup::payment(&visitor.caller, id).await?;
     let moved = &payment.request;
     let (entry, own) = (&moved.entry, &moved.entry.request);
-    let mut lines = visible_lines(&visitor, moved);
+    let mut lines = visible_lines(&visitor.caller, moved);
     let hidden_lines = moved.lines().len() - lines.len();
     // The id of a hold that a transaction has placed: the page is about that hold alone.
     let is_step = own.id.as_str() != id;
-    if is_step {
-        lines.retain(|line| line.kind == LineKind::Hold && line.hold.is_some_and(|hold| hold.as_str() == id));
-        if lines.is_empty() {
-            let why = format!("hold {id} involves only accounts that your token has no access to");
-            return Err(Denied::Id(why).into());
-        }
+    retain_lines_of(id, &own.id, &mut lines);
+    if is_step && lines.is_empty() {
+        return Err(Denied::Id(format!("hold {id} involves only accounts that your token has no access to")).into());
     }
     let holds = holds_of(&payment, &lines);
     let histories =
@@ -70,8 +69,10 @@ async fn payment(
     let rights = &visitor.caller.token.rights;
     let mut parts = payment.refundable.clone();
     parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
-    let summary = PaymentSummary::new(entry, &lines, &Progress::of(&payment), rights, visitor.calendar.today());
-    let PaymentSummary { amounts, state, is_forced, memo, .. } = summary;
+    let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
+    let summary = Summary::of(entry, &lines, &progress, visitor.calendar.today());
+    let detail = detail(&summary, entry, &lines, rights);
+    let Summary { amounts, state, memo, .. } = summary;
     let is_committed = entry.outcome == Outcome::Committed;
     let mut actions = html! {};
     if is_committed && let [(id, hold)] = &holds[..] {
@@ -86,7 +87,7 @@ async fn payment(
     let kind = if is_step { "Hold" } else { kind(&own.operation) };
     let movements = Movements { visitor: &visitor, moved, lines: &lines, parts: &parts, holds: &holds, is_step };
     let body = html! {
-        section.card.state.(state.tone) {
+        section.card.state.(tone(state)) {
             h1.lead {
                 @for amount in &amounts { span.big.amount { (money(*amount)) } " " }
                 @if amounts.is_empty() { (kind) " " }
@@ -94,11 +95,11 @@ async fn payment(
             }
             div.headline {
                 @if !amounts.is_empty() { p.kind { (kind) } }
-                p.badge.(state.tone) #state { (state.name) }
-                @if is_forced { (forced()) }
+                p.badge.(tone(state)) #state { (state.name()) }
+                @if is_forced(entry, &lines, rights) { (forced()) }
                 @if is_committed { (refund::button(&visitor, id, &payment)) }
             }
-            @if !state.detail.is_empty() { p.sentence { (state.detail) } }
+            @if !detail.is_empty() { p.sentence { (detail) } }
             @if is_committed { (explanation(&own.operation, &lines, id, &histories)) }
             (actions)
         }
@@ -123,7 +124,9 @@ async fn payment(
                     @if lines.is_empty() { dt { "Subject" } dd { (activity::subject(&visitor, entry)) } }
                     @if let Some(by) = &own.by { dt { "Author" } dd { (by) } }
                     dt { "Time" } dd { (time(&visitor, moved.time_ms)) }
-                    @if own.operation.moves_money() { dt { "Value date" } dd { (payment.found.date()) } }
+                    @if own.date.is_some() || is_committed && own.operation.moves_money() {
+                        dt { @if is_committed { "Value date" } @else { "Requested value date" } } dd { (payment.found.date()) }
+                    }
                     dt { "Block" }
                     dd { @if rights.sees_all() {
                         a href={ "/block?height=" (moved.height) } { (moved.height) }

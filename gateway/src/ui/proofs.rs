@@ -12,11 +12,12 @@ use maud::{DOCTYPE, Markup, html};
 use raftbank_client::bodies::EntryBody;
 use raftbank_client::ledger::Account;
 use raftbank_client::request_id;
+use raftbank_proofs::MovementReceipt;
 use serde::Deserialize;
 
 use super::document::download;
 use super::error_page::ErrorPage;
-use super::layout::{hidden, page, url};
+use super::layout::{hidden, page, request, url};
 use super::session::Visitor;
 use crate::api::lookup::unredacted;
 use crate::api::proofs::{balance_proof, proof_height};
@@ -103,7 +104,11 @@ async fn receipt(
         } };
         return Ok(page(&visitor, "/payments", "Long receipt", &advice).into_response());
     };
-    Ok(if file == "link" { link_page(&visitor, &app.config.http.url_of(&path)) } else { redirect(&path) })
+    Ok(if file == "link" {
+        link_page(&visitor, &id, &body.receipt, &app.config.http.url_of(&path))
+    } else {
+        redirect(&path)
+    })
 }
 
 async fn proof(
@@ -125,8 +130,15 @@ async fn proof(
 }
 
 /// The page from which a receipt's link is copied.
-fn link_page(visitor: &Visitor, url: &str) -> Response {
+fn link_page(visitor: &Visitor, id: &str, receipt: &str, url: &str) -> Response {
+    // What was issued counts: the receipt of a plain payment is whole, even if an account was asked for.
+    let limited = MovementReceipt::parse(receipt).ok();
+    let account = limited.as_ref().and_then(|receipt| receipt.leaf.account());
     let body = html! {
+        p.name { "This receipt of " (request(id)) " shows " @match account {
+            Some(account) => { "only the movements of " strong { (account) } "." }
+            None => { strong { "the whole request" } ", with every account and any fee." }
+        } }
         p { "Whoever opens this link sees the receipt verified, without logging in. The receipt is part of the link, so "
             "give it only to those who may read it." }
         p { a #link href=(url) { "Open the link" } }

@@ -1,12 +1,14 @@
 //! The receipts that the page of a request offers.
 
 use maud::{Markup, html};
-use raftbank_client::ledger::Outcome;
-use raftbank_client::{Found, PaymentDetails};
+use raftbank_client::ledger::{Account, EntryLine, LineKind, Outcome};
+use raftbank_client::{Found, PaymentDetails, main_line};
 
+use super::amounts::money;
 use super::layout::{hidden, url};
 use super::proofs::buttons;
 use super::session::Visitor;
+use crate::api::lookup::visible_lines;
 use crate::api::receipts::visible_parties;
 use crate::app::App;
 
@@ -19,37 +21,31 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
     let id = &found.entry.request.id;
     let has_whole = visitor.caller.check_receipt(found).is_ok();
     let hold = found.entry.request.operation.ended_hold_of_single_verb().and_then(|hold| payment.holds.get(hold));
-    let accounts = match payment.has_movement_receipts {
+    let mut accounts = match payment.has_movement_receipts {
         true => visible_parties(&visitor.caller, &found.entry, hold),
         false => Vec::new(),
     };
+    let lines = visible_lines(&visitor.caller, &payment.request);
+    // The payer's comes first, because that is the one to send. A refund's customer is its payee.
+    let customer = main_line(&lines).map(|line| if line.kind == LineKind::Refund { &*line.to } else { &*line.from });
+    accounts.sort_by_key(|account| Some(account) != customer);
     let is_witnessed = app.witnesses.newest().is_some_and(|newest| newest.head.size > found.block.header.height);
     let link =
         |file: &str, account: &str| url("/receipt", &[("file", file), ("id", id.as_str()), ("account", account)]);
     html! { section.card #receipts {
         h2 { "Receipt" }
-        @if has_whole {
-            p { "The receipt proves that this request is in the ledger, and shows all of it. Anyone can verify it offline." }
-            div.row {
-                a.button href=(link("", "")) { "Verify in this browser" }
-                a href=(link("link", "")) { "Get link" }
-                a href=(link("receipt", "")) { "Download" }
-                a href=(link("request", "")) { "Download request (JSON)" }
-            }
-        }
         @if !accounts.is_empty() {
             @if has_whole {
-                h2 { "Receipt for one account" }
-                p { "Give customers their own. Each proves all of that account's movements here, and shows no others." }
+                p { "Give customers their own receipt. Each proves all of that account's movements here, and shows no others." }
             } @else {
                 p { "The receipt proves all of an account's movements in this request. Anyone can verify it offline." }
             }
             @if accounts.len() <= ROWS_MAX {
                 @for account in &accounts {
-                    p.name { strong { (account) } }
+                    p.name { strong { (account) } " " span.faint { (shows(&lines, account)) } }
                     div.row role="group" aria-label=(account) {
                         a.button href=(link("", account.as_str())) { "Verify in this browser" }
-                        a href=(link("link", account.as_str())) { "Get link" }
+                        a href=(link("link", account.as_str())) { "Get link for " (account) }
                         a href=(link("receipt", account.as_str())) { "Download" }
                     }
                 }
@@ -62,6 +58,19 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
                 }
             }
         }
+        @if has_whole {
+            @if !accounts.is_empty() { h2 { "Receipt of the whole request" } }
+            p {
+                "It proves that this request is in the ledger, and shows all of it"
+                @if lines.len() > 1 { ", with every movement and fee" } ". Anyone can verify it offline."
+            }
+            div.row {
+                a.button href=(link("", "")) { "Verify in this browser" }
+                a href=(link("link", "")) { @if accounts.is_empty() { "Get link" } @else { "Get link for all of it" } }
+                a href=(link("receipt", "")) { "Download" }
+                a href=(link("request", "")) { "Download request (JSON)" }
+            }
+        }
         @if !has_whole && accounts.is_empty() {
             p { "No receipt is available to you. " (why_none(found)) " The operator can issue one for the whole request." }
         } @else if is_witnessed {
@@ -70,6 +79,20 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
             p.faint { "Not cosigned by witnesses yet. They are asked when you get the receipt, which can take a few seconds." }
         }
     } }
+}
+
+/// What the receipt of an account discloses.
+fn shows(lines: &[EntryLine<'_>], account: &Account) -> String {
+    let own = Vec::from_iter(lines.iter().filter(|line| line.accounts().contains(&account)));
+    let describe = |line: &&EntryLine<'_>| match *line.from == *account {
+        true => format!("{} to {}", money(line.amount), line.to),
+        false => format!("{} from {}", money(line.amount), line.from),
+    };
+    match own.len() {
+        0 => String::new(),
+        1..=3 => format!("shows {}", Vec::from_iter(own.iter().map(describe)).join(", and ")),
+        count => format!("shows {count} movements"),
+    }
 }
 
 fn why_none(Found { block, entry, .. }: &Found) -> &'static str {

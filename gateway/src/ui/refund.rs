@@ -59,7 +59,7 @@ async fn open(visitor: &Visitor, form: RefundForm) -> Result<Result<(RefundForm,
         let notice = already_submitted(&id, &url("/refund", &[("payment", &form.payment)]), "Refund more");
         return Ok(Err(page(visitor, "/payments", "Refund", &notice).into_response()));
     }
-    let shown = shown(&visitor.caller, &form.payment).await?;
+    let (shown, _) = shown(&visitor.caller, &form.payment).await?;
     if let Some(hold) = shown.hold.as_ref().filter(|hold| hold.id.as_str() == form.payment)
         && let Some(response) = choose_capture(visitor, hold).await?
     {
@@ -140,7 +140,7 @@ fn kept(visitor: &Visitor, remainder: &Remainder, review: &Review) -> Markup {
 
 async fn refund(Submitted(visitor, form): Submitted<RefundForm>) -> Result<Response, ErrorPage> {
     let read = async || {
-        let shown = shown(&visitor.caller, &form.payment).await?;
+        let (shown, _) = shown(&visitor.caller, &form.payment).await?;
         Ok::<_, Problem>(Remainder::of(
             &form.payment,
             &shown.found.entry,

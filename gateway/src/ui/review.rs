@@ -79,12 +79,12 @@ impl Review {
                         dt { "Type" }
                         dd { @if *four_eyes { "Hold that a second person must approve" } @else { "Hold" } }
                         dt { "Expires in" } dd { (count(timeout_ms / 86_400_000, "day")) }
-                    } @else {
+                    } @else if entry.request.operation.moves_money() {
                         dt { "Value date" } dd { (entry.request.date.unwrap_or(visitor.calendar.today())) }
                     }
                     (details)
                 }
-                @if !balances.is_empty() { (balances_after(visitor, balances)) }
+                @if !balances.is_empty() { (balances_after(visitor, balances, pays)) }
                 form.row method="post" action=(action) {
                     (guard(visitor))
                     (hidden(fields))
@@ -108,14 +108,15 @@ fn worded(warning: Warning) -> Option<String> {
     }
 }
 
-fn balances_after(visitor: &Visitor, balances: &[AccountAfter]) -> Markup {
+/// What is available is shown only for payers. A payee may be frozen, which the reply does not tell.
+fn balances_after(visitor: &Visitor, balances: &[AccountAfter], pays: impl Fn(&Account) -> bool) -> Markup {
     html! { div.table { table {
         thead { tr { th { "Account" } th.number { "Balance afterwards" } } }
         tbody { @for after in balances { tr {
             th scope="row" { (account(visitor, &after.name)) }
             td.number {
                 (balance(after.state.asset, after.state.balance))
-                @if after.available() != after.state.balance {
+                @if pays(&after.name) && after.available() != after.state.balance {
                     span.faint { (available(after.state.asset, after.spending_limit())) " available" }
                 }
             }

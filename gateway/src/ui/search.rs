@@ -87,13 +87,19 @@ async fn search(
         scanned.as_ref().is_some_and(|page| page.end.next.is_some() && page.rows.len() < ROWS_MAX as usize);
     let head = if is_unfinished { Some(visitor.caller.client().caught_up_height().await?) } else { None };
     let exact_rows = rows(&visitor, exact.as_ref().map_or(&[], |(_, moved)| std::slice::from_ref(moved))).await?;
-    let tagged_rows = rows(&visitor, tagged.as_ref().map_or(&[], |page| &page.rows)).await?;
-    let scanned_rows = rows(&visitor, scanned.as_ref().map_or(&[], |page| &page.rows)).await?;
+    let mut tagged_rows = rows(&visitor, tagged.as_ref().map_or(&[], |page| &page.rows)).await?;
+    let mut scanned_rows = rows(&visitor, scanned.as_ref().map_or(&[], |page| &page.rows)).await?;
+    let by_text = SearchQuery { text: q.to_owned(), ..SearchQuery::default() };
+    for rows in [&mut tagged_rows, &mut scanned_rows] {
+        fold_captured_holds(&visitor, rows, &[&by_value, &by_text]).await?;
+    }
     Ok(page(html! {
         @if is_first && let Some((id, _)) = &exact {
             section.card {
                 h2 { "Id " (request(id.as_str())) }
-                (table(&visitor, &exact_rows))
+                @if exact_rows.iter().any(is_captured_hold) {
+                    p { "This hold has been captured. Its page has the amounts." }
+                } @else { (table(&visitor, &exact_rows)) }
             }
         }
         @if let Some(named @ AccountPage { more, .. }) = &named {
@@ -105,12 +111,12 @@ async fn search(
                 }
             }
         }
-        @if let Some(SearchPage { rows, end }) = &tagged {
+        @if let Some(SearchPage { end, .. }) = &tagged {
             section.card {
                 h2 { "Metadata “" (text(q)) "”" }
-                @if !rows.is_empty() { (table(&visitor, &tagged_rows)) }
+                @if !tagged_rows.is_empty() { (table(&visitor, &tagged_rows)) }
                 @if end.next.is_some() { p { a href=(further(q, "tagged", end)) { "Older" } } }
-                @else if rows.is_empty() { p { "No further matches." } }
+                @else if tagged_rows.is_empty() { p { "No further matches." } }
             }
         }
         @if let Some(scanned) = &scanned { (scan(&visitor, q, &scanned_rows, &scanned.end, head, has_others)) }
@@ -120,6 +126,32 @@ async fn search(
 
 async fn rows(visitor: &Visitor, requests: &[Moved]) -> Result<Vec<Row>, ApiError> {
     Row::read(&visitor.caller.client(), &visitor.caller.token.rights, &visitor.calendar, None, requests).await
+}
+
+/// Such a row shows the money of its captures again, and so looks like a second charge.
+fn is_captured_hold(row: &Row) -> bool {
+    row.summary.is_redundant && !row.summary.ended_by.is_empty()
+}
+
+/// Leaves out each captured hold whose capture is a result too, on whichever page. A hold stays if it alone matches, as
+/// by the amount that was first held.
+async fn fold_captured_holds(visitor: &Visitor, rows: &mut Vec<Row>, queries: &[&SearchQuery]) -> Result<(), Problem> {
+    let rights = &visitor.caller.token.rights;
+    let sees = |account: &Account| rights.sees(account);
+    let mut kept = Vec::new();
+    for row in std::mem::take(rows) {
+        if is_captured_hold(&row) {
+            let client = visitor.caller.client();
+            let mut capture = client.resolved(&client.look_up_entry(&row.summary.ended_by[0]).await?).await?;
+            rights.redact_control(&mut capture.entry.request);
+            if queries.iter().any(|query| Matcher::new(query).restricted(&sees, false).matches_row(&capture)) {
+                continue;
+            }
+        }
+        kept.push(row);
+    }
+    *rows = kept;
+    Ok(())
 }
 
 /// `head` is the height of the chain, if the scan stopped early.

@@ -11,6 +11,7 @@ use maud::{Markup, html};
 use raftbank_client::api::When;
 use raftbank_client::ledger::{Account, Asset, Day, LineKind, Outcome, Pending, Refusal, RequestId};
 use raftbank_client::{AccountSummary, ApiError, Calendar, Culprit, Posting, Span, StatementHeader, account as name};
+use raftbank_frontend::payment::State;
 use serde::Deserialize;
 
 use super::amounts::{balance, change, grouped, number};
@@ -19,7 +20,7 @@ use super::document::download;
 use super::error_page::ErrorPage;
 use super::layout::{account, badge, count, forced, hidden, note, url};
 use super::month::{Month, date_field, day_at, ordinal};
-use super::payment_state::PaymentState;
+use super::payment_summary::tone;
 use super::session::Visitor;
 use crate::api::statement;
 use crate::app::App;
@@ -162,7 +163,7 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
     })
 }
 
-/// What is in no statement up to `today`: payments with a later value date, and west of UTC the evening's holds.
+/// What is in no statement up to `today`: payments with a later value date.
 async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) -> Result<Markup, ApiError> {
     // The ledger accepts value dates up to 366 days ahead.
     let range = Range { first: Some(day_at(ordinal(today) + 1)), last: day_at(ordinal(today) + 367) };
@@ -170,12 +171,6 @@ async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) 
     let AccountSummary { header, mut postings, .. } =
         client.account_summary(account, range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
     visitor.caller.token.rights.redact_postings(&mut postings);
-    let local_day = |posting: &Posting| visitor.calendar.day_of(posting.time_ms);
-    let is_of_today = |posting: &mut Posting| {
-        posting.change == 0 && posting.date == Day::of(posting.time_ms) && local_day(posting) <= today
-    };
-    let mut evening = Vec::from_iter(postings.extract_if(.., is_of_today));
-    evening.iter_mut().for_each(|posting| posting.date = local_day(posting));
     let [from, to] = [range.first.unwrap_or(today), range.last].map(|day| day.to_string());
     let all = url("/account", &[("name", current.account.as_str()), ("from", &from), ("to", &to)]);
     let more = html! { @if header.turnover.lines > ROWS_MAX { " " a href=(all) { "Show all" } } };
@@ -186,11 +181,6 @@ async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) 
                 "The balance above includes " (balance(header.asset, current.later)) " with a value date after today." (more)
             }
             (rows(visitor, header.asset, &postings).await?)
-        } }
-        @if !evening.is_empty() { section.card {
-            h2 { "Also today" }
-            p.faint { "These moved no money, so statements list them under their day in UTC." (more) }
-            (rows(visitor, header.asset, &evening).await?)
         } }
     })
 }
@@ -203,7 +193,7 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
     let holds = BTreeMap::from_iter(holds);
     let culprits = culprits(visitor, postings).await?;
     Ok(html! { div.table { table.postings {
-        thead { tr { th { "Value date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
+        thead { tr { th { "Date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
         tbody { @for posting in postings.iter().rev() { tr {
             @let hold = posting.holds.and_then(|_| holds.get(hold_id(posting)));
             td.when { time { (posting.date) } }
@@ -267,9 +257,9 @@ fn hold_id(posting: &Posting) -> &RequestId {
 
 /// Badges for a posting's kind and state, unless it is a plain payment. `hold` is the one that it placed, as it is now.
 fn badges(posting: &Posting, hold: Option<&Pending>) -> Markup {
-    if let Some(state) = hold.map(PaymentState::of_hold) {
-        let tone = if state.tone == "open" { "open" } else { "plain" };
-        return badge(tone, &format!("Hold, {}", state.name.to_lowercase()));
+    if let Some(state) = hold.map(State::of_hold) {
+        let tone = if tone(state) == "open" { "open" } else { "plain" };
+        return badge(tone, &format!("Hold, {}", state.name().to_lowercase()));
     }
     let is_committed = posting.outcome == Outcome::Committed;
     let kind = match (posting.verb, posting.kind) {

@@ -4,11 +4,12 @@ use maud::{Markup, html};
 use raftbank_client::ledger::{LineKind, Outcome, Pending, PendingStatus, RequestId};
 use raftbank_client::{Moved, PaymentDetails};
 
-use super::activity::{kind, summary, visible_lines};
+use super::activity::{kind, summary};
 use super::amounts::money;
 use super::hold_history::HoldHistory;
 use super::layout::{badge, count, request, time, url};
 use super::session::Visitor;
+use crate::api::lookup::visible_lines;
 
 /// The timeline, unless nothing else relates to the request. `holds` are those that it places or uses, and
 /// `histories` those of the first of them.
@@ -19,7 +20,8 @@ pub fn timeline(
     histories: &[HoldHistory<'_>],
 ) -> Markup {
     let this = &payment.request;
-    let is_visible = |row: &&Moved| visitor.caller.token.rights.sees_all() || !visible_lines(visitor, row).is_empty();
+    let is_visible =
+        |row: &&Moved| visitor.caller.token.rights.sees_all() || !visible_lines(&visitor.caller, row).is_empty();
     let related = payment.related.iter().filter(is_visible);
     let mut events =
         Vec::from_iter(related.map(|row| ((row.time_ms, row.height, row.index), event(visitor, row, false))));
@@ -73,7 +75,7 @@ fn event(visitor: &Visitor, moved: &Moved, is_this: bool) -> Markup {
 
 /// A hold and its capture have the same lines, so only this word tells that the money moved once.
 fn what_happened(visitor: &Visitor, moved: &Moved) -> &'static str {
-    let lines = visible_lines(visitor, moved);
+    let lines = visible_lines(&visitor.caller, moved);
     let are_all = |kind: LineKind| !lines.is_empty() && lines.iter().all(|line| line.kind == kind);
     if moved.entry.outcome != Outcome::Committed {
         kind(&moved.entry.request.operation)

@@ -1,6 +1,7 @@
 //! The turnover on the month-end page: a bar chart and a page of rows, or all rows as CSV.
 
 mod chart;
+mod prefixes;
 
 use std::sync::Arc;
 
@@ -15,12 +16,13 @@ use raftbank_client::journal::Audience;
 use raftbank_client::ledger::{Account, Day};
 use raftbank_client::text::BOM;
 use raftbank_client::{Span, TurnoverReport, TurnoverRow};
+use raftbank_frontend::turnover::count_accounts;
 use serde::Deserialize;
 
 use super::amounts::number;
 use super::document::download;
 use super::error_page::ErrorPage;
-use super::layout::{account, url};
+use super::layout::{account, count, url};
 use super::month::{Month, date_field, ordinal};
 use super::session::Visitor;
 use crate::api::turnover::report;
@@ -30,6 +32,8 @@ use crate::streaming::Download;
 
 /// The page size.
 const ROWS_MAX: usize = 50;
+/// The default of `group`.
+const BY_PREFIX: &str = "prefix";
 /// The chart of a longer span goes by month, unless the rows are days.
 const CHART_DAYS_MAX: u32 = 92;
 
@@ -41,6 +45,9 @@ pub struct TurnoverParams {
     from: String,
     at: String,
     under: String,
+    /// Exactly this account, in place of `under`.
+    account: String,
+    /// A [`TurnoverGroup`]. By default, a row stands for the accounts whose names agree up to the next colon.
     group: String,
     /// The cursor.
     page: String,
@@ -51,16 +58,21 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 impl TurnoverParams {
-    fn report(&self, visitor: &Visitor, last: Day) -> Result<TurnoverReport, Problem> {
+    fn only(&self) -> Option<&str> {
+        Some(self.account.trim()).filter(|name| !name.is_empty())
+    }
+
+    fn is_by_prefix(&self) -> bool {
+        ["", BY_PREFIX].contains(&self.group.as_str())
+    }
+
+    /// Rows by prefix are folded from a report by account.
+    async fn report(&self, visitor: &Visitor, last: Day) -> Result<TurnoverReport, Problem> {
         let first = date_field(&self.from)?.unwrap_or(Month::of(last).days().0);
         let [from, to] = [first, last].map(|day| Some(When::Day(day.number())));
-        report(
-            &visitor.caller,
-            self.under.trim().trim_end_matches('*'),
-            Span { from, to },
-            &self.group,
-            &visitor.calendar,
-        )
+        let under = if self.only().is_some() { "" } else { self.under.trim().trim_end_matches('*') };
+        let group = if self.is_by_prefix() { "" } else { &self.group };
+        report(&visitor.caller, under, self.only(), Span { from, to }, group, &visitor.calendar).await
     }
 }
 
@@ -69,58 +81,84 @@ impl TurnoverParams {
 /// # Errors
 /// A parameter is invalid, or no node responds.
 pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> Result<Markup, Problem> {
-    let report = params.report(visitor, last)?;
+    let report = params.report(visitor, last).await?;
     let first = report.from.unwrap_or(last);
     let client = visitor.caller.client();
     let _turn = visitor.caller.long_read().await?;
     let after = Some(params.page.as_str()).filter(|cursor| !cursor.is_empty());
-    let page = match client.turnover(&report, after, ROWS_MAX, |_, _| {}).await {
+    let page = match params.is_by_prefix() {
+        true => prefixes::page(&client, &report, after, ROWS_MAX).await,
+        false => client.turnover(&report, after, ROWS_MAX, |_, _| {}).await.map(|page| (page.rows, page.next)),
+    };
+    let (rows, next) = match page {
         Err(error) if error.code == UNSUPPORTED => {
             return Ok(html! { p.says { "Turnover appears here once a node has been upgraded." } });
         }
         page => page?,
     };
+    let is_all = report.prefix.as_str().is_empty();
+    // Over all accounts, money in equals money out, and is no figure of the business.
+    let chart = if is_all {
+        html! {}
+    } else {
+        chart(visitor, &report, first, last).await?
+    };
+    let accounts = count(count_accounts(&client, &report, 0).await?, "account");
+    let [from, at] = [first, last].map(|day| day.to_string());
+    let only = params.only().unwrap_or_default();
+    let under = if only.is_empty() { report.prefix.as_str() } else { "" };
+    let group = if params.is_by_prefix() { BY_PREFIX } else { report.group.name() };
+    let link = |path: &str, under: &str, cursor: &str| {
+        url(
+            path,
+            &[("from", &from), ("at", &at), ("under", under), ("account", only), ("group", group), ("page", cursor)],
+        )
+    };
+    let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
+    Ok(html! { section.card #turnover {
+        div.row {
+            h2 { "Turnover from " time { (first) } " through " time { (last) } }
+            a href=(link("/turnover.csv", under, "")) { "Download CSV" }
+        }
+        form.inline action="/month-end#turnover" {
+            label { "From" input type="date" name="from" value=(first); }
+            label { "Through" input type="date" name="at" value=(last); }
+            label { "Names that start with" input name="under" value=(under) maxlength="64" autocapitalize="off"; }
+            label { "Or exactly this account" input name="account" value=(only) maxlength="64" autocapitalize="off"; }
+            label { "One row for each" select name="group" { @for name in groups { option selected[name == group] { (name) } } } }
+            button { "Show" }
+        }
+        p.name {
+            @if !only.is_empty() { "Account " strong { (only) } "." }
+            @else if is_all { "The whole ledger (" (accounts) "). Each payment counts as money out of one and as money into another." }
+            @else { strong { (under) "*" } " (" (accounts) ")." }
+        }
+        (chart)
+        @if rows.is_empty() { p.faint { "Nothing to report for these names and days." } }
+        @else { (table(visitor, report.group, &rows, |under| link("/month-end", under, "") + "#turnover")) }
+        div.row {
+            @if after.is_some() { a href={ (link("/month-end", under, "")) "#turnover" } { "First rows" } }
+            @if let Some(next) = &next { a href={ (link("/month-end", under, next)) "#turnover" } { "Next rows" } }
+        }
+    } })
+}
+
+async fn chart(visitor: &Visitor, report: &TurnoverReport, first: Day, last: Day) -> Result<Markup, Problem> {
     let mut by_period = report.clone();
     by_period.group = match report.group {
         group @ (TurnoverGroup::Day | TurnoverGroup::Month) => group,
         _ if ordinal(last) - ordinal(first) < CHART_DAYS_MAX => TurnoverGroup::Day,
         _ => TurnoverGroup::Month,
     };
-    let bars = client.turnover(&by_period, None, TURNOVER_ROWS_MAX as usize, |_, _| {}).await?;
-    let [from, at] = [first, last].map(|day| day.to_string());
-    let link = |path: &str, cursor: &str| {
-        let group = report.group.name();
-        url(
-            path,
-            &[("from", &from), ("at", &at), ("under", report.prefix.as_str()), ("group", group), ("page", cursor)],
-        )
-    };
-    Ok(html! { section.card #turnover {
-        div.row {
-            h2 { "Turnover from " time { (first) } " through " time { (last) } }
-            a href=(link("/turnover.csv", "")) { "Download CSV" }
-        }
-        form.inline action="/month-end#turnover" {
-            label { "From" input type="date" name="from" value=(first); }
-            label { "Through" input type="date" name="at" value=(last); }
-            label { "Names that start with" input name="under" value=(report.prefix) placeholder="sales:" maxlength="64" autocapitalize="off"; }
-            label { "One row for each" select name="group" { @for group in TurnoverGroup::ALL {
-                option selected[*group == report.group] { (group.name()) }
-            } } }
-            button { "Show" }
-        }
+    let bars = visitor.caller.client().turnover(&by_period, None, TURNOVER_ROWS_MAX as usize, |_, _| {}).await?;
+    Ok(html! {
         @if bars.next.is_some() { p.faint { "For a chart, choose a shorter span or rows by month." } }
         @else { (chart::draw(&bars.rows, by_period.group, first, last)) }
-        @if page.rows.is_empty() { p.faint { "Nothing to report for these names and days." } }
-        @else { (table(visitor, report.group, &page.rows)) }
-        div.row {
-            @if after.is_some() { a href={ (link("/month-end", "")) "#turnover" } { "First rows" } }
-            @if let Some(next) = &page.next { a href={ (link("/month-end", next)) "#turnover" } { "Next rows" } }
-        }
-    } })
+    })
 }
 
-fn table(visitor: &Visitor, group: TurnoverGroup, rows: &[TurnoverRow]) -> Markup {
+/// `link` leads to the turnover under a prefix.
+fn table(visitor: &Visitor, group: TurnoverGroup, rows: &[TurnoverRow], link: impl Fn(&str) -> String) -> Markup {
     let has_balances = group == TurnoverGroup::Account;
     let is_account = has_balances || group == TurnoverGroup::Counterpart;
     let labels = ["Opening", "Money in", "Money out", "Closing"];
@@ -131,7 +169,8 @@ fn table(visitor: &Visitor, group: TurnoverGroup, rows: &[TurnoverRow]) -> Marku
         } }
         tbody { @for row in rows { tr {
             th scope="row" {
-                @if let Some(name) = Account::parse(&row.key).ok().filter(|_| is_account) { (account(visitor, &name)) }
+                @if let Some(prefix) = row.key.strip_suffix('*') { a.name href=(link(prefix)) { (row.key) } }
+                @else if let Some(name) = Account::parse(&row.key).ok().filter(|_| is_account) { (account(visitor, &name)) }
                 @else { time { (row.key) } }
                 " " span.faint { (row.asset.code()) }
             }
@@ -146,7 +185,7 @@ fn table(visitor: &Visitor, group: TurnoverGroup, rows: &[TurnoverRow]) -> Marku
 /// The file that `bankctl -o csv --excel turnover` writes. It holds one page at a time.
 async fn csv(visitor: Visitor, Query(params): Query<TurnoverParams>) -> Result<Response, ErrorPage> {
     let last = date_field(&params.at)?.unwrap_or(visitor.calendar.today());
-    let report = params.report(&visitor, last)?;
+    let report = params.report(&visitor, last).await?;
     let name = format!("turnover-{}-to-{last}.csv", report.from.unwrap_or(last));
     let client = visitor.caller.client();
     let sending = Download::admit(visitor.caller)?;

@@ -3,5 +3,7 @@
 
 pub mod faults;
 pub mod members;
+pub mod payment;
 pub mod supervisor;
+pub mod turnover;
 pub mod words;

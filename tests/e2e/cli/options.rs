@@ -47,6 +47,7 @@ bankctl accounts --local: prefix
 bankctl accounts --at 1: prefix
 bankctl totals a: at
 bankctl turnover a: from to group
+bankctl turnover --account a0: from to group
 bankctl time-zone UTC: id dry-run
 bankctl get key: local list
 bankctl get --list: local limit

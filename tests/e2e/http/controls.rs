@@ -96,7 +96,7 @@ async fn a_freeze_and_a_closed_period_refuse_payments_until_they_are_lifted() {
     assert_eq!(api.get("/v1/accounts/a0").json["frozen"], Value::Null);
 
     let (day, late) = (json!({ "day": "2020-01-31" }), with(transfer("a0", "a1", "1"), "date", "2020-01-31"));
-    assert_eq!(api.get("/v1/period").json, json!({ "closed_through": null }));
+    assert_eq!(api.get("/v1/period").json.get("closed_through"), Some(&Value::Null));
     let next_week = when::utc(u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap() + 7 * 86_400_000);
     assert_eq!(api.post("/v1/period/close", "early", &json!({ "day": next_week[..10] })).code(), "period_not_past");
     api.commit("/v1/period/close", "close", &day);

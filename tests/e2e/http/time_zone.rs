@@ -7,7 +7,7 @@ use raftbank_tests::ctl::DevUp;
 use raftbank_tests::wait::{avoid_midnight, avoid_midnight_at};
 use serde_json::{Value, json};
 
-use super::{Api, hold, op, steps, transfer};
+use super::{Api, hold, op, steps, transfer, with};
 
 const ZONES: [(&str, i32); 2] = [("Pacific/Kiritimati", 14), ("Etc/GMT+12", -12)];
 
@@ -36,6 +36,14 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
             (&customer, "/v1/transfers".to_owned(), id("paid"), transfer("a0", "a1", "10")),
             (&api.token, "/v1/holds".to_owned(), id("held"), hold("a0", "a1", "5")),
             (&api.token, format!("/v1/holds/{}/post", id("held")), id("captured"), json!({})),
+            (&api.token, "/v1/holds".to_owned(), id("stay"), hold("a2", "a3", "5")),
+            (
+                &api.token,
+                format!("/v1/holds/{}/post", id("stay")),
+                id("night"),
+                json!({ "amount": "2", "final": false }),
+            ),
+            (&api.token, format!("/v1/requests/{}/reverse", id("stay")), id("night-back"), json!({})),
             (&api.token, "/v1/transactions".to_owned(), id("drawn"), steps([op("draw", transfer("a0", "a1", "2"))])),
             (&api.token, format!("/v1/requests/{}/reverse", id("paid")), id("part"), json!({ "amount": "4" })),
             (&api.token, format!("/v1/requests/{}/reverse", id("paid")), id("rest"), json!({})),
@@ -70,13 +78,40 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
         assert_eq!([&day["day"], &day["out"]], [&today, "10"]);
         assert_eq!(api.get("/v1/totals?prefix=a1&at=2199-01-01").json["date"], today);
 
-        // A hold has no value date, and the web UI shows it on the local day.
-        api.commit("/v1/holds", &id("open"), &hold("a2", "a3", "1"));
+        assert_eq!([&api.get("/v1/period").json["time_zone"], &api.get("/v1/period").json["today"]], [zone, &today]);
+
+        // What moves no money has no value date, and every reader lists it on the local day.
+        let account = id("new");
+        api.commit("/v1/accounts", &account, &json!({ "account": account }));
+        assert_eq!(ctl.json(&["balance", &account, "--at", "today"]).unwrap()["balance"], "0");
+        api.commit("/v1/holds", &id("open"), &hold("a2", &account, "1"));
+        api.commit(&format!("/v1/holds/{}/void", id("open")), &id("void"), &json!({}));
+        let backdated = with(transfer(&account, "a2", "1"), "date", "2020-01-01");
+        assert_eq!(api.post("/v1/transfers", &id("declined"), &backdated).status, 422);
+        let unmoved = ["new", "open", "void", "declined"].map(id);
+        let history = ctl.json(&["history", &account, "--from", "today", "--to", "today"]).unwrap();
+        assert_eq!(ids(&history["postings"]), unmoved);
+        let found = api.get(&format!("/v1/search?account={account}&from={today}&to={today}")).json;
+        let whole = api.get(&format!("/v1/accounts/{account}/history")).json;
+        for rows in [&history["postings"], &found["requests"], &whole["postings"]] {
+            assert_eq!(Vec::from_iter(rows.as_array().unwrap().iter().map(|row| &row["date"])), [&today; 4], "{rows}");
+        }
+        for id in &unmoved {
+            assert!(ctl.text(&["show", id]).unwrap().contains(&format!("date     {today}")), "{id}");
+        }
+        assert_eq!(api.get(&format!("/v1/requests/{}", id("void"))).json["date"], today);
         let cookie = format!("raftbank={}", api.token);
         let page = |path: &str| api.gateway.ask("", &format!("GET {path}"), &[("cookie", &cookie)], None).unwrap().text;
         let listed = page(&format!("/payments?account=a2&type=hold&from={today}&to={today}"));
         assert!(listed.contains(&id("open")) && !listed.contains("(value)"), "{listed}");
-        assert!(page("/account?name=a3&from=2020-01-01").contains(&id("open")));
+        assert!(page(&format!("/account?name={account}&from={today}&to={today}")).contains(&id("open")));
+        // The index's tag for a later date goes by the day in UTC.
+        let tomorrow = Day::local(paid["time_ms"].as_u64().unwrap() + 86_400_000, hours * 3_600).to_string();
+        api.commit("/v1/transfers", &id("ahead"), &with(transfer("a2", "a3", "1"), "date", &tomorrow));
+        assert!(page("/payments?state=future_dated").contains(&id("ahead")));
+        for download in ["/payments.csv?account=a1", "/statement.csv?name=a1"] {
+            assert!(page(download).contains(&format!("{hours:+03}:00")), "{download}: {}", page(download));
+        }
 
         let refusal = api.post("/v1/period/close", "close", &json!({ "day": today }));
         assert_eq!((refusal.status, refusal.code()), (422, "period_not_past"));

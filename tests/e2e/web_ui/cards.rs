@@ -117,7 +117,8 @@ async fn month_end_has_the_turnover_with_its_chart_and_its_file() {
     assert_eq!(page.html.matches("<rect").count(), 1);
     let page = market.get("/month-end?from=2019-01-01&at=2020-02-29&under=buyer&group=counterpart");
     page.has(&["2020-01: 5,000.00 EUR in", "2020-02: 40.00 EUR out", "seller EUR 0.00 40.00"]);
-    let file = market.get(&page.link("Download CSV").unwrap()).html;
+    let query = between(&page.html, "href=\"/turnover.csv", "\"").replace("&amp;", "&");
+    let file = market.get(&format!("/turnover.csv{query}")).html;
     assert_eq!(Vec::from_iter(file.lines().skip(1)), ["seller,EUR,0.00,40.00", "world:EUR,EUR,5000.00,0.00"]);
 }
 

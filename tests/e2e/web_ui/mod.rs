@@ -2,6 +2,8 @@
 
 mod cards;
 mod cluster;
+mod figures;
+mod forms;
 mod payments;
 mod proofs;
 mod reviews;
@@ -230,7 +232,7 @@ async fn search_finds_anything_in_any_case_and_pages_without_gaps() {
         ("SELLER", "Accounts Account Balance seller 1,080.00 EUR"),
         ("so-17", "Metadata “ so-17 ”"),
         ("c-BUYER", "Open account buyer"),
-        ("DESK+walnut", "1,200.00 EUR Captured Hold buyer seller"),
+        ("DESK+walnut", "1,200.00 EUR Captured Capture buyer seller"),
         ("5,000.00", "Deposit"),
         ("nothing+%3Cb%3E", "No request matches “ nothing &lt;b&gt; ”"),
     ] {

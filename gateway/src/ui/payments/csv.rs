@@ -3,6 +3,7 @@
 use axum::extract::Query;
 use axum::response::Response;
 use futures_util::stream;
+use raftbank_client::Calendar;
 use raftbank_client::api::SEARCH_ROWS_MAX;
 use raftbank_client::journal::Audience;
 use raftbank_client::journal::csv::{Cells, cells, write_rows};
@@ -53,7 +54,7 @@ pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> R
     let pieces = stream::try_unfold(Some(Scan::new(download.caller(), &visitor.calendar, filter)), |scan| async move {
         let Some(mut scan) = scan else { return Ok(None) };
         let ((rows, end), mut text) = (scan.step(SEARCH_ROWS_MAX).await?, String::new());
-        write_rows(&mut text, &COLUMNS, &Vec::from_iter(rows.iter().map(row_cells)));
+        write_rows(&mut text, &COLUMNS, &Vec::from_iter(rows.iter().map(|row| row_cells(row, &scan.calendar))));
         Ok(Some((text.into_bytes(), end.next.map(|_| scan))))
     });
     let mut header = BOM.to_owned();
@@ -61,17 +62,17 @@ pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> R
     Ok(document::download(&name, download.respond(header.into(), pieces).await?))
 }
 
-fn row_cells(row: &Row) -> Cells {
+fn row_cells(row: &Row, calendar: &Calendar) -> Cells {
     let (request, summary) = (&row.moved.entry.request, &row.summary);
     let main = summary.amounts.first();
     let names = |accounts: &[Account]| Vec::from_iter(accounts.iter().map(Account::as_str)).join(" ");
     let refunded = summary.refunded.iter().find(|refunded| main.is_some_and(|main| main.asset == refunded.asset));
     let Value::Object(fields) = json!({
         "date": row.date.to_string(),
-        "time_ms": row.moved.time_ms,
+        "time": calendar.time_with_offset(row.moved.time_ms),
         "id": request.id.as_str(),
         "type": row.label.to_lowercase().replace(' ', "_"),
-        "state": summary.state.kind.code(),
+        "state": summary.state.code(),
         "amount": main.map(Money::number),
         "asset": main.map(|main| main.asset.to_string()),
         "refunded": refunded.map(Money::number),
@@ -79,7 +80,7 @@ fn row_cells(row: &Row) -> Cells {
         "to": names(&row.payees),
         "memo": row.memo,
         "by": request.by.as_ref().map(ToString::to_string),
-        "forced": summary.is_forced.then_some(true),
+        "forced": row.is_forced.then_some(true),
         "outcome": match row.moved.entry.outcome {
             Outcome::Committed => "committed",
             Outcome::Refused(why) => why.code(),

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 use raftbank_client::api::When;
 use raftbank_client::ledger::{Asset, Assets, Author, Day, LineKind, Money};
 use raftbank_client::{Decimal, check_height};
+use raftbank_frontend::payment::State;
 use serde::Deserialize;
 
 use super::row::Row;
@@ -12,7 +13,6 @@ use crate::problem::Problem;
 use crate::rights::{Denied, Rights, Scope};
 use crate::ui::layout::url;
 use crate::ui::month::{date_field, day_at, ordinal};
-use crate::ui::payment_state::State;
 
 /// As in the search box.
 const TEXT_CHARS_MAX: usize = 256;
@@ -151,7 +151,7 @@ impl Filter {
         let is_type = match self.kind {
             Type::Payments => row.is_payment && !row.summary.is_redundant,
             Type::Of(kinds) => row.kind.is_some_and(|kind| kinds.contains(&kind)),
-            Type::Forced => row.summary.is_forced,
+            Type::Forced => row.is_forced,
             Type::All => true,
         };
         let is_amount = |amount: &Money| {
@@ -160,7 +160,7 @@ impl Filter {
         };
         let is_any_amount = self.asset.is_none() && self.min.is_none() && self.max.is_none();
         is_type
-            && self.state.is_none_or(|state| state == row.summary.state.kind)
+            && self.state.is_none_or(|state| state == row.summary.state)
             && (is_any_amount || row.summary.amounts.iter().any(is_amount))
     }
 }

@@ -4,17 +4,21 @@ use std::collections::BTreeMap;
 
 use raftbank_client::ledger::{Account, Day, EntryLine, LineKind, Step};
 use raftbank_client::{ApiError, Calendar, Moved, NodeClient, principal_lines};
+use raftbank_frontend::payment::{Summary, listed_day};
 
 use crate::rights::{Rights, Scope};
 use crate::ui::activity;
-use crate::ui::payment_summary::{PaymentSummary, Progress};
+use crate::ui::payment_summary::{detail, is_forced, read_progress};
 
 /// One row.
 #[derive(Debug)]
 pub struct Row {
     pub moved: Moved,
-    pub summary: PaymentSummary,
-    /// Its value date. A request that moves no money has none, and counts on the ledger's day on which it was booked.
+    pub summary: Summary,
+    /// A sentence on its state.
+    pub detail: String,
+    pub is_forced: bool,
+    /// The day under which it is listed.
     pub date: Day,
     /// Whether it is about money.
     pub is_payment: bool,
@@ -51,21 +55,15 @@ impl Row {
         };
         let lines = Vec::from_iter(requests.iter().map(shown));
         let entries = Vec::from_iter(requests.iter().zip(&lines).map(|(moved, lines)| (&moved.entry, &lines[..])));
-        let progress = Progress::read(client, &entries).await?;
+        let progress = read_progress(client, &entries).await?;
         let row = |(moved, lines): (&Moved, &Vec<EntryLine<'_>>)| {
-            let summary = PaymentSummary::new(&moved.entry, lines, &progress, rights, calendar.today());
+            let summary = Summary::of(&moved.entry, lines, &progress, calendar.today());
             Self::new(moved, lines, summary, rights, calendar)
         };
         Ok(requests.iter().zip(&lines).map(row).collect())
     }
 
-    fn new(
-        moved: &Moved,
-        lines: &[EntryLine<'_>],
-        summary: PaymentSummary,
-        rights: &Rights,
-        calendar: &Calendar,
-    ) -> Self {
+    fn new(moved: &Moved, lines: &[EntryLine<'_>], summary: Summary, rights: &Rights, calendar: &Calendar) -> Self {
         let request = &moved.entry.request;
         let steps = request.transaction().map_or(&[][..], |all| &all.steps);
         let main = summary.main.map(|at| &lines[at]);
@@ -97,10 +95,10 @@ impl Row {
         }
         let memo = if summary.memo.is_empty() { step.map_or("", Step::memo) } else { &summary.memo };
         let metadata = main.map_or_else(|| request.metadata.iter().collect(), |line| line.metadata(&request.metadata));
-        let booked =
-            if request.operation.moves_money() { Day::of(moved.time_ms) } else { calendar.day_of(moved.time_ms) };
         Self {
-            date: request.date.unwrap_or(booked),
+            date: listed_day(&moved.entry, moved.time_ms, calendar.day_of(moved.time_ms)),
+            detail: detail(&summary, &moved.entry, lines, rights),
+            is_forced: is_forced(&moved.entry, lines, rights),
             is_payment: kind.is_some(),
             memo: memo.to_owned(),
             metadata: metadata.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),

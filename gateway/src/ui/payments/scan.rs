@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use raftbank_client::api::{LineFilter, LineSearch, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TaggedSearch, When};
 use raftbank_client::ledger::{Account, LineKind, accounts_named};
 use raftbank_client::{ApiError, Calendar, Matcher, Moved, NodeClient, SearchPage};
+use raftbank_frontend::payment::State;
 
 use super::clauses::clauses;
 use super::filter::{Filter, Type};
@@ -16,7 +17,6 @@ use crate::caller::Caller;
 use crate::rights::Scope;
 use crate::tokens::Token;
 use crate::ui::month::{day_at, ordinal};
-use crate::ui::payment_state::State;
 
 /// The page size.
 pub const PAGE_ROWS: usize = 50;
@@ -32,7 +32,7 @@ pub struct Scan {
     client: NodeClient,
     token: Arc<Token>,
     filter: Filter,
-    calendar: Calendar,
+    pub calendar: Calendar,
     /// What the node is asked next.
     tagged: TaggedSearch,
 }
@@ -41,7 +41,7 @@ impl Scan {
     /// The caller has made sure that the node is up to date.
     pub fn new(caller: &Caller, calendar: &Calendar, filter: Filter) -> Self {
         let rights = &caller.token.rights;
-        // The node lists a request that moves no money under its day in UTC.
+        // A node before 0.7.0 lists a request that moves no money under its day in UTC.
         let margin_days = u32::from(calendar.time_zone().is_some());
         let [mut from, to] = filter.span(margin_days);
         if filter.state == Some(State::FutureDated) {
@@ -66,7 +66,8 @@ impl Scan {
             SearchQuery { text, ..query }.into()
         };
         let mut tagged = TaggedSearch::from(search);
-        tagged.clauses = clauses(&filter, !rights.sees_all() || filter.account.is_some());
+        tagged.clauses =
+            clauses(&filter, !rights.sees_all() || filter.account.is_some(), calendar.time_zone().is_some());
         // An attestation names no account. It is in the list of all requests alone, as completed or declined.
         let has_attestations =
             filter.kind == Type::All && matches!(filter.state, None | Some(State::Completed | State::Declined));

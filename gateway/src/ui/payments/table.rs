@@ -9,7 +9,7 @@ use super::row::Row;
 use crate::ui::activity::subject;
 use crate::ui::amounts::{money, number};
 use crate::ui::layout::{badge, text};
-use crate::ui::payment_summary::listed;
+use crate::ui::payment_summary::{listed, tone};
 use crate::ui::session::Visitor;
 
 /// A name that does not fit loses what precedes this many characters: names that share a prefix differ at their end.
@@ -29,9 +29,9 @@ pub fn table(visitor: &Visitor, rows: &[Row]) -> Markup {
 
 fn row(visitor: &Visitor, row: &Row) -> Markup {
     let Row { moved, summary, memo, .. } = row;
-    let (id, state) = (&moved.entry.request.id, &summary.state);
+    let (id, state) = (&moved.entry.request.id, summary.state);
     let link = format!("/request?id={id}");
-    let why = &state.detail;
+    let why = &row.detail;
     html! { tr {
         td.number.amount {
             @if let [main, others @ ..] = &summary.amounts[..] {
@@ -42,8 +42,8 @@ fn row(visitor: &Visitor, row: &Row) -> Markup {
                 @else if !others.is_empty() { span.faint { "+" (others.len()) " currencies" } }
             } @else { "–" }
         }
-        td.status title=[(!why.is_empty()).then_some(why)] { (badge(state.tone, state.name)) }
-        td.type { (row.label) @if summary.is_forced { " " (badge("bad", "Forced")) } }
+        td.status title=[(!why.is_empty()).then_some(why)] { (badge(tone(state), state.name())) }
+        td.type { (row.label) @if row.is_forced { " " (badge("bad", "Forced")) } }
         @if row.payers.is_empty() {
             td.subject colspan="2" { (about(visitor, row)) }
         } @else {

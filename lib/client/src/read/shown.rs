@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use raftbank_api::{ApiError, DetailsReply, HELD_ROWS_MAX, HoldDetails, NodeReply, NodeRequest, PaymentQuery};
 use raftbank_ledger::{Pending, RequestId};
+use raftbank_query::summary::Progress;
 use raftbank_query::{RefundablePart, refundable_parts, refunded_amount};
 
 use crate::read::lookup::Found;
@@ -52,6 +53,11 @@ impl RequestDetails {
             totals.insert(request_id(id)?, raftbank_ledger::Returned::decode(total).map_err(damaged)?);
         }
         Ok(Self { found, id: id.clone(), holds, totals, hold: reply.hold })
+    }
+
+    /// What has happened to it since.
+    fn progress(&self) -> Progress {
+        Progress::of(&self.found.entry, self.holds.clone(), self.totals.clone())
     }
 
     /// The hold that it placed, captured or voided. A refused request may name one that does not exist.
@@ -105,17 +111,28 @@ impl NodeClient {
     pub async fn show_details(
         &self,
         details: RequestDetails,
-        mut progress: impl FnMut(u64, u64),
+        progress: impl FnMut(u64, u64),
     ) -> Result<Shown, ApiError> {
+        Ok(self.show_with_progress(details, progress).await?.0)
+    }
+
+    /// Like [`NodeClient::show_details`], with what a payment's summary needs from the same state. Not promised.
+    #[doc(hidden)]
+    pub async fn show_with_progress(
+        &self,
+        details: RequestDetails,
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<(Shown, Progress), ApiError> {
+        let since = details.progress();
         let has_steps = details.hold.as_ref().is_some_and(|hold| hold.has_steps);
         let has_refunds = !details.totals.is_empty() && details.refundable().iter().any(|part| part.refunded > 0);
         if !has_steps && !has_refunds {
-            return details.into_shown(&[], Vec::new());
+            return Ok((details.into_shown(&[], Vec::new())?, since));
         }
         let mut query = PaymentQuery::default();
         query.id = details.id.to_string();
         let Some(responses) = self.start_if_supported(NodeRequest::Payment(Box::new(query))).await? else {
-            return self.legacy_shown(details, progress).await;
+            return Ok((self.legacy_shown(details, progress).await?, since));
         };
         let mut refunds = Vec::new();
         let on_other = |reply| match reply {
@@ -131,7 +148,9 @@ impl NodeClient {
         };
         let (steps, last) = Self::read_rows(responses, on_other).await?;
         let reply = answer!(last, NodeReply::Payment(reply) => *reply)?;
-        RequestDetails::decode(&details.id, reply.details)?.into_shown(&steps, refunds)
+        let details = RequestDetails::decode(&details.id, reply.details)?;
+        let since = details.progress();
+        Ok((details.into_shown(&steps, refunds)?, since))
     }
 
     /// The refund totals of these payments or holds.

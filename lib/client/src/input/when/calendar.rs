@@ -121,6 +121,13 @@ impl Calendar {
         timestamp(time_ms).map_or_else(|| utc(time_ms), show)
     }
 
+    /// Like [`local`](super::local), in the ledger's zone. Not promised.
+    #[doc(hidden)]
+    pub fn time_with_offset(&self, time_ms: u64) -> String {
+        let show = |time: Timestamp| time.to_zoned(self.zone_or_utc()).strftime("%Y-%m-%d %H:%M:%S%:z").to_string();
+        timestamp(time_ms).map_or_else(|| utc(time_ms), show)
+    }
+
     fn zone_or_utc(&self) -> TimeZone {
         self.zone.clone().unwrap_or(TimeZone::UTC)
     }

@@ -94,6 +94,8 @@ fn iso_time(text: &str, wrong: impl Fn() -> String + Copy) -> Result<When, Strin
     let pieces = Pieces::parse(text).map_err(|_| wrong())?;
     let time = pieces.time().ok_or_else(wrong)?;
     let zone = pieces.to_time_zone().map_err(|_| format!("{text:?} names an unknown time zone; {ZONES}"))?;
+    // jiff prefers the system's rules, even if they are outdated.
+    let zone = zone.map(|zone| zone.iana_name().and_then(raftbank_os::zone::find).unwrap_or(zone));
     let moment = match (pieces.offset(), zone) {
         (Some(_), None) => text.parse().map_err(|_| wrong())?,
         (Some(_), Some(_)) => {

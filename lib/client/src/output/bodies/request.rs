@@ -19,9 +19,9 @@ bodies! {
         time_ms: u64,
         ;
         /// Total refunded; `all` for a linked transfer that was refunded in full; `all` or `part` if the assets differ.
+        /// It sums all steps, also fees that were only passed on. `payment` has what the payers got back.
         returned: String,
-        /// The refunded amount, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ
-        /// in asset.
+        /// `returned`, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ in asset.
         returned_amount: String,
         /// Id of the latest refund.
         reversed_by: String,

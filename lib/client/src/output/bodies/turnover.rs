@@ -50,6 +50,11 @@ bodies! {
         rows: Vec<TurnoverRowBody>,
         /// Cursor for the next page, or `null` on the last.
         next: Option<String>,
+        ;
+        /// The account, if exactly one was asked for. `prefix` is then its name.
+        account: String,
+        /// How many accounts were summed, including those whose money has not moved.
+        accounts: u64,
     }
 }
 
@@ -82,6 +87,8 @@ impl TurnoverBody {
             group: report.group.name().to_owned(),
             height,
             rows: rows.iter().map(|row| TurnoverRowBody::new(report.group, row)).collect(),
+            account: None,
+            accounts: None,
             next,
         }
     }

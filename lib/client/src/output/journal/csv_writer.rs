@@ -11,7 +11,7 @@ use raftbank_ledger::{Asset, Balance, Day};
 use super::csv::{Audience, PAYMENT_COLUMNS, POSTING_COLUMNS, is_text_column, metadata_cell, time_cell};
 use crate::bodies::{PaymentBody, PostingBody};
 use crate::text::{cell, text_cell, write_row};
-use crate::{Payment, Posting, Span};
+use crate::{Calendar, Payment, Posting, Span};
 
 /// Appends CSV rows to a string.
 #[derive(Clone, Debug)]
@@ -20,13 +20,22 @@ pub struct CsvWriter {
     has_metadata: bool,
     /// The last posting's time in Unix seconds, and as text. Consecutive postings usually share it.
     time: Option<(u64, String)>,
+    /// Its zone is that of the times, instead of this machine's.
+    calendar: Option<Calendar>,
 }
 
 impl CsvWriter {
     /// `has_metadata`: whether any row has some. Only then is there a last column `metadata`, so that the importers of
     /// a ledger without metadata see no change.
     pub fn new(audience: Audience, has_metadata: bool) -> Self {
-        Self { audience, has_metadata, time: None }
+        Self { audience, has_metadata, time: None, calendar: None }
+    }
+
+    /// Writes times in the ledger's zone. Not promised.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_zone_of(self, calendar: Calendar) -> Self {
+        Self { calendar: Some(calendar), ..self }
     }
 
     /// Writes the header of postings.
@@ -59,7 +68,10 @@ impl CsvWriter {
         let second = posting.time_ms / 1_000;
         let time = match self.time.take() {
             Some((known, time)) if known == second => time,
-            _ => time_cell(posting.time_ms).unwrap_or_default(),
+            _ => match &self.calendar {
+                Some(calendar) => calendar.time_with_offset(posting.time_ms),
+                None => time_cell(posting.time_ms).unwrap_or_default(),
+            },
         };
         let body = PostingBody::new(posting, asset);
         let cells: [&str; _] = [

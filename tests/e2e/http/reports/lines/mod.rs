@@ -71,6 +71,8 @@ async fn all_readers_agree_on_a_random_history() {
         assert_eq!(counted, list(&whole["postings"]).count(), "lines of {account}");
     }
 
+    assert_payments_agree(&api, &history);
+
     for (number, order) in BTreeSet::from_iter(all.iter().flat_map(|line| &line.orders)).into_iter().enumerate() {
         let tagged = Vec::from_iter(all.iter().filter(|line| line.orders.contains(order)));
         let requests = {
@@ -93,6 +95,41 @@ async fn all_readers_agree_on_a_random_history() {
             assert!(line.orders.iter().chain([&line.memo]).all(|part| shown.contains(part)), "{line:?}: {shown}");
         }
     }
+}
+
+/// Every reader has the same amount, refunded amount and state of each request.
+fn assert_payments_agree(api: &Api, history: &History) {
+    let ctl = api.cluster.ctl(0);
+    let csv = page(api, &api.token, "/payments.csv?type=all");
+    let mut plain = 0;
+    for id in BTreeSet::from_iter(history.movements.iter().map(|line| &line.request).chain(&history.refused)) {
+        let payment = &api.get(&format!("/v1/requests/{id}")).json["payment"];
+        assert_eq!(ctl.json(&["show", id]).unwrap()["payment"], *payment, "{id}");
+        let figures = &payment["amounts"][0];
+        let [state, amount, refunded] = [&payment["state"], &figures["amount"], &figures["refunded"]].map(text);
+        let cells =
+            csv.lines().map(|line| Vec::from_iter(line.split(','))).find(|cells| cells.get(2) == Some(&id.as_str()));
+        let cells = cells.unwrap_or_else(|| panic!("no {id} in {csv}"));
+        let listed_refund = if cells[7].is_empty() { "0" } else { cells[7] };
+        assert_eq!([cells[4], cells[5], listed_refund], [&state, &amount, &refunded], "{id}");
+        let filtered =
+            page(api, &api.token, &format!("/payments.csv?type=all&state={state}&min={amount}&max={amount}"));
+        assert!(filtered.contains(&format!(",{id},")), "{id} {payment}: {filtered}");
+
+        let mut lines = history.movements.iter().filter(|line| line.request == *id);
+        if let Some(line) = lines.find(|line| line.step.is_none() && line.refunds.is_none()) {
+            let is_refunded = |other: &&Expected| {
+                other
+                    .refunds
+                    .as_ref()
+                    .is_some_and(|refunded| refunded == id || Some(refunded) == line.captures.as_ref())
+            };
+            let expected: u64 = history.movements.iter().filter(is_refunded).map(|refund| refund.amount).sum();
+            assert_eq!([amount, refunded], [line.amount, expected].map(|units| units.to_string()), "{id}");
+            plain += 1;
+        }
+    }
+    assert!(plain > 0, "no figure was compared with the history");
 }
 
 fn assert_is_varied(History { movements, refused, .. }: &History) {

@@ -1,0 +1,111 @@
+//! A payment's amount and state, as [`Summary`] defines them: in JSON and in a sentence.
+
+use raftbank_client::bodies::RequestBody;
+use raftbank_client::ledger::{Asset, EntryLine, LineKind, Money, RequestId};
+use raftbank_client::{Calendar, Shown};
+pub use raftbank_query::listed_day;
+pub use raftbank_query::summary::{Progress, State, Summary, main_step};
+use serde::Serialize;
+
+/// A request with its summary. [`RequestBody`] is released, and so cannot gain a field.
+#[derive(Clone, Debug, Serialize)]
+pub struct RequestWithPayment {
+    /// The request.
+    #[serde(flatten)]
+    pub request: RequestBody,
+    /// Absent if the request has no amount.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payment: Option<PaymentSummaryBody>,
+}
+
+/// A payment's state and amounts, as the web UI shows them. They cover only the movements that the caller may see.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PaymentSummaryBody {
+    /// `completed`, `pending`, `awaiting_approval`, `partly_captured`, `captured`, `voided`, `expired`,
+    /// `partly_refunded`, `refunded`, `future_dated` or `declined`.
+    pub state: String,
+    /// One for each asset.
+    pub amounts: Vec<PaymentAmountBody>,
+}
+
+/// A payment's figures in one asset. Money that is only passed on, such as a fee out of the seller's share, is left out.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PaymentAmountBody {
+    /// Asset code; absent if the ledger has no assets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub asset: Option<String>,
+    /// What the payers pay. For a hold: what it has captured and still holds, or else what it has released.
+    pub amount: String,
+    /// How much of `amount` is still on hold, or was never moved; absent if all of it has moved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub unpaid: Option<String>,
+    /// What the payers got back.
+    pub refunded: String,
+}
+
+impl RequestWithPayment {
+    /// The JSON of a request. One that states no date and moved no money has its block's day in the ledger's zone.
+    pub fn new(shown: &Shown, summary: &Summary, calendar: &Calendar) -> Self {
+        let entry = &shown.found.entry;
+        let time_ms = shown.found.block.header.time_ms;
+        let mut request = RequestBody::from(shown);
+        let date = entry.request.date.unwrap_or_else(|| listed_day(entry, time_ms, calendar.day_of(time_ms)));
+        request.entry.operation.date = Some(date.to_string());
+        let figures = |whole: &Money| {
+            let asset = whole.asset;
+            let unpaid = i128::from(*whole) - units_of(&summary.paid, asset);
+            PaymentAmountBody {
+                asset: (!asset.is_none()).then(|| asset.to_string()),
+                amount: whole.number(),
+                unpaid: (unpaid > 0).then(|| asset.show(unpaid)),
+                refunded: asset.show(units_of(&summary.refunded, asset)),
+            }
+        };
+        let amounts = Vec::from_iter(summary.amounts.iter().map(figures));
+        Self {
+            request,
+            payment: (!amounts.is_empty()).then(|| PaymentSummaryBody { state: summary.state.code(), amounts }),
+        }
+    }
+}
+
+fn units_of(amounts: &[Money], asset: Asset) -> i128 {
+    amounts.iter().find(|money| money.asset == asset).map_or(0, |money| i128::from(*money))
+}
+
+/// Keeps the lines that `id` stands for. The id of a hold that a transaction has placed stands for that hold alone.
+pub fn retain_lines_of(id: &str, request: &RequestId, lines: &mut Vec<EntryLine<'_>>) {
+    if request.as_str() != id {
+        lines.retain(|line| line.kind == LineKind::Hold && line.hold.is_some_and(|hold| hold.as_str() == id));
+    }
+}
+
+/// What was refunded, such as `5.00 EUR of 50.00 EUR was refunded, and nothing of 53.71 USD.` Empty without refunds.
+pub fn refund_sentence(summary: &Summary, show: impl Fn(Money) -> String) -> String {
+    let Summary { amounts, paid, refunded, state, not_refunded, .. } = summary;
+    if refunded.is_empty() {
+        let only_passed_on = "Only money that was passed on, such as a fee, was refunded. The payers got nothing back.";
+        return if *state == State::PartlyRefunded { only_passed_on } else { "" }.to_owned();
+    }
+    // Only what has moved can be refunded.
+    let whole =
+        |paid: &Money| if amounts.contains(paid) { show(*paid) } else { format!("the captured {}", show(*paid)) };
+    let part_of = |paid: &Money| refunded.iter().find(|part| part.asset == paid.asset).copied();
+    let touched =
+        paid.iter().filter_map(|paid| Some(format!("{} of {} was refunded", show(part_of(paid)?), whole(paid))));
+    let untouched =
+        paid.iter().filter(|paid| part_of(paid).is_none()).map(|paid| format!("nothing of {}", whole(paid)));
+    let mut sentence = Vec::from_iter(touched.chain(untouched)).join(", and ") + ".";
+    // The amounts leave out money that was passed on, so they alone would suggest that nothing is left.
+    if let Some(((left, [from, to]), others)) = not_refunded.split_first()
+        && (*state == State::Refunded || refunded == paid)
+    {
+        let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
+        sentence += &format!(" Not refunded: {} from {from} to {to}{more}.", show(*left));
+    }
+    sentence
+}

@@ -1,0 +1,91 @@
+//! Figures that once differed between the interfaces, or that misled on a page.
+
+use serde_json::json;
+
+use super::{Market, between};
+
+#[tokio::test]
+async fn refunded_sale_has_one_amount_in_every_interface() {
+    let market = Market::start().await;
+    market.write("requests/capture-17/reverse", "fee-back", json!({ "amount": "20", "step": 1 }));
+    let fee_only = market.cluster.ctl(0).json(&["show", "capture-17"]).unwrap();
+    assert_eq!(fee_only["payment"]["amounts"][0]["refunded"], "0.00");
+    market.get("/request?id=capture-17").has(&["Partly refunded", "The payers got nothing back"]);
+
+    market.write("requests/capture-17/reverse", "back", json!({}));
+    let ctl = market.cluster.ctl(0);
+    let by_http = market.gateway.ask(&market.admin, "GET /v1/requests/capture-17", &[], None).unwrap().json;
+    let amounts = json!([{ "asset": "EUR", "amount": "1200.00", "refunded": "1200.00" }]);
+    for body in [by_http, ctl.json(&["show", "capture-17"]).unwrap()] {
+        assert_eq!(body["payment"], json!({ "state": "refunded", "amounts": amounts }));
+        assert_eq!(body["returned_amount"], "1320.00", "a released field keeps its meaning");
+    }
+    let shown = ctl.text(&["show", "capture-17"]).unwrap();
+    assert!(shown.contains("1200.00 EUR of 1200.00 EUR was refunded") && !shown.contains("returned"), "{shown}");
+    market.get("/request?id=capture-17").has(&["1,200.00 EUR of 1,200.00 EUR was refunded"]).lacks(&["1,320.00"]);
+
+    let token = market.token("fees", "--role read --account fees");
+    let narrow = market.gateway.ask(&token, "GET /v1/requests/capture-17", &[], None).unwrap().json;
+    assert_eq!(narrow["payment"]["amounts"], json!([{ "asset": "EUR", "amount": "120.00", "refunded": "120.00" }]));
+}
+
+#[tokio::test]
+async fn hold_is_found_once_and_its_refund_is_a_share_of_what_was_captured() {
+    let market = Market::start().await;
+    let found = market.get("/search?q=Walnut");
+    assert_eq!(found.text().matches("1,200.00").count(), 1, "{}", found.text());
+
+    market.hold("stay", "500", false);
+    market.write("holds/stay/post", "night-1", json!({ "amount": "100", "final": false }));
+    market.write("requests/night-1/reverse", "back", json!({ "amount": "40" }));
+    market.get("/request?id=stay").has(&["40.00 EUR of the captured 100.00 EUR was refunded"]);
+}
+
+#[tokio::test]
+async fn month_end_starts_with_the_trial_balance_and_sums_by_prefix() {
+    let market = Market::start().await;
+    for name in ["sales:north", "sales:south", "seller2"] {
+        market.write("accounts", name, json!({ "account": name }));
+        market.write("transfers", &format!("to-{name}"), json!({ "from": "buyer", "to": name, "amount": "5" }));
+    }
+    let today = market.gateway.ask(&market.admin, "GET /v1/period", &[], None).unwrap().json["today"].clone();
+    let month_end = format!("/month-end?at={}", today.as_str().unwrap());
+    let page = market.get(&month_end);
+    let text = page.text();
+    assert!(text.find("Trial balance") < text.find("Turnover"), "{text}");
+    page.has(&["sales:* EUR 0.00 10.00 0.00 10.00"]);
+    assert!(!page.html.contains("<svg"), "over all accounts, money in equals money out");
+
+    market.get(&format!("{month_end}&under=seller")).has(&["2 accounts"]);
+    let ctl = market.cluster.ctl(0);
+    let by_http = market.gateway.ask(&market.admin, "GET /v1/turnover?account=seller", &[], None).unwrap().json;
+    for one in [by_http, ctl.json(&["turnover", "--account", "seller"]).unwrap()] {
+        assert_eq!(
+            [&one["accounts"], &one["rows"][0]["in"], &one["rows"][1]],
+            [&json!(1), &json!("1200.00"), &json!(null)]
+        );
+    }
+    assert!(ctl.text(&["turnover", "seller"]).unwrap().starts_with("seller* (2 accounts)"));
+    assert_eq!(ctl.fails(3, &["turnover", "--account", "sell"]).unwrap(), "unknown_account");
+
+    let token = market.token("narrow", "--role read --account seller");
+    let ask = |query: &str| market.gateway.ask(&token, &format!("GET /v1/turnover?{query}"), &[], None).unwrap();
+    assert_eq!(ask("prefix=s").json["accounts"], 1, "it must not count the accounts of others");
+    assert_eq!([ask("account=seller2").status, ask("account=seller3").status], [403; 2]);
+}
+
+#[tokio::test]
+async fn first_link_is_the_payers_and_says_what_it_shows() {
+    let market = Market::start().await;
+    let page = market.get("/request?id=capture-17");
+    assert_eq!(between(&page.html, "Get link for ", "<"), "buyer");
+    market.get(&page.link("Get link for buyer").unwrap()).has(&["capture-17 shows only the movements of buyer"]);
+    market.get(&page.link("Get link for all of it").unwrap()).has(&["capture-17 shows the whole request"]);
+}
+
+#[tokio::test]
+async fn frozen_account_has_nothing_available() {
+    let market = Market::start().await;
+    market.write("accounts/buyer/freeze", "freeze", json!({}));
+    market.get("/account?name=buyer").has(&["Available 0.00 EUR"]);
+}
