@@ -17,6 +17,7 @@ PAGES = {
     "payments": ("/payments", "Download CSV"),
     "block": ("/block?height=0", "State root"),
     "pay": ("/pay", "Memo"),
+    "open": ("/open", "cannot be changed"),
     "holds": ("/holds", "Amount"),
     "month-end": ("/month-end", "Trial balance"),
     "wrong": ("/account?name=nobody", "Back to the overview"),
@@ -339,9 +340,12 @@ class Page(Case):
 
     def test_every_page_fits_a_phone_and_a_desk_in_light_and_dark(self):
         longest = "a-very-long-name-of-an-account:with.64.characters_in_it-0123456789"[:64]
-        self.go("/accounts")
+        self.go("/open")
         browser = self.browser
         browser.fill(account=longest)
+        browser.click("form[action='/open/review'] button")
+        browser.says("Review account")
+        self.fits("review of an account")
         browser.click("form[action='/open'] button")
         browser.says("Account opened")
         huge = str(2**63 - 1 - 10**6)

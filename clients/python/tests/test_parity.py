@@ -32,8 +32,8 @@ ABILITIES = [
     ("freeze", "POST /accounts/{account}/freeze", "freeze", f"{WRITE}, {ACCOUNT}"),
     ("unfreeze", "POST /accounts/{account}/unfreeze", "unfreeze", f"{WRITE}, {ACCOUNT}"),
     ("annotate", "POST /accounts/{account}/metadata", "annotate", f"{WRITE}, {ACCOUNT}"),
-    ("credit", "POST /credits", "credit", f"{MONEY}, {ACCOUNT}, - amount amount"),
-    ("debit", "POST /debits", "debit", f"{MONEY}, {ACCOUNT}, - amount amount"),
+    ("deposit", "POST /credits", "credit", f"{MONEY}, {ACCOUNT}, - amount amount"),
+    ("withdraw", "POST /debits", "debit", f"{MONEY}, {ACCOUNT}, - amount amount"),
     ("transfer", "POST /transfers", "transfer", f"{MONEY}, {PARTIES}, {FORCE}"),
     ("transfer", "POST /transfers/batch", "transfers",
      "batch transfers transfers, dry-run dry_run dry_run, from - -"),
@@ -43,16 +43,16 @@ ABILITIES = [
     # Over HTTP, a draw is only a step.
     ("draw", "POST /transactions", "draw", f"{DRAW}, - - amount"),
     ("sweep", "POST /transactions", "sweep", DRAW),
-    ("reverse", "POST /requests/{id}/reverse", "refund",
-     f"{MONEY}, - id payment, - amount amount, step step step, {FORCE}"),
+    ("refund", "POST /requests/{id}/reverse", "refund",
+     f"{MONEY}, - id payment, amount amount amount, step step step, {FORCE}"),
     *[(command, "POST /holds", "hold",
        f"{WRITE}, {PARTIES}, memo memo memo, asset asset asset, {expiry} expires_in_s seconds, "
        "four-eyes four_eyes four_eyes") for command, expiry in [("hold", "expires-in"), ("transfer", "pending")]],
-    ("post", "POST /holds/{id}/post", "post", f"{MONEY}, - id hold, amount amount amount, partial final final"),
+    ("capture", "POST /holds/{id}/post", "post", f"{MONEY}, - id hold, amount amount amount, partial final final"),
     ("adjust", "POST /holds/{id}/adjust", "adjust",
-     f"{WRITE}, - id hold, - amount amount, asset asset asset, pending expires_in_s seconds"),
+     f"{WRITE}, - id hold, amount amount amount, asset asset asset, expires-in expires_in_s seconds"),
     ("void", "POST /holds/{id}/void", "void", f"{WRITE}, - id hold"),
-    ("pending", "GET /holds", "holds", ACCOUNT),
+    ("holds", "GET /holds", "holds", ACCOUNT),
     ("period", "GET /period", "period", ""),
     ("period close", "POST /period/close", "close_period", f"{WRITE}, - day day"),
     ("period reopen", "POST /period/reopen", "reopen_period", f"{WRITE}, - day day"),
@@ -88,14 +88,14 @@ ABILITIES = [
 # What is neither a payment nor a report: operating the cluster, the chain and its proofs, and the key-value store.
 OTHER_COMMANDS = set("""
     put get shell block blocks member asset lead upgrade queue doctor debug verify diff backup restore import keys
-    time-zone cluster verify-receipt verify-consistency witness partition link dev demo bench help
+    time-zone cluster verify-receipt verify-consistency witness partition link dev demo bench version help
 """.split()) | {"asset add"}
 OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
 OTHER_METHODS = {"close", "reverse", "keys"}  # the connections; an alias of refund; see OTHER_ROUTES
 # Options of the medium: local files and the local node; cursors and the event stream's protocol.
 OTHER_OPTIONS = (
     set("""socket relay-socket output excel by timeout help local checkpoint request-out id-prefix columns delimiter
-           decimal-mark date-order encoding skip-lines no-quotes allow""".split()),
+           node json decimal-mark date-order encoding skip-lines no-quotes allow""".split()),
     {"after", "limit", "last-event-id", "event-stream-version"},
     {"self", "after", "limit", "silence"},
 )
