@@ -103,9 +103,10 @@ async fn of_one_cluster(
     Ok((socket, nodes))
 }
 
+/// The role is under `state`, because scripts search the whole output for `"role":"leader"` to learn their node's own.
 fn member_json(member: &Member) -> Value {
     json!({
-        "id": member.id, "role": member.role, "term": member.term, "height": member.height,
+        "id": member.id, "state": member.role, "term": member.term, "height": member.height,
         "head": member.head.map(hex::encode),
         "via": member.via.as_ref().map(|via| &via.node),
         "age_ms": member.via.as_ref().and_then(|via| via.age_ms),

@@ -77,7 +77,8 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
     let status: Value = serde_json::from_slice(&run(&up, "status --json --timeout 23h").stdout).unwrap();
     signal_to(pid, libc::SIGCONT).unwrap();
     assert_ne!(status["node"], "n1");
-    assert_eq!(status["nodes"][0]["role"], "unreachable");
+    assert_eq!(status["nodes"][0]["state"], "unreachable");
+    assert_eq!(status.to_string().matches("\"role\":").count(), 1, "scripts search the text for the node's own");
 
     assert!(run(&up, "dev kill relay").status.success());
     let advice = text(&up, "doctor --node n2");
