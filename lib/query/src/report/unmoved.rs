@@ -3,11 +3,11 @@
 //! They belong to their block's day in the ledger's zone, and the index knows only days in UTC. But block times never
 //! decrease, so a local day is a range of blocks, and these lines are in order in the chain.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use raftbank_ledger::{Account, Day};
 
-use super::walk::SortKey;
+use super::walk::{Lookahead, SortKey};
 use crate::day::{block_day, blocks_before_local, local_heights};
 use crate::source::visit;
 use crate::span::Bounds;
@@ -60,7 +60,7 @@ impl<'a, S: Source> Unmoved<'a, S> {
         if start >= self.positions.end {
             return Ok(Box::new(|_| Ok(false)));
         }
-        let mut mentions = source.mentions(self.account, start..=Position(self.positions.end.0 - 1), false)?;
+        let mut mentions = skipping_payments(source, self.account, start..=Position(self.positions.end.0 - 1))?;
         Ok(Box::new(move |batch| {
             let has_more = mentions(batch)?;
             let last = batch.last().map(|mention| mention.position);
@@ -75,6 +75,34 @@ impl<'a, S: Source> Unmoved<'a, S> {
             Ok(has_more)
         }))
     }
+}
+
+/// The account's mentions. Where their sums show nothing but movements, the sums stand in for them.
+fn skipping_payments<'a>(
+    source: &'a impl Source,
+    account: &'a Account,
+    span: RangeInclusive<Position>,
+) -> Result<Mentions<'a>, Error> {
+    let last = *span.end();
+    let mut sums = Lookahead::new(source.summed_mentions(account, span)?);
+    let mut singles: Option<Mentions<'a>> = None;
+    Ok(Box::new(move |batch| {
+        if let Some(mentions) = &mut singles {
+            if !mentions(batch)? {
+                singles = None;
+            }
+            return Ok(true);
+        }
+        batch.extend_from_slice(sums.peek()?);
+        sums.consumed += batch.len();
+        let Some(start) = batch.first().map(|sum| sum.position) else { return Ok(false) };
+        if batch.iter().any(|sum| sum.lines > sum.movements) {
+            let end = sums.peek()?.first().map_or(last, |next| Position(next.position.0 - 1));
+            singles = Some(source.mentions(account, start..=end, false)?);
+            batch.clear();
+        }
+        Ok(true)
+    }))
 }
 
 /// Reads few headers: what lies between two blocks of one day is of that day too.
