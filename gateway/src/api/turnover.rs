@@ -100,6 +100,9 @@ async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverP
     let page = client.turnover(&report, query.after.as_deref(), limit, |_, _| {}).await?;
     let mut body = TurnoverBody::new(&report, page.height, &page.rows, page.next);
     body.account = query.account;
-    body.accounts = Some(count_accounts(&client, &report, page.height).await?);
+    // Counting reads every account of the report, so later pages do not repeat it.
+    if query.after.is_none() {
+        body.accounts = Some(count_accounts(&client, &report, page.height).await?);
+    }
     Ok(json::report(&body, permit))
 }

@@ -3,18 +3,22 @@
 use raftbank_client::api::TURNOVER_ROWS_MAX;
 use raftbank_client::{ApiError, NodeClient, TurnoverReport, TurnoverRow};
 
-/// Up to `limit` prefixes or single accounts after the account `after`, with a row for each asset, and the next cursor.
-/// The key of a prefix ends with `*`.
+/// Up to `limit` prefixes or single accounts with a row for each asset, and the next cursor. The key of a prefix ends
+/// with `*`.
+///
+/// A cursor is the last account that was folded and, after a `~`, the node's cursor for the page that has it.
 pub async fn page(
     client: &NodeClient,
     report: &TurnoverReport,
-    after: Option<&str>,
+    cursor: Option<&str>,
     limit: usize,
 ) -> Result<(Vec<TurnoverRow>, Option<String>), ApiError> {
     let start = report.prefix.as_str().len();
     let mut folded: Vec<TurnoverRow> = Vec::new();
     let mut last_account = String::new();
-    let mut cursor = None;
+    let mut parts = cursor.into_iter().flat_map(|cursor| cursor.splitn(2, '~'));
+    let after = parts.next();
+    let mut cursor = parts.next().map(str::to_owned);
     loop {
         let page = client.turnover(report, cursor.as_deref(), TURNOVER_ROWS_MAX as usize, |_, _| {}).await?;
         for mut row in page.rows.into_iter().filter(|row| after.is_none_or(|after| row.key.as_str() > after)) {
@@ -24,7 +28,8 @@ pub async fn page(
             };
             // Accounts come in name order, so those of one prefix are adjacent.
             if folded.len() >= limit && folded.last().is_some_and(|last| last.key != key) {
-                return Ok((folded, Some(last_account)));
+                let next = cursor.map_or(last_account.clone(), |cursor| format!("{last_account}~{cursor}"));
+                return Ok((folded, Some(next)));
             }
             last_account = std::mem::replace(&mut row.key, key);
             match folded.iter_mut().rev().take_while(|sum| sum.key == row.key).find(|sum| sum.asset == row.asset) {
