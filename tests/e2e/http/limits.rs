@@ -161,6 +161,8 @@ async fn no_arrangement_of_wallet_steps_evades_a_limit() {
     let refund_all = |id: &str| api.outcome(&till, "/v1/requests/large/reverse", id, &json!({}));
     assert_eq!(refund_all("back"), "201");
     api.commit("/v1/transactions", "week", &steps([part("large", "500")]));
+    // The gateway's estimate comes from the index, which this read waits for. Otherwise only the ledger refuses.
+    api.get("/v1/accounts/a0");
     assert_eq!([refund_all("back"), refund_all("more")], ["200", NO], "a retry is not judged by later captures");
 
     let mut payout = hold("a0", "a1", "500");
