@@ -53,7 +53,7 @@ bodies! {
         ;
         /// The account, if exactly one was asked for. `prefix` is then its name.
         account: String,
-        /// How many accounts were summed, including those whose money has not moved.
+        /// How many accounts were summed, including those whose money has not moved. Only on the first page.
         accounts: u64,
     }
 }
