@@ -94,7 +94,7 @@ struct EncodingClues {
 }
 
 fn copy(input: impl BufRead) -> Result<(Text, EncodingClues), Failure> {
-    let mut out = BufWriter::new(SpooledTempFile::new(MEMORY_BYTES_MAX));
+    let mut out = BufWriter::new(SpooledTempFile::new_in(MEMORY_BYTES_MAX, raftbank_os::file::scratch_dir()));
     let (mut lines, mut clues) = (Lines::new(input), EncodingClues::default());
     let mut empty_lines = 0;
     while let Some(line) = lines.bytes()? {

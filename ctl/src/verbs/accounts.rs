@@ -159,7 +159,11 @@ struct Spool {
 
 impl Spool {
     fn new() -> Self {
-        Self { file: Ok(BufWriter::new(SpooledTempFile::new(SPOOL_BYTES_MAX))), rows: 0, has_frozen: false }
+        Self {
+            file: Ok(BufWriter::new(SpooledTempFile::new_in(SPOOL_BYTES_MAX, raftbank_os::file::scratch_dir()))),
+            rows: 0,
+            has_frozen: false,
+        }
     }
 
     fn push(&mut self, ScannedAccount { account, state, is_frozen, .. }: &ScannedAccount) {

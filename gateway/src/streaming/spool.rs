@@ -17,7 +17,7 @@ pub struct Spool(io::Result<BufWriter<SpooledTempFile>>);
 
 impl Default for Spool {
     fn default() -> Self {
-        Self(Ok(BufWriter::new(SpooledTempFile::new(MEMORY_BYTES_MAX))))
+        Self(Ok(BufWriter::new(SpooledTempFile::new_in(MEMORY_BYTES_MAX, raftbank_os::file::scratch_dir()))))
     }
 }
 

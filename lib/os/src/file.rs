@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Reads the first `bytes_max` bytes of a file, and ignores the rest. To detect a file that is too long, ask for one
 /// byte more than is allowed.
@@ -52,6 +52,15 @@ pub fn sync_dir(dir: &Path) -> io::Result<()> {
 /// The directory that holds `path`. Unlike [`Path::parent`], it can be opened for a bare name too.
 pub fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// The directory for temporary files of any size: `$TMPDIR`, or else `/var/tmp`, because `/tmp` is often in memory.
+pub fn scratch_dir() -> PathBuf {
+    if let Some(dir) = std::env::var_os("TMPDIR").filter(|dir| !dir.is_empty()) {
+        return dir.into();
+    }
+    // A container with a read-only root may have only `/tmp`.
+    if rustix::fs::access("/var/tmp", rustix::fs::Access::WRITE_OK).is_ok() { "/var/tmp" } else { "/tmp" }.into()
 }
 
 #[cfg(test)]

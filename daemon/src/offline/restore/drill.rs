@@ -3,7 +3,7 @@
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -22,9 +22,7 @@ use crate::config::Config;
 pub fn drill(args: &Args, dir: &Path) -> Result<Replayed, Failure> {
     let plan = Plan::new(args, dir)?;
     let is_stopped = catch_signals().map_err(Failure::io("installing signal handlers"))?;
-    // /tmp is often in memory.
-    let tmpdir = std::env::var_os("TMPDIR").filter(|dir| !dir.is_empty()).map(PathBuf::from);
-    let parent = tmpdir.unwrap_or_else(|| if Path::new("/var/tmp").is_dir() { "/var/tmp" } else { "/tmp" }.into());
+    let parent = raftbank_os::file::scratch_dir();
     let no_room = |exit_code, why: &dyn std::fmt::Display| {
         let advice = "set TMPDIR to a directory with room for the whole ledger";
         Failure::Other { exit_code, text: format!("the dry run cannot write to {}: {why}; {advice}", parent.display()) }

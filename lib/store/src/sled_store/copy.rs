@@ -35,10 +35,11 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     }
     // Keeps a node from starting during the copy.
     let _lock = super::lock::lock(&original)?;
-    let copy = tempfile::Builder::new().prefix("raftbank-verify-").tempdir().map_err(|error| {
+    let parent = raftbank_os::file::scratch_dir();
+    let copy = tempfile::Builder::new().prefix("raftbank-verify-").tempdir_in(&parent).map_err(|error| {
         StoreError::io(
             "creating a temporary directory (set TMPDIR to use another location) in",
-            &std::env::temp_dir(),
+            &parent,
             raftbank_index::os_error(error),
         )
     })?;
