@@ -5,6 +5,7 @@
 
 pub mod corruption_flag;
 pub mod fence_flag;
+pub mod fork_flag;
 
 use std::fs;
 use std::io::ErrorKind;

@@ -24,6 +24,7 @@ use super::ports::Runtime;
 use super::relays::{self, roster};
 use super::{WorkerEvent, notices};
 use crate::failure::of_store;
+use crate::random;
 
 /// The most events taken from one source per iteration.
 const EVENTS_MAX: usize = 256;
@@ -210,7 +211,7 @@ impl EventLoop {
         match wakeup {
             Wakeup::Due => {}
             Wakeup::Worker(event) => self.on_worker_event(event)?,
-            Wakeup::Link(event) => self.on_link_event(event),
+            Wakeup::Link(event) => self.on_link_event(event)?,
             Wakeup::Client(request) => self.on_request(request),
         }
         for _ in 0..EVENTS_MAX {
@@ -222,7 +223,7 @@ impl EventLoop {
         }
         for _ in 0..EVENTS_MAX {
             let Ok(event) = self.runtime.link_events.try_recv() else { break };
-            self.on_link_event(event);
+            self.on_link_event(event)?;
         }
         if self.driver.has_backlog() {
             return Ok(());
@@ -286,14 +287,20 @@ impl EventLoop {
         Ok(())
     }
 
-    fn on_link_event(&mut self, (relay, mut event): (usize, LinkEvent)) {
+    fn on_link_event(&mut self, (relay, mut event): (usize, LinkEvent)) -> Result<(), Failure> {
         if let Some(event) = self.runtime.fencing.inspect(&mut event) {
             self.driver.push(event);
         }
+        let is_lost = event == LinkEvent::Disconnected;
         if !matches!(event, LinkEvent::Frame { .. }) {
-            self.runtime.relays.link_changed(event == LinkEvent::Disconnected);
+            self.runtime.relays.link_changed(is_lost);
         }
         relays::on_event(&mut self.runtime.paths, &mut self.driver, relay, event, now(self.runtime.started));
+        if is_lost && !self.runtime.paths.is_linked() {
+            self.driver.links_lost(random::seed()?, now(self.runtime.started));
+            self.runtime.fencing.links_lost(&self.runtime.paths)?;
+        }
+        Ok(())
     }
 
     fn on_request(&mut self, request: Incoming<NodeRequest>) {

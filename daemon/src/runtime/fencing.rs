@@ -1,41 +1,73 @@
-//! Performs the node's decisions about copies of a member: stores its fence, and keeps the relays informed.
+//! Performs the node's decisions about copies and forks: stores them, and keeps the relays informed.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use raftbank_api::fencing::Incumbent;
-use raftbank_node::{Event, Node};
+use raftbank_node::{Event, Fork, Node};
 use raftbank_service::Failure;
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::Paths;
 
-use crate::data_dir::fence_flag;
+use crate::data_dir::{fence_flag, fork_flag};
 use crate::random;
+
+/// How long a relay may take the last frames of a lost connection for a sign of life.
+const LAST_FRAMES: Duration = Duration::from_secs(2);
 
 /// What the data directory and the relays have been told.
 pub struct Fencing {
     data_dir: PathBuf,
-    /// Distinguishes this process from a duplicate.
-    process: u64,
+    process: ProcessNumber,
     is_incumbent: bool,
     is_fenced: bool,
+    fork: Option<Fork>,
+}
+
+/// The random number that distinguishes this process from a duplicate.
+struct ProcessNumber {
+    current: u64,
+    /// The number before all links were last lost, and when a relay first named it after that.
+    former: Option<(u64, Option<Instant>)>,
+}
+
+impl ProcessNumber {
+    /// Returns whether the process that a relay names is another one.
+    fn is_other(&mut self, named: u64, now: Instant) -> bool {
+        match &mut self.former {
+            // Either this process's own half-open connection, or the original whose memory this one has.
+            Some((former, named_at)) if *former == named => now >= *named_at.get_or_insert(now) + LAST_FRAMES,
+            _ => named != self.current,
+        }
+    }
+
+    fn replace(&mut self, number: u64) {
+        self.former = Some((self.current, None));
+        self.current = number;
+    }
 }
 
 impl Fencing {
-    /// Applies a stored fence. Call it before any relay is dialled.
+    /// Applies a stored fence and fork. Call it before any relay is dialled.
     pub fn open(data_dir: &Path, node: &mut Node, paths: &Paths) -> Result<Self, Failure> {
         if let Some(fence) = fence_flag::read(data_dir)? {
             paths.fence(fence.cause);
             node.set_fence(fence);
         }
+        let fork = fork_flag::read(data_dir)?;
+        if let Some(fork) = &fork {
+            node.set_fork(fork.clone());
+        }
+        let process = ProcessNumber { current: random::number()?, former: None };
         let is_fenced = node.fence().is_some();
-        Ok(Self { data_dir: data_dir.to_owned(), process: random::number()?, is_incumbent: false, is_fenced })
+        Ok(Self { data_dir: data_dir.to_owned(), process, is_incumbent: false, is_fenced, fork })
     }
 
     /// Runs after each step of the node.
     pub fn update(&mut self, node: &Node, paths: &Paths) -> Result<(), Failure> {
         if self.is_incumbent != node.is_incumbent() {
             self.is_incumbent = node.is_incumbent();
-            paths.set_incumbent(self.is_incumbent.then_some(self.process));
+            paths.set_incumbent(self.is_incumbent.then_some(self.process.current));
         }
         if let Some(fence) = node.fence().filter(|_| !self.is_fenced) {
             self.is_fenced = true;
@@ -43,20 +75,53 @@ impl Fencing {
             // This blocks the event loop once, when the cluster no longer waits for it.
             fence_flag::write(&self.data_dir, fence)?;
         }
+        if let Some(fork) = node.fork().filter(|fork| Some(*fork) != self.fork.as_ref()) {
+            // This blocks it for one sync for each member on the other side.
+            fork_flag::write(&self.data_dir, fork)?;
+            self.fork = Some(fork.clone());
+        }
+        Ok(())
+    }
+
+    /// Draws a new number, because a clone that includes memory has the original's, and begins by losing its links.
+    pub fn links_lost(&mut self, paths: &Paths) -> Result<(), Failure> {
+        self.process.replace(random::number()?);
+        self.is_incumbent = false;
+        paths.set_incumbent(None);
         Ok(())
     }
 
     /// Returns what a link's event says about copies. A refusal in favour of another process is reworded, so that the
     /// link is not taken for a second route of this one.
-    pub fn inspect(&self, event: &mut LinkEvent) -> Option<Event> {
+    pub fn inspect(&mut self, event: &mut LinkEvent) -> Option<Event> {
         match event {
             LinkEvent::Fenced(node) => Some(Event::Fenced(node.clone())),
             LinkEvent::Refused(reason) => {
-                let incumbent = Incumbent::announced(reason).filter(|incumbent| incumbent.process != self.process)?;
+                let incumbent = Incumbent::announced(reason)?;
+                if !self.process.is_other(incumbent.process, Instant::now()) {
+                    return None;
+                }
                 *reason = format!("another process serves as this node, at {}", incumbent.address);
                 Some(Event::Incumbent(incumbent))
             }
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Instant, LAST_FRAMES, ProcessNumber};
+
+    #[test]
+    fn former_number_is_another_process_only_if_it_stays_alive() {
+        let start = Instant::now();
+        let mut process = ProcessNumber { current: 1, former: None };
+        assert!(!process.is_other(1, start) && process.is_other(9, start));
+        process.replace(2);
+        let much_later = start + 100 * LAST_FRAMES;
+        assert!(!process.is_other(1, much_later), "the last frames of its own connection may arrive at any time");
+        assert!(process.is_other(1, much_later + LAST_FRAMES));
+        assert!(!process.is_other(2, much_later + LAST_FRAMES));
     }
 }

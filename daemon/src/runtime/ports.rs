@@ -9,7 +9,7 @@ use raftbank_ledger::Header;
 use raftbank_node::driver::{Load, Ports};
 use raftbank_node::{Event, Lookup, Node, Notice};
 use raftbank_service::watchdog::Watchdog;
-use raftbank_store::{Batch, SledReader};
+use raftbank_store::{Batch, SledReader, StoreError};
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::Paths;
 use raftbank_wire::server::Incoming;
@@ -26,7 +26,7 @@ use super::relay_list::Relays;
 use super::supervisor::Supervisor;
 use super::{WorkerEvent, faults, index_lag};
 
-/// Concurrent reads of old records for peers. Consensus requests one chunk per peer at a time.
+/// Concurrent reads of old records and roots for peers. Consensus requests one chunk per peer at a time.
 pub const LOADS_MAX: usize = 6;
 /// The trace log identifies a frame by this many of its last bytes, which are unique.
 const FRAME_ID_BYTES: usize = 16;
@@ -82,6 +82,20 @@ impl Runtime {
     fn relay_findings(&self) -> impl Iterator<Item = Finding> {
         self.relays.findings().filter(|_| self.node.fence().is_none())
     }
+
+    /// Reads the store for a peer on a blocking thread. Returns false if too many such reads are in flight.
+    fn read(&self, read: impl FnOnce(&SledReader) -> Result<Event, StoreError> + Send + 'static) -> bool {
+        let Ok(permit) = Arc::clone(&self.loads).try_acquire_owned() else { return false };
+        let reader = self.reader.clone();
+        let to_loop = self.to_loop.clone();
+        tokio::task::spawn_blocking(move || {
+            let event = read(&reader).map_or_else(WorkerEvent::ReadFailed, WorkerEvent::Node);
+            drop(permit);
+            // The receiver is gone once the loop has ended.
+            let _ = to_loop.blocking_send(event);
+        });
+        true
+    }
 }
 
 impl Ports for Runtime {
@@ -109,21 +123,13 @@ impl Ports for Runtime {
         self.disk.stage(group, batch);
     }
 
-    fn load(&mut self, load: Load) -> bool {
-        let Ok(permit) = Arc::clone(&self.loads).try_acquire_owned() else { return false };
-        let (reader, to_loop) = (self.reader.clone(), self.to_loop.clone());
-        tokio::task::spawn_blocking(move || {
-            let Load { peer, from, bytes_max } = load;
-            // Waiting for a lagging indexer would leave the peer with nothing. The engine asks again for the rest.
-            let event = match reader.ready_records(from, bytes_max) {
-                Ok(records) => WorkerEvent::Node(Event::Loaded { peer, from, records }),
-                Err(error) => WorkerEvent::ReadFailed(error),
-            };
-            drop(permit);
-            // The receiver is gone once the loop has ended.
-            let _ = to_loop.blocking_send(event);
-        });
-        true
+    fn load(&mut self, Load { peer, from, bytes_max }: Load) -> bool {
+        // Waiting for a lagging indexer would leave the peer with nothing. The engine asks again for the rest.
+        self.read(move |reader| Ok(Event::Loaded { peer, from, records: reader.ready_records(from, bytes_max)? }))
+    }
+
+    fn read_root(&mut self, peer: NodeId, size: u64) -> bool {
+        self.read(move |reader| Ok(Event::RootRead { peer, size, root: reader.ready_root(size)? }))
     }
 
     fn lookup(&mut self, lookup: Lookup) -> Option<Event> {

@@ -17,7 +17,7 @@ const CODES: &str = "\
     no_quorum not_found not_permitted not_proven not_reversible not_sent not_signed outcome_unknown overloaded reply_too_long \
     slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unreachable \
     no_witnesses not_witnessed other_cluster unsupported upgrade_required user_lookup_timeout wrong_asset wrong_keys wrong_method wrong_socket \
-    no_movements fenced batch_too_large";
+    no_movements fenced forked batch_too_large";
 /// The verbs that only events have.
 const EVENT_VERBS: &str = "expire draw partial_post adjust";
 const HOLD_STATUSES: &str = "pending posted voided expired";

@@ -3,7 +3,7 @@
 use std::f64::consts::{PI, TAU};
 
 use maud::{Markup, html};
-use raftbank_frontend::members::{Member, UNREACHABLE};
+use raftbank_frontend::members::{FORKED, Member, UNREACHABLE};
 
 use super::status_poller::Snapshot;
 
@@ -24,7 +24,8 @@ pub fn draw(snapshot: &Snapshot, is_clickable: bool) -> Markup {
         let angle = first + TAU * at as f64 / members.len() as f64;
         (CENTRE.0 + RING.0 * angle.cos(), CENTRE.1 + RING.1 * angle.sin())
     };
-    let highest = members.iter().filter_map(|member| member.height).max().unwrap_or(0);
+    let on_this_chain = members.iter().filter(|member| member.role != FORKED);
+    let highest = on_this_chain.filter_map(|member| member.height).max().unwrap_or(0);
     // Relays go below the lowest node and its caption.
     let relays = (0..members.len()).map(|at| position(at).1).fold(0.0, f64::max).round() + NODE + 28.0;
     let height = if snapshot.relays.is_empty() { relays } else { relays + 48.0 };
@@ -73,7 +74,7 @@ fn node(member: &Member, (x, y): (f64, f64), highest: u64) -> Markup {
             circle class={ "node " (member.role) } cx=(x) cy=(y) r=(NODE) {}
             text x=(x) y=(y - 3.0) font-weight="600" { (short(&member.id, 8)) title { (member.id) } }
             text.role x=(x) y=(y + 13.0) { (member.role) }
-            @if behind > 0 && member.role != UNREACHABLE { text.faint x=(x) y=(y + NODE + 14.0) { (behind) " behind" } }
+            @if behind > 0 && ![UNREACHABLE, FORKED].contains(&member.role) { text.faint x=(x) y=(y + NODE + 14.0) { (behind) " behind" } }
         }
     }
 }

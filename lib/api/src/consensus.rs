@@ -23,12 +23,14 @@ pub struct ConsensusReply {
     pub peers: Vec<(String, Standing, u64)>,
     /// The newest records, oldest first, if they were asked for.
     pub log: Option<Vec<LogRecord>>,
+    /// The peers that are running, and have committed other blocks than this node.
+    pub forked: Vec<String>,
 }
 
 impl ConsensusReply {
     /// A reply without vote, peers and log.
     pub fn new(status: StatusReply, engine: String) -> Self {
-        Self { status, engine, vote: None, peers: Vec::new(), log: None }
+        Self { status, engine, vote: None, peers: Vec::new(), log: None, forked: Vec::new() }
     }
 }
 

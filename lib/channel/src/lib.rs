@@ -94,6 +94,13 @@ impl Channels {
         }
     }
 
+    /// Drops every session and handshake, and draws all later keys from a new `seed`.
+    pub fn restart(&mut self, seed: [u8; 32], now_ms: u64) {
+        self.random = ChaCha20Rng::from_seed(seed);
+        let keys = std::mem::take(&mut self.peers).into_iter().map(|(id, peer)| (id, peer.key));
+        self.set_peers(keys, now_ms);
+    }
+
     /// The lower-numbered node initiates first, so that a pair usually needs only one handshake.
     fn first_initiation_ms(&self, id: u16, now_ms: u64) -> u64 {
         if self.own.id < id { now_ms } else { now_ms + self.backoff_ms }

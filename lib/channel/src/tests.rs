@@ -63,6 +63,21 @@ fn payloads_of_any_length_round_trip() {
 }
 
 #[test]
+fn copies_of_one_memory_share_no_nonce_or_ephemeral_key_after_a_restart() {
+    let initiations = [1, 2].map(|seed| {
+        let mut pair = connected();
+        pair[0].restart([seed; 32], 10);
+        assert_eq!(pair[0].seal(2, b"under an old counter"), None);
+        let (_, initiation) = pair[0].tick(10).remove(0);
+        deliver(&mut pair, vec![(1, initiation.clone())], 10);
+        let frame = pair[0].seal(2, b"again").unwrap();
+        assert_eq!(pair[1].open(1, &frame, 10).unwrap().payload.unwrap(), b"again");
+        initiation
+    });
+    assert_ne!(initiations[0][HEAD_BYTES..][..32], initiations[1][HEAD_BYTES..][..32]);
+}
+
+#[test]
 fn oversized_payload_is_dropped_and_the_session_continues() {
     let [mut one, mut two] = connected();
     assert_eq!(one.seal(2, &vec![7; CHUNKS_MAX * CHUNK_BYTES]), None);

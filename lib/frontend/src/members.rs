@@ -13,6 +13,8 @@ use crate::words::ago;
 
 /// The role of a member that no responding node is in contact with.
 pub const UNREACHABLE: &str = "unreachable";
+/// The role of a member that has another chain than the node that reports it.
+pub const FORKED: &str = "forked";
 /// The role of a leader that has yet to learn of its successor.
 pub const DEPOSED: &str = "deposed";
 
@@ -28,6 +30,7 @@ pub struct NodeView {
     /// Its newest records, oldest first, if they were asked for.
     pub log: Option<Vec<LogRecord>>,
     peers: Vec<(String, Standing, u64)>,
+    forked: Vec<String>,
 }
 
 impl NodeView {
@@ -38,8 +41,8 @@ impl NodeView {
     pub async fn read(node: &NodeClient, with_log: bool) -> Result<Self, ApiError> {
         match node.ask(NodeRequest::Consensus { with_log }).await {
             Ok(NodeReply::Consensus(reply)) => {
-                let ConsensusReply { status, engine, vote, peers, log, .. } = *reply;
-                Ok(Self { status, engine: Some(engine), vote, log, peers })
+                let ConsensusReply { status, engine, vote, peers, log, forked, .. } = *reply;
+                Ok(Self { status, engine: Some(engine), vote, log, peers, forked })
             }
             Ok(_) => Err(ApiError::new(FailKind::Internal, "internal", "the response does not match the request")),
             Err(error) if error.code == UNSUPPORTED => node.status().await.map(Self::from),
@@ -65,6 +68,7 @@ impl NodeView {
         let heard = self.peers.iter().find(|(peer, ..)| *peer == id);
         let standing = heard.map(|(_, standing, _)| standing);
         let role = match standing {
+            _ if self.forked.contains(&id) => FORKED,
             _ if !member.reachable => UNREACHABLE,
             Some(standing) => standing.role.as_str(),
             None if status.leader.as_ref() == Some(&id) => NodeRole::Leader.as_str(),
@@ -85,7 +89,7 @@ impl NodeView {
 
 impl From<StatusReply> for NodeView {
     fn from(status: StatusReply) -> Self {
-        Self { status, engine: None, vote: None, log: None, peers: Vec::new() }
+        Self { status, engine: None, vote: None, log: None, peers: Vec::new(), forked: Vec::new() }
     }
 }
 
@@ -94,7 +98,7 @@ impl From<StatusReply> for NodeView {
 pub struct Member {
     /// Its name.
     pub id: String,
-    /// Its role in consensus, [`DEPOSED`] or [`UNREACHABLE`].
+    /// Its role in consensus, [`DEPOSED`], [`FORKED`] or [`UNREACHABLE`].
     pub role: &'static str,
     /// Its term.
     pub term: Option<u64>,
@@ -150,6 +154,10 @@ pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
     for member in &mut members {
         if member.is_leader() && member.term.is_some() && member.term < newest_term {
             member.role = DEPOSED;
+        }
+        // Its own row would make the longer of two chains look like the newest.
+        if nodes.iter().any(|node| node.status.role == NodeRole::Leader && node.forked.contains(&member.id)) {
+            member.role = FORKED;
         }
     }
     members

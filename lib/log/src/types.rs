@@ -2,7 +2,7 @@
 
 use crate::{error::StoreError, meta::Meta};
 use raftbank_consensus::{Durable, Entry, Index, NodeId, Record, Term, Write};
-use raftbank_ledger::{Delta, Fetched, Hash, NodeName, RequestId, State};
+use raftbank_ledger::{Delta, Fetched, Hash, NodeName, RequestId, State, merkle};
 use std::collections::BTreeMap;
 
 /// Writes that are persisted together: first those of consensus, in order, then the applied records.
@@ -123,6 +123,20 @@ pub trait Reader: Send + Sync + Clone {
     /// # Errors
     /// `Io` or `Corrupt`, also if the node should exist but does not.
     fn log_node(&self, level: u8, index: u64) -> Result<Option<Hash>, StoreError>;
+
+    /// Returns the root of the log tree over the first `size` blocks, or `None` until all of them are applied.
+    ///
+    /// # Errors
+    /// As [`Reader::log_node`].
+    fn log_root(&self, size: u64) -> Result<Option<Hash>, StoreError> {
+        let mut root = None;
+        // Each set bit of the size stands for a complete subtree, and the lowest for the rightmost.
+        for level in (0..64).filter(|level| size >> level & 1 == 1) {
+            let Some(left) = self.log_node(level, (size >> level) - 1)? else { return Ok(None) };
+            root = Some(root.map_or(left, |right| merkle::node_hash(&left, &right)));
+        }
+        Ok(root)
+    }
 
     /// Visits the records as the log itself stores them, from 0 on, until `each` returns false. [`Reader::records`] may
     /// serve old ones from a derived copy.

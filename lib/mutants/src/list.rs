@@ -318,6 +318,18 @@ mutants! {
     PromiseNotDurable "promise-not-durable"
         "A node promises records that it has not synced, and is fenced after a power cut."
 
+    // Forks.
+    ForkNotSeen "fork-not-seen"
+        "Two nodes that have committed different blocks go on working with each other."
+    ForeignPromisesCount "foreign-promises-count"
+        "A node believes the promises of a peer whose chain it has not compared, so a stray node fences a member."
+    MemberTakenForClone "member-taken-for-clone"
+        "A reverted quorum fences the intact member as a clone, and reports no fork."
+    QuorumTakenForClones "quorum-taken-for-clones"
+        "The intact member takes a reverted quorum for clones, and reports no fork."
+    CloneRaisesFork "clone-raises-fork"
+        "A clone of a member that is known to be on this chain is reported as a fork."
+
     // Conditional writes.
     ConditionIgnored "condition-ignored"
         "The leader executes a write with a revoked token."

@@ -48,6 +48,13 @@ pub enum Action {
         /// Stop after this many bytes (at least one record is returned).
         bytes_max: usize,
     },
+    /// Read an old root of the log tree from the store and report `Event::RootRead`.
+    ReadRoot {
+        /// The peer whose report waits for it.
+        peer: NodeId,
+        /// The number of blocks under the root.
+        size: u64,
+    },
     /// Look up ids in the archive and report `Event::Fetched`. If that fails, the process must exit: a missing id would
     /// be taken for a new one.
     Lookup(Lookup),

@@ -303,6 +303,12 @@ impl Context {
         self.send(to, Body::Beacon { height: standing.height, software, members });
     }
 
+    /// Returns whether a peer may get promises and reports of the chain, given whether its beacon has announced them.
+    pub fn may_send_fencing(&self, is_supported: Option<bool>) -> bool {
+        // A peer whose beacon was lost is asked too. Older binaries skip these messages, except for those of level 1.
+        is_supported.unwrap_or(self.level > LEVEL_MIN) && self.config.level_max >= PROMISES_LEVEL
+    }
+
     /// Responds to a forwarded request. `None` means that this node is not the leader and did not execute this attempt.
     pub fn respond_to_peer(&mut self, to: NodeId, call: CallId, reply: Option<NodeReply>) {
         let mut frame = self.frame(to, Vec::new(), Body::Answer { call, reply }, false);

@@ -57,6 +57,8 @@ pub trait Ports {
     fn persist(&mut self, group: Option<u64>, batch: Batch);
     /// Queues a read that ends in [`Event::Loaded`]. Returns false if it cannot be queued now.
     fn load(&mut self, load: Load) -> bool;
+    /// Queues a read that ends in [`Event::RootRead`]. Returns false if it cannot be queued now.
+    fn read_root(&mut self, peer: NodeId, size: u64) -> bool;
     /// Reads the archive. Returns the [`Event::Fetched`], or delivers it later.
     fn lookup(&mut self, lookup: Lookup) -> Option<Event>;
     /// Responds to a client. Returns false if the client has disconnected.
@@ -157,6 +159,13 @@ impl Driver {
         }
     }
 
+    /// Reports that the last connection to a relay was lost, which is all that a machine notices of being reverted or
+    /// cloned together with its memory. It must not reuse nonces or ephemeral keys, so it gets a new random `seed`.
+    pub fn links_lost(&mut self, seed: [u8; 32], now: Now) {
+        self.handshakes.clear();
+        self.channels.restart(seed, now.mono_ms);
+    }
+
     /// Queues an event.
     pub fn push(&mut self, event: Event) {
         self.events.push_back(event);
@@ -254,6 +263,11 @@ impl Driver {
                 Action::Load { peer, from, bytes_max } => {
                     if !ports.load(Load { peer, from, bytes_max }) {
                         self.after_tick.push(Event::Loaded { peer, from, records: Vec::new() });
+                    }
+                }
+                Action::ReadRoot { peer, size } => {
+                    if !ports.read_root(peer, size) {
+                        self.after_tick.push(Event::RootRead { peer, size, root: None });
                     }
                 }
                 Action::Reply { token, reply, last } => {

@@ -5,7 +5,7 @@ use raftbank_api::relay_list::RelayReport;
 use raftbank_api::route::Routed;
 use raftbank_api::{OldClient, RelayConnection};
 use raftbank_consensus::{NodeId, Record};
-use raftbank_ledger::Fetched;
+use raftbank_ledger::{Fetched, Hash};
 
 /// The time of an event. The monotonic clock drives every deadline. The wall clock only stamps blocks and is compared
 /// with the peers' clocks.
@@ -87,6 +87,15 @@ pub enum Event {
         from: u64,
         /// Consecutive records starting at `from`; empty if they could not be read.
         records: Vec<Record>,
+    },
+    /// The result of `Action::ReadRoot`.
+    RootRead {
+        /// The peer whose report waits for it.
+        peer: NodeId,
+        /// The size that was requested.
+        size: u64,
+        /// The root; `None` if it cannot be read now.
+        root: Option<Hash>,
     },
     /// The result of `Action::Lookup`.
     Fetched {

@@ -23,6 +23,7 @@
 //! | `archive` | lookups of the ids, holds and refunds that the ledger has evicted |
 //! | `peers` | accepting peer messages; liveness, clocks and divergence |
 //! | `fencing` | keeping old copies and duplicates of a member out |
+//! | `forks` | comparing chains with peers, and keeping two ledgers apart |
 //! | [`relay_list`] | which relays the node dials and trusts |
 //! | `leadership` | role and term, leadership transfer, graceful shutdown |
 //! | `membership` | membership changes, key rotation, rolling upgrades |
@@ -45,6 +46,7 @@ mod context;
 pub mod driver;
 mod event;
 mod fencing;
+mod forks;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -73,6 +75,7 @@ pub use self::config::{
 };
 pub use self::event::{Event, LinkChange, Now};
 pub use self::fencing::state::Fence;
+pub use self::forks::state::Fork;
 pub use self::health::consensus::log_record;
 pub use self::membership::roster::roster;
 pub use self::node::{Node, protocol};

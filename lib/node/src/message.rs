@@ -171,6 +171,34 @@ pub enum Body {
         /// The sender's promise. `None` until it has checked itself against the receiver's memory, which it asks for.
         own: Option<Promise>,
     },
+    /// A step in the comparison of two chains. Not sent to peers whose beacon has no standing, such as 0.6.0.
+    Chain(ChainReport),
+}
+
+/// What a node tells a peer about its chain. A size is a number of blocks.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ChainReport {
+    /// A random number, drawn when the sender's process started.
+    pub process: u64,
+    /// The sender's current term and its last committed record.
+    pub committed: Promise,
+    /// The size of its chain.
+    pub size: u64,
+    /// A size, and the root of its log tree there: at the tip, unless it responds to a question.
+    pub root: (u64, [u8; 32]),
+    /// Asks for the receiver's root at this size, or at its tip if that is lower.
+    pub wants: Option<u64>,
+    /// Set if the sender has found that the receiver's process with this number has another chain.
+    pub verdict: Option<(u64, Verdict)>,
+}
+
+/// What a node makes of a peer that has another chain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Verdict {
+    /// Either of the two may be the original.
+    Differs,
+    /// The peer is a copy: the sender has seen its member on the sender's own chain since the two parted.
+    Clone,
 }
 
 impl Body {
@@ -189,7 +217,7 @@ impl Body {
             Self::Forward { request, .. } => request.level(),
             Self::Survey { .. } | Self::Surveyed { .. } => 2,
             Self::Proposed { .. } | Self::Relays(_) => 3,
-            Self::Promises { .. } => PROMISES_LEVEL,
+            Self::Promises { .. } | Self::Chain(_) => PROMISES_LEVEL,
             Self::ConsensusAt { level, .. } => *level,
         }
     }
@@ -200,7 +228,7 @@ impl Body {
             Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.kind(),
             Self::Forward { .. } => "forward",
             Self::Answer { .. } => "answer",
-            Self::Beacon { .. } | Self::Relays(_) | Self::Promises { .. } => "heartbeat",
+            Self::Beacon { .. } | Self::Relays(_) | Self::Promises { .. } | Self::Chain(_) => "heartbeat",
             Self::Members { .. } => "members",
             Self::SignHead { .. } => "sign-head",
             Self::HeadSigned { .. } => "head-signed",
@@ -240,6 +268,9 @@ impl fmt::Display for Body {
             Self::Beacon { height, .. } => write!(f, "is alive, at block {height}"),
             Self::Relays(_) => write!(f, "reports its relays"),
             Self::Promises { yours, .. } => write!(f, "remembers that it has stored index {}", yours.index),
+            Self::Chain(ChainReport { root: (size, _), .. }) => {
+                write!(f, "shows the root of its chain up to block {}", size.saturating_sub(1))
+            }
             Self::Members { .. } => write!(f, "sends the latest member list"),
             Self::SignHead { size, .. } => {
                 write!(f, "requests a signature for the chain up to block {}", size.saturating_sub(1))

@@ -18,6 +18,7 @@ use crate::config::NodeConfig;
 use crate::context::Context;
 use crate::event::Now;
 use crate::fencing::state::Fencing;
+use crate::forks::state::Fork;
 use crate::health::disk::DiskHealth;
 use crate::health::findings::Health;
 use crate::health::watchers::Watchers;
@@ -67,6 +68,7 @@ pub struct Node {
     pub(crate) relay_reports: RelayReports,
     pub(crate) divergence: Divergence,
     pub(crate) fencing: Fencing,
+    pub(crate) fork: Option<Fork>,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) survey: Survey,
     pub(crate) key_checks: Vec<KeyCheck>,
@@ -124,6 +126,7 @@ impl Node {
             relay_reports: RelayReports::default(),
             divergence: Divergence::default(),
             fencing: Fencing::default(),
+            fork: None,
             survey: Survey::default(),
             key_checks: Vec::new(),
             signer_checks: Vec::new(),

@@ -49,6 +49,7 @@ impl Node {
             Event::Synced { group } => self.synced(group),
             Event::StoreBusy { age_ms } => self.disk.store_busy(age_ms, &self.cx),
             Event::Loaded { peer, from, records } => self.inputs.push_back(Input::Loaded { peer, from, records }),
+            Event::RootRead { peer, size, root } => self.root_read(peer, size, root),
             Event::Fetched { job, fetched } => self.fetched(job, fetched),
             Event::Archived { height } => self.archived(height),
             Event::Mined { job, nonce } => self.mined(job, nonce),
@@ -74,7 +75,10 @@ impl Node {
         self.expire_requests();
         self.retry_requests();
         if self.peers.beacon(self.standing(), &mut self.cx) {
-            self.cx.others().into_iter().for_each(|peer| self.send_promises(peer));
+            for peer in self.cx.others() {
+                self.send_chain(peer);
+                self.send_promises(peer);
+            }
         }
         self.review_fencing();
         self.survey.tick(&self.peers, &mut self.cx);

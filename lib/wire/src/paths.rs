@@ -224,6 +224,11 @@ impl Paths {
         })
     }
 
+    /// Returns whether any relay is connected.
+    pub fn is_linked(&self) -> bool {
+        self.relays.values().any(|relay| relay.connection.connected)
+    }
+
     /// Records that this relay was the first to deliver a frame from `member`.
     pub fn was_quickest(&mut self, relay: usize, member: u16) {
         self.fastest.insert(member, relay);

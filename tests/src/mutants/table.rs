@@ -61,6 +61,10 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::FencedInService | Mutant::FencedAfterKill | Mutant::PromiseNotDurable => {
             vec![Named("node", "tests::fencing")]
         }
+        Mutant::ForkNotSeen | Mutant::MemberTakenForClone | Mutant::CloneRaisesFork => {
+            vec![Named("node", "tests::forks"), ClusterSim]
+        }
+        Mutant::ForeignPromisesCount | Mutant::QuorumTakenForClones => vec![Named("node", "tests::forks")],
         Mutant::ReplacedBlockKept => vec![Named("node", "lost_blocks_are_retried_although_the_new_log_is_shorter")],
         Mutant::RepeatInBlockTwice | Mutant::LinkedKeepsFirstLeg => {
             vec![Named("ledger", "refusal_names_its_leg_and_account_as_the_block_had_left_them")]

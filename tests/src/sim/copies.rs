@@ -78,9 +78,10 @@ impl World {
         Ok(())
     }
 
-    /// Only a copy is ever reported as one.
+    /// Only a copy is ever reported as one, and no fault looks like a fork.
     pub(super) fn check_copy_warning(&self, node: NodeId, text: &str) -> Result<(), Violation> {
-        let is_about_copy = text.starts_with("node.copy: ") || text.starts_with("cluster.copy: ");
+        let is_about_copy =
+            ["node.copy: ", "cluster.copy: ", "cluster.forked: "].iter().any(|check| text.starts_with(check));
         if is_about_copy && !self.machine(node).is_copy && !self.betrayed {
             violated!("{node:?} is genuine and reports {text}");
         }

@@ -2,7 +2,9 @@
 
 use raftbank_api::NodeRequest;
 use raftbank_consensus::NodeId;
+use raftbank_ledger::Hash;
 use raftbank_node as node;
+use raftbank_node::testing::Effect;
 use raftbank_store::Store;
 
 use super::answers;
@@ -19,6 +21,7 @@ impl World {
             | Event::SyncDone { node, epoch }
             | Event::MarkDue { node, epoch }
             | Event::Loaded { node, epoch, .. }
+            | Event::RootRead { node, epoch, .. }
             | Event::Flush { node, epoch }
             | Event::Archived { node, epoch, .. }
             | Event::Fetched { node, epoch, .. }
@@ -173,6 +176,10 @@ impl World {
                     violated!("{node:?} cannot read its records: {error}");
                 }
             }
+            Event::RootRead { peer, size, .. } => {
+                self.counts.root_reads += 1;
+                process.complete(Effect::ReadRoot(peer, size), None);
+            }
             Event::Flush { .. } => return self.flush(node),
             Event::Archived { height, .. } => process.driver.push(node::Event::Archived { height }),
             Event::Fetched { job, fetched, .. } => {
@@ -197,6 +204,12 @@ impl World {
             }
             Event::WindowExpired { window, .. } => process.driver.push(node::Event::WindowExpired { window }),
             Event::Link { change, .. } => {
+                if let node::LinkChange::Relays(relays) = &change {
+                    let is_linked = relays.iter().any(|relay| relay.connected);
+                    if std::mem::replace(&mut process.knows_link, is_linked) && !is_linked {
+                        process.driver.links_lost(Hash::of(&[&self.kernel.rng.any().to_be_bytes()]).0, now);
+                    }
+                }
                 process.driver.link(change, now);
                 self.link_changed(node);
             }

@@ -43,6 +43,12 @@ pub enum Event {
         epoch: u64,
         load: Load,
     },
+    RootRead {
+        node: NodeId,
+        epoch: u64,
+        peer: NodeId,
+        size: u64,
+    },
     /// The machine's archive takes more blocks.
     Flush {
         node: NodeId,

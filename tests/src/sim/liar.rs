@@ -129,8 +129,8 @@ fn is_harmless(body: &Body, liar: &Machine, victim: &Victim<'_>) -> bool {
         // A member may legitimately request these, and would control the cluster with them.
         Body::Forward { request: NodeRequest::ChangeMembers { .. } | NodeRequest::Finalize { .. }, .. } => false,
         Body::Answer { .. } | Body::Proposed { .. } | Body::HeadSigned { .. } | Body::Surveyed { .. } => false,
-        // It would overstate its own promise, or accuse the victim of being an old copy.
-        Body::Promises { .. } => false,
+        // It would overstate its own promise, or accuse the victim of being an old copy or of having another chain.
+        Body::Promises { .. } | Body::Chain(_) => false,
         _ => true,
     }
 }

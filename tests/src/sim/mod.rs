@@ -32,6 +32,7 @@ mod dispatch;
 mod effects;
 mod event;
 mod faults;
+mod forks;
 mod hung_disks;
 mod level2;
 mod level3;

@@ -75,7 +75,8 @@ impl Simulation for World {
         self.finish_move()?;
         check_nothing_waits(self)?;
         quiesce(self)?;
-        check_final_state(self)
+        check_final_state(self)?;
+        self.fork_ledger(setup)
     }
 
     fn handle(&mut self, event: Event) -> Result<(), Violation> {

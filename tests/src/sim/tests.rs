@@ -19,7 +19,7 @@ const RARE: [&str; 2] = ["disks rolled back and refused", "flipped balances foun
 fn seeds_hold_every_rule_and_see_every_fault() {
     // Even the short form must reach every situation of a pipeline, and every step of a wallet.
     let is_required = |event: &str| {
-        ["pipeline: ", "wallets: ", "settings: ", "upgrades finalized", "movement receipts"]
+        ["pipeline: ", "wallets: ", "settings: ", "forks: ", "upgrades finalized", "movement receipts"]
             .iter()
             .any(|start| event.starts_with(start))
     };

@@ -74,6 +74,10 @@ impl World {
                     let delay_us = self.kernel.rng.range(100, 5_000);
                     self.later(delay_us, Event::Loaded { node, epoch, load });
                 }
+                Effect::ReadRoot(peer, size) => {
+                    let delay_us = self.kernel.rng.range(100, 5_000);
+                    self.later(delay_us, Event::RootRead { node, epoch, peer, size });
+                }
                 Effect::Lookup(lookup) => self.look_up(node, lookup)?,
                 Effect::Reply { token, reply, last, writes } => {
                     let replied = self.replied(node, token, reply, last, writes);

@@ -84,8 +84,8 @@ fn dropped(member: &MemberDiagnosis) -> Vec<Finding> {
                  (journalctl -k) on both machines and on the relay's"
             }
             "wrong_record" | "impossible" => {
-                "first compare bankctl block HEIGHT on every node; then stop the node that disagrees and check \
-                 its data for corruption with raftbankd --verify"
+                "keep every data directory, and compare the two nodes with bankctl diff. If each has payments of its \
+                 own, see runbook.md, Forked ledger; otherwise check each for corruption with raftbankd --verify"
             }
             _ => return None, // the node reports these while they last
         };

@@ -41,7 +41,24 @@ impl Replica {
 
     /// Whether this node has everything that it is said to have promised.
     pub fn keeps(&self, promise: Promise) -> bool {
-        self.hard.term >= promise.term && self.log.term_at(promise.index) == Some(promise.record_term)
+        self.hard.term >= promise.term && self.has_record(promise)
+    }
+
+    /// Whether this node's log has the record of a promise.
+    pub fn has_record(&self, promise: Promise) -> bool {
+        self.log.term_at(promise.index) == Some(promise.record_term)
+    }
+
+    /// This node's current term and its last committed record, durable or not.
+    pub fn committed(&self) -> Promise {
+        Promise { term: self.hard.term, ..self.promise_up_to(self.log.commit()) }
+    }
+
+    /// Whether what a peer has [committed](Replica::committed) cannot belong to the same history as this log: another
+    /// record is committed here, or this node leads that term or a later one and lacks it (leader completeness, §3.6.1).
+    pub fn contradicts(&self, committed: Promise) -> bool {
+        let is_later_leader = matches!(self.state, RoleState::Leader(_)) && self.hard.term >= committed.term;
+        (is_later_leader || committed.index <= self.log.commit()) && !self.has_record(committed)
     }
 
     /// Whether a peer has told this leader that it lacks a record which it had acknowledged.

@@ -39,7 +39,8 @@ impl Checkpoints {
     /// Returns the size of the head that these voters are asked to sign for the change at this height.
     fn common_size(&self, height: u64, voters: &[(MemberNumber, &Member)], peers: &Peers, cx: &Context) -> u64 {
         // A voter below the cluster's feature level gets no further blocks, but can still sign those that it has.
-        let live = peers.live(cx).map(|(id, peer)| (id, peer.height)).chain([(cx.id(), self.size() - 1)]);
+        let on_this_chain = peers.live(cx).filter(|(_, peer)| !peer.comparison.is_conflict());
+        let live = on_this_chain.map(|(id, peer)| (id, peer.height)).chain([(cx.id(), self.size() - 1)]);
         let reached = live.filter(|(id, _)| voters.iter().any(|(number, _)| NodeId(*number) == *id));
         let heights = reached.map(|(_, height)| height).collect();
         let size = rules::height_to_sign(height, heights, voters.len()).saturating_add(1);

@@ -2,10 +2,9 @@
 
 use raftbank_api::fencing::{FenceCause, Incumbent};
 use raftbank_consensus::{Input, NodeId, Promise};
-use raftbank_ledger::LEVEL_MIN;
 
-use crate::fencing::state::{FENCED, Fence, IS_FENCED};
-use crate::message::{Body, PROMISES_LEVEL};
+use crate::fencing::state::{FENCED, Fence, HAD_SEEN, IS_FENCED};
+use crate::message::Body;
 use crate::node::Node;
 use crate::rules;
 
@@ -32,7 +31,7 @@ impl Node {
     }
 
     /// Returns whether this node works with a peer, and has had a leader within the time that elections take.
-    fn is_in_service(&self) -> bool {
+    pub(crate) fn is_in_service(&self) -> bool {
         let has_peer = || self.peers.live(&self.cx).any(|(id, _)| self.peers.works_with(id));
         self.fencing.led_ms.is_some_and(|led_ms| self.cx.is_recent(led_ms)) && has_peer()
     }
@@ -66,8 +65,7 @@ impl Node {
         let Some(check) = self.peers.promises_mut(to) else { return };
         // Acknowledgements are more recent than the peer's own reports.
         check.promised = check.promised.merge(self.engine.promise_of(to).unwrap_or_default());
-        // A peer whose beacon was lost is asked too. Older binaries skip the message, except for those of level 1.
-        if check.is_supported.unwrap_or(self.cx.level() > LEVEL_MIN) && self.cx.config().level_max >= PROMISES_LEVEL {
+        if self.cx.may_send_fencing(check.is_supported) {
             let own = check.has_passed.then(|| self.engine.promise());
             self.cx.send(to, Body::Promises { incarnation, yours: check.promised, own });
         }
@@ -100,11 +98,14 @@ impl Node {
             return;
         }
         match peers_own {
+            // A record that this node lacks may be of a clone's own history, which the original could never show.
+            Some(promise) if !self.engine.has_record(promise) => {}
             Some(promise) => check.promised = check.promised.merge(promise),
             None => self.send_promises(from),
         }
         if !had_passed {
-            // The peer's consensus messages were dropped until now.
+            // The peer's consensus messages were dropped until now, and it has dropped this node's checkpoint.
+            self.checkpoints.send_latest(from, &mut self.cx);
             self.inputs.push_back(Input::LinkReset(from));
             self.reroute();
         }
@@ -113,7 +114,7 @@ impl Node {
     fn describe_loss(&self, peer: NodeId, Promise { term, index, .. }: Promise) -> String {
         let own = self.engine.status();
         format!(
-            "{} had seen it store record {index} and reach term {term}, but it was at record {} and term {}",
+            "{}{HAD_SEEN} store record {index} and reach term {term}, but it was at record {} and term {}",
             self.cx.name(peer),
             own.last_index,
             own.term

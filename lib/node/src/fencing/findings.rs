@@ -11,7 +11,7 @@ const STOP_CLONE: &str = "run systemctl disable --now raftbankd on the clone, an
                           bankctl restore instead";
 
 impl Node {
-    /// Reports that this node is fenced. Its other findings are mere consequences, and their advice would do harm.
+    /// Reports that this node is fenced.
     pub(crate) fn fenced(&self) -> Option<Finding> {
         let fence = self.fence()?;
         let name = self.cx.name(self.cx.id());
@@ -21,11 +21,18 @@ impl Node {
             fence.evidence
         );
         let remedy = match fence.cause {
-            FenceCause::OldCopy => format!(
-                "if this machine is a clone, {STOP_CLONE}. If it is the real {name}, {}. If all machines were reverted \
-                 on purpose, stop all nodes, delete the file `fenced` in each data directory, and start them {RUNBOOK}",
-                rebuild(name)
-            ),
+            // It has left the relays, so it cannot know whether the others still have a quorum.
+            FenceCause::OldCopy => {
+                let known = fence.exposed_by().map(|peer| format!(" ({peer}, unless it has been since)"));
+                format!(
+                    "if this machine is a clone, {STOP_CLONE}. If it is the real {name}, run bankctl status on a member \
+                     that was not reverted{}. If that shows a leader, {} {RUNBOOK}. If too few members are left for \
+                     that, {}",
+                    known.unwrap_or_default(),
+                    rebuild(name),
+                    refound("that member")
+                )
+            }
             FenceCause::Duplicate => format!(
                 "{STOP_CLONE}. If the other machine is the clone, then delete the file `fenced` in this node's data \
                  directory and restart the node {RUNBOOK}"
@@ -60,6 +67,10 @@ impl Node {
                 ));
             }
         }
+        let clones = Vec::from_iter(self.peers.conflicting(&self.cx).filter(|id| self.is_clone(*id)));
+        if !clones.is_empty() {
+            lines.push(format!("{} is ignored: it is a clone with a history of its own", self.join_names(clones)));
+        }
         if let Some(incumbent) = self.fencing.confirmed_incumbent() {
             lines.push(format!("a process at {} serves as this node too", incumbent.address));
         }
@@ -67,6 +78,11 @@ impl Node {
             return None;
         }
         let remedy = match lost.first().map(|id| self.cx.name(*id)) {
+            // Adding a member takes a quorum.
+            Some(_) if !self.has_leader() && !self.peers.has_quorum(&self.cx) => format!(
+                "the other members are no quorum. Start any that are merely down. If there are none, {}",
+                refound(self.cx.name(self.cx.id()))
+            ),
             Some(name) => {
                 format!("unless that is a clone and the real {name} will return, {} {RUNBOOK}", rebuild(name))
             }
@@ -90,4 +106,8 @@ fn rebuild(name: &str) -> String {
         "rebuild it: stop its node and move its data directory aside, run bankctl cluster add {name}=ADDRESS on another \
          member, and bankctl cluster install {name}.bundle on its machine"
     )
+}
+
+fn refound(survivor: &str) -> String {
+    format!("found the cluster anew from {survivor} (runbook.md, Quorum loss)")
 }

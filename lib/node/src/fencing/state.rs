@@ -14,6 +14,9 @@ pub(crate) const FENCED: &str = "fenced";
 pub(crate) const IS_FENCED: &str =
     "this node is a copy of a member and stays out of the cluster; bankctl status says what to do";
 
+/// In the evidence against an old copy, this follows the name of the member that has exposed it.
+pub(crate) const HAD_SEEN: &str = " had seen it";
+
 /// How long relays must keep naming the same incumbent.
 const CONFIRM_MS: u64 = 2_000;
 /// How long a relay's word counts. A node that a relay refuses tries again within five seconds.
@@ -28,6 +31,13 @@ pub struct Fence {
     pub cause: FenceCause,
     /// What exposed it, for the operator.
     pub evidence: String,
+}
+
+impl Fence {
+    /// Returns the member that has exposed an old copy. A released data directory has its name only in the text.
+    pub(super) fn exposed_by(&self) -> Option<&str> {
+        self.evidence.split_once(HAD_SEEN).map(|(name, _)| name)
+    }
 }
 
 /// The exchange of promises with one peer.

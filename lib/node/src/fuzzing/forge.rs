@@ -12,7 +12,7 @@ use super::program::Program;
 use super::values::MEMBERS;
 use super::{requests, values};
 use crate::membership::roster::roster;
-use crate::message::{Body, CallId, DropReason};
+use crate::message::{Body, CallId, ChainReport, DropReason, Verdict};
 use crate::node::Node;
 use crate::testing::signer;
 
@@ -71,11 +71,28 @@ impl Victim<'_> {
                     index: program.near(status.last_index),
                     record_term: program.near(status.term),
                 };
-                Body::Promises { incarnation: Some(self.incarnation), yours: promise(), own: Some(promise()) }
+                let (yours, own) = (promise(), promise());
+                match program.byte() & 1 {
+                    0 => Body::Promises { incarnation: Some(self.incarnation), yours, own: Some(own) },
+                    _ => self.forge_chain(own, program),
+                }
             }
             _ => forge_checkpoint(self.node, from, program),
         };
         raftbank_codec::encode(&body)
+    }
+
+    fn forge_chain(&self, committed: Promise, program: &mut Program<'_>) -> Body {
+        let log = self.node.state().log();
+        let verdicts = [None, None, Some(Verdict::Differs), Some(Verdict::Clone)];
+        Body::Chain(ChainReport {
+            process: (program.byte() & 1).into(),
+            committed,
+            size: program.near(log.size()),
+            root: (program.near(log.size()), if program.byte() & 1 == 0 { log.root().0 } else { [7; 32] }),
+            wants: (program.byte() & 1 == 0).then(|| program.near(log.size())),
+            verdict: verdicts[usize::from(program.byte() & 3)].map(|verdict| (self.process, verdict)),
+        })
     }
 
     fn forge_consensus(&self, from: u8, wall_ms: u64, program: &mut Program<'_>) -> Vec<u8> {

@@ -44,8 +44,10 @@ impl Node {
         if !self.health.begin_check(self.chain.applied(), &self.cx) {
             return;
         }
-        if let Some(fenced) = self.fenced() {
-            return self.health.report(vec![fenced], 0, &mut self.cx);
+        // All other findings would be mere consequences, and their advice would do harm.
+        if self.fence().is_some() || self.fork().is_some() && self.is_cut_off_by_fork() {
+            let found = self.forked().into_iter().chain(self.fenced()).collect();
+            return self.health.report(found, 0, &mut self.cx);
         }
         let engine = self.engine.status();
         let disputed = self.disputed(&engine);
@@ -56,6 +58,7 @@ impl Node {
         }
         let [other_cluster, stale_relay, wrong_secret] = RelayProblem::ALL.map(|problem| self.relay_problem(problem));
         let found = [
+            self.forked(),
             self.copies(),
             self.disputes_committed(),
             disputed,
@@ -213,7 +216,9 @@ impl Node {
     fn members_missing(&self) -> Option<Finding> {
         let check = "cluster.majority";
         let missing = self.peers.missing(&self.cx);
-        if missing.is_empty() {
+        // A member with another chain is not down, and has a finding of its own.
+        let conflicting = Vec::from_iter(self.peers.conflicting(&self.cx));
+        if missing.iter().all(|id| conflicting.contains(id)) {
             return None;
         }
         let all = self.cx.members().iter().count();
@@ -302,13 +307,16 @@ impl Node {
         self.peers.reachable(&self.cx).map(|(id, peer)| (id, peer.height)).max_by_key(|(_, height)| *height)
     }
 
-    /// Formats names as in `n1, n2 and n3`.
     pub(crate) fn join_names(&self, ids: impl IntoIterator<Item = NodeId>) -> String {
-        let names: Vec<&str> = ids.into_iter().map(|id| self.cx.name(id)).collect();
-        match &names[..] {
-            [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
-            _ => names.concat(),
-        }
+        join(&Vec::from_iter(ids.into_iter().map(|id| self.cx.name(id))))
+    }
+}
+
+/// Formats names as in `n1, n2 and n3`.
+pub(crate) fn join(names: &[&str]) -> String {
+    match names {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        _ => names.concat(),
     }
 }
 

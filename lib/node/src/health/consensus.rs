@@ -28,6 +28,7 @@ impl Node {
                 reply.peers.push((self.cx.name(id).to_owned(), standing, self.cx.since_ms(heard_ms)));
             }
         }
+        reply.forked = self.peers.conflicting(&self.cx).map(|id| self.cx.name(id).to_owned()).collect();
         if with_log {
             let newest = self.engine.cached_records().rev().take(LOG_RECORDS_MAX as usize);
             let mut log = Vec::from_iter(newest.map(|record| log_record(record, reply.status.commit_index)));

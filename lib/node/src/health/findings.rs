@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_api::{Finding, Level};
 
 use crate::context::Context;
+use crate::forks::state::CHECK_FORKED;
 use crate::health::clocks::{ClockJumpDetector, format_duration};
 
 /// A recurring finding is logged at most this often, and only counted in between.
@@ -73,14 +74,15 @@ impl Health {
         for mut finding in found {
             let record = self.history.entry(finding.check.clone()).or_default();
             let lasted_ms = now_ms - *record.since_ms.get_or_insert(now_ms);
-            if lasted_ms < grace_ms {
+            // A fork was confirmed before it was stored, and a restart must not interrupt its alert.
+            if lasted_ms < grace_ms && finding.check != CHECK_FORKED {
                 continue;
             }
             if finding.level >= Level::Warning && !std::mem::replace(&mut record.is_reported, true) {
                 record.log(&finding, now_ms).into_iter().for_each(|text| cx.warn(text));
             }
-            // The list of missing members already has durations.
-            if !finding.message.ends_with(')') {
+            // The list of missing members already has durations, and a fork may be older than this process.
+            if !finding.message.ends_with(')') && finding.check != CHECK_FORKED {
                 finding.message += &format!(" (for {})", format_duration(lasted_ms));
             }
             self.reported.push(finding);

@@ -97,7 +97,8 @@ impl Node {
             Some(level) => ("this node".to_owned(), level),
             None => {
                 let live = self.peers.live(&self.cx).map(|(id, _)| id);
-                (self.join_names(live.filter(|id| !self.peers.is_reachable(*id, &self.cx))), self.cx.level())
+                let below = live.filter(|id| self.peers.level(*id).is_some_and(|level| level < self.cx.level()));
+                (self.join_names(below), self.cx.level())
             }
         };
         (!who.is_empty()).then(|| {

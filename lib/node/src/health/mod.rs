@@ -7,7 +7,7 @@
 //! - A finding is reported only after it has outlasted an election timeout, since shorter faults heal themselves.
 //! - Nothing here affects consensus or the ledger, except that a leader with a stalled disk hands over.
 
-mod checks;
+pub(crate) mod checks;
 mod clocks;
 pub(crate) mod consensus;
 pub(crate) mod disk;

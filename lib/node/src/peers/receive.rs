@@ -20,6 +20,7 @@ impl Node {
         match self.peers.open(from, payload, &mut self.cx) {
             Some(Inbound::Message(body)) => {
                 self.dispatch(from, body);
+                self.request_root(from);
                 self.request_promises(from);
             }
             Some(Inbound::NewIncarnation { incarnation }) => {
@@ -35,8 +36,15 @@ impl Node {
     }
 
     fn dispatch(&mut self, from: NodeId, body: Body) {
+        let Some(comparison) = self.peers.get(from).map(|peer| &peer.comparison) else { return };
+        let is_trusted = comparison.is_trusted();
         let cx = &mut self.cx;
         match body {
+            Body::Chain(report) => self.receive_chain(from, report),
+            _ if comparison.is_conflict() => {}
+            // The peer would combine the response with its own chain, which may be another. It will retry.
+            Body::Forward { call, .. } if !is_trusted => cx.respond_to_peer(from, call, None),
+            Body::SignHead { .. } | Body::Head { .. } if !is_trusted => {}
             Body::Consensus(message) | Body::ConsensusAt { message, .. } => self.receive_consensus(from, message),
             Body::Forward { call, request } => self.forwarded(from, call, request),
             Body::Answer { call, reply } => {
@@ -155,6 +163,7 @@ impl Node {
             }
             LinkChange::Up(peer) if self.peers.get(peer).is_some() => {
                 self.cx.send_beacon(peer, standing);
+                self.send_chain(peer);
                 self.send_promises(peer);
                 self.relay_reports.link_reset(peer);
                 self.checkpoints.send_latest(peer, &mut self.cx);

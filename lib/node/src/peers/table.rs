@@ -9,6 +9,7 @@ use raftbank_consensus::NodeId;
 
 use crate::context::Context;
 use crate::fencing::state::PromiseCheck;
+use crate::forks::state::Comparison;
 use crate::message::{Body, CHECKS_PROMISES, CallId, DropReason, Envelope, PROMISES_LEVEL};
 use crate::rules;
 
@@ -40,6 +41,8 @@ pub(crate) struct Peer {
     pub refuses_us: Option<(DropReason, u64)>,
     /// The exchange that exposes an old copy.
     pub promises: PromiseCheck,
+    /// The exchange that exposes another chain.
+    pub comparison: Comparison,
 }
 
 impl Peer {
@@ -47,6 +50,7 @@ impl Peer {
         self.heard_ms = None;
         // A machine that is reverted together with its memory notices nothing but its broken connections.
         self.promises.has_passed = false;
+        self.comparison.restart();
     }
 }
 
@@ -97,8 +101,25 @@ impl Peers {
         self.all.get(&id)
     }
 
+    /// Returns `None` until the chains have been compared: promises about another chain do not count.
     pub fn promises_mut(&mut self, id: NodeId) -> Option<&mut PromiseCheck> {
-        self.all.get_mut(&id).map(|peer| &mut peer.promises)
+        self.all.get_mut(&id).filter(|peer| peer.comparison.is_trusted()).map(|peer| &mut peer.promises)
+    }
+
+    pub fn comparison_mut(&mut self, id: NodeId) -> Option<&mut Comparison> {
+        self.all.get_mut(&id).map(|peer| &mut peer.comparison)
+    }
+
+    /// Stops working with a peer until its chain and then its promises have been checked again.
+    pub fn distrust(&mut self, id: NodeId) {
+        if let Some(peer) = self.all.get_mut(&id) {
+            peer.promises.has_passed = false;
+        }
+    }
+
+    /// Returns the live peers that have another chain.
+    pub fn conflicting(&self, cx: &Context) -> impl Iterator<Item = NodeId> {
+        self.live(cx).filter(|(_, peer)| peer.comparison.is_conflict()).map(|(id, _)| id)
     }
 
     /// Returns whether this node may take a peer's consensus messages, and forward requests to it.
@@ -134,9 +155,10 @@ impl Peers {
         Some(self.get(id)?.software.as_ref()?.level)
     }
 
-    /// Returns the live peers that support the cluster's feature level.
+    /// Returns the live peers that support the cluster's feature level, and have no other chain.
     pub fn reachable(&self, cx: &Context) -> impl Iterator<Item = (NodeId, &Peer)> {
-        self.live(cx).filter(|(id, _)| self.level(*id).is_none_or(|level| level >= cx.level()))
+        let on_this_chain = self.live(cx).filter(|(_, peer)| !peer.comparison.is_conflict());
+        on_this_chain.filter(|(id, _)| self.level(*id).is_none_or(|level| level >= cx.level()))
     }
 
     /// Returns the peers heard from within the last four beacon intervals.
@@ -207,6 +229,7 @@ impl Peers {
             peer.software = Some(Software::parse(software));
             let is_announced = software.split(' ').any(|word| word == CHECKS_PROMISES);
             peer.promises.is_supported = Some(is_announced && cx.config().level_max >= PROMISES_LEVEL);
+            peer.comparison.is_supported = Some(peer.standing.is_some() && cx.config().level_max >= PROMISES_LEVEL);
         }
         // The peer may have been upgraded since the last beacon that arrived.
         if let (Body::ConsensusAt { level, .. }, Some(software)) = (&body, &mut peer.software) {

@@ -9,6 +9,7 @@ use crate::archive::lookups::IdQuery;
 use crate::calendar::depends_on_calendar;
 use crate::context::{IS_STOPPING, failed};
 use crate::fencing::state::{FENCED, IS_FENCED};
+use crate::forks::state::{FORKED, IS_FORKED};
 use crate::membership::survey::Requester;
 use crate::message::CallId;
 use crate::node::Node;
@@ -102,6 +103,7 @@ impl Node {
         let ticket = self.tracker.add(parsed, origin, self.chain.height(), &self.cx);
         let (code, message) = match () {
             () if self.fence().is_some() => (FENCED, IS_FENCED),
+            () if self.is_cut_off_by_fork() => (FORKED, IS_FORKED),
             () if self.tracker.is_overloaded() => ("overloaded", IS_OVERLOADED),
             () if self.leadership.is_stopping() => (STOPPING, IS_STOPPING),
             () => return self.route(ticket),

@@ -140,6 +140,21 @@ pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
     plain::is_duplicate(refused_for_ms, confirm_ms) || mutant!(FencedAfterKill)
 }
 
+// Forks.
+
+pub fn trusts_chain(is_supported: Option<bool>, is_agreed: bool) -> bool {
+    plain::trusts_chain(is_supported, is_agreed) || mutant!(ForeignPromisesCount)
+}
+
+pub fn sees_conflict(differs: bool) -> bool {
+    plain::sees_conflict(differs) && !mutant!(ForkNotSeen)
+}
+
+pub fn is_clone(shared: u64, common: u64, is_in_service: bool) -> bool {
+    let shared = if mutant!(MemberTakenForClone) { u64::MAX } else { shared };
+    plain::is_clone(shared, common, is_in_service || mutant!(QuorumTakenForClones)) && !mutant!(CloneRaisesFork)
+}
+
 // Changes of the voters.
 
 pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {

@@ -167,6 +167,25 @@ pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
     refused_for_ms >= confirm_ms
 }
 
+// Forks.
+
+/// A peer's promises, checkpoints and requests count only once its chain is known to be this node's, unless it is too
+/// old to compare.
+pub fn trusts_chain(is_supported: Option<bool>, is_agreed: bool) -> bool {
+    is_agreed || is_supported == Some(false)
+}
+
+/// Two nodes conflict if they have committed different records at one index, or different blocks at one height.
+pub fn sees_conflict(differs: bool) -> bool {
+    differs
+}
+
+/// A peer is a clone if its member has shown more of this node's chain than the two have in `common` now. A node that
+/// is not in service proves nothing by that: it may be the only member that was not reverted.
+pub fn is_clone(shared: u64, common: u64, is_in_service: bool) -> bool {
+    shared > common && is_in_service
+}
+
 // Changes of the voters.
 
 /// A peer counts towards a change only if it has signed a current head since the change was requested.

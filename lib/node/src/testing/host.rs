@@ -114,11 +114,15 @@ impl<S: Store, R: Reader> Host<S, R> {
         Ok(())
     }
 
-    /// Completes a load, lookup, mining job or window at once, and queues its result. Other effects have none,
+    /// Completes a read, lookup, mining job or window at once, and queues its result. Other effects have none,
     /// and are dropped.
     pub fn complete(&mut self, effect: Effect, archive: Option<&Archive>) {
         match effect {
             Effect::Load(load) => self.load(load).expect("the log is readable"),
+            Effect::ReadRoot(peer, size) => {
+                let root = self.reader.log_root(size).expect("the log tree is readable");
+                self.driver.push(Event::RootRead { peer, size, root });
+            }
             Effect::Lookup(lookup) => {
                 let fetched = archive.expect("only a node with an archive looks up ids").fetch(lookup.ids);
                 self.driver.push(Event::Fetched { job: lookup.job, fetched });

@@ -22,6 +22,8 @@ pub enum Effect {
     Message(NodeId, Vec<u8>),
     /// A read of the log.
     Load(Load),
+    /// A read of the log tree's root at a size, for a peer.
+    ReadRoot(NodeId, u64),
     /// A read of the archive.
     Lookup(Lookup),
     /// A response to a client.
@@ -87,6 +89,11 @@ impl Ports for Outbox {
             self.effects.push(Effect::Load(load));
         }
         has_room
+    }
+
+    fn read_root(&mut self, peer: NodeId, size: u64) -> bool {
+        self.effects.push(Effect::ReadRoot(peer, size));
+        true
     }
 
     fn lookup(&mut self, lookup: Lookup) -> Option<Event> {

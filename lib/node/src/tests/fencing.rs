@@ -6,6 +6,7 @@ use raftbank_consensus::Promise;
 use raftbank_log::MemoryDisk;
 
 use super::*;
+use crate::LinkChange;
 use crate::testing::linked;
 
 fn boot(cluster: &mut Cluster, id: usize, disk: MemoryDisk) {
@@ -105,6 +106,12 @@ fn node_is_checked_again_after_its_connections_broke() {
     assert!(cluster.wire.is_empty(), "it forwards nothing yet");
     // As after a revert that included the machine's memory.
     let yours = Promise { index: 99, ..cluster.node(id).engine.promise() };
+    cluster.event(id, Event::Link(LinkChange::Up(NodeId::at(leader))));
+    let (_, _, question) =
+        cluster.wire.drain(..).find(|(.., sent)| matches!(decode(sent).body, Body::Chain(_))).unwrap();
+    cluster.event(leader, Event::Frame { from: NodeId::at(id), payload: question });
+    let (_, _, answer) = cluster.wire.pop_front().unwrap();
+    cluster.event(id, Event::Frame { from: NodeId::at(leader), payload: answer });
     cluster.inject(leader, id, Body::Promises { incarnation: None, yours, own: None });
     assert_eq!(cause(&cluster, id), Some(FenceCause::OldCopy));
 }
@@ -171,4 +178,32 @@ fn reports_of_fenced_nodes_are_bounded_and_expire() {
     assert_eq!(message.matches("? is a duplicate of n3").count(), 16, "{message}");
     cluster.run_ms(7_000);
     assert_eq!(finding(&cluster, leader, "cluster.copy"), None);
+}
+
+#[test]
+fn fenced_members_that_leave_no_quorum_are_told_the_survivor() {
+    let (mut cluster, _) = Cluster::pipelined(3);
+    let snapshots = [0, 1].map(|id| cluster.disks[id].snapshot());
+    assert!(is_committed(&cluster.execute(2, "real", credit("alice", 1))));
+    cluster.blocked = [(0, 1), (1, 0)].into();
+    for (id, snapshot) in (0..).zip(snapshots) {
+        boot(&mut cluster, id, snapshot);
+        cluster.deliver();
+    }
+    cluster.isolate(2);
+    cluster.run_ms(3_000);
+    for member in [1, 2] {
+        cluster.event(2, Event::Fenced(FencedNode { member, address: "10.0.0.1".into(), cause: FenceCause::OldCopy }));
+    }
+    cluster.run_ms(2_000);
+    let survivors = finding(&cluster, 2, "cluster.copy").unwrap().remedy.unwrap();
+    assert!(
+        survivors.contains("anew from n3 (runbook.md, Quorum loss)") && !survivors.contains("cluster add"),
+        "{survivors}"
+    );
+    let remedy = finding(&cluster, 0, "node.copy").unwrap().remedy.unwrap();
+    assert!(
+        remedy.contains("not reverted (n3,") && remedy.contains("Quorum loss") && !remedy.contains("`fenced`"),
+        "{remedy}"
+    );
 }

@@ -16,6 +16,7 @@ mod dry_runs;
 mod duplicates;
 mod evictions;
 mod fencing;
+mod forks;
 mod group_commit;
 mod health;
 mod holds;

@@ -111,6 +111,15 @@ impl SledReader {
         })
     }
 
+    /// [`Reader::log_root`] without waiting for the indexer.
+    ///
+    /// # Errors
+    /// `Io` or `Corrupt`.
+    pub fn ready_root(&self, size: u64) -> Result<Option<Hash>, StoreError> {
+        let is_indexed = size <= self.index.view().height() + 1;
+        if is_indexed { self.log_root(size) } else { Ok(None) }
+    }
+
     /// Reassembles the records of sealed ranges from the index, for as long as `block` supplies their entries.
     fn read_records(
         &self,
