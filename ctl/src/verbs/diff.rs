@@ -1,5 +1,8 @@
-//! `diff`: compares the chains of two nodes block by block, and reports where they diverge.
+//! `diff`: compares the chains of two nodes block by block, and reports where they diverge and what each
+//! has committed since.
 
+mod branch;
+mod one_sided;
 mod side;
 mod suspect;
 #[cfg(test)]
@@ -13,9 +16,15 @@ use raftbank_frontend::words::counted;
 use raftbank_ledger::{Block, Books, Hash};
 use serde_json::{Value, json};
 
+use self::branch::Branch;
 use self::side::{Diagnostics, Side, SideBlock};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::output::{Format, waiting};
+use crate::report::ReportOutput;
+
+/// Progress is shown after this many blocks.
+const PROGRESS_BLOCKS: u64 = 1_000;
 
 /// `diff`.
 #[derive(Clone, Debug, Args)]
@@ -62,6 +71,8 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
     let mut sides = [Side::open(names[0], context.timeout).await?, Side::open(names[1], context.timeout).await?];
     let mut side_totals = [Totals::default(), Totals::default()];
     let mut difference = None;
+    let mut branches = [Branch::new(), Branch::new()];
+    let bar = waiting();
     loop {
         let (left, right) = (sides[0].next().await?, sides[1].next().await?);
         if left.is_none() && right.is_none() {
@@ -72,14 +83,27 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
         {
             difference = Some(compare(&side_totals[0].books, left, right));
         }
-        for (totals, item) in side_totals.iter_mut().zip([left, right]) {
-            if let Some(SideBlock { block, committed }) = item {
-                totals.add(&block, committed);
+        for (at, item) in [left, right].into_iter().enumerate() {
+            let Some(item) = item else { continue };
+            side_totals[at].add(&item.block, item.committed);
+            if difference.is_some() {
+                branches[at].push(&item).map_err(one_sided::no_room)?;
             }
         }
+        let compared = side_totals[0].blocks.max(side_totals[1].blocks);
+        if compared.is_multiple_of(PROGRESS_BLOCKS) {
+            bar.set_message(format!("compared {}", counted(compared, "block")));
+        }
     }
+    bar.finish_and_clear();
     let report = DiffReport { names, difference, side_totals, diagnostics: sides.map(|side| side.diagnostics) };
-    context.out.result(report.json(), || report.text());
+    if report.difference.is_some() && context.out.format != Format::Csv {
+        let mut output = ReportOutput::new(context.out, "blocks");
+        let result = report.write_with_requests(&mut output, context.out.is_json(), branches).await;
+        output.finish(result).await?;
+    } else {
+        context.out.result(report.json(), || report.text());
+    }
     if report.same() { Ok(()) } else { Err(Failure::printed(FailKind::Corruption)) }
 }
 
@@ -131,6 +155,24 @@ impl DiffReport<'_> {
         self.difference.is_none()
             && self.side_totals.iter().all(|totals| totals.broken.is_none())
             && self.diagnostics.iter().all(|diagnostics| diagnostics.damage.is_empty())
+    }
+
+    async fn write_with_requests(
+        &self,
+        output: &mut ReportOutput,
+        is_json: bool,
+        branches: [Branch; 2],
+    ) -> Result<(), Failure> {
+        if is_json {
+            output.begin_list(self.json(), "only_on_one_side");
+        } else {
+            output.text += &format!("{}\n", self.text());
+        }
+        one_sided::list(output, is_json, self.names, branches).await?;
+        if is_json {
+            output.end_object(self.json());
+        }
+        Ok(())
     }
 
     fn json(&self) -> Value {

@@ -12,11 +12,11 @@ use raftbank_tests::ctl::Ctl;
 use raftbank_tests::process::Process;
 use raftbank_tests::wait::until;
 
-fn copy(from: &Path, to: &Path) {
+pub fn copy(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
 }
 
-fn revert(cluster: &Cluster, node: usize, image: &str) {
+pub fn revert(cluster: &Cluster, node: usize, image: &str) {
     fs::remove_dir_all(cluster.data(node)).unwrap();
     copy(&cluster.file(image), &cluster.data(node));
 }
@@ -25,7 +25,7 @@ fn pay(cluster: &Cluster, node: usize) {
     cluster.ctl(node).text(&["transfer", "a0", "a1", "1"]).unwrap();
 }
 
-async fn finding(client: &NodeClient, check: &str) -> Finding {
+pub async fn finding(client: &NodeClient, check: &str) -> Finding {
     until(check, async || client.status().await.ok()?.findings.into_iter().find(|one| one.check == check)).await
 }
 

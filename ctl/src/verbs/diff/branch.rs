@@ -1,0 +1,93 @@
+//! The blocks of one side from the first difference on, and which of their requests the other side lacks.
+
+use std::collections::HashMap;
+use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+
+use raftbank_ledger::{Block, Entry, Hash, Outcome};
+use tempfile::SpooledTempFile;
+
+use super::side::SideBlock;
+
+/// Longer branches go to a temporary file.
+const MEMORY_BYTES_MAX: usize = 4 << 20;
+
+/// The start of a hash. Millions of them fit into memory, and the requests themselves would not.
+type Fingerprint = [u8; 12];
+
+/// The requests of a branch by their id: `None` for one that was refused.
+#[derive(Default)]
+pub struct Requests(HashMap<Fingerprint, Option<Fingerprint>>);
+
+/// What a branch has under the id of another branch's request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counterpart {
+    /// Nothing, so the request can be sent again as it is.
+    Missing,
+    /// The same request, committed.
+    Same,
+    /// Another request, or a refusal. Either has used up the id.
+    Different,
+}
+
+impl Requests {
+    pub fn counterpart(&self, entry: &Entry) -> Counterpart {
+        match self.0.get(&id_of(entry)) {
+            None => Counterpart::Missing,
+            Some(content) if *content == content_of(entry) => Counterpart::Same,
+            Some(_) => Counterpart::Different,
+        }
+    }
+}
+
+fn fingerprint(bytes: &[u8]) -> Fingerprint {
+    *Hash::of(&[bytes]).0.first_chunk().expect("a hash is longer")
+}
+
+fn id_of(entry: &Entry) -> Fingerprint {
+    fingerprint(entry.request.id.as_str().as_bytes())
+}
+
+fn content_of(entry: &Entry) -> Option<Fingerprint> {
+    (entry.outcome == Outcome::Committed).then(|| fingerprint(entry.request.digest().0.as_slice()))
+}
+
+/// Collects a branch.
+pub struct Branch {
+    spool: BufWriter<SpooledTempFile>,
+    blocks: u64,
+    requests: Requests,
+}
+
+impl Branch {
+    pub fn new() -> Self {
+        let spool = SpooledTempFile::new_in(MEMORY_BYTES_MAX, raftbank_os::file::scratch_dir());
+        Self { spool: BufWriter::new(spool), blocks: 0, requests: Requests::default() }
+    }
+
+    pub fn push(&mut self, SideBlock { block, committed }: &SideBlock) -> io::Result<()> {
+        self.requests.0.extend(block.entries.iter().map(|entry| (id_of(entry), content_of(entry))));
+        self.blocks += 1;
+        let bytes = block.encode();
+        self.spool.write_all(&[u8::from(*committed)])?;
+        self.spool.write_all(&bytes.len().to_le_bytes())?;
+        self.spool.write_all(&bytes)
+    }
+
+    /// Returns its requests, and its blocks once more.
+    pub fn finish(self) -> io::Result<(Requests, impl Iterator<Item = io::Result<SideBlock>>)> {
+        let mut spool = self.spool.into_inner()?;
+        spool.rewind()?;
+        let mut spool = BufReader::new(spool);
+        Ok((self.requests, (0..self.blocks).map(move |_| read_block(&mut spool))))
+    }
+}
+
+fn read_block(spool: &mut impl Read) -> io::Result<SideBlock> {
+    let mut committed = [0];
+    spool.read_exact(&mut committed)?;
+    let mut length = [0; size_of::<usize>()];
+    spool.read_exact(&mut length)?;
+    let mut bytes = vec![0; usize::from_le_bytes(length)];
+    spool.read_exact(&mut bytes)?;
+    Ok(SideBlock { block: Block::decode(&bytes).map_err(io::Error::other)?, committed: committed == [1] })
+}

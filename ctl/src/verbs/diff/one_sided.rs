@@ -1,0 +1,101 @@
+//! Lists the requests that took effect on only one side of a fork.
+
+use std::io;
+
+use raftbank_client::when;
+use raftbank_frontend::words::counted;
+use raftbank_ledger::{Entry, Outcome};
+use raftbank_proofs::entry_json;
+use serde_json::{Value, json};
+
+use super::branch::{Branch, Counterpart};
+use super::side::SideBlock;
+use crate::describe;
+use crate::failure::Failure;
+use crate::report::ReportOutput;
+
+/// Appends the requests of both sides: as the items of a JSON list, or as text.
+pub async fn list(
+    output: &mut ReportOutput,
+    is_json: bool,
+    names: [&str; 2],
+    branches: [Branch; 2],
+) -> Result<(), Failure> {
+    let [left, right] = branches;
+    let (left_requests, left_blocks) = left.finish().map_err(no_room)?;
+    let (right_requests, right_blocks) = right.finish().map_err(no_room)?;
+    for (side, (blocks, other)) in
+        [(left_blocks, right_requests), (right_blocks, left_requests)].into_iter().enumerate()
+    {
+        if !is_json {
+            output.text += &format!("\nonly in {}:\n", names[side]);
+        }
+        let mut count = 0_u64;
+        for block in blocks {
+            let block = block.map_err(no_room)?;
+            for entry in block.block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
+                let is_id_used = match other.counterpart(entry) {
+                    Counterpart::Same => continue,
+                    Counterpart::Missing => false,
+                    Counterpart::Different => true,
+                };
+                count += 1;
+                if is_json {
+                    output.item(row_json(side, &block, entry, is_id_used));
+                } else {
+                    output.text += &row_text(&block, entry, is_id_used);
+                }
+            }
+            if !output.advance((0, 0)).await {
+                return Ok(());
+            }
+        }
+        if !is_json {
+            output.text += &format!("  {}\n", counted(count, "request"));
+        }
+    }
+    Ok(())
+}
+
+fn row_json(side: usize, SideBlock { block, committed }: &SideBlock, entry: &Entry, is_id_used: bool) -> Value {
+    json!({
+        "side": side, "height": block.header.height, "time_ms": block.header.time_ms, "committed": committed,
+        "id_used_on_other_side": is_id_used, "request": entry_json(entry),
+    })
+}
+
+fn row_text(SideBlock { block, committed }: &SideBlock, Entry { request, .. }: &Entry, is_id_used: bool) -> String {
+    let mut text = format!(
+        "  block {}  {}  {}  {}  id {}",
+        block.header.height,
+        when::local(block.header.time_ms),
+        command(request.verb()),
+        describe::about(&request.operation).join("; "),
+        request.id
+    );
+    if is_id_used {
+        text += "  (the other side has used this id differently)";
+    }
+    if !committed {
+        text += "  (not known to be committed)";
+    }
+    text + "\n"
+}
+
+/// The command that repeats a request. The ledger records the released names.
+fn command(verb: &str) -> &str {
+    match verb {
+        "credit" => "deposit",
+        "debit" => "withdraw",
+        "pending" => "hold",
+        "post" => "capture",
+        "reverse" => "refund",
+        other => other,
+    }
+}
+
+/// The failure of a branch's temporary file.
+pub fn no_room(error: io::Error) -> Failure {
+    Failure::internal(format!("cannot keep the differing blocks in a temporary file: {error}"))
+        .hint("set TMPDIR to a directory with room for them")
+}

@@ -1,0 +1,110 @@
+//! A reverted quorum forks the ledger, and the runbook ends that, with real data directories, relays and gateways.
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::gateway::Gateway;
+use raftbank_tests::wait::eventually;
+use serde_json::{Value, json};
+
+use super::copies::{copy, finding, revert};
+
+const IMAGES: [&str; 2] = ["image1", "image2"];
+
+fn pay(cluster: &Cluster, id: &str, amount: &str) {
+    cluster.ctl(0).text(&["transfer", "a0", "a1", amount, "--id", id]).unwrap();
+}
+
+/// Forks n1 and n2 from n3, and returns the height of the last common block.
+async fn fork(cluster: &mut Cluster) -> u64 {
+    pay(cluster, "common", "1");
+    let common = cluster.converged().await.unwrap().height;
+    for (node, image) in IMAGES.into_iter().enumerate() {
+        cluster.stop_node(node).await.unwrap();
+        copy(&cluster.data(node), &cluster.file(image));
+        cluster.start_node(node).unwrap();
+        cluster.converged().await.unwrap();
+    }
+    for (id, amount) in [("lost", "10"), ("both", "20"), ("reused", "30")] {
+        pay(cluster, id, amount);
+    }
+    cluster.converged().await.unwrap();
+    cluster.stop_node(2).await.unwrap();
+    (0..2).for_each(|node| cluster.kill_node(node).unwrap());
+    for (node, image) in IMAGES.into_iter().enumerate() {
+        revert(cluster, node, image);
+        cluster.start_node(node).unwrap();
+    }
+    cluster.leader_among(&[0, 1]).await.unwrap();
+    for (id, amount) in [("both", "20"), ("reused", "31"), ("new", "40")] {
+        pay(cluster, id, amount);
+    }
+    common
+}
+
+#[tokio::test]
+async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
+    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    let gateway = Gateway::start_beside(&cluster, 2, false).await.unwrap();
+    let common = fork(&mut cluster).await;
+    cluster.start_node(2).unwrap();
+    for node in 0..3 {
+        let message = finding(&cluster.node(node), "cluster.forked").await.message;
+        assert!(message.contains(&format!("after block {common},")), "{message}");
+    }
+    pay(&cluster, "meanwhile", "50");
+    assert_eq!(cluster.ctl(2).fails(4, &["balance", "a1"]).unwrap(), "forked");
+    let status = cluster.ctl(0).text(&["status"]).unwrap();
+    assert!(status.lines().any(|row| row.starts_with("n3 ") && row.contains(" forked ")), "{status}");
+    let get = |path: &str| gateway.ask("", &format!("GET {path}"), &[], None).unwrap();
+    assert_eq!((get("/readyz").status, get("/readyz").code()), (503, "forked"));
+    assert!(get("/metrics").text.contains(r#"check="cluster.forked",level="problem"} 1"#));
+    for node in [0, 2] {
+        let doctor = cluster.ctl(node).run(&["doctor"]).unwrap();
+        let advice = String::from_utf8_lossy(&doctor.stdout);
+        assert!(advice.contains("Forked ledger") && !advice.contains("disk that keeps up"), "{advice}");
+        assert_eq!(doctor.status.code(), Some(1));
+    }
+
+    cluster.stop_node(2).await.unwrap();
+    cluster.kill_node(0).unwrap();
+    cluster.start_node(0).unwrap();
+    finding(&cluster.node(0), "cluster.forked").await;
+    cluster.leader_among(&[0, 1]).await.unwrap();
+    pay(&cluster, "meanwhile", "50");
+
+    let sides = [cluster.socket(0), cluster.data(2)].map(|side| side.display().to_string());
+    let (exit_code, diff) = cluster.ctl(0).object(&["diff", &sides[0], &sides[1]]).unwrap();
+    assert_eq!((exit_code, &diff["first_different_block"]["height"]), (6, &json!(common + 1)));
+    assert_eq!(diff["first_different_block"]["suspects"], json!([null, null]));
+    let row = |row: &Value| json!([row["side"], row["request"]["id"], row["id_used_on_other_side"]]);
+    let rows = Value::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(row));
+    let expected = json!([
+        [0, "reused", true],
+        [0, "new", false],
+        [0, "meanwhile", false],
+        [1, "lost", false],
+        [1, "reused", true]
+    ]);
+    assert_eq!(rows, expected);
+    let text = String::from_utf8(cluster.ctl(0).run(&["diff", &sides[0], &sides[1]]).unwrap().stdout).unwrap();
+    assert!(text.contains("a0 -> a1  10  id lost\n") && text.ends_with("  2 requests\n"), "{text}");
+
+    fs::rename(cluster.data(2), cluster.file("n3.forked")).unwrap();
+    cluster.admit(2, 0).await.unwrap();
+    cluster.start_node(2).unwrap();
+    cluster.wait_until_voter(2).await.unwrap();
+    pay(&cluster, "lost", "10");
+    for node in 0..2 {
+        fs::remove_file(cluster.data(node).join("forked")).unwrap();
+        cluster.stop_node(node).await.unwrap();
+        cluster.start_node(node).unwrap();
+        cluster.converged().await.unwrap();
+    }
+    eventually("the gateway is ready", || get("/readyz").status == 200);
+    for node in 0..3 {
+        assert!(!cluster.ctl(node).text(&["status"]).unwrap().contains("two ledgers"));
+    }
+    assert_eq!(cluster.ctl(2).json(&["balance", "a1"]).unwrap()["balance"], "1000152");
+}
