@@ -1,12 +1,13 @@
 //! Dispatches the command line: runs the node, or one of the actions that exit when they are done.
 
+use raftbank_ledger::LEVEL_SETTINGS;
 use raftbank_service::config::Settings;
 use raftbank_service::{EXIT_INTERNAL, Failure, disk, output};
 use raftbank_store::SledStore;
 
 use crate::args::Args;
 use crate::config::genesis::GenesisBlock;
-use crate::config::{Config, node_key, relays};
+use crate::config::{Config, gateway, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
 use crate::offline::restore;
@@ -60,6 +61,10 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if let Some(file) = data_dir::join_file(args, &config, &keys[0])? {
         let genesis = data_dir::join(&config, &file, &keys).map_err(in_data_dir)?;
         report_created(&config, &genesis)?;
+        let has_settings = data_dir::joined(&config)?.is_some_and(|join| join.level >= LEVEL_SETTINGS);
+        if args.init && has_settings && !args.keep_gateway_config {
+            gateway::enable_cluster_tokens(&args.config);
+        }
         if args.init {
             return Ok(0);
         }

@@ -15,6 +15,7 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 use raftbank_os::time::now;
 
+use crate::tokens::TokenStore;
 use crate::witness::WitnessMetrics;
 
 /// Latency buckets in seconds, from a local read to a write that waits for an election.
@@ -36,6 +37,7 @@ pub struct Metrics {
     streams: Gauge,
     certificate: Gauge,
     tokens_file_ok: Gauge,
+    revocations_pending: Gauge,
 }
 
 type Outcome = [(&'static str, &'static str); 1];
@@ -77,13 +79,27 @@ impl Metrics {
         let tokens_file_ok = Gauge::default();
         let about = "0 while the tokens file is unreadable and revocations do not take effect";
         registry.register("raftbank_http_tokens_file_ok", about, tokens_file_ok.clone());
+        let revocations_pending = Gauge::default();
+        let about = "Secrets that were revoked only at this gateway, and still work at the others";
+        registry.register("raftbank_http_revocations_pending", about, revocations_pending.clone());
         let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("raftbank_http_build", "Gateway version", version);
         let started = Gauge::<i64>::default();
         started.set(now().as_secs().cast_signed());
         registry.register("process_start_time_seconds", "Start of the gateway in Unix time", started);
         let witnesses = WitnessMetrics::new(&mut registry);
-        Self { witnesses, registry, latencies, responses, batched, connections, streams, certificate, tokens_file_ok }
+        Self {
+            witnesses,
+            registry,
+            latencies,
+            responses,
+            batched,
+            connections,
+            streams,
+            certificate,
+            tokens_file_ok,
+            revocations_pending,
+        }
     }
 
     /// Records one response. `verb` is the operation id of its route, if it has one.
@@ -94,10 +110,11 @@ impl Metrics {
     }
 
     /// Sets the gauges that are sampled at scrape time.
-    pub fn sample(&self, connections: usize, streams: usize, tokens_file_ok: bool) {
+    pub fn sample(&self, connections: usize, streams: usize, tokens: &TokenStore) {
         self.connections.set(i64::try_from(connections).unwrap_or(i64::MAX));
         self.streams.set(i64::try_from(streams).unwrap_or(i64::MAX));
-        self.tokens_file_ok.set(tokens_file_ok.into());
+        self.tokens_file_ok.set((!tokens.has_failed()).into());
+        self.revocations_pending.set(i64::try_from(tokens.pending_revocations()).unwrap_or(i64::MAX));
     }
 
     /// All metrics, for encoding.

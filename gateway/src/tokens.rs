@@ -5,12 +5,13 @@
 //!   through `node`. `taken` checks new names and prefixes, and `listing` prints the table.
 //! - `storage`: the file on disk. `document`: its text, entry by entry. `entry`: the format of one token.
 //! - `chain`: the tokens as settings. `kept`: the files beside the tokens file.
-//! - `secret`: generating and hashing secrets. `expiry`: when they stop working.
+//! - `secret`: generating and hashing secrets. `delivery`: printing a new one. `expiry`: when they stop working.
 
 mod chain;
 pub mod cli;
 mod cluster;
 pub mod commands;
+mod delivery;
 mod document;
 mod entry;
 mod expiry;
@@ -38,6 +39,7 @@ use raftbank_service::Failure;
 use self::document::Document;
 pub use self::expiry::Expiry;
 pub use self::follower::Follower;
+pub use self::secret::PREFIX as SECRET_PREFIX;
 use self::secret::Scheme;
 pub use self::store::TokenStore;
 use crate::rights::{Denied, Rights, Role};

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
-use std::process::Output;
+use std::process::{Command, Output};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -58,6 +58,11 @@ impl Gateway {
         Self::start_as(cluster, &format!("{node}-"), &[cluster.socket(node)], &settings).await
     }
 
+    /// Starts a gateway for all nodes, with these lines under `[http]`. It logs to the cluster's file `httpd.log`.
+    pub async fn start_with(cluster: &Cluster, settings: &str) -> Result<Self> {
+        Self::start_as(cluster, "", &cluster.sockets(), settings).await
+    }
+
     /// The names of its files start with `prefix`, and `settings` go under `[http]`.
     async fn start_as(cluster: &Cluster, prefix: &str, nodes: &[PathBuf], settings: &str) -> Result<Self> {
         let address = free_address()?;
@@ -102,7 +107,14 @@ impl Gateway {
 
     /// Runs `raftbank-httpd token`, which may fail.
     pub fn try_token(&self, arguments: &[&str]) -> Result<Output> {
-        Ok(daemon("raftbank-httpd", &self.config)?.arg("token").args(arguments).output()?)
+        Ok(self.token_command(arguments)?.output()?)
+    }
+
+    /// The command `raftbank-httpd token`.
+    pub fn token_command(&self, arguments: &[&str]) -> Result<Command> {
+        let mut command = daemon("raftbank-httpd", &self.config)?;
+        command.arg("token").args(arguments);
+        Ok(command)
     }
 
     /// Sends SIGHUP.

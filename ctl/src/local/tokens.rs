@@ -1,5 +1,6 @@
 //! Where this machine's gateway gets its tokens, and whether the cluster has any.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use raftbank_api::ApiError;
@@ -21,6 +22,8 @@ pub struct GatewayTokens {
     pub file: PathBuf,
     /// The number of entries in that file; `None` if this user cannot read it.
     pub in_file: Option<usize>,
+    /// The secrets that were revoked on this machine: the name of each one's token, by its hash. Only root sees them.
+    pub revoked_here: BTreeMap<String, String>,
 }
 
 /// Reads a gateway's configuration and its tokens file.
@@ -36,7 +39,10 @@ pub fn gateway_tokens(config: &Path) -> Result<GatewayTokens, FileError> {
     let count = |wanted: &str| tokens.as_ref().map(|text| text.lines().filter(|line| line.trim() == wanted).count());
     let is_configured = setting("cluster_tokens").and_then(toml::Value::as_bool) == Some(true);
     let uses_cluster = is_configured || count("cluster_tokens = true") > Some(0);
-    Ok(GatewayTokens { uses_cluster, file, in_file: count("[[token]]") })
+    let revoked = raftbank_os::file::read_text(&file.with_extension("revoked"), TOKENS_BYTES_MAX).ok().flatten();
+    let rows = revoked.iter().flat_map(|text| text.lines()).filter_map(|line| line.split_once(' '));
+    let revoked_here = rows.map(|(hash, name)| (hash.to_owned(), name.to_owned())).collect();
+    Ok(GatewayTokens { uses_cluster, file, in_file: count("[[token]]"), revoked_here })
 }
 
 /// Whether a cluster token was ever created. With `local`, as far as this node knows.

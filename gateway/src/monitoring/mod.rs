@@ -40,7 +40,7 @@ async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Respon
         Caller::check_any_token(&app, &parts).await?;
     }
     let cluster = cluster::collect(&app).await;
-    app.metrics.sample(app.limits.connections.count(), app.events.listeners(), !app.tokens.has_failed());
+    app.metrics.sample(app.limits.connections.count(), app.events.listeners(), &app.tokens);
     let mut text = String::new();
     let written = encode_registry(&mut text, app.metrics.registry())
         .and_then(|()| encode_registry(&mut text, &cluster))

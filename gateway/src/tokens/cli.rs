@@ -5,15 +5,15 @@ use std::path::Path;
 
 use raftbank_client::ledger::Hash;
 use raftbank_client::text::visible;
-use raftbank_service::{Failure, output};
+use raftbank_service::{EXIT_INTERNAL, Failure, output};
 
-use super::chain::ChainTokens;
+use super::chain::{ChainTokens, revocation};
 use super::cluster::Revoked;
 use super::commands::{self, Issued};
 use super::document::Document;
 use super::kept::{self, ClusterCopy};
 use super::node::{Node, failure};
-use super::{PROBLEMS_MAX, Token, cluster, import, listing, storage};
+use super::{PROBLEMS_MAX, Token, cluster, delivery, import, listing, storage};
 use crate::args::{AddArgs, TokenCommand};
 use crate::config::Config;
 
@@ -59,15 +59,21 @@ impl Cli<'_> {
     async fn add(&self, args: &AddArgs) -> Result<(), Failure> {
         // A fast hash protects only random secrets, so a chosen one stays off the chain.
         let is_local = !self.uses_cluster || args.local || args.dev_secret_file.is_some();
+        // A development cluster keeps its token in the file, even if that was once imported.
+        if is_local && args.dev_secret_file.is_none() {
+            let taken = cluster::taken_on(&self.known_tokens().await, &BTreeSet::new());
+            taken.check(&commands::token_of(args.clone())?)?;
+        }
         let issued = match is_local {
             true => commands::add(self.path, args.clone())?,
             false => cluster::add(&self.node, self.path, args.clone()).await?,
         };
+        self.deliver(&args.name, &issued, is_local, None).await?;
         output::note(format_args!(
             "Created token {}. The secret is shown only once; store it like a password.",
             args.name
         ));
-        announce(&issued, args.expires.as_deref())?;
+        announce(&issued, args.expires.as_deref());
         if !is_local {
             warn(&self.node.unreached().await);
         }
@@ -82,6 +88,7 @@ impl Cli<'_> {
             true => commands::renew(self.path, name, expires)?,
             false => cluster::renew(&self.node, self.path, name, expires).await?,
         };
+        self.deliver(name, &issued, is_local, self.entries(name).next()).await?;
         if !ended.is_empty() {
             issued
                 .warnings
@@ -90,14 +97,39 @@ impl Cli<'_> {
         if is_local {
             self.record_removal(name, ended);
         }
-        output::note(format_args!(
-            "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
-        ));
-        announce(&issued, expires)?;
+        let old = match issued.old_expires {
+            Some(end) if end.has_passed() => format!("The old secret expired at {end}."),
+            Some(end) => format!("The old secret stays valid until {end}, or until: token renew {name} --end-old"),
+            None => format!("The old secret stays valid until: token renew {name} --end-old"),
+        };
+        output::note(format_args!("Renewed token {name}. {old}"));
+        announce(&issued, expires);
         if !is_local {
             warn(&self.node.unreached().await);
         }
         Ok(())
+    }
+
+    /// Prints a new secret, or withdraws it. Otherwise the next renewal would keep it, and end the secret in use.
+    /// `before` is the file's entry that it has replaced.
+    async fn deliver(
+        &self,
+        name: &str,
+        issued: &Issued,
+        is_local: bool,
+        before: Option<&Token>,
+    ) -> Result<(), Failure> {
+        let Err(lost) = delivery::print(&issued.secret) else { return Ok(()) };
+        let withdrawn = match is_local {
+            true => commands::withdraw(self.path, issued.sha256, before.cloned()).map_err(|error| error.to_string()),
+            false => self.node.write(vec![revocation(issued.sha256, name)]).await.map_err(|error| error.to_string()),
+        };
+        let outcome = match withdrawn {
+            Ok(()) => format!("the new secret of token {name} was withdrawn; repeat the command"),
+            Err(why) => format!("{} ({why})", cluster::stranded(name)),
+        };
+        let text = format!("cannot write to standard output: {lost}; {outcome}");
+        Err(Failure::Other { exit_code: EXIT_INTERNAL, text })
     }
 
     async fn end_old(&self, name: &str) -> Result<(), Failure> {
@@ -237,9 +269,7 @@ impl Cli<'_> {
         }
         revoked_here.extend(kept::revocations(self.path)?);
         output::text(listing::table(&document, &chain, &revoked_here, self.uses_cluster))?;
-        let renewed =
-            chain.live.values().filter(|secret| secret.replaces.is_some_and(|old| chain.live.contains_key(&old)));
-        let renewed = Vec::from_iter(renewed.map(|secret| secret.token.name.to_string()));
+        let renewed = listing::renewed(&document, &chain, &revoked_here);
         if !renewed.is_empty() {
             output::note(format_args!(
                 "Their old secret works until token renew --end-old: {}.",
@@ -336,15 +366,14 @@ fn some_of(items: &[String], separator: &str) -> String {
     }
 }
 
-/// Prints a secret, and on standard error when it expires. `asked` is the argument of `--expires`.
-fn announce(Issued { secret, expires, warnings }: &Issued, asked: Option<&str>) -> Result<(), Failure> {
+/// Says when a new secret expires. `asked` is the argument of `--expires`.
+fn announce(Issued { expires, warnings, .. }: &Issued, asked: Option<&str>) {
     if let Some(expires) = expires {
         let minutes = asked.and_then(|text| text.strip_suffix('m')?.parse::<u64>().ok());
         let hint = minutes.map(|count| format!(" {count}m means minutes; for months, write {count}months."));
-        output::note(format_args!("It expires at {expires}.{}", hint.unwrap_or_default()));
+        output::note(format_args!("The new secret expires at {expires}.{}", hint.unwrap_or_default()));
     }
     warn(warnings);
-    output::line(secret)
 }
 
 fn warn(warnings: &[String]) {

@@ -13,14 +13,14 @@ use raftbank_client::api::FailKind;
 use raftbank_client::api::settings::Setting;
 use raftbank_client::ledger::{Hash, VALUE_BYTES_MAX};
 use raftbank_os::time::now_ms;
-use raftbank_service::{Failure, output};
+use raftbank_service::Failure;
 
 use super::chain::{self, ChainTokens, Secret};
 use super::commands::{self, Issued};
 use super::document::Document;
 use super::node::{Node, failure};
 use super::taken::Taken;
-use super::{Token, kept, secret};
+use super::{Token, delivery, kept, secret};
 use crate::args::AddArgs;
 use crate::rights::Role;
 
@@ -59,7 +59,7 @@ pub async fn renew(node: &Node, path: &Path, name: &str, expires: Option<&str>) 
     let older = old_secrets(&chain, name).into_iter().map(|sha256| chain::revocation(sha256, name));
     node.write(older.collect()).await.map_err(|error| failure(&not_done, &error))?;
     let token = Token { expires: expires.or(newest.expires), ..Token::clone(newest) };
-    issue(node, token, Some(newest.sha256), &not_done).await
+    Ok(Issued { old_expires: newest.expires, ..issue(node, token, Some(newest.sha256), &not_done).await? })
 }
 
 /// The hashes of all live secrets of a token.
@@ -147,6 +147,14 @@ pub fn setting_of(secret: &Secret) -> Result<Setting, Failure> {
     )))
 }
 
+/// The warning about a secret that may be valid, and that nobody has.
+pub fn stranded(name: &str) -> String {
+    format!(
+        "the new secret of token {name} could be neither written nor withdrawn. If it counts as the newest, another \
+         renewal ends the secret in use: add a second token instead, and revoke {name} once its clients have moved"
+    )
+}
+
 async fn issue(node: &Node, mut token: Token, replaces: Option<Hash>, not_done: &str) -> Result<Issued, Failure> {
     let secret = secret::generate()?;
     secret::assign(&mut token, &secret);
@@ -154,8 +162,11 @@ async fn issue(node: &Node, mut token: Token, replaces: Option<Hash>, not_done: 
     let setting = setting_of(&Secret { token: Arc::clone(&token), replaces })?;
     // Otherwise the token might have a newest secret that nobody knows.
     let unconfirmed = |error: ApiError| {
-        let what = format!("the new secret of token {} is printed above, but not confirmed; try it", token.name);
-        output::line(&secret).err().unwrap_or_else(|| failure(&what, &ApiError { kind: FailKind::Unknown, ..error }))
+        let what = match delivery::print(&secret) {
+            Ok(()) => format!("the new secret of token {} is printed above, but not confirmed; try it", token.name),
+            Err(lost) => format!("{} ({lost})", stranded(token.name.as_str())),
+        };
+        failure(&what, &ApiError { kind: FailKind::Unknown, ..error })
     };
     match node.write(vec![setting]).await {
         Err(error) if error.kind == FailKind::Unknown => return Err(unconfirmed(error)),
@@ -165,7 +176,13 @@ async fn issue(node: &Node, mut token: Token, replaces: Option<Hash>, not_done: 
     let own: BTreeSet<Hash> = [token.sha256].into_iter().chain(replaces).collect();
     let is_alone = taken_on(&chain, &own).check(&token).is_ok();
     if is_alone && own.iter().all(|sha256| chain.live.contains_key(sha256)) {
-        return Ok(Issued { secret, expires: token.expires, warnings: Vec::new() });
+        return Ok(Issued {
+            secret,
+            sha256: token.sha256,
+            expires: token.expires,
+            old_expires: None,
+            warnings: Vec::new(),
+        });
     }
     let rival = format!("{not_done}: another command changed the same name or prefix at the same moment");
     let undo = chain::revocation(token.sha256, token.name.as_str());

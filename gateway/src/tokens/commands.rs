@@ -25,8 +25,12 @@ const SECRET_BYTES_MAX: u64 = 1_024;
 pub struct Issued {
     /// The secret, which is stored nowhere.
     pub secret: String,
+    /// Its hash.
+    pub sha256: Hash,
     /// When it stops working.
     pub expires: Option<Expiry>,
+    /// When the secret that it replaces does.
+    pub old_expires: Option<Expiry>,
     /// Warnings for the operator.
     pub warnings: Vec<String>,
 }
@@ -134,6 +138,21 @@ pub fn renew(path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, F
     Ok(issued)
 }
 
+/// Takes back the secret with this hash: the token becomes `before` again, or is removed if it was new.
+pub(super) fn withdraw(path: &Path, sha256: Hash, before: Option<Token>) -> Result<(), Failure> {
+    let _lock = storage::lock(path)?;
+    let mut document = Document::load(path)?;
+    let has_secret = |token: &Token| token.sha256 == sha256;
+    let Some(at) = document.entries.iter().position(|entry| entry.token().is_some_and(has_secret)) else {
+        return Ok(());
+    };
+    match before {
+        Some(token) => document.entries[at].set(token),
+        None => drop(document.entries.remove(at)),
+    }
+    storage::write(path, &document.to_string())
+}
+
 pub(super) fn check_renewable(token: &Token, expires: Option<Expiry>) -> Result<(), Failure> {
     if token.has_expired() && expires.is_none() {
         return Err(Failure::Usage(format!("token {} has expired; renew it with --expires", token.name)));
@@ -196,7 +215,13 @@ fn find(path: &Path, document: &Document, name: &str) -> Result<(usize, Token), 
 
 fn issue(path: &Path, document: &Document, token: &mut Token, secret: String) -> Issued {
     secret::assign(token, &secret);
-    Issued { secret, expires: token.expires, warnings: warnings(path, document) }
+    Issued {
+        secret,
+        sha256: token.sha256,
+        expires: token.expires,
+        old_expires: token.old_expires,
+        warnings: warnings(path, document),
+    }
 }
 
 fn warnings(path: &Path, document: &Document) -> Vec<String> {

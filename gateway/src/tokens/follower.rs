@@ -69,14 +69,28 @@ impl Follower {
     /// Polls every node. Never returns.
     pub async fn follow(&self) {
         let each = self.nodes.iter().map(async |node| {
+            let mut last_version = None;
             loop {
-                if let Err(error) = self.poll(node).await {
-                    tracing::debug!("cannot read the cluster's tokens: {error}");
+                match self.poll(node).await {
+                    Ok(Some(version)) if last_version != Some(version) => {
+                        last_version = Some(version);
+                        self.reread_if_above(version);
+                    }
+                    Ok(_) => {}
+                    Err(error) => tracing::debug!("cannot read the cluster's tokens: {error}"),
                 }
                 sleep(POLL_INTERVAL).await;
             }
         });
         join_all(each).await;
+    }
+
+    /// A version is a height, so `bankctl import` of a shorter chain lowers it. Later changes would then go unnoticed.
+    fn reread_if_above(&self, version: u64) {
+        let mut progress = self.progress();
+        if progress.version > Some(version) {
+            progress.version = version.checked_sub(1);
+        }
     }
 
     /// Whether the tokens are at most a poll behind the cluster.
@@ -132,35 +146,31 @@ impl Follower {
 
     async fn catch_up(&self) -> Result<(), ApiError> {
         self.client.caught_up_height().await?;
-        self.poll(&self.client).await
+        self.poll(&self.client).await.map(drop)
     }
 
     /// Fails only if every node does.
     async fn poll_all(&self) -> Result<(), ApiError> {
         let results = join_all(self.nodes.iter().map(|node| self.poll(node))).await;
-        results.into_iter().reduce(Result::or).unwrap_or(Ok(()))
+        results.into_iter().reduce(Result::or).unwrap_or(Ok(None)).map(drop)
     }
 
-    async fn poll(&self, node: &NodeClient) -> Result<(), ApiError> {
-        let is_current = match node.settings_version().await {
-            Ok(reply) => {
-                self.read_if_behind(node, reply.version).await?;
-                reply.is_current || reply.level < LEVEL_SETTINGS
-            }
+    /// Returns the version of the node's settings, if it is current.
+    async fn poll(&self, node: &NodeClient) -> Result<Option<u64>, ApiError> {
+        let (version, is_current) = match node.settings_version().await {
+            Ok(reply) => (reply.version, reply.is_current || reply.level < LEVEL_SETTINGS),
             // No cluster with such a member has settings.
-            Err(error) if error.code == UNSUPPORTED => {
-                self.read_if_behind(node, 0).await?;
-                true
-            }
+            Err(error) if error.code == UNSUPPORTED => (0, true),
             Err(error) => return Err(error),
         };
+        self.read_if_behind(node, version).await?;
         if is_current {
             let now = Instant::now();
             let mut progress = self.progress();
             let run = progress.current.filter(|(_, last)| now < *last + POLL_TIMEOUT);
             progress.current = Some((run.map_or(now, |(first, _)| first), now));
         }
-        Ok(())
+        Ok(is_current.then_some(version))
     }
 
     async fn read_if_behind(&self, node: &NodeClient, version: u64) -> Result<(), ApiError> {

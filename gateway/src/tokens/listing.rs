@@ -1,12 +1,14 @@
 //! The table of `token list`.
 
+use std::collections::BTreeSet;
+
 use raftbank_client::ledger::RequestId;
 use raftbank_client::text::visible;
 
-use super::Token;
 use super::chain::ChainTokens;
 use super::document::{Document, ParseResult};
 use super::kept::Revocations;
+use super::{Expiry, Token};
 
 type Row = [String; 7];
 
@@ -20,7 +22,7 @@ pub fn table(document: &Document, chain: &ChainTokens, revoked_here: &Revocation
         sha256 if revoked_here.contains_key(sha256) => {
             ended(token.name.as_str(), "(revoked only here)", token.ids.as_ref())
         }
-        _ => row(token),
+        _ => row(token, old_secret(token, chain, revoked_here).as_ref()),
     };
     let mut rows = vec![["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS", "EXPIRES", "PAYEES"].map(str::to_owned)];
     if uses_cluster {
@@ -48,6 +50,32 @@ pub fn table(document: &Document, chain: &ChainTokens, revoked_here: &Revocation
     rows.iter().map(line).collect()
 }
 
+/// The names of the tokens whose previous secret still works.
+pub fn renewed(document: &Document, chain: &ChainTokens, revoked_here: &Revocations) -> Vec<String> {
+    let in_file = document.entries.iter().filter_map(|entry| entry.token());
+    let all = chain.live.values().map(|secret| &*secret.token).chain(in_file);
+    let is_renewed = |token: &&Token| old_secret(token, chain, revoked_here).is_some_and(|old| !old.has_expired());
+    let names = BTreeSet::from_iter(all.filter(is_renewed).map(|token| token.name.to_string()));
+    names.into_iter().collect()
+}
+
+/// The secret that a token's newest has replaced, unless that is revoked.
+fn old_secret(token: &Token, chain: &ChainTokens, revoked_here: &Revocations) -> Option<Token> {
+    let old = match chain.live.get(&token.sha256) {
+        Some(secret) => Token::clone(&chain.live.get(&secret.replaces?)?.token),
+        None => token.previous()?,
+    };
+    Some(old).filter(|old| !chain.revoked.contains_key(&old.sha256) && !revoked_here.contains_key(&old.sha256))
+}
+
+fn end(expires: Option<Expiry>, never: &str) -> String {
+    match expires {
+        None => never.to_owned(),
+        Some(expires) if expires.has_passed() => format!("{expires} (expired)"),
+        Some(expires) => expires.to_string(),
+    }
+}
+
 fn prefix(ids: Option<&RequestId>) -> String {
     ids.map_or_else(|| "-".to_owned(), |ids| format!("{ids}..."))
 }
@@ -57,7 +85,7 @@ fn ended(name: &str, state: &str, ids: Option<&RequestId>) -> Row {
     [visible(name).as_ref(), state, "-", "-", &prefix(ids), "-", "-"].map(str::to_owned)
 }
 
-fn row(Token { name, rights, expires, ids, .. }: &Token) -> Row {
+fn row(Token { name, rights, expires, ids, .. }: &Token, old: Option<&Token>) -> Row {
     let joined = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(",") };
     [
         name.to_string(),
@@ -68,10 +96,9 @@ fn row(Token { name, rights, expires, ids, .. }: &Token) -> Row {
         ),
         joined(rights.up_to.iter().cloned().map(String::from).collect(), "-"),
         prefix(ids.as_ref()),
-        match expires {
-            None => "-".to_owned(),
-            Some(expires) if expires.has_passed() => format!("{expires} (expired)"),
-            Some(expires) => expires.to_string(),
+        match old.filter(|old| old.expires != *expires) {
+            Some(old) => format!("old secret: {}; new: {}", end(old.expires, "never"), end(*expires, "never")),
+            None => end(*expires, "-"),
         },
         joined(rights.payees.iter().cloned().map(String::from).collect(), "-"),
     ]

@@ -100,6 +100,12 @@ impl TokenStore {
         self.sources().has_file_failed
     }
 
+    /// The number of secrets that were revoked on this machine, and that the cluster still has as valid.
+    pub fn pending_revocations(&self) -> usize {
+        let sources = self.sources();
+        sources.revoked_here.keys().filter(|sha256| sources.chain.tokens.live.contains_key(sha256)).count()
+    }
+
     /// Reads the file if it has changed. Cheap enough for every request.
     pub fn refresh(&self) {
         let version = self.version();

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::transfer;
 
-async fn start(plan: Plan, cluster_tokens: bool) -> (Cluster, Vec<Gateway>) {
+pub async fn start(plan: Plan, cluster_tokens: bool) -> (Cluster, Vec<Gateway>) {
     let cluster = Cluster::start(plan).await.unwrap();
     let mut gateways = Vec::new();
     for node in cluster.members() {
@@ -19,17 +19,17 @@ async fn start(plan: Plan, cluster_tokens: bool) -> (Cluster, Vec<Gateway>) {
 }
 
 /// Runs `raftbank-httpd token`, and returns its exit code and standard error.
-fn run(gateway: &Gateway, arguments: &str) -> (i32, String) {
+pub fn run(gateway: &Gateway, arguments: &str) -> (i32, String) {
     let output = gateway.try_token(&Vec::from_iter(arguments.split(' '))).unwrap();
     (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
 }
 
-fn token(gateway: &Gateway, arguments: &str) -> String {
+pub fn token(gateway: &Gateway, arguments: &str) -> String {
     gateway.token(&Vec::from_iter(arguments.split(' '))).unwrap()
 }
 
 /// The status of a request that needs no quorum.
-fn status(gateway: &Gateway, secret: &str) -> u16 {
+pub fn status(gateway: &Gateway, secret: &str) -> u16 {
     gateway.ask(secret, "GET /v1/status", &[], None).unwrap().status
 }
 
@@ -37,7 +37,7 @@ fn pay(gateway: &Gateway, secret: &str, id: &str) -> u16 {
     gateway.write(secret, "/v1/transfers", id, &transfer("a0", "a1", "1")).unwrap().status
 }
 
-fn ends_everywhere(gateways: &[Gateway], secret: &str) {
+pub fn ends_everywhere(gateways: &[Gateway], secret: &str) {
     eventually("every gateway refuses the secret", || gateways.iter().all(|gateway| status(gateway, secret) == 401));
 }
 
@@ -212,7 +212,14 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     assert!(exit_code == 0 && said.contains("because they are revoked: eve."), "{said}");
 
     token(&gateways[1], "revoke customer:kim --local");
-    let rival = token(&gateways[1], "add customer:kim --role read");
+    assert_eq!(run(&gateways[1], "add customer:kim --role read").0, 2, "the cluster has that name");
+    // As a machine could write it that has never heard of the cluster's tokens.
+    let elsewhere = Gateway::start_at(&cluster, &[cluster.socket(1)]).await.unwrap();
+    let mut add = elsewhere.token_command(&["add", "customer:kim", "--role", "read"]).unwrap();
+    add.env("RAFTBANK_HTTPD_BANK__NODES", cluster.file("none.sock"));
+    let added = add.env("RAFTBANK_HTTPD_HTTP__TOKENS", cluster.file("rival.toml")).output().unwrap();
+    let rival = String::from_utf8(added.stdout).unwrap().trim().to_owned();
+    fs::copy(cluster.file("rival.toml"), &gateways[1].tokens).unwrap();
     let (exit_code, said) = run(&gateways[1], "import");
     assert!(exit_code == 2 && said.contains("another token with its name"), "{said}");
     assert_eq!([status(&gateways[1], &rival), status(&gateways[0], &rival)], [200, 401]);

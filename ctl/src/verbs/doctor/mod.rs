@@ -96,7 +96,7 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     // The remedies for a clone's relay and units would make a second ledger with production's identity.
     let fenced = view.node_findings("node.copy");
     if !fenced.is_empty() {
-        return [fenced, disk, clock].concat();
+        return [view.node_findings("cluster.forked"), fenced, disk, clock].concat();
     }
     // The node runs on this machine, so it has the same clock.
     let scrub = Vec::from_iter(scrub::check(&view, now_ms()));
@@ -105,7 +105,7 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     // On a machine that was never set up, all other findings follow from that.
     let is_blank = view.why.as_ref().is_some_and(|why| why.code == "not_configured");
     let blank = if is_blank { std::mem::take(&mut cluster) } else { Vec::new() };
-    let tokens = Vec::from_iter(tokens);
+    let tokens = tokens.unwrap_or_default();
     [blank, installation, config, scrub, backup, data_dir, disk, clock, relay, cluster, proofs, tokens, units].concat()
 }
 
