@@ -24,6 +24,8 @@ use crate::witness::Witnesses;
 
 /// The default timeout of a call to a node. A node can extend it by reporting progress.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Requests wait this long for a node to restart. After that, their clients are better served by another gateway.
+const OUTAGE_MAX: Duration = Duration::from_secs(2);
 const CALENDAR_TIMEOUT: Duration = Duration::from_millis(500);
 /// The most pages of accounts that are requested concurrently.
 const PAGES_MAX: usize = 8;
@@ -88,7 +90,7 @@ impl App {
     pub fn new(config: Config, tokens: TokenStore) -> Arc<Self> {
         let tokens = Arc::new(tokens);
         let sockets = config.bank.nodes.clone();
-        let client = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient();
+        let client = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient_for(OUTAGE_MAX);
         let node = |socket: PathBuf| (socket.clone(), NodeClient::of_any_cluster(socket, TIMEOUT));
         let parts = Parts {
             nodes: sockets.into_iter().map(node).collect(),

@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 use raftbank_client::ledger::{Account, Author, Block, Pending, RequestId};
 use raftbank_client::{ApiError, Found, NodeClient};
 
+use crate::access_log;
 use crate::app::App;
 use crate::limits::{Permit, Turn};
 use crate::problem::Problem;
@@ -70,6 +71,7 @@ impl Caller {
                        gateway and this one does not share it (gateway.md, Cluster tokens)";
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
         };
+        access_log::note_token(&token.name);
         if let Some(expires) = token.expires.filter(|expires| expires.has_passed()) {
             tracing::warn!(token = %token.name, "request rejected: expired token");
             return Err(Problem::new(

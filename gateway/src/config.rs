@@ -56,6 +56,8 @@ pub struct Http {
     pub cluster_tokens: bool,
     /// The rate limit of each token; 0 for none.
     pub token_requests_per_second: u32,
+    /// Logs every request, and not only logins and exports.
+    pub access_log: bool,
 }
 
 /// `[bank]`
@@ -123,6 +125,7 @@ impl Default for Http {
             tokens: PathBuf::from("/var/lib/raftbank-httpd/tokens.toml"),
             cluster_tokens: false,
             token_requests_per_second: 0,
+            access_log: false,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Directs requests to the leader, which saves a follower forwarding them.
+//! Keeps the gateway connected to a node, and to the leader if it can: that saves a follower forwarding the requests.
 
 use std::future::pending;
 use std::path::{Path, PathBuf};
@@ -9,8 +9,18 @@ use raftbank_client::api::{Interest, NodeRole, WatchEvent};
 use raftbank_client::{ApiError, NodeClient, OTHER_CLUSTER};
 use tokio::time::sleep;
 
-/// The delay between attempts to watch a node.
+/// The delay between attempts to reach a node.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Reconnects between requests, so that the first one in an outage knows how long that has lasted. Never returns.
+pub async fn stay_connected(client: &NodeClient) {
+    loop {
+        if let Err(error) = client.connect().await {
+            tracing::debug!("cannot connect to a node: {error}");
+        }
+        sleep(RETRY_DELAY).await;
+    }
+}
 
 /// Points `client` at whichever of these nodes becomes the leader. Never returns. Only latency depends on it.
 pub async fn follow(client: &NodeClient, sockets: &[PathBuf]) {

@@ -8,7 +8,8 @@
 //!    [`streaming`] sends their long responses.
 //! 4. Shared state: [`app`] holds [`tokens`], [`limits`], [`assets`], [`keys`], [`events`] and [`metrics`];
 //!    [`leader`] tracks which node to send requests to, and [`witness`] gets checkpoints cosigned.
-//! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`], [`link`] and [`position`].
+//! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`], [`link`], [`position`] and
+//!    [`access_log`].
 //!
 //! The gateway stores only its tokens and submission key. Like `bankctl`, it talks to nodes over their Unix sockets
 //! through `raftbank-client`, so instances can be killed, restarted and added at any time.
@@ -18,6 +19,7 @@
 // The code that utoipa generates uses qualified paths.
 #![allow(unused_qualifications)]
 
+pub mod access_log;
 pub mod api;
 pub mod app;
 pub mod args;

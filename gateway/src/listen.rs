@@ -1,5 +1,6 @@
 //! Accepts connections, with or without TLS, within the connection limits and timeouts.
 
+mod closing;
 mod repoll;
 
 use std::convert::Infallible;
@@ -25,6 +26,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
+use self::closing::Flushing;
 use crate::app::App;
 use crate::limits::{Busy, Connection};
 use crate::router::Routes;
@@ -69,13 +71,17 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, routes: Route
             continue;
         };
         let (routes, tls, stopping) = (Arc::clone(&routes), tls.borrow().clone(), app.stopping.subscribe());
-        tokio::spawn(async move {
-            tokio::select! {
-                () = serve_connection(stream, peer, &place, tls, &routes, stopping) => {}
-                () = place.evicted() => tracing::debug!(%peer, "idle connection closed to make room"),
-            }
-        });
+        tokio::spawn(async move { serve_connection(stream, peer, &place, tls, &routes, stopping).await });
     }
+}
+
+/// Why a connection that has not failed ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    /// After a response, or at the client's wish.
+    Regular,
+    /// It was idle, and another one needs its place.
+    Evicted,
 }
 
 async fn serve_connection(
@@ -95,24 +101,39 @@ async fn serve_connection(
     let _ = set_socket_linger(&stream, Some(Duration::ZERO));
     let ended = match tls {
         None => serve_http(&mut stream, peer, place, routes, stopping).await,
-        Some(config) => match timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(config).accept(&mut stream)).await {
-            Ok(Ok(stream)) => serve_http(stream, peer, place, routes, stopping).await,
-            Ok(Err(error)) => {
-                tracing::debug!(%peer, "TLS handshake failed: {error}");
-                Ok(())
+        Some(config) => {
+            let handshake = tokio::select! {
+                handshake = timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(config).accept(&mut stream)) => handshake,
+                () = place.evicted() => return,
+            };
+            match handshake {
+                Ok(Ok(stream)) => serve_http(stream, peer, place, routes, stopping).await,
+                Ok(Err(error)) => {
+                    tracing::debug!(%peer, "TLS handshake failed: {error}");
+                    Ok(End::Regular)
+                }
+                Err(_) => {
+                    tracing::debug!(%peer, "TLS handshake timed out after {HANDSHAKE_TIMEOUT:?}");
+                    Ok(End::Regular)
+                }
             }
-            Err(_) => {
-                tracing::debug!(%peer, "TLS handshake timed out after {HANDSHAKE_TIMEOUT:?}");
-                Ok(())
-            }
-        },
+        }
     };
     if let Err(error) = &ended {
         tracing::debug!(%peer, "connection closed: {error}");
     }
     // To hyper, the failure of a response body is the user's error.
-    if !ended.is_err_and(|error| error.is_user()) {
-        let _ = set_socket_linger(&stream, None);
+    if ended.as_ref().is_err_and(hyper::Error::is_user) {
+        return;
+    }
+    let _ = set_socket_linger(&stream, None);
+    if ended.is_ok_and(|end| end == End::Evicted) {
+        return tracing::debug!(%peer, "idle connection closed to make room");
+    }
+    place.flushed();
+    tokio::select! {
+        () = closing::linger(&mut stream) => {}
+        () = place.evicted() => {}
     }
 }
 
@@ -123,7 +144,7 @@ async fn serve_http(
     place: &Arc<Connection>,
     routes: &Routes,
     mut stopping: watch::Receiver<bool>,
-) -> hyper::Result<()> {
+) -> hyper::Result<End> {
     let service = service_fn(move |request: Request<Incoming>| {
         let busy = place.begin();
         let response = routes.respond(request.map(Body::new), peer.ip());
@@ -133,16 +154,19 @@ async fn serve_http(
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(HEAD_BYTES_MAX)
-        .serve_connection(TokioIo::new(stream), service);
+        .serve_connection(TokioIo::new(Flushing(stream, place)), service);
     let mut connection = pin!(connection);
     let shutdown = async { _ = stopping.wait_for(|stopping| *stopping).await };
     tokio::select! {
-        ended = repoll::run(connection.as_mut()) => ended,
-        () = shutdown => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
+        ended = repoll::run(connection.as_mut()) => return ended.map(|()| End::Regular),
+        () = shutdown => {}
+        // A request may have begun since it was chosen.
+        () = place.evicted() => if !place.is_busy() {
+            return Ok(End::Evicted);
+        },
     }
+    connection.as_mut().graceful_shutdown();
+    connection.await.map(|()| End::Regular)
 }
 
 /// The body of a response. Its connection is busy until the body has been sent.

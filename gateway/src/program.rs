@@ -69,7 +69,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::text(summary(&config, &tokens, witnesses.as_ref()))?;
         return Ok(0);
     }
-    let logging = log::init("raftbank-httpd", &[], config.log.level, &config.log.dir)?;
+    let logging = log::init("raftbank-httpd", &[], config.log.level, &config.log.dir, log::Overflow::Drop)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -159,6 +159,7 @@ impl Gateway {
             () = self.app.events.follow() => {}
             () = self.app.keys.follow(&self.app.client) => {}
             () = self.app.witnesses.submit(&self.app.client, &self.app.metrics.witnesses) => {}
+            () = leader::stay_connected(&self.app.client) => {}
             () = leader::follow(&self.app.client, &self.app.config.bank.nodes) => {}
         }
         notify::stopping();
@@ -201,12 +202,13 @@ impl Gateway {
         self.tls.send_replace(identity.map(|identity| identity.config));
     }
 
-    /// Polls the tokens file, and feeds the supervisor's watchdog.
+    /// Polls the tokens file, feeds the supervisor's watchdog, and reports dropped log lines.
     async fn poll_tokens(&self) {
         let (mut ticks, mut watchdog) = (interval(TOKENS_POLL_INTERVAL), Watchdog::from_env());
         loop {
             ticks.tick().await;
             watchdog.feed();
+            self.logging.report_dropped();
             if self.app.tokens.has_failed() {
                 self.app.tokens.read();
             } else {

@@ -14,6 +14,7 @@ use axum::routing::get;
 use futures_util::FutureExt;
 use tower_service::Service;
 
+use crate::access_log::{self, Line};
 use crate::app::App;
 use crate::caller::{Peer, bearer_secret};
 use crate::monitoring::OperationIds;
@@ -46,9 +47,18 @@ impl Routes {
         Self { app: Arc::clone(app), router, operation_ids: OperationIds::of(&description) }
     }
 
-    /// Runs a request's handler, adds the default headers, and counts and times the response. As layers of the router,
-    /// these steps would box and clone the handler for each request.
-    pub async fn respond(&self, mut request: Request, peer: IpAddr) -> Response {
+    /// Runs a request's handler, adds the default headers, and counts, times and logs the response. As layers of the
+    /// router, these steps would box and clone the handler for each request.
+    pub async fn respond(&self, request: Request, peer: IpAddr) -> Response {
+        let logs_all = self.app.config.http.access_log;
+        if !logs_all && !access_log::is_audited(&request) {
+            return self.respond_unlogged(request, peer).await;
+        }
+        let line = Line::new(&request, peer, self.operation_ids.template(request.uri().path()), logs_all);
+        Box::pin(line.around(self.respond_unlogged(request, peer))).await
+    }
+
+    async fn respond_unlogged(&self, mut request: Request, peer: IpAddr) -> Response {
         let (start, verb) = (Instant::now(), self.operation_ids.find(request.method(), request.uri().path()));
         request.extensions_mut().insert(Peer(peer));
         let follower = &self.app.token_follower;

@@ -46,7 +46,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::text(summarize(&config))?;
         return Ok(0);
     }
-    let logging = log::init("raftbank-relayd", &[], config.log.level, &config.log.dir)?;
+    let logging = log::init("raftbank-relayd", &[], config.log.level, &config.log.dir, log::Overflow::Wait)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

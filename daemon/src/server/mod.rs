@@ -37,7 +37,7 @@ pub struct NodeIdentity {
 /// Runs the node until it stops, and returns the exit code.
 pub fn serve(args: &Args, config: &Config, start: NodeIdentity) -> Result<u8, Failure> {
     let about = [("NODE", config.node.id.as_str())];
-    let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir)?;
+    let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir, log::Overflow::Wait)?;
     let data_dir = &config.node.data_dir;
     let (exit_code, reason, is_corrupt) = match open_and_run(args, config, start, &logging) {
         Ok(NodeExit { exit_code, reason }) => (exit_code, reason, exit_code == EXIT_CORRUPT),

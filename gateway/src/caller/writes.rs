@@ -19,6 +19,7 @@ impl Caller {
     /// # Errors
     /// The id is reserved for another token, or lacks this one's prefix.
     pub fn may_use(&self, id: &RequestId) -> Result<(), Problem> {
+        crate::access_log::note_key(id);
         self.enforce(self.app.tokens.borrow().check_id(&self.token, id))
     }
 

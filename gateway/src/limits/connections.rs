@@ -11,6 +11,8 @@ use tokio::sync::Notify;
 
 /// In place of [`Slot::idle_since`], while a request is being served.
 const BUSY: u64 = u64::MAX;
+/// Likewise, while the end of a response is still in this process's buffers.
+const FLUSHING: u64 = u64::MAX - 1;
 
 /// The open connections of all addresses.
 #[derive(Debug)]
@@ -90,7 +92,7 @@ impl Open {
         let candidates = self.by_address.iter().filter(|(each, _)| address.is_none_or(|address| address == **each));
         let slots = candidates.flat_map(|(_, slots)| slots.values());
         let times = slots.map(|slot| (slot.idle_since.load(Ordering::Relaxed), slot));
-        let (_, oldest) = times.filter(|(since, _)| *since != BUSY).min_by_key(|(since, _)| *since)?;
+        let (_, oldest) = times.filter(|(since, _)| *since < FLUSHING).min_by_key(|(since, _)| *since)?;
         let oldest = Arc::clone(oldest);
         self.remove(&oldest);
         oldest.evicted.notify_one();
@@ -115,6 +117,18 @@ impl Connection {
         Busy(Arc::clone(self))
     }
 
+    /// Notes that the kernel has all that was written, and will deliver it even after a close.
+    pub fn flushed(&self) {
+        if self.slot.idle_since.load(Ordering::Relaxed) == FLUSHING {
+            self.slot.idle_since.store(self.of.tick(), Ordering::Relaxed);
+        }
+    }
+
+    /// Whether a request has begun whose response the kernel does not have yet.
+    pub fn is_busy(&self) -> bool {
+        self.slot.idle_since.load(Ordering::Relaxed) >= FLUSHING
+    }
+
     /// Returns once the connection must be closed.
     pub async fn evicted(&self) {
         self.slot.evicted.notified().await;
@@ -123,7 +137,7 @@ impl Connection {
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        self.0.slot.idle_since.store(self.0.of.tick(), Ordering::Relaxed);
+        self.0.slot.idle_since.store(FLUSHING, Ordering::Relaxed);
     }
 }
 
@@ -148,6 +162,8 @@ mod tests {
         let [stranger, streaming, used, unused] = [2, 1, 1, 1].map(|host| admit(host).unwrap());
         let _stream = streaming.begin();
         drop(used.begin());
+        assert!(used.is_busy(), "its response may still be buffered");
+        used.flushed();
 
         let fourth = admit(1).unwrap();
         assert_eq!([&stranger, &streaming, &used, &unused].map(is_evicted), [false, false, false, true]);

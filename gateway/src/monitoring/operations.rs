@@ -10,7 +10,9 @@ use utoipa::openapi::{OpenApi, PathItem};
 
 /// The operation ids by path template and method.
 #[derive(Debug)]
-pub struct OperationIds(BTreeMap<String, Vec<(Method, Arc<str>)>>);
+pub struct OperationIds(BTreeMap<String, Verbs>);
+
+type Verbs = Vec<(Method, Arc<str>)>;
 
 impl OperationIds {
     /// Reads them from the OpenAPI document.
@@ -24,10 +26,18 @@ impl OperationIds {
 
     /// `None` for a request that is not part of the API.
     pub fn find(&self, method: &Method, path: &str) -> Option<&Arc<str>> {
-        // As in the router, a literal segment beats a parameter: letters sort before `{`.
-        let by_template = || self.0.iter().find(|(template, _)| matches(template, path)).map(|(_, verbs)| verbs);
-        let verbs = self.0.get(path).or_else(by_template)?;
+        let (_, verbs) = self.route(path)?;
         verbs.iter().find(|(known, _)| known == method).map(|(_, verb)| verb)
+    }
+
+    /// The template of a path of the API, such as `/v1/accounts/{account}`.
+    pub fn template(&self, path: &str) -> Option<&str> {
+        self.route(path).map(|(template, _)| template.as_str())
+    }
+
+    fn route(&self, path: &str) -> Option<(&String, &Verbs)> {
+        // As in the router, a literal segment beats a parameter: letters sort before `{`.
+        self.0.get_key_value(path).or_else(|| self.0.iter().find(|(template, _)| matches(template, path)))
     }
 }
 

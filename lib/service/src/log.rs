@@ -2,14 +2,13 @@
 //! daily files if a directory is configured.
 //!
 //! The level applies to this project's crates; other crates log only warnings and errors. A dedicated thread writes the
-//! files and drops nothing: logging blocks while its queue is full. Repeated warnings are suppressed and counted
-//! (`repeats.rs`).
+//! files; see [`Overflow`] for when it falls behind. Repeated warnings are suppressed and counted (`repeats.rs`).
 
 use std::error::Error;
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Deserialize;
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
@@ -30,6 +29,18 @@ use crate::repeats::Repeats;
 const QUEUED_LINES_MAX: usize = 8_192;
 /// Number of daily files to keep.
 const FILES_MAX: usize = 14;
+
+/// The target of an access log's lines. They are logged at every level but `off`, and never taken for repeats.
+pub const ACCESS: &str = "access";
+
+/// What happens to a line when standard error or the files do not keep up. The journal always drops and counts it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overflow {
+    /// The caller waits, so nothing is lost.
+    Wait,
+    /// It is dropped, for a program that logs on behalf of its clients. See [`Logging::report_dropped`].
+    Drop,
+}
 
 /// The minimum level that is logged: `log.level` in every daemon's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -64,7 +75,10 @@ pub struct Logging {
     name: &'static str,
     filter: reload::Handle<Targets, Registry>,
     /// The current log file.
-    file: Arc<Mutex<Option<LogFile>>>,
+    file: SharedQueue,
+    /// The queue before standard error, with [`Overflow::Drop`].
+    stderr: SharedQueue,
+    overflow: Overflow,
     journal: Option<Journal>,
     repeats: Repeats,
 }
@@ -75,31 +89,50 @@ pub struct Logging {
 ///
 /// # Errors
 /// The directory cannot be created or written, or logging has already been started.
-pub fn init(name: &'static str, common: &[(&str, &str)], level: Level, dir: &Path) -> Result<Logging, Failure> {
+pub fn init(
+    name: &'static str,
+    common: &[(&str, &str)],
+    level: Level,
+    dir: &Path,
+    overflow: Overflow,
+) -> Result<Logging, Failure> {
     let (filter, filter_handle) = reload::Layer::new(targets(level));
-    let file = Arc::new(Mutex::new(file(name, dir)?));
+    let file = Arc::new(Mutex::new(file(name, dir, overflow)?));
     let (journal, journal_error) = match journal::is_stderr().then(|| Journal::start(name, common, QUEUED_LINES_MAX)) {
         Some(Ok(journal)) => (Some(journal), None),
         Some(Err(error)) => (None, Some(error)),
         None => (None, None),
     };
-    let (to_stderr, to_file) = (journal.is_none(), Arc::clone(&file));
-    let stderr = move || OptionalWriter::from(to_stderr.then(io::stderr));
-    let current_file = move || {
-        // Keep logging after a panic in another thread.
-        let file = to_file.lock().unwrap_or_else(PoisonError::into_inner);
-        OptionalWriter::from(file.as_ref().map(|file| file.writer.clone()))
-    };
-    // Each line goes to both writers. An error in one stops neither the other nor the program.
+    let is_direct = journal.is_none() && overflow == Overflow::Wait;
+    let is_queued = journal.is_none() && overflow == Overflow::Drop;
+    let direct = move || OptionalWriter::from(is_direct.then(io::stderr));
+    let stderr = Arc::new(Mutex::new(is_queued.then(|| Queue::start(io::stderr(), overflow))));
+    // Each line goes to every writer. An error in one stops neither the others nor the program.
     let lines = tracing_subscriber::fmt::layer().with_ansi(false).log_internal_errors(false);
-    let lines = lines.with_writer(current_file.and(stderr));
+    let lines = lines.with_writer(writer_of(&file).and(writer_of(&stderr)).and(direct));
     let repeats = Repeats::start();
     let layers = Registry::default().with(filter).with(lines).with(journal.clone()).with(repeats.clone());
     layers.try_init().map_err(|error| Failure::Usage(format!("logging is already set up: {error}")))?;
     if let Some(error) = journal_error {
         tracing::warn!("cannot use the journal socket, logging to standard error instead: {error}");
     }
-    Ok(Logging { name, filter: filter_handle, file, journal, repeats })
+    Ok(Logging { name, filter: filter_handle, file, stderr, overflow, journal, repeats })
+}
+
+fn writer_of(queue: &SharedQueue) -> impl Fn() -> OptionalWriter<NonBlocking> + use<> {
+    let queue = Arc::clone(queue);
+    move || OptionalWriter::from(lock(&queue).as_ref().map(|queue| queue.writer.clone()))
+}
+
+/// Logging goes on after a panic in another thread.
+fn lock(queue: &SharedQueue) -> MutexGuard<'_, Option<Queue>> {
+    queue.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn replace(shared: &SharedQueue, queue: Option<Queue>) {
+    let old = std::mem::replace(&mut *lock(shared), queue);
+    // Outside the lock: this waits for the old queue's last lines.
+    drop(old);
 }
 
 impl Logging {
@@ -108,10 +141,10 @@ impl Logging {
     /// # Errors
     /// As [`init`]. The old settings then stay in effect.
     pub fn reload(&self, level: Level, dir: &Path) -> Result<(), Failure> {
-        let file = file(self.name, dir)?;
+        let file = file(self.name, dir, self.overflow)?;
         // This fails only if the subscriber is gone.
         let _ = self.filter.reload(targets(level));
-        self.replace(file);
+        replace(&self.file, file);
         Ok(())
     }
 
@@ -129,25 +162,31 @@ impl Logging {
 
     fn close(&self) {
         self.repeats.flush();
-        self.replace(None);
+        replace(&self.file, None);
+        replace(&self.stderr, None);
         if let Some(journal) = &self.journal {
             journal.flush();
         }
     }
 
-    fn replace(&self, file: Option<LogFile>) {
-        let old = std::mem::replace(&mut *self.file.lock().unwrap_or_else(PoisonError::into_inner), file);
-        // Outside the lock: this waits for the old file's last lines.
-        drop(old);
+    /// Logs how many lines have been dropped, once the log takes lines again. Call it regularly.
+    pub fn report_dropped(&self) {
+        for queue in [&self.file, &self.stderr] {
+            let dropped = lock(queue).as_mut().and_then(Queue::take_dropped);
+            if let Some(count) = dropped {
+                tracing::warn!(target: ACCESS, "dropped {count} log lines because the log did not take them in time");
+            }
+        }
     }
 }
 
 fn targets(Level(level): Level) -> Targets {
     // A prefix covers all crates of this project.
-    Targets::new().with_default(level.min(LevelFilter::WARN)).with_target("raftbank", level)
+    let own = Targets::new().with_default(level.min(LevelFilter::WARN)).with_target("raftbank", level);
+    own.with_target(ACCESS, if level == LevelFilter::OFF { level } else { LevelFilter::INFO })
 }
 
-fn file(name: &str, dir: &Path) -> Result<Option<LogFile>, Failure> {
+fn file(name: &str, dir: &Path, overflow: Overflow) -> Result<Option<Queue>, Failure> {
     if dir.as_os_str().is_empty() {
         return Ok(None);
     }
@@ -160,12 +199,7 @@ fn file(name: &str, dir: &Path) -> Result<Option<LogFile>, Failure> {
         .max_log_files(FILES_MAX)
         .build(dir)
         .map_err(|cause| failed(system_error(&cause)))?;
-    let (writer, guard) = NonBlockingBuilder::default()
-        .lossy(false)
-        .buffered_lines_limit(QUEUED_LINES_MAX)
-        .thread_name("log")
-        .finish(appender);
-    Ok(Some(LogFile { writer, _guard: guard }))
+    Ok(Some(Queue::start(appender, overflow)))
 }
 
 /// Extracts the operating system error, keeping its kind.
@@ -177,10 +211,37 @@ fn system_error(error: &InitError) -> io::Error {
     }
 }
 
-/// An open log file. Dropping the guard flushes it.
-struct LogFile {
+type SharedQueue = Arc<Mutex<Option<Queue>>>;
+
+/// A destination with a thread of its own. Dropping the guard flushes it.
+struct Queue {
     writer: NonBlocking,
+    /// The count of dropped lines at the last look, and how many of them have been reported.
+    dropped: usize,
+    reported: usize,
     _guard: WorkerGuard,
+}
+
+impl Queue {
+    fn start(destination: impl io::Write + Send + 'static, overflow: Overflow) -> Self {
+        let (writer, guard) = NonBlockingBuilder::default()
+            .lossy(overflow == Overflow::Drop)
+            .buffered_lines_limit(QUEUED_LINES_MAX)
+            .thread_name("log")
+            .finish(destination);
+        Self { writer, dropped: 0, reported: 0, _guard: guard }
+    }
+
+    /// Returns the number of unreported drops, if there has been none since the last call.
+    fn take_dropped(&mut self) -> Option<usize> {
+        let before = std::mem::replace(&mut self.dropped, self.writer.error_counter().dropped_lines());
+        if before != self.dropped || self.reported == self.dropped {
+            return None;
+        }
+        let count = self.dropped - self.reported;
+        self.reported = self.dropped;
+        Some(count)
+    }
 }
 
 #[cfg(test)]
@@ -188,7 +249,7 @@ struct LogFile {
 mod tests {
     use std::path::Path;
 
-    use super::{Level, init};
+    use super::{Level, Overflow, init};
 
     fn level(name: &str) -> Result<Level, String> {
         Level::try_from(name.to_owned())
@@ -212,12 +273,12 @@ mod tests {
         let (info, debug) = (Level::default(), level("debug").unwrap());
         // The first directory cannot be created, and the second is not writable.
         for dir in ["/proc/none", "/proc"] {
-            let Err(failure) = init("sample", &[], info, Path::new(dir)) else { panic!("{dir}") };
+            let Err(failure) = init("sample", &[], info, Path::new(dir), Overflow::Wait) else { panic!("{dir}") };
             assert!(failure.exit_code() == 2 && failure.to_string().contains("os error"), "{failure}");
         }
 
-        let logging = init("sample", &[], info, first.path()).unwrap();
-        assert!(init("sample", &[], info, Path::new("")).is_err());
+        let logging = init("sample", &[], info, first.path(), Overflow::Wait).unwrap();
+        assert!(init("sample", &[], info, Path::new(""), Overflow::Wait).is_err());
         tracing::info!(target: "raftbankd::node", "one");
         tracing::debug!(target: "raftbankd::node", "two");
         tracing::info!(target: "elsewhere", "three");

@@ -1,5 +1,7 @@
 //! The HTTP API ignores no input, explains refusals, is safe to retry, and streams events without gaps.
 
+mod access_log;
+mod balancer;
 mod blinding;
 mod chain_export;
 mod cluster_tokens;
@@ -22,6 +24,7 @@ mod round_trips;
 mod spend;
 mod streaming;
 mod time_zone;
+mod token_commands;
 mod tokens_file;
 mod totals;
 mod transactions;

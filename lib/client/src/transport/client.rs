@@ -40,6 +40,8 @@ pub struct Client<Q: Question> {
     /// The daemon's suggested timeout in milliseconds, if this client follows it.
     pace: Option<Arc<SuggestedTimeout>>,
     patient: bool,
+    /// Its patience ends once no daemon has been reachable for this long.
+    outage_max: Option<Duration>,
     /// The author of writes, if it is not the user of this process.
     author: Option<Arc<str>>,
     /// The key of a setting whose existence stops its writes.
@@ -57,6 +59,8 @@ struct Endpoints<Q: Question> {
     connection: Option<Connection<Q>>,
     /// The time and the cause of the last failure to connect.
     failed: Option<(Instant, ClientError)>,
+    /// The time of the first failure to connect since the last success.
+    unreachable_since: Option<Instant>,
 }
 
 /// A separate, lazy connection to each of several sockets, for requests that must not move the shared one.
@@ -96,6 +100,7 @@ impl<Q: Question> Client<Q> {
             timeout,
             pace: None,
             patient: false,
+            outage_max: None,
             author: None,
             unless: None,
             trees: Arc::default(),
@@ -157,6 +162,13 @@ impl<Q: Question> Client<Q> {
     #[must_use]
     pub fn patient(&self) -> Self {
         Self { patient: true, ..self.clone() }
+    }
+
+    /// Like [`Client::patient`], but its requests fail at once when no daemon has been reachable for `outage_max`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn patient_for(&self, outage_max: Duration) -> Self {
+        Self { outage_max: Some(outage_max), ..self.patient() }
     }
 
     /// Returns a clone that writes as another author. Only root, the node's user and gateways may do that.
@@ -240,6 +252,8 @@ impl<Q: Question> Client<Q> {
         }
         let connected = endpoints.connect(self.pin.as_deref(), deadline).await;
         endpoints.failed = connected.as_ref().err().map(|error| (Instant::now(), error.clone()));
+        endpoints.unreachable_since =
+            connected.is_err().then(|| endpoints.unreachable_since.unwrap_or_else(Instant::now));
         endpoints.connection = connected.as_ref().ok().cloned();
         connected
     }
@@ -302,12 +316,23 @@ impl<Q: Question> Client<Q> {
                     }
                 }
                 Err(error) if !patient => return Err(unreachable::<Q>(&error)),
-                Err(error) if self.patient || is_other_cluster(&error) => failed = Some(unreachable::<Q>(&error)),
+                Err(error) if self.patient || is_other_cluster(&error) => {
+                    failed = Some(unreachable::<Q>(&error));
+                    if self.has_lost_patience() {
+                        break;
+                    }
+                }
                 Err(_) => {}
             }
             sleep(RETRY_INTERVAL.min(left())).await;
         }
         Err(self.timeout_error(retry, failed).await)
+    }
+
+    fn has_lost_patience(&self) -> bool {
+        // Whoever holds the lock is reconnecting, and the next attempt sees the result.
+        let since = self.endpoints.try_lock().ok().and_then(|endpoints| endpoints.unreachable_since);
+        self.outage_max.zip(since).is_some_and(|(outage_max, since)| since.elapsed() >= outage_max)
     }
 
     /// Builds the error for a timeout. `failed` is the last error that a daemon reported.
@@ -356,7 +381,7 @@ impl<Q: Question> Client<Q> {
 
 impl<Q: Question> Endpoints<Q> {
     fn shared(sockets: Vec<PathBuf>) -> Arc<Mutex<Self>> {
-        Arc::new(Mutex::new(Self { sockets, connection: None, failed: None }))
+        Arc::new(Mutex::new(Self { sockets, connection: None, failed: None, unreachable_since: None }))
     }
 
     fn open(&self) -> Option<Connection<Q>> {
