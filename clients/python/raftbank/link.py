@@ -19,6 +19,9 @@ FRAME_BEGIN, FRAME_END = b"; raftbank begin ", b"; raftbank end "
 # Half of the gateway's idle timeout, so that no request races with it.
 IDLE_S = 30.0
 LOOPBACK = ("localhost", "127.0.0.1", "::1")
+# OpenSSL's X509_V_ERR codes for a chain that ends at no trusted certificate, and those of its strict mode.
+_UNKNOWN_ISSUER = (2, 18, 19, 20, 21)
+_STRICT_CHECKS = range(80, 94)
 
 
 class NotSent(Exception):
@@ -162,10 +165,20 @@ class Link:
         try:
             return await self._addresses.connect(until, interrupt)
         except ssl.SSLCertVerificationError as error:
-            raise Untrusted(f"the certificate of {host} is not trusted: {error.verify_message}. To trust a "
-                            "private CA, pass `tls`") from error
+            raise Untrusted(f"the certificate of {host} is not trusted: {error.verify_message}"
+                            f"{_advice(error.verify_code)}") from error
         except OSError as error:
             raise NotSent(f"cannot connect to {host}: {str(error) or type(error).__name__}") from error
+
+
+def _advice(verify_code: int) -> str:
+    """What helps against one of OpenSSL's verification errors."""
+    if verify_code in _UNKNOWN_ISSUER:
+        return ". To trust a private CA, load it into the context that you pass as `tls`"
+    if verify_code in _STRICT_CHECKS:
+        return (". Python 3.13 and later check certificates strictly. Reissue it or its CA with the missing extension, "
+                "or clear ssl.VERIFY_X509_STRICT in the `verify_flags` of the context that you pass as `tls`")
+    return ""
 
 
 async def read_object(transport: Transport, connection: Connection, until: float) -> dict[str, Any]:

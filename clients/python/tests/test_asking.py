@@ -150,6 +150,23 @@ class Connections(unittest.TestCase):
             with Bank(server.url, "secret", tls=trusted) as bank:
                 self.assertEqual(bank.transfer("alice", "shop", 40, id="order-1").height, 7)
 
+    @unittest.skipUnless(shutil.which("openssl"), "openssl makes the certificates")
+    def test_a_ca_that_fails_the_strict_checks_of_python_3_13_gets_advice_that_works(self):
+        with tempfile.TemporaryDirectory() as folder, Server(done("order-1")) as server:
+            request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+            for arguments in ["-subj /CN=ca -keyout ca.key -out ca.crt",
+                              "-subj /CN=bank -CA ca.crt -CAkey ca.key -keyout bank.key -out bank.crt "
+                              "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:false"]:
+                subprocess.run(f"{request} {arguments}".split(), cwd=folder, check=True, capture_output=True)
+            server.use_tls(f"{folder}/bank.crt", f"{folder}/bank.key")
+            context = ssl.create_default_context(cafile=f"{folder}/ca.crt")
+            context.verify_flags |= ssl.VERIFY_X509_STRICT
+            with Bank(server.url, "secret", tls=context) as bank:
+                with self.assertRaisesRegex(WrongUsage, "key usage.*clear ssl.VERIFY_X509_STRICT"):
+                    bank.transfer("alice", "shop", 40)
+                context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+                self.assertEqual(bank.transfer("alice", "shop", 40, id="order-1").height, 7)
+
     def test_connections_are_kept_and_shared_by_threads(self):
         with Server(done("order-1")) as server, Bank(server.url, "secret") as bank:
             for _ in range(5):

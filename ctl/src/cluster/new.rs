@@ -171,7 +171,9 @@ fn warnings(args: &NewArgs) -> Vec<String> {
         warnings.push(format!("{} is a loopback address, which no other machine can reach", member.address.host));
     }
     if args.assets.is_empty() {
-        warnings.push("without --asset, the ledger permanently counts whole units and has no currencies".to_owned());
+        let warning = "without --asset, a new ledger permanently counts whole units and has no currencies. One that is \
+                       restored keeps the assets of its backup";
+        warnings.push(warning.to_owned());
     }
     warnings
 }

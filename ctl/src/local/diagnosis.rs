@@ -114,6 +114,13 @@ fn other_nodes(paths: &NodePaths, file: &NodeFile, root: &Path) -> Option<Absenc
         return None;
     }
     let instances = instances(root);
+    // systemd removes the socket's directory with the service.
+    if !instances.is_empty() && instances.iter().all(|socket| socket.try_exists().is_ok_and(|exists| !exists)) {
+        let names = instances.iter().filter_map(|socket| socket.parent()?.file_name()?.to_str());
+        let units = Vec::from_iter(names.take(INSTANCES_LISTED_MAX).map(|name| format!("raftbankd@{name}")));
+        let message = "this machine's nodes are instances of raftbankd@.service, and none is running";
+        return Some(Absence::new(OTHER_NODES, message, [format!("systemctl start {}", units.join(" "))]));
+    }
     let next: Vec<String> =
         instances.iter().take(INSTANCES_LISTED_MAX).map(|socket| format!("--socket {}", socket.display())).collect();
     let message = format!(

@@ -212,8 +212,11 @@ async fn machine_with_instances_is_not_advised_to_init() {
         fs::create_dir_all(system.path(path)).unwrap();
         let why = system.why().await;
         assert_eq!(why.code, OTHER_NODES, "{why:?}");
-        assert!(why.next.len() == 1 && why.next[0].ends_with("run/raftbank/n2/raftbankd.sock"), "{why:?}");
-        assert!(why.next[0].starts_with("--socket ") && !why.next.concat().contains("--init"), "{why:?}");
+        let expected = match path.ends_with(".sock") {
+            true => format!("--socket {}", system.path(path).display()),
+            false => "systemctl start raftbankd@n2".to_owned(),
+        };
+        assert_eq!(why.next, [expected]);
         // An initialized plain node takes precedence.
         fs::create_dir(system.path("data")).unwrap();
         system.write("data/meta", "");
