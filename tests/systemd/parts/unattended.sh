@@ -33,6 +33,9 @@ doctor_finds_an_unfinished_upgrade() {
     has_problem n2 unit.program "$unit.service" || { on n2 bankctl doctor; return 1; }
   done
 }
+deleted_file_stays_deleted() {
+  on n3 rm /etc/raftbank/relayd.toml && apt_install n3 --reinstall /mnt/deb/new.deb && on n3 test ! -e /etc/raftbank/relayd.toml
+}
 purge_keeps_only_the_ledger() {
   apt_away n3 purge && [ "$(on n3 ls -A /etc/raftbank)" = used-bundles ] && on n3 test -f /var/lib/raftbank/n3/meta
 }
@@ -56,6 +59,7 @@ unattended_suite() {
   check "doctor is content" until_true doctor_is_content
   check "nothing is lost" nothing_lost n2
   check "every node's books verify" verify_all
+  check "an upgrade does not recreate a deleted file" deleted_file_stays_deleted
   check "a purge keeps only the ledger and the record of bundles" purge_keeps_only_the_ledger
   check "a new installation gets the samples" samples_are_installed
   # The next part has another ledger.
