@@ -115,6 +115,25 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 0m }
       - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="RaftbankBooksDiffer"}', value: 1 }] }
+  # The node restarts, and is later cleared.
+  - name: RaftbankForked
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="cluster.forked",level="problem"}', values: "_ 1 stale _ 1 1 stale" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m }
+      - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="RaftbankForked"}', value: 1 }] }
+      - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RaftbankForked"}', value: 1 }] }
+      - { expr: *firing, eval_time: 12m }
+  # A revocation with a quorum is pending for a moment.
+  - name: RaftbankRevocationPending
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_http_revocations_pending{instance="a"}', values: "1 0 1 1 1 0" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m }
+      - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="RaftbankRevocationPending"}', value: 1 }] }
+      - { expr: *firing, eval_time: 5m }
   # n1 has little in bytes, n2 in parts; n3 has room.
   - name: RaftbankDiskFull
     interval: 1m

@@ -49,6 +49,15 @@ groups:
           description: One of them has corrupt ledger data or faulty memory. Do not restart or delete anything yet.
           runbook: docs/guide/alerts.md#raftbankbooksdiffer
 
+      - alert: RaftbankForked
+        # A restart of the node or its gateway must not resolve the page.
+        expr: last_over_time(raftbank_node_finding{check="cluster.forked"}[5m])
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.node }} has committed other blocks than another member"
+          description: There are two ledgers, and each may have payments that the other lacks. Delete no data directory.
+          runbook: docs/guide/alerts.md#raftbankforked
+
       - alert: RaftbankClusterSplit
         # A node, a gateway or Prometheus itself sees two cluster identities.
         expr: |
@@ -70,6 +79,15 @@ groups:
           summary: The witness {{ $labels.witness }} refuses the chain as inconsistent
           description: The ledger was rolled back or rewritten, the submission key was misused, or the witness is faulty.
           runbook: docs/guide/alerts.md#raftbankwitnessinconsistent
+
+      - alert: RaftbankRevocationPending
+        expr: raftbank_http_revocations_pending > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A token that was revoked on {{ $labels.instance }} still works at the other gateways
+          description: The cluster had no quorum at the time. Repeat the command as root; `bankctl doctor` prints it.
+          runbook: docs/guide/alerts.md#raftbankrevocationpending
 
       - alert: RaftbankDiskFull
         expr: raftbank_node_disk_free_bytes < 1e9 or raftbank_node_disk_free_bytes / raftbank_node_disk_size_bytes < 0.05
@@ -372,7 +390,7 @@ groups:
         expr: |
           raftbank_node_finding{
             level="problem",
-            check!~"cluster.(majority|leader|disputed|denied)|relay.(link|cluster|members|secret)|clock.offset|disk.sync"
+            check!~"cluster.(majority|leader|disputed|denied|forked)|relay.(link|cluster|members|secret)|clock.offset|disk.sync"
           }
         for: 2m
         labels: { severity: warning }

@@ -296,7 +296,8 @@ async fn a_closed_pipe_changes_no_exit_code() {
         (0, format!("raftbankd --dump {data}")),
         (0, "raftbank-relayd --new-secret".to_owned()),
         (2, "raftbank-relayd --config absent.toml".to_owned()),
-        (0, "raftbank-httpd --config httpd.toml token add shop --role read".to_owned()),
+        // Its secret exists nowhere else.
+        (1, "raftbank-httpd --config httpd.toml token add shop --role read".to_owned()),
         (0, "raftbank-httpd --config httpd.toml token list".to_owned()),
     ] {
         let (reader, writer) = std::io::pipe().unwrap();
@@ -309,4 +310,38 @@ async fn a_closed_pipe_changes_no_exit_code() {
     let full = fs::File::options().write(true).open("/dev/full").unwrap();
     let lost = Command::new(program("raftbank-relayd").unwrap()).arg("--new-secret").stdout(full).output().unwrap();
     assert_eq!(lost.status.code(), Some(1), "lost output is no success: {lost:?}");
+}
+
+#[tokio::test]
+async fn encrypted_off_site_copy_is_unreadable_and_restores() {
+    if Command::new("rclone").arg("version").output().is_err() {
+        return raftbank_os::skipped("rclone is not installed");
+    }
+    let (_cluster, ctl) = single_node().await;
+    ctl.save("keys.txt", &["keys"]).unwrap();
+    let (_, section) = GUIDE.split_once("### Encrypt the copy").unwrap();
+    let local =
+        |block: &str| block.replace("/var/backups/", "./").replace("/root/", "./").replace("remote:", "./vault/");
+    let blocks = section.split("\n\n").filter(|block| block.starts_with("    ")).take(3).map(local);
+    let [set_up, upload, download] = Vec::from_iter(blocks).try_into().unwrap();
+    assert!(
+        ![&set_up, &upload, &download].iter().any(|script| script.contains(" /")),
+        "they stay in the test's directory"
+    );
+    let rclone = |script: &str| shell(&ctl, &format!("export RCLONE_CONFIG=rclone.conf XDG_CACHE_HOME=$PWD\n{script}"));
+    rclone(&set_up);
+    let mut head = Value::Null;
+    for id in ["first", "second"] {
+        run(&ctl, &format!("transfer a0 a1 1 --id {id}"));
+        head = run(&ctl, &timer())["head"].take();
+        rclone(&upload);
+    }
+    shell(
+        &ctl,
+        "test -n \"$(find vault -type f)\"; test -z \"$(grep -rl raftbank vault)\"; test -z \"$(find vault -name '*.t*')\"",
+    );
+
+    fs::remove_dir_all(ctl.file("raftbank")).unwrap();
+    rclone(&download);
+    assert_eq!(run(&ctl, "restore backup --dry-run --keys keys.txt")["head"], head);
 }

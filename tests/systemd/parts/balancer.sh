@@ -19,21 +19,30 @@ balancer_gateway() {
       s|^key = .*|key = \"/etc/raftbank/httpd-key.pem\"|' httpd.toml
     systemctl restart raftbank-httpd"
 }
-# Runs this machine's HAProxy in the network and process namespaces of n1, so that it ends with that host.
+cluster_id() { on "$1" bankctl status | sed -n 's/^cluster  *//p'; }
 balancer_start() {
-  local dir=$STAGE/haproxy root
+  local dir=$STAGE/haproxy
   rm -rf "$dir" && cp -r /etc/haproxy "$dir" && balancer_certificate bank 10.0.0.11 || return 1
   cat "$STAGE"/bank.{crt,key} >"$dir/bank.pem"
   cat "$STAGE"/bank[123].crt >"$dir/gateways-ca.pem"
   cat "$STAGE"/bank*.crt >"$STAGE/ca.pem"
-  sed -n '/^    frontend raftbank/,/^[^ ]/s/^    //p' "$REPO/docs/guide/gateway.md" >>"$dir/haproxy.cfg"
+  sed -n '/^    frontend raftbank/,/^[^ ]/s/^    //p' "$REPO/docs/guide/gateway.md" |
+    sed "s/CLUSTER_ID/$(cluster_id n1)/" >>"$dir/haproxy.cfg"
   cp "$dir/bank.pem" "$dir/receipts.pem"
   sed -n '/^    frontend receipts/,/^[^ ]/s/^    //p' "$REPO/docs/guide/receipts.md" >>"$dir/haproxy.cfg"
+  balancer_run
+}
+# Runs this machine's HAProxy in the network and process namespaces of n1, so that it ends with that host. Like a
+# reload, it takes over from one that is running there.
+balancer_run() {
+  local dir=$STAGE/haproxy root running
   root=$(host root n1) || return 1
+  running=$(on n1 pgrep -x haproxy || true)
   # shellcheck disable=SC2016 # expanded by the inner shell
   host near n1 nsenter --pid="${root%/root}/ns/pid" unshare -m sh -ec '
     umount -l "$1"/*/; mount --bind "$0" /etc/haproxy; mount -t tmpfs tmpfs /run; mkdir /run/haproxy
-    /usr/sbin/haproxy -dW -f /etc/haproxy/haproxy.cfg' "$dir" "$DISKS" >"$STAGE/said" 2>&1 ||
+    "$2" -dW -f /etc/haproxy/haproxy.cfg -sf $3' \
+    "$dir" "$DISKS" "${HAPROXY:-/usr/sbin/haproxy}" "$running" >"$STAGE/said" 2>&1 ||
     { cat "$STAGE/said"; return 1; }
 }
 # balanced PATH [FLAG...]: a request through HAProxy, which must succeed.

@@ -56,11 +56,10 @@ token_is_rotated() {
   cp "$STAGE/token.shop" "$STAGE/token.seen" && theft_step 5 n4 && grep -o '^raftbank_.*' "$STAGE/said" >"$STAGE/token.shop" &&
     token_gets 2 shop 10.0.0.11 && theft_step 6 n3 && until_true token_gets 401 seen 10.0.0.1{1,3,4}:8645
 }
-# shellcheck disable=SC2016 # expanded on the host
 balancer_is_updated() {
   balancer_gateway n4 && cat "$STAGE"/bank[134].crt >"$STAGE/haproxy/gateways-ca.pem" && cat "$STAGE/bank4.crt" >>"$STAGE/ca.pem" &&
-    sed -i 's/server n2 .*/server n4 10.0.0.14:8645 verifyhost bank4.example/' "$STAGE/haproxy/haproxy.cfg" &&
-    on n1 sh -c 'kill -USR2 $(pgrep -o haproxy)' && until_true balancer_serves updated 6
+    sed -i 's/server n2 .*/server n4 10.0.0.14:8645 verifyhost bank4.example sni str(bank4.example)/' "$STAGE/haproxy/haproxy.cfg" &&
+    balancer_run && until_true balancer_serves updated 6
 }
 thief_gets_nowhere() {
   up_again n2 && host wait n2 >/dev/null || return 1
