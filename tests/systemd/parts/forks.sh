@@ -130,12 +130,13 @@ forks_suite() {
   must "fencing: n2 and n3 are archived" archive_pair
   must "they are reverted while n1 runs" revert_pair
   must "both are fenced, and name n1" eval "until_true status_says n2 'not reverted (n1' && until_true status_says n3 'not reverted (n1'"
-  must "n1 names the procedure" until_true status_says n1 'anew from n1 (runbook.md, Quorum loss)'
+  must "n1 names the procedure" until_true status_says n1 'new cluster from n1 (runbook.md, Quorum loss)'
   must "it works" eval "each_host 'systemctl stop raftbankd' n2 n3 && refound_on_n1 n1 n2 n3"
   must "the other two are added again" pair_is_added_again
 
   must "quorum loss: n2 and n3 lose power" eval 'payments_go_on && host crash n2 && host crash n3'
-  must "n1 founds the cluster anew" refound_on_n1 n1
+  must "what the last refound kept is moved aside" on n1 mv /var/lib/raftbank/n1.before-refounding /var/tmp
+  must "n1 forces a new cluster" refound_on_n1 n1
   must "the old machines boot, and serve the old ledger" eval 'in_parallel boots_again n2 n3 && until_true readiness_is 200 n2 n3'
   check "HAProxy sends them nothing" old_ledger_gets_nothing
   must "they are stopped and added again" eval "each_host 'systemctl stop raftbankd' n2 n3 && reset_relays n2 n3 && pair_is_added_again"

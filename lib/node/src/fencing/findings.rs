@@ -109,5 +109,5 @@ fn rebuild(name: &str) -> String {
 }
 
 fn refound(survivor: &str) -> String {
-    format!("found the cluster anew from {survivor} (runbook.md, Quorum loss)")
+    format!("force a new cluster from {survivor} (runbook.md, Quorum loss)")
 }

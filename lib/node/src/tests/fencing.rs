@@ -198,7 +198,7 @@ fn fenced_members_that_leave_no_quorum_are_told_the_survivor() {
     cluster.run_ms(2_000);
     let survivors = finding(&cluster, 2, "cluster.copy").unwrap().remedy.unwrap();
     assert!(
-        survivors.contains("anew from n3 (runbook.md, Quorum loss)") && !survivors.contains("cluster add"),
+        survivors.contains("new cluster from n3 (runbook.md, Quorum loss)") && !survivors.contains("cluster add"),
         "{survivors}"
     );
     let remedy = finding(&cluster, 0, "node.copy").unwrap().remedy.unwrap();
