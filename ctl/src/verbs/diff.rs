@@ -71,6 +71,7 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
     let mut sides = [Side::open(names[0], context.timeout).await?, Side::open(names[1], context.timeout).await?];
     let mut side_totals = [Totals::default(), Totals::default()];
     let mut difference = None;
+    let mut has_branches = false;
     let mut branches = [Branch::new(), Branch::new()];
     let bar = waiting();
     loop {
@@ -83,10 +84,13 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
         {
             difference = Some(compare(&side_totals[0].books, left, right));
         }
+        // A reverted quorum that has not paid yet has a prefix of the other side's chain.
+        let longer = [&right, &left].iter().position(|other| other.is_none());
+        has_branches |= difference.is_some() || longer.is_some_and(|at| sides[at].diagnostics.is_cut_off);
         for (at, item) in [left, right].into_iter().enumerate() {
             let Some(item) = item else { continue };
             side_totals[at].add(&item.block, item.committed);
-            if difference.is_some() {
+            if has_branches {
                 branches[at].push(&item).map_err(one_sided::no_room)?;
             }
         }
@@ -96,8 +100,9 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
         }
     }
     bar.finish_and_clear();
-    let report = DiffReport { names, difference, side_totals, diagnostics: sides.map(|side| side.diagnostics) };
-    if report.difference.is_some() && context.out.format != Format::Csv {
+    let report =
+        DiffReport { names, difference, has_branches, side_totals, diagnostics: sides.map(|side| side.diagnostics) };
+    if has_branches && context.out.format != Format::Csv {
         let mut output = ReportOutput::new(context.out, "blocks");
         let result = report.write_with_requests(&mut output, context.out.is_json(), branches).await;
         output.finish(result).await?;
@@ -146,13 +151,15 @@ fn compare(before: &Books, left: &SideBlock, right: &SideBlock) -> FirstDifferen
 struct DiffReport<'a> {
     names: [&'a str; 2],
     difference: Option<FirstDifference>,
+    /// A side has blocks that the other will never get.
+    has_branches: bool,
     side_totals: [Totals; 2],
     diagnostics: [Diagnostics; 2],
 }
 
 impl DiffReport<'_> {
     fn same(&self) -> bool {
-        self.difference.is_none()
+        !self.has_branches
             && self.side_totals.iter().all(|totals| totals.broken.is_none())
             && self.diagnostics.iter().all(|diagnostics| diagnostics.damage.is_empty())
     }
@@ -200,13 +207,14 @@ impl DiffReport<'_> {
         match &self.difference {
             None => {
                 let [a, b] = [0, 1].map(|at| self.side_totals[at].blocks + self.side_totals[at].uncommitted);
+                let same = if self.has_branches { "forked" } else { "the same" };
                 lines.push(match a.cmp(&b) {
                     Ordering::Equal => format!("chains        the same {}", counted(a, "block")),
                     Ordering::Less => {
-                        format!("chains        the same; {} has {} more", self.names[1], counted(b - a, "block"))
+                        format!("chains        {same}; {} has {} more", self.names[1], counted(b - a, "block"))
                     }
                     Ordering::Greater => {
-                        format!("chains        the same; {} has {} more", self.names[0], counted(a - b, "block"))
+                        format!("chains        {same}; {} has {} more", self.names[0], counted(a - b, "block"))
                     }
                 });
             }

@@ -150,6 +150,32 @@ pub enum RelayListRequest {
     Probe(Vec<String>),
 }
 
+impl Route {
+    /// Whether the node reports on payments or balances from its own chain, without asking the leader. Whole blocks do
+    /// not count: an operator needs them to compare two chains.
+    pub fn is_lookup(&self) -> bool {
+        use {DaemonRequest as D, IndexQuery as I, LocalRequest as L};
+        match self {
+            Self::Leader(_) => false,
+            Self::Listing(_) => true,
+            Self::Index(query) => {
+                !matches!(query, I::Block(_) | I::BlockPrefix(_) | I::Blocks { .. } | I::Consistency { .. } | I::Voters)
+            }
+            Self::Daemon(request) => matches!(request, D::Explain(_) | D::Facts(_)),
+            Self::Local(request) => matches!(
+                request,
+                L::Find(_)
+                    | L::OpenHolds { .. }
+                    | L::HoldsById(_)
+                    | L::ExpiredHolds { .. }
+                    | L::Refunded(_)
+                    | L::RefundTotals(_)
+                    | L::DryRun { .. }
+            ),
+        }
+    }
+}
+
 impl From<NodeRequest> for Routed {
     fn from(request: NodeRequest) -> Self {
         use Route::{Daemon, Index, Leader, Local};

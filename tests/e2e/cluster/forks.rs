@@ -17,7 +17,7 @@ fn pay(cluster: &Cluster, id: &str, amount: &str) {
 }
 
 /// Forks n1 and n2 from n3, and returns the height of the last common block.
-async fn fork(cluster: &mut Cluster) -> u64 {
+async fn fork(cluster: &mut Cluster, new_payments: &[(&str, &str)]) -> u64 {
     pay(cluster, "common", "1");
     let common = cluster.converged().await.unwrap().height;
     for (node, image) in IMAGES.into_iter().enumerate() {
@@ -37,7 +37,7 @@ async fn fork(cluster: &mut Cluster) -> u64 {
         cluster.start_node(node).unwrap();
     }
     cluster.leader_among(&[0, 1]).await.unwrap();
-    for (id, amount) in [("both", "20"), ("reused", "31"), ("new", "40")] {
+    for (id, amount) in new_payments {
         pay(cluster, id, amount);
     }
     common
@@ -47,14 +47,18 @@ async fn fork(cluster: &mut Cluster) -> u64 {
 async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     let gateway = Gateway::start_beside(&cluster, 2, false).await.unwrap();
-    let common = fork(&mut cluster).await;
+    let token = gateway.token(&["add", "app", "--role", "read"]).unwrap();
+    let common = fork(&mut cluster, &[("both", "20"), ("reused", "31"), ("new", "40")]).await;
     cluster.start_node(2).unwrap();
     for node in 0..3 {
         let message = finding(&cluster.node(node), "cluster.forked").await.message;
         assert!(message.contains(&format!("after block {common},")), "{message}");
     }
     pay(&cluster, "meanwhile", "50");
-    assert_eq!(cluster.ctl(2).fails(4, &["balance", "a1"]).unwrap(), "forked");
+    for read in [["balance", "a1"], ["show", "lost"], ["history", "a1"], ["receipt", "lost"], ["find", "lost"]] {
+        assert_eq!(cluster.ctl(2).fails(4, &read).unwrap(), "forked", "{read:?}");
+    }
+    assert_eq!(gateway.ask(token.trim(), "GET /v1/requests/lost", &[], None).unwrap().status, 503);
     let status = cluster.ctl(0).text(&["status"]).unwrap();
     assert!(status.lines().any(|row| row.starts_with("n3 ") && row.contains(" forked ")), "{status}");
     let get = |path: &str| gateway.ask("", &format!("GET {path}"), &[], None).unwrap();
@@ -107,4 +111,17 @@ async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
         assert!(!cluster.ctl(node).text(&["status"]).unwrap().contains("two ledgers"));
     }
     assert_eq!(cluster.ctl(2).json(&["balance", "a1"]).unwrap()["balance"], "1000152");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn diff_lists_the_lost_payments_before_the_reverted_quorum_has_paid() {
+    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    fork(&mut cluster, &[]).await;
+    cluster.start_node(2).unwrap();
+    finding(&cluster.node(2), "cluster.forked").await;
+    let sides = [cluster.socket(0), cluster.socket(2)].map(|side| side.display().to_string());
+    let (exit_code, diff) = cluster.ctl(0).object(&["diff", &sides[0], &sides[1]]).unwrap();
+    let ids = Vec::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]));
+    assert_eq!((exit_code, json!(ids)), (6, json!(["lost", "both", "reused"])));
 }

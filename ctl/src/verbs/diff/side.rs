@@ -21,13 +21,15 @@ pub struct SideBlock {
     pub committed: bool,
 }
 
-/// The diagnostics of a stopped node's data directory.
+/// What a side says about itself.
 #[derive(Default)]
 pub struct Diagnostics {
     /// The reason in its corruption flag, if any.
     pub stopped: Option<String>,
     /// The records that cannot be read.
     pub damage: Vec<String>,
+    /// It has seen a fork, and follows no leader. Blocks that only it has may never reach the other side.
+    pub is_cut_off: bool,
 }
 
 /// A stream of blocks from height 0. The diagnostics are complete once it has ended.
@@ -50,8 +52,20 @@ impl Side {
 
     async fn node(name: &str, timeout: Duration) -> Result<Self, Failure> {
         let node = NodeClient::new(name, timeout);
+        let status = node.status().await?;
+        let is_forked = status.findings.iter().any(|finding| finding.check == "cluster.forked");
+        let is_cut_off = is_forked && status.leader.is_none();
+        // After a crash, only a leader could tell it that its last block was committed.
+        if is_cut_off && status.last_index > status.commit_index {
+            let message = format!("{name} does not serve the end of its log, which may hold acknowledged payments");
+            let advice = "stop that node, and compare its data directory (runbook.md, Forked ledger)";
+            return Err(Failure::new(FailKind::NotExecuted, "forked", message).hint(advice));
+        }
         let blocks = node.blocks(0, None).await?;
-        Ok(Self { blocks: BlockSource::Node(blocks), diagnostics: Diagnostics::default() })
+        Ok(Self {
+            blocks: BlockSource::Node(blocks),
+            diagnostics: Diagnostics { is_cut_off, ..Diagnostics::default() },
+        })
     }
 
     fn data_dir(name: &str) -> Result<Self, Failure> {
@@ -63,7 +77,8 @@ impl Side {
             .map_err(|error| Failure::internal(format!("cannot start {}: {error}", program.display())))?;
         let lines = BufReader::new(child.stdout.take().expect("its output is a pipe"));
         let blocks = BlockSource::Dump { name: name.to_owned(), child: Box::new(child), lines };
-        Ok(Self { blocks, diagnostics: Diagnostics::default() })
+        let is_cut_off = Path::new(name).join("forked").exists();
+        Ok(Self { blocks, diagnostics: Diagnostics { is_cut_off, ..Diagnostics::default() } })
     }
 
     /// Returns the next block, or `None` after the last one.

@@ -85,7 +85,8 @@ impl Clients {
         }
         let (request, state, workers) = (Routed::from(request), node.state(), &self.workers);
         let head = state.tip().height;
-        if let Err(error) = ApiError::unless_reached(head, request.height_min) {
+        let refusal = request.route.is_lookup().then(|| node.refusal_of_lookups()).flatten();
+        if let Some(error) = refusal.or_else(|| ApiError::unless_reached(head, request.height_min).err()) {
             responder.finish(&error.into());
             return None;
         }

@@ -1,11 +1,12 @@
 //! The exchange in which two nodes compare their chains, and what follows from a difference.
 
 use raftbank_api::fencing::FenceCause;
+use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 
 use crate::action::Action;
-use crate::fencing::state::{Fence, HAD_SEEN};
+use crate::fencing::state::{FENCED, Fence, HAD_SEEN, IS_FENCED};
 use crate::forks::state::{FORKED, Fork, IS_FORKED, Outcome};
 use crate::message::{Body, ChainReport, Verdict};
 use crate::node::Node;
@@ -30,6 +31,17 @@ impl Node {
     /// Returns whether peers have another chain, and those with this one are no quorum.
     pub(crate) fn is_cut_off_by_fork(&self) -> bool {
         !self.has_leader() && self.peers.conflicting(&self.cx).next().is_some() && !self.peers.has_quorum(&self.cx)
+    }
+
+    /// Returns why this node must not report on payments, even from its own blocks: they may be another ledger's.
+    pub fn refusal_of_lookups(&self) -> Option<ApiError> {
+        let is_alone = self.fork.is_some() && !self.has_leader() && !self.peers.has_quorum(&self.cx);
+        let (code, message) = match () {
+            () if self.fence().is_some() => (FENCED, IS_FENCED),
+            () if is_alone || self.is_cut_off_by_fork() => (FORKED, IS_FORKED),
+            () => return None,
+        };
+        Some(ApiError::new(FailKind::NotExecuted, code, message))
     }
 
     /// Sends this node's tip to a peer, with its next question.
@@ -124,8 +136,8 @@ impl Node {
             Some(_) => comparison.record_match(size, shorter),
             None => {}
         }
-        // A peer that is catching up would cost a read with every beacon.
-        let needs_root = own_root.is_none() && (1..=own_size).contains(&size) && comparison.outcome != Outcome::Agreed;
+        // A peer with a shorter chain that once agreed may have committed other blocks since.
+        let needs_root = own_root.is_none() && (1..=own_size).contains(&size) && !comparison.has_agreed_at(size);
         let unanswered = answer.filter(|(_, root)| root.is_none()).map(|(size, _)| size);
         let missing = needs_root.then_some(size).or(unanswered);
         let has_changed = comparison.outcome != before;

@@ -33,6 +33,8 @@ pub(crate) struct Comparison {
     pub(super) outcome: Outcome,
     /// The most blocks of this node's chain that any process of the member has shown to have.
     pub(super) shared: u64,
+    /// The size at which the roots of this process have matched last.
+    matched: u64,
     /// When this node last asked for a root.
     pub(super) asked_ms: Option<u64>,
     /// A report that waits for an old root of this node, and the roots that have been read for it.
@@ -78,6 +80,10 @@ impl Comparison {
         matches!(self.outcome, Outcome::Conflict(_))
     }
 
+    pub(super) fn has_agreed_at(&self, size: u64) -> bool {
+        self.outcome == Outcome::Agreed && self.matched == size
+    }
+
     /// Starts over, because the peer may be another process now.
     pub fn restart(&mut self) {
         *self = Self { is_supported: self.is_supported, shared: self.shared, ..Self::default() };
@@ -103,6 +109,7 @@ impl Comparison {
     /// Records that both chains have the same root at `size`.
     pub(super) fn record_match(&mut self, size: u64, shorter: u64) {
         self.shared = self.shared.max(size);
+        self.matched = size;
         match &mut self.outcome {
             Outcome::Conflict(conflict) => {
                 conflict.common = conflict.common.max(size);

@@ -5,6 +5,7 @@ use raftbank_consensus::Promise;
 use raftbank_log::MemoryDisk;
 
 use super::*;
+use crate::message::ChainReport;
 use crate::{Fork, LinkChange};
 
 /// Starts another process on this disk, with the peers that are not blocked, and returns the previous disk.
@@ -93,6 +94,7 @@ fn reverted_quorum_and_intact_member_both_name_the_fork() {
 
             let read = cluster.send(2, balance("alice"));
             let write = cluster.write(2, "stray", credit("alice", 1));
+            cluster.run_ms(20);
             for token in [read, write] {
                 let error = cluster.replies[2][&token].error().unwrap();
                 assert_eq!((error.kind, error.code.as_str()), (FailKind::NotExecuted, "forked"));
@@ -117,6 +119,25 @@ fn old_roots_are_read_from_disk_and_a_stray_node_fences_no_restarted_member() {
     assert!(cluster.nodes().all(|node| node.fence().is_none()));
     cluster.blocked.clear();
     pay(&mut cluster, "later", 1);
+}
+
+#[test]
+fn shorter_chain_that_has_agreed_is_compared_again_when_it_grows() {
+    let (mut cluster, _) = Cluster::pipelined(3);
+    pay(&mut cluster, "common", 2);
+    let log = cluster.node(2).state().log();
+    let (size, root) = (log.size(), log.root());
+    let committed = cluster.node(2).engine.committed();
+    pay(&mut cluster, "lost", 8);
+    cluster.isolate(2);
+    // The old roots are now only on disk.
+    restart(&mut cluster, 2);
+    for (size, root, is_refused) in [(size, root.0, false), (size + 1, [7; 32], true)] {
+        let report = ChainReport { process: 77, committed, size, root: (size, root), wants: None, verdict: None };
+        cluster.inject(0, 2, Body::Chain(report));
+        cluster.run_ms(20);
+        assert_eq!(cluster.node(2).peers.conflicting(&cluster.node(2).cx).count(), usize::from(is_refused));
+    }
 }
 
 #[test]
