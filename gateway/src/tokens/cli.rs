@@ -88,12 +88,17 @@ impl Cli<'_> {
             true => commands::renew(self.path, name, expires)?,
             false => cluster::renew(&self.node, self.path, name, expires).await?,
         };
-        self.deliver(name, &issued, is_local, self.entries(name).next()).await?;
         if !ended.is_empty() {
             issued
                 .warnings
                 .push("a token has at most two secrets, so the one from before the last renewal has ended".into());
         }
+        let delivered = self.deliver(name, &issued, is_local, self.entries(name).next()).await;
+        // A withdrawal restores the file's entry, but a revocation on the chain is final.
+        if delivered.is_err() && !is_local {
+            warn(&issued.warnings);
+        }
+        delivered?;
         if is_local {
             self.record_removal(name, ended);
         }

@@ -10,7 +10,7 @@ use raftbank_tests::wait::eventually;
 use super::cluster_tokens::{ends_everywhere, run, start, status, token};
 
 /// Runs a command whose output goes to a full disk, or to a pipe whose reader leaves without reading.
-fn lose_output(gateway: &Gateway, arguments: &str, is_pipe: bool) {
+fn lose_output(gateway: &Gateway, arguments: &str, is_pipe: bool) -> String {
     let mut command = gateway.token_command(&Vec::from_iter(arguments.split(' '))).unwrap();
     let out = if is_pipe { Stdio::piped() } else { File::create("/dev/full").unwrap().into() };
     let mut child = command.stdout(out).stderr(Stdio::piped()).spawn().unwrap();
@@ -21,6 +21,7 @@ fn lose_output(gateway: &Gateway, arguments: &str, is_pipe: bool) {
         output.status.code() == Some(1) && said.contains("was withdrawn") && !said.contains("Renewed"),
         "{output:?}"
     );
+    said.into_owned()
 }
 
 #[tokio::test]
@@ -34,6 +35,8 @@ async fn secret_that_is_not_written_is_withdrawn_and_the_one_in_use_survives() {
         lose_output(gateway, "renew shop", false);
         let new = token(gateway, "renew shop");
         assert_eq!([&new, &in_use].map(|secret| status(gateway, secret)), [200, 200]);
+        let said = lose_output(gateway, "renew shop", false);
+        assert_eq!(said.contains("from before the last renewal has ended"), cluster_tokens, "{said}");
     }
 }
 
