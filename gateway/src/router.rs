@@ -91,7 +91,19 @@ async fn not_found(State(app): State<Arc<App>>, request: Request) -> Response {
     if is_browser && !parts.uri.path().starts_with("/v1/") {
         return ui::not_found(&app, parts).await;
     }
-    Problem::new(StatusCode::NOT_FOUND, "not_found", "no such route; see /openapi.json").into_response()
+    let advice = route_meant(parts.uri.path()).unwrap_or("see /openapi.json");
+    Problem::new(StatusCode::NOT_FOUND, "not_found", format!("no such route; {advice}")).into_response()
+}
+
+/// The docs and the clients call these writes by other words than their routes do.
+fn route_meant(path: &str) -> Option<&'static str> {
+    path.rsplit('/').find_map(|segment| match segment.trim_end_matches('s') {
+        "capture" => Some("to capture a hold, use POST /v1/holds/{id}/post"),
+        "refund" => Some("to refund a payment, use POST /v1/requests/{id}/reverse"),
+        "deposit" => Some("to deposit, use POST /v1/credits"),
+        "withdraw" | "withdrawal" => Some("to withdraw, use POST /v1/debits"),
+        _ => None,
+    })
 }
 
 /// The secret that authenticates a request: the API reads the header, and the web UI its cookie.

@@ -89,6 +89,7 @@ class Bank:
     totals = blocking(AsyncBank.totals)
     assets = blocking(AsyncBank.assets)
     holds = iterating(AsyncBank.holds)
+    get_hold = blocking(AsyncBank.get_hold)
     history = iterating(AsyncBank.history)
     history_page = blocking(AsyncBank.history_page)
     statement = blocking(AsyncBank.statement)

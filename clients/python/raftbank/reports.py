@@ -79,6 +79,10 @@ class Reports(Client):
         """Iterates over the open holds, or those from or to an account, earliest expiry first. They have no memos."""
         return _items(lambda after: self._page(Hold, "holds", "pending", {"account": account, "after": after}))
 
+    async def get_hold(self, id: str) -> Hold:
+        """Returns a hold, whether it is open or has ended. It has no memo."""
+        return read(Hold, await self._ask(f"holds/{segment(id)}"))
+
     # Reports
 
     def history(self, account: str, *, newest_first: bool = False) -> AsyncIterator[Posting]:

@@ -53,6 +53,7 @@ ABILITIES = [
      f"{WRITE}, - id hold, amount amount amount, asset asset asset, expires-in expires_in_s seconds"),
     ("void", "POST /holds/{id}/void", "void", f"{WRITE}, - id hold"),
     ("holds", "GET /holds", "holds", ACCOUNT),
+    ("show", "GET /holds/{id}", "get_hold", "- id id"),
     ("period", "GET /period", "period", ""),
     ("period close", "POST /period/close", "close_period", f"{WRITE}, - day day"),
     ("period reopen", "POST /period/reopen", "reopen_period", f"{WRITE}, - day day"),

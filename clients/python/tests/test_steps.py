@@ -118,6 +118,7 @@ class RealBank(unittest.TestCase):
         self.assertEqual(bank.request("longer").steps[0].timeout_ms, 3_600_000)
         bank.post("stay", 60, final=False, id="night")
         [hold] = bank.holds("guest")
+        self.assertEqual(bank.get_hold(hold.id), hold)
         self.assertEqual((hold.id, hold.held, hold.posted, hold.status), ("stay", 90, 70, "pending"))
         self.assertEqual([(each.verb, each.pending, each.amount, each.timeout_ms)
                           for each in bank.events(from_=raised.height, follow=False)],

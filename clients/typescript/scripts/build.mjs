@@ -22,7 +22,8 @@ const { default: ts } = await import("typescript");
 for (const dir of ["dist", "src/generated"]) rmSync(dir, { recursive: true, force: true });
 mkdirSync("src/generated", { recursive: true });
 
-const api = JSON.parse(readFileSync(OPENAPI, "utf8"));
+const api = JSON.parse(readFileSync(OPENAPI, "utf8"), closed);
+restoreUnions(api.components.schemas);
 writeFileSync("src/generated/fields.ts", fieldTables(api));
 writeFileSync("src/generated/api.d.ts", astToString(await openapiTS(api, { defaultNonNullable: false })));
 copyVerifier("src/generated/verifier", "commonjs");
@@ -48,6 +49,23 @@ writeFileSync("dist/fetch/runtime.js", 'export { runtime } from "./fetch-runtime
 function compile(...flags) {
   const { status } = spawnSync(process.execPath, ["node_modules/typescript/bin/tsc", ...flags], { stdio: "inherit" });
   if (status !== 0) process.exit(status ?? 1);
+}
+
+/** The document leaves enums and responses open for Go and Java. Here, a misspelt value or field must not compile. */
+function closed(key, value) {
+  if (key === "additionalProperties" && value === true) return undefined;
+  return value?.["x-extensible-enum"] ? { ...value, enum: value["x-extensible-enum"] } : value;
+}
+
+/** Undoes the other simplifications, which gateway/src/api/generators.rs explains. */
+function restoreUnions(schemas) {
+  const named = (name) => ({ $ref: `#/components/schemas/${name}` });
+  const oneOf = (name, ...variants) => (schemas[name] = { description: schemas[name].description, oneOf: variants });
+  oneOf("Amount", { type: "string" }, { type: "integer" });
+  oneOf("Sources", schemas.Sources, { type: "string" });
+  oneOf("RowResult", named("WrittenBody"), named("Problem"));
+  oneOf("NewStep", ...schemas.NewStep.oneOf.map(({ $ref }) => schemas[$ref.split("/").pop()]));
+  schemas.BalanceBody.allOf[1].required.push("available", "held", "local", "pending");
 }
 
 /** The fields of each request body, step and query, and whether they are required, for the checks at run time. */

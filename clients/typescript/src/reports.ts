@@ -50,6 +50,11 @@ export class Reports {
     return this.#paged("holds", "pending", queryOf(options, QUERIES.list_holds));
   }
 
+  /** A hold, whether it is open or has ended. */
+  async getHold(id: string, options?: CallOptions): Promise<Schemas["HoldBody"]> {
+    return this.#get(`holds/${segment("id", id)}`, options);
+  }
+
   /** An account's history, oldest first by default, including refused requests. */
   history(account: string, options?: Query<"history">): Paged<Schemas["PostingBody"], Schemas["HistoryPage"]> {
     const query = { limit: PAGE_MAX, ...queryOf(options, QUERIES.history) };

@@ -43,7 +43,9 @@ test("holds and steps", async () => {
     await assert.rejects(bank.refund({ payment: "b0", amount }), { code: "bad_amount" });
     await assert.rejects(bank.draw(pay(amount)), { code: "bad_amount" });
   }
-  assert.deepEqual((await all(bank.holds())).map(({ held }) => held), ["3.00"]);
+  const holds = await all(bank.holds());
+  assert.deepEqual(holds.map(({ held }) => held), ["3.00"]);
+  assert.deepEqual(await bank.getHold(holds[0].id), holds[0]);
   assert.equal((await bank.postAll({ hold: "." })).balances.ada, "85.00");
   await bank.transaction({ steps: [{ op: "hold", ...hold("h2") }, { op: "open", account: "kim" }] });
   const steps = [

@@ -181,8 +181,7 @@ async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: Wh
 /// The read is linearizable: it reflects every write acknowledged before the request.
 ///
 /// With `?at=` and a value date such as `2026-11-30`, a time or a block height, the response is a `BalanceThenBody`:
-/// the balance as it was then, without `held`, `available`, `pending` and `local`. A generated client that insists on
-/// those fields gets the same from `GET /v1/accounts` with `prefix` and `at`.
+/// the balance as it was then, without `held`, `available`, `pending` and `local`.
 // OpenAPI cannot make the schema depend on `at`, and a union would break released clients.
 #[utoipa::path(get, path = "/v1/accounts/{account}", tag = "accounts",
     params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."),

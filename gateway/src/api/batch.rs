@@ -1,7 +1,7 @@
 //! Batches: independent transfers, each with its own id and outcome.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::{self, State};
@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Whole, day};
+use super::input::{Amount, Notation, Whole, day};
 use super::json::{self, json};
 use super::query::Mode;
 use super::responses::{DryRunParam, Problems};
@@ -85,7 +85,8 @@ pub struct Results {
     pub results: Vec<RowResult>,
 }
 
-/// The outcome of one transfer of a batch: committed, or a problem with the `status` it would have had on its own.
+/// The outcome of one transfer of a batch. It has `outcome` if it committed. Otherwise it is a problem, with a `code` and
+/// the `status` that it would have had on its own.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum RowResult {
@@ -117,13 +118,15 @@ async fn batch(
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
+    let notation = body.notation();
     if mode == Mode::DryRun {
         let mut requests = Vec::new();
-        build(&app, &caller, &rows, &mut |request| requests.push(request)).await?;
-        let results = Box::pin(dry_run(&caller, &rows, requests)).await?;
+        let mut warnings = build(&app, &caller, &rows, notation, &mut |request| requests.push(request)).await?;
+        let mut results = Box::pin(dry_run(&caller, &rows, requests)).await?;
+        results.iter_mut().enumerate().for_each(|(row, result)| result.warn(warnings.remove(&row)));
         return Ok(json(&Results { results }, Some(permit)));
     }
-    let (parts, rejections) = encode(&app, &caller, &rows).await?;
+    let Encoded { parts, rejections, mut warnings } = encode(&app, &caller, &rows, notation).await?;
     // One result for each row that was not rejected.
     let (sent, culprits) = send(&caller, parts).await?;
     let (mut sent, mut culprits) = (sent.into_iter(), culprits.into_iter());
@@ -137,7 +140,8 @@ async fn batch(
     bytes.extend_from_slice(br#"{"results":["#);
     for (row, rejection) in rows.iter().zip(rejections) {
         let outcome = rejection.map_or_else(|| outcome(row), |problem| Err(*problem));
-        let result = outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done);
+        let mut result = outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done);
+        result.warn(warnings.remove(&statuses.len()));
         if !statuses.is_empty() {
             bytes.push(b',');
         }
@@ -154,33 +158,47 @@ async fn build(
     app: &App,
     caller: &Caller,
     rows: &[Row<'_>],
+    notation: Notation,
     each: &mut (dyn FnMut(Result<Request, Problem>) + Send),
-) -> Result<(), Problem> {
+) -> Result<Warnings, Problem> {
     let query = |_| {
         let mut query = FactsQuery::default();
         query.accounts = rows.iter().flat_map(|row| [row.from.to_string(), row.to.to_string()]).collect();
         query
     };
     let mut left = rows;
+    let mut warnings = Warnings::new();
     let resume = |facts: &Facts| {
         while let [row, rest @ ..] = left {
-            match row.request(caller, facts) {
+            match row.write(caller, facts) {
                 Err(problem) if problem.code == STALE_FACTS => return Err(problem),
-                request => each(request),
+                Err(problem) => each(Err(problem)),
+                Ok(write) => {
+                    warnings.extend(notation.warning(write.whole_amount).map(|text| (rows.len() - left.len(), text)));
+                    each(Ok(write.request));
+                }
             }
             left = rest;
         }
         Ok(())
     };
-    app.assets.with_facts(query, resume).await
+    app.assets.with_facts(query, resume).await?;
+    Ok(warnings)
 }
 
-/// Checks and encodes each row. Returns the requests for the node, and for each row why it is not among them.
-async fn encode(
-    app: &App,
-    caller: &Caller,
-    rows: &[Row<'_>],
-) -> Result<(Vec<Many>, Vec<Option<Box<Problem>>>), Problem> {
+/// By the position of their row.
+type Warnings = BTreeMap<usize, String>;
+
+struct Encoded {
+    /// The requests for the node.
+    parts: Vec<Many>,
+    /// For each row, why it is not among them.
+    rejections: Vec<Option<Box<Problem>>>,
+    warnings: Warnings,
+}
+
+/// Checks and encodes each row.
+async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: Notation) -> Result<Encoded, Problem> {
     let (mut parts, mut bytes) = (vec![Many::default()], Vec::new());
     let mut push = |request: &Request| {
         bytes.clear();
@@ -193,8 +211,9 @@ async fn encode(
         }
     };
     let mut rejections = Vec::with_capacity(rows.len());
-    build(app, caller, rows, &mut |request| rejections.push(request.inspect(&mut push).err().map(Box::new))).await?;
-    Ok((parts, rejections))
+    let mut each = |request: Result<Request, Problem>| rejections.push(request.inspect(&mut push).err().map(Box::new));
+    let warnings = build(app, caller, rows, notation, &mut each).await?;
+    Ok(Encoded { parts, rejections, warnings })
 }
 
 /// Sends the parts of a batch in sequence, and stops at the first that fails.
@@ -285,6 +304,12 @@ fn depends_on_balances(problem: &Problem) -> bool {
 }
 
 impl RowResult {
+    fn warn(&mut self, warning: Option<String>) {
+        if let (Self::Done(written), Some(warning)) = (self, warning) {
+            written.warnings = Some(vec![warning]);
+        }
+    }
+
     /// The HTTP status that it would have had alone.
     fn status(&self) -> u16 {
         match self {
@@ -301,12 +326,12 @@ fn missing() -> ApiError {
 }
 
 impl Row<'_> {
-    fn request(&self, caller: &Caller, facts: &Facts) -> Result<Request, Problem> {
+    fn write<'a>(&self, caller: &'a Caller, facts: &Facts) -> Result<Write<'a>, Problem> {
         let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
         let step =
             NewStep::transfer(&*self.from, &*self.to, self.amount.clone(), self.asset.clone(), self.memo.clone());
         let write = Write::from_facts(caller, &id, date, &[step], Form::Single, facts)?;
-        Ok(write.with_metadata(self.metadata.clone())?.request)
+        write.with_metadata(self.metadata.clone())
     }
 }
 

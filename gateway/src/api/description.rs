@@ -7,6 +7,7 @@ use utoipa::Modify;
 use utoipa::openapi::OpenApi;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 
+use super::generators;
 use crate::problem::Problem;
 
 /// The codes of problems that are not the ledger's refusals.
@@ -15,7 +16,7 @@ const CODES: &str = "\
     bad_cursor bad_date bad_id bad_json bad_limit bad_metadata bad_name bad_range bad_request balance_differs behind connection_lost \
     corruption disk disk_slow id_not_permitted id_reused internal lagging malformed missing_id newer_version no_checkpoint no_leader \
     no_quorum not_found not_permitted not_proven not_reversible not_sent not_signed outcome_unknown overloaded reply_too_long \
-    slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unreachable \
+    slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unknown_time_zone unreachable \
     no_witnesses not_witnessed other_cluster unsupported upgrade_required user_lookup_timeout wrong_asset wrong_keys wrong_method wrong_socket \
     no_movements fenced forked batch_too_large";
 /// The verbs that only events have.
@@ -81,7 +82,6 @@ pub fn document(description: &OpenApi) -> String {
     let (codes, outcomes) = (format!("{refusals} {CODES}"), format!("committed {refusals}"));
     for (schema, field, values) in [
         ("Problem", "code", codes.as_str()),
-        ("WrittenBody", "outcome", "committed"),
         ("EntryBody", "outcome", &outcomes),
         ("PostingBody", "outcome", &outcomes),
         ("ReceiptBody", "outcome", &outcomes),
@@ -94,21 +94,15 @@ pub fn document(description: &OpenApi) -> String {
         ("FindingBody", "level", "ok note warning problem"),
     ] {
         let property = property(&mut schemas[schema], field).expect("the schema has this field");
-        property["enum"] = values.split(' ').collect();
+        // Later versions add values, and a generated client rejects those that an `enum` lacks.
+        property["x-extensible-enum"] = values.split(' ').collect();
     }
+    schemas["WrittenBody"]["properties"]["outcome"]["enum"] = json!(["committed"]);
     // The gateway adds these to bodies of `raftbank-client`, whose released types cannot grow.
     for (schema, field, description) in [("ReceiptBody", "link", LINK), ("KeysBody", "history", HISTORY)] {
         schemas[schema]["properties"][field] = json!({ "type": ["string", "null"], "description": description });
     }
-    // Generators name a variant after its title, or else by its number.
-    for variant in schemas["NewStep"]["oneOf"].as_array_mut().into_iter().flatten() {
-        let (first, rest) = variant["properties"]["op"]["enum"][0].as_str().expect("a step has an op").split_at(1);
-        variant["title"] = json!(format!("{}{rest}Step", first.to_uppercase()));
-    }
-    // openapi-generator omits the import for a `$ref` in a `oneOf` if it has a description.
-    for variant in schemas["RowResult"]["oneOf"].as_array_mut().into_iter().flatten() {
-        *variant = json!({ "$ref": variant["$ref"] });
-    }
+    generators::simplify(schemas);
     // JSON Schema counts characters, so `maxLength` is only an upper bound.
     for schema in ["Transfer", "Row", "LinkedLeg", "Cash", "Reversal", "NewHold", "Posting"] {
         let memo = property(&mut schemas[schema], "memo").expect("the schema has a memo");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Query;
-use raftbank_client::bodies::{HoldsBody, NewMetadata, NewStep, null_as_default};
+use raftbank_client::bodies::{HoldBody, HoldsBody, NewMetadata, NewStep, null_as_default};
 use raftbank_client::ledger::{Account, RequestId};
 use raftbank_client::{Form, Held, account, request_id};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Body, Checked, Key, MetadataOnly, Segment, day};
+use super::input::{Amount, Body, Checked, Key, MetadataOnly, Payment, Segment, day};
 use super::query::{Mode, PostMode};
 use super::responses::{Lookups, WriteParams, Writes};
 use super::write::{Done, Write};
@@ -22,7 +22,12 @@ use crate::problem::Problem;
 
 /// The routes of holds.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
-    OpenApiRouter::new().routes(routes!(hold, list)).routes(routes!(post)).routes(routes!(adjust)).routes(routes!(void))
+    OpenApiRouter::new()
+        .routes(routes!(hold, list))
+        .routes(routes!(get_hold))
+        .routes(routes!(post))
+        .routes(routes!(adjust))
+        .routes(routes!(void))
 }
 
 /// A hold (pending transfer) to create.
@@ -118,10 +123,15 @@ pub struct HoldsPage {
 ///
 /// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
 #[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(WriteParams), responses(Writes))]
-async fn hold(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewHold>) -> Result<Done, Problem> {
+async fn hold(
+    caller: Caller,
+    mode: Mode,
+    Key(id): Key,
+    Payment(body, notation): Payment<NewHold>,
+) -> Result<Done, Problem> {
     let NewHold { from, to, amount, asset, expires_in_s, memo, four_eyes, metadata } = body;
     let step = NewStep::Hold { id: id.to_string(), from, to, amount, asset, expires_in_s, memo, four_eyes };
-    Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
 /// List open holds.
@@ -144,6 +154,17 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
     let page = open_holds(&caller, of.as_ref(), after).await?;
     let next = page.next.as_ref().map(|(ms, id)| format!("{ms}-{id}"));
     Ok(Json(HoldsPage { page: HoldsBody::new(&page, of.as_ref()), next }))
+}
+
+/// Get a hold.
+///
+/// Returns a hold whether it is open or has ended, as of every write that was acknowledged before the call.
+#[utoipa::path(get, path = "/v1/holds/{id}", tag = "holds",
+    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`.")),
+    responses((status = 200, description = "The hold.", body = HoldBody), Lookups))]
+async fn get_hold(caller: Caller, Segment(id): Segment) -> Result<Json<HoldBody>, Problem> {
+    let id = request_id(&id)?;
+    Ok(Json(HoldBody::new(&id, &caller.current_hold(&id).await?)))
 }
 
 /// One page of the open holds that the caller may see, after a cursor.
@@ -182,13 +203,13 @@ async fn post(
     PostMode(mode): PostMode,
     Segment(hold): Segment,
     Key(id): Key,
-    Body(body): Body<Posting>,
+    Payment(body, notation): Payment<Posting>,
 ) -> Result<Done, Problem> {
     let Posting { amount, is_final, asset, memo, date, metadata } = body;
     let (hold, date) = (request_id(&hold)?.to_string(), day(date.as_deref())?);
     let form = if is_final == Some(false) { Form::Transaction } else { Form::Single };
     let step = NewStep::Post { hold, amount, asset, memo, is_final };
-    Write::of(&caller, id, date, &[step], form).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, date, &[step], form).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
 /// Adjust a hold.
@@ -202,11 +223,11 @@ async fn adjust(
     mode: Mode,
     Segment(hold): Segment,
     Key(id): Key,
-    Body(body): Body<Adjustment>,
+    Payment(body, notation): Payment<Adjustment>,
 ) -> Result<Done, Problem> {
     let Adjustment { amount, asset, expires_in_s, metadata } = body;
     let steps = [NewStep::Adjust { hold, amount, asset, expires_in_s }];
-    Write::of(&caller, id, None, &steps, Form::Transaction).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, None, &steps, Form::Transaction).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
 /// Void a hold.

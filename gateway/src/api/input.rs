@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use raftbank_client::api::When;
 pub use raftbank_client::bodies::Amount;
 use raftbank_client::bodies::NewMetadata;
-use raftbank_client::ledger::{Day, RequestId};
+use raftbank_client::ledger::{Day, Money, RequestId};
 use raftbank_client::{Calendar, Span, request_id, when};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -88,6 +88,17 @@ impl Whole {
             Problem::usage("bad_json", format!("{what}: {error}"))
         })
     }
+
+    /// How it writes its amounts, which [`Amount`] does not keep. A quote inside a string is escaped, so only a key
+    /// matches.
+    pub fn notation(&self) -> Notation {
+        let is_number = |rest: &str| {
+            let value = rest.trim_ascii_start().strip_prefix(':').unwrap_or_default();
+            value.trim_ascii_start().starts_with(|first: char| first.is_ascii_digit())
+        };
+        let has_numbers = str::from_utf8(&self.0).is_ok_and(|text| text.split("\"amount\"").skip(1).any(is_number));
+        Notation { has_numbers }
+    }
 }
 
 fn slow_body() -> Problem {
@@ -103,6 +114,35 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
         Whole::from_request(request, state).await?.json().map(Self)
+    }
+}
+
+/// A JSON body with amounts.
+pub struct Payment<T>(pub T, pub Notation);
+
+impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Payment<T> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
+        let body = Whole::from_request(request, state).await?;
+        Ok(Self(body.json()?, body.notation()))
+    }
+}
+
+/// Whether a body has a JSON number as an amount.
+#[derive(Clone, Copy, Debug)]
+pub struct Notation {
+    has_numbers: bool,
+}
+
+impl Notation {
+    /// Other payment APIs take cents as integers, so that 1250 means 12.50 there.
+    pub fn warning(self, whole_amount: Option<Money>) -> Option<String> {
+        let money = whole_amount.filter(|_| self.has_numbers)?;
+        Some(format!(
+            "an amount is a JSON number, which counts whole units and not cents: this request was read as {money}. \
+             Send amounts as strings, such as \"12.50\""
+        ))
     }
 }
 
@@ -235,6 +275,13 @@ mod tests {
     fn invalid_utf8_is_reported_with_its_position() {
         let problem = Whole(b"\n\"a\xff\"".to_vec()).json::<String>().unwrap_err();
         assert!(problem.code == "bad_json" && problem.detail.contains("line 2"), "{problem:?}");
+    }
+
+    #[test]
+    fn only_an_amount_counts_as_a_number() {
+        let has_numbers = |body: &str| Whole(body.into()).notation().has_numbers;
+        assert!(has_numbers(r#"{"steps":[{"amount":"1"},{"amount" : 7}]}"#));
+        assert!(!has_numbers(r#"{"amount":"7","memo":"\"amount\":7","to":"amount","step":7}"#));
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod controls;
 mod description;
 mod events;
 pub mod export;
+mod generators;
 pub mod holds;
 pub(crate) mod input;
 mod json;

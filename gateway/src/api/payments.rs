@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Body, Key, Segment, day};
+use super::input::{Amount, Key, Payment, Segment, day};
 use super::query::Mode;
 use super::responses::{WriteParams, Writes};
 use super::write::{Done, Write};
@@ -155,10 +155,15 @@ fn form(force: bool) -> Form {
 /// with the same key until the status is 200, 201, 409 or 422.
 #[utoipa::path(post, path = "/v1/transfers", tag = "payments", request_body = Transfer, params(WriteParams),
     responses(Writes))]
-async fn transfer(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Transfer>) -> Result<Done, Problem> {
+async fn transfer(
+    caller: Caller,
+    mode: Mode,
+    Key(id): Key,
+    Payment(body, notation): Payment<Transfer>,
+) -> Result<Done, Problem> {
     let Transfer { from, to, amount, asset, memo, date, force, metadata } = body;
     let (date, step) = (day(date.as_deref())?, NewStep::Transfer { from, to, amount, asset, memo, force });
-    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
 /// Submit a linked transfer.
@@ -166,34 +171,49 @@ async fn transfer(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Tra
 /// The legs are atomic: either all commit or none does.
 #[utoipa::path(post, path = "/v1/transfers/linked", tag = "payments", request_body = Linked, params(WriteParams),
     responses(Writes))]
-async fn linked(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Linked>) -> Result<Done, Problem> {
+async fn linked(
+    caller: Caller,
+    mode: Mode,
+    Key(id): Key,
+    Payment(body, notation): Payment<Linked>,
+) -> Result<Done, Problem> {
     let date = day(body.date.as_deref())?;
     if body.transfers.len() > LEGS_MAX {
         return Err(Problem::usage("bad_argument", format!("at most {LEGS_MAX} transfers can be linked")));
     }
     let step = |LinkedLeg { from, to, amount, asset, memo }| NewStep::transfer(from, to, amount, asset, memo);
     let steps = Vec::from_iter(body.transfers.into_iter().map(step));
-    Write::of(&caller, id, date, &steps, Form::Linked).await?.with_metadata(body.metadata)?.run(mode).await
+    Write::of(&caller, id, date, &steps, Form::Linked).await?.with_metadata(body.metadata)?.pay(mode, notation).await
 }
 
 /// Deposit money.
 ///
 /// Credits the account from `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/credits", tag = "payments", request_body = Cash, params(WriteParams), responses(Writes))]
-async fn credit(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Cash>) -> Result<Done, Problem> {
+async fn credit(
+    caller: Caller,
+    mode: Mode,
+    Key(id): Key,
+    Payment(body, notation): Payment<Cash>,
+) -> Result<Done, Problem> {
     let Cash { account, amount, asset, memo, date, metadata } = body;
     let (date, step) = (day(date.as_deref())?, NewStep::transfer(Account::WORLD, account, amount, asset, memo));
-    Write::of(&caller, id, date, &[step], Form::Deposit).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, date, &[step], Form::Deposit).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
 /// Withdraw money.
 ///
 /// Debits the account to `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/debits", tag = "payments", request_body = Cash, params(WriteParams), responses(Writes))]
-async fn debit(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Cash>) -> Result<Done, Problem> {
+async fn debit(
+    caller: Caller,
+    mode: Mode,
+    Key(id): Key,
+    Payment(body, notation): Payment<Cash>,
+) -> Result<Done, Problem> {
     let Cash { account, amount, asset, memo, date, metadata } = body;
     let (date, step) = (day(date.as_deref())?, NewStep::transfer(account, Account::WORLD, amount, asset, memo));
-    Write::of(&caller, id, date, &[step], Form::Withdrawal).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, date, &[step], Form::Withdrawal).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
 /// Refund a payment.
@@ -206,10 +226,10 @@ async fn reverse(
     mode: Mode,
     Segment(payment): Segment,
     Key(id): Key,
-    Body(body): Body<Reversal>,
+    Payment(body, notation): Payment<Reversal>,
 ) -> Result<Done, Problem> {
     let (payment, date) = (request_id(&payment)?, day(body.date.as_deref())?);
     let Reversal { amount, step, force, asset, memo, metadata, .. } = body;
     let step = NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo, force };
-    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.run(mode).await
+    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.pay(mode, notation).await
 }

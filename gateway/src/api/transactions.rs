@@ -7,7 +7,7 @@ use raftbank_client::bodies::NewTransaction;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Body, Key, day};
+use super::input::{Key, Payment, day};
 use super::query::Mode;
 use super::responses::{WriteParams, Writes};
 use super::write::{Done, Write};
@@ -31,8 +31,12 @@ async fn transaction(
     caller: Caller,
     mode: Mode,
     Key(id): Key,
-    Body(body): Body<NewTransaction>,
+    Payment(body, notation): Payment<NewTransaction>,
 ) -> Result<Done, Problem> {
     let date = day(body.date.as_deref())?;
-    Write::of(&caller, id, date, &body.steps, Form::Transaction).await?.with_metadata(body.metadata)?.run(mode).await
+    Write::of(&caller, id, date, &body.steps, Form::Transaction)
+        .await?
+        .with_metadata(body.metadata)?
+        .pay(mode, notation)
+        .await
 }

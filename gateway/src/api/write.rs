@@ -4,9 +4,10 @@
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody};
-use raftbank_client::ledger::{Asset, Day, Operation, Request, RequestId, STEPS_MAX, WALLET_LEVEL};
+use raftbank_client::ledger::{Asset, Day, Money, Operation, Request, RequestId, STEPS_MAX, WALLET_LEVEL};
 use raftbank_client::{Culprit, Draft, Execution, Facts, Form, Freshness, StepError, WriteOptions, WriteReport};
 
+use super::input::Notation;
 use super::json::json;
 use super::query::Mode;
 use crate::caller::Caller;
@@ -33,6 +34,8 @@ pub struct Write<'a> {
     pub asset: Option<Asset>,
     /// The leader may reduce it to what is left of the payment that it refunds.
     pub is_remainder: bool,
+    /// The first amount without decimals in an asset that has some.
+    pub whole_amount: Option<Money>,
     /// Unless the caller wrote a transaction, a step number would only confuse.
     form: Form,
 }
@@ -46,7 +49,7 @@ impl<'a> Write<'a> {
         let request =
             caller.may(&id, &operation).and_then(|()| Ok(raftbank_client::request(id.clone(), None, operation)?));
         let request = request.map_err(|problem| problem.of(id.as_str()))?;
-        Ok(Self { caller, request, asset: None, is_remainder: false, form: Form::Single })
+        Ok(Self { caller, request, asset: None, is_remainder: false, whole_amount: None, form: Form::Single })
     }
 
     /// Builds and authorizes steps, with at most one read unless they name something that the node lacks.
@@ -87,6 +90,7 @@ impl<'a> Write<'a> {
         let built = draft(id, steps, form).build(facts).map_err(invalid)?;
         caller.may_take(id, &built.prepared, facts).map_err(denial)?;
         let limit = caller.within_limit(id, &built.prepared, facts).map_err(denial);
+        let whole_amount = built.whole_amount;
         let (asset, is_remainder, operation) =
             (built.asset, built.is_remainder, built.into_operation().map_err(invalid));
         // Routes differ in which of two mistakes they report.
@@ -107,7 +111,7 @@ impl<'a> Write<'a> {
             Some(_) => facts.require(Freshness::Current)?,
             None => {}
         }
-        Ok(Self { caller, request, asset, is_remainder, form })
+        Ok(Self { caller, request, asset, is_remainder, whole_amount, form })
     }
 
     /// Adds metadata.
@@ -129,6 +133,18 @@ impl<'a> Write<'a> {
     /// As [`Write::send`].
     pub async fn run(&self, mode: Mode) -> Result<Done, Problem> {
         Ok(Done(WrittenBody::from(&self.execute(mode == Mode::DryRun).await?)))
+    }
+
+    /// [`Write::run`] for a body with amounts, which warns of those that are JSON numbers.
+    ///
+    /// # Errors
+    /// As [`Write::send`].
+    pub async fn pay(&self, mode: Mode, notation: Notation) -> Result<Done, Problem> {
+        let mut done = self.run(mode).await?;
+        if let Some(warning) = notation.warning(self.whole_amount) {
+            done.0.warnings.get_or_insert_default().push(warning);
+        }
+        Ok(done)
     }
 
     /// Sends it, and waits for its outcome.

@@ -156,6 +156,19 @@ impl Caller {
         rights.sees_request(request, &lines)
     }
 
+    /// The current state of a hold. The errors are those of a capture, so that they disclose no more.
+    ///
+    /// # Errors
+    /// It does not exist, the caller has no access to it, or no node responds.
+    pub async fn current_hold(&self, id: &RequestId) -> Result<Pending, Problem> {
+        let _turn = self.short_read().await?;
+        let mut query = FactsQuery::default();
+        query.holds.push(id.to_string());
+        query.entries.push(id.to_string());
+        let facts = self.client().facts(query, Freshness::Current).await?;
+        self.visible_hold(id, &facts).cloned()
+    }
+
     fn visible_hold<'a>(&self, id: &RequestId, facts: &'a Facts) -> Result<&'a Pending, Problem> {
         let rights = &self.token.rights;
         if let Some(hold) = facts.holds.get(id) {

@@ -58,7 +58,8 @@ fn the_reference_lists_exactly_the_codes_in_use() {
 
     // The enum includes every refusal of the ledger.
     let document = openapi();
-    for code in document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"].as_array().unwrap() {
+    let codes = &document["components"]["schemas"]["Problem"]["properties"]["code"]["x-extensible-enum"];
+    for code in codes.as_array().unwrap() {
         let status = http_statuses.get(code.as_str().unwrap());
         assert!(status.is_some_and(|status| *status != "–"), "error-codes.md must list {code} with an HTTP status");
     }

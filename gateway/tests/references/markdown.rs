@@ -178,8 +178,7 @@ impl Common {
 
 /// A section of schemas, which begins with their common fields.
 fn schemas(heading: &'static str, schemas: &[(&str, &Value)]) -> Vec<String> {
-    let variants = schemas.iter().flat_map(|(_, schema)| items(&schema["oneOf"]).chain([*schema]));
-    let common = Common::new(heading, variants.flat_map(fields));
+    let common = Common::new(heading, schemas.iter().flat_map(|(_, schema)| fields(schema)));
     let mut blocks =
         vec![format!("## {heading}"), "The schemas below refer to these common fields by name:".to_owned()];
     blocks.extend(definitions("field", &common.rows));
@@ -190,13 +189,7 @@ fn schemas(heading: &'static str, schemas: &[(&str, &Value)]) -> Vec<String> {
             description.push_str(&format!(" Extends {}.", type_of(base)));
         }
         blocks.extend(paragraphs(&description));
-        if schema["oneOf"][0]["title"].is_string() {
-            for variant in items(&schema["oneOf"]) {
-                let (title, description) = (text(&variant["title"]), text(&variant["description"]));
-                blocks.extend(paragraphs(&format!("**{title}**: {description}")));
-                blocks.extend(common.list("field", fields(variant)));
-            }
-        } else if schema["oneOf"].is_array() {
+        if schema["oneOf"].is_array() || schema["type"] == "array" {
             blocks.extend(paragraphs(&format!("Type: {}.", type_of(schema))));
         }
         blocks.extend(common.list("field", fields(schema)));
@@ -267,7 +260,8 @@ fn type_of(schema: &Value) -> String {
         let variants = items(&schema["oneOf"]).filter(|variant| variant["type"] != "null");
         return Vec::from_iter(variants.map(type_of)).join(" or ");
     }
-    let values = Vec::from_iter(items(&schema["enum"]).map(|value| format!("`{}`", text(value))));
+    let values = items(&schema["enum"]).chain(items(&schema["x-extensible-enum"]));
+    let values = Vec::from_iter(values.map(|value| format!("`{}`", text(value))));
     // Error codes have a page of their own, and other values are often in the description.
     if values.iter().any(|value| value == "`insufficient_funds`") {
         return "string ([codes](error-codes.md))".to_owned();

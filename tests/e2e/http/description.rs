@@ -14,7 +14,7 @@ use super::Api;
 const NOT_OVER_HTTP: &str = "bad_filter bad_form bad_relay changed file_too_large foreign_form member_running no_majority_left no_relay no_switchboard not_here unknown_key";
 
 fn values(schema: &Value) -> BTreeSet<&str> {
-    schema["enum"].as_array().unwrap().iter().map(|value| value.as_str().unwrap()).collect()
+    schema["x-extensible-enum"].as_array().unwrap().iter().map(|value| value.as_str().unwrap()).collect()
 }
 
 /// The string literals that follow a failure's kind or status, outside of tests.

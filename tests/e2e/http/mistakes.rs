@@ -1,4 +1,5 @@
-//! Input that looks like something else: dates and Unix times given as heights, and `null` for an optional field.
+//! Input that looks like something else: dates and Unix times given as heights, `null` for an optional field, cents
+//! given as a number, and the routes that people guess.
 
 use serde_json::{Value, json};
 
@@ -8,12 +9,8 @@ use raftbank_tests::cluster::Plan;
 /// The optional fields of an object's schema become `null` where they are absent, in nested objects too.
 fn fill_with_null(document: &Value, schema: &Value, body: &mut Value) {
     let schema = schema["$ref"].as_str().map_or(schema, |path| document.pointer(&path[1..]).unwrap());
-    let variant = schema["oneOf"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .find(|variant| body.get("op").is_some_and(|op| variant["properties"]["op"]["enum"][0] == *op));
-    let schema = variant.unwrap_or(schema);
+    let variant = body["op"].as_str().and_then(|op| schema["discriminator"]["mapping"][op].as_str());
+    let schema = variant.map_or(schema, |path| document.pointer(&path[1..]).unwrap());
     for item in body.as_array_mut().into_iter().flatten() {
         fill_with_null(document, &schema["items"], item);
     }
@@ -122,4 +119,81 @@ async fn no_route_or_command_takes_a_date_or_a_unix_time_for_a_height() {
     }
     let all = api.get("/v1/accounts/a0/statement?to=999999999");
     assert_eq!((all.status, &all.json["closing"]), (200, &api.get("/v1/accounts/a0").json["balance"]));
+}
+
+#[tokio::test]
+async fn json_number_is_warned_of_where_it_could_mean_cents() {
+    let api = Api::start(Plan { assets: &["EUR"], ..Plan::new(1) }).await;
+    let warning = |path: &str, id: &str, body: Value| {
+        let reply = api.post(path, id, &body);
+        assert!(reply.status < 300, "{}", reply.text);
+        reply.json["warnings"][0].as_str().map(str::to_owned)
+    };
+    let number = |mut body: Value| {
+        body["amount"] = json!(12);
+        body
+    };
+    let whole_units = Api::start(Plan::new(1)).await.post("/v1/credits", "in", &number(json!({ "account": "a0" })));
+    assert_eq!((whole_units.status, whole_units.json.get("warnings")), (201, None));
+    assert_eq!(warning("/v1/transfers", "text", transfer("a0", "a1", "12")), None);
+
+    let pay = number(transfer("a0", "a1", ""));
+    for (path, id, body) in [
+        ("/v1/transfers", "paid", pay.clone()),
+        ("/v1/transfers?dry_run=true", "dry", pay.clone()),
+        ("/v1/transfers/linked", "linked", json!({ "transfers": [pay, pay] })),
+        (
+            "/v1/transactions",
+            "steps",
+            steps([op("transfer", transfer("a0", "a1", "0.50")), op("transfer", pay.clone())]),
+        ),
+        ("/v1/credits", "in", number(json!({ "account": "a0" }))),
+        ("/v1/debits", "out", number(json!({ "account": "a0" }))),
+        ("/v1/holds", "held", number(hold("a0", "a1", ""))),
+        ("/v1/holds/held/adjust", "adjusted", number(json!({}))),
+        ("/v1/holds/held/post", "captured", number(json!({}))),
+        ("/v1/requests/paid/reverse", "refunded", number(json!({}))),
+    ] {
+        assert!(warning(path, id, body).is_some_and(|text| text.contains("read as 12.00 EUR")), "{path}");
+    }
+    let rows = [super::with(transfer("a0", "a1", "0.50"), "id", "r0"), super::with(pay, "id", "r1")];
+    for path in ["/v1/transfers/batch?dry_run=true", "/v1/transfers/batch"] {
+        let results = &api.post(path, "unused", &json!({ "transfers": rows })).json["results"];
+        assert!(results[0]["warnings"].is_null() && results[1]["warnings"][0].is_string(), "{results}");
+    }
+}
+
+#[tokio::test]
+async fn missing_route_names_the_one_that_captures_or_refunds() {
+    let api = Api::start(Plan::new(1)).await;
+    for (guess, route) in [
+        ("/v1/holds/h/capture", "POST /v1/holds/{id}/post"),
+        ("/v1/requests/p/refund", "POST /v1/requests/{id}/reverse"),
+        ("/v1/refunds", "POST /v1/requests/{id}/reverse"),
+        ("/v1/holds/h/other", "/openapi.json"),
+    ] {
+        let reply = api.post(guess, "guess", &json!({}));
+        assert!(reply.status == 404 && reply.text.contains(route), "{guess}: {}", reply.text);
+    }
+}
+
+#[tokio::test]
+async fn hold_is_found_by_its_id_before_and_after_it_ends() {
+    let api = Api::upgraded(Plan::new(1)).await;
+    let state = |id: &str| {
+        let hold = api.get(&format!("/v1/holds/{id}")).json;
+        ["status", "held", "posted"].map(|field| hold[field].as_str().unwrap_or("none").to_owned()).join(" ")
+    };
+    api.commit("/v1/holds", "single", &hold("a0", "a1", "5"));
+    api.commit("/v1/transactions", "outer", &steps([op("hold", super::with(hold("a0", "a1", "7"), "id", "inner"))]));
+    assert_eq!([state("single"), state("inner")], ["pending 5 0", "pending 7 0"]);
+    api.commit("/v1/holds/single/post", "captured", &json!({ "amount": "3" }));
+    api.commit("/v1/holds/inner/void", "voided", &json!({}));
+    assert_eq!([state("single"), state("inner")], ["posted 0 3", "voided 0 0"]);
+    for id in ["outer", "captured", "unused"] {
+        let reply = api.get(&format!("/v1/holds/{id}"));
+        assert_eq!((reply.status, &reply.json["code"]), (404, &json!("unknown_pending")), "{id}");
+    }
+    let stranger = api.add_token("stranger --role read --account fees");
+    assert_eq!(api.gateway.ask(&stranger, "GET /v1/holds/single", &[], None).unwrap().status, 403);
 }

@@ -88,7 +88,7 @@ impl<'de> Deserialize<'de> for NewMetadata {
 
 #[cfg(feature = "openapi")]
 mod schemas {
-    use utoipa::openapi::schema::{ObjectBuilder, OneOfBuilder, SchemaType};
+    use utoipa::openapi::schema::{ObjectBuilder, SchemaType};
     use utoipa::openapi::{RefOr, Schema, Type};
     use utoipa::{PartialSchema, ToSchema};
 
@@ -102,14 +102,10 @@ mod schemas {
 
     impl PartialSchema for Amount {
         fn schema() -> RefOr<Schema> {
-            let text = of(Type::String).pattern(Some(r"^[0-9]+(\.[0-9]+)?$"));
             let description = "A decimal string in the asset's precision, such as \"12.50\"; extra trailing zeros are \
-                               accepted. Whole amounts may also be JSON integers.";
-            OneOfBuilder::new()
-                .item(text)
-                .item(of(Type::Integer).minimum(Some(1)))
-                .description(Some(description))
-                .into()
+                               accepted. So is a JSON integer, as whole units and not as cents, with a warning if the \
+                               asset has decimals.";
+            of(Type::String).pattern(Some(r"^[0-9]+(\.[0-9]+)?$")).description(Some(description)).into()
         }
     }
 

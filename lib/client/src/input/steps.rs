@@ -184,7 +184,7 @@ impl<'de> Deserialize<'de> for Sources {
 #[cfg(feature = "openapi")]
 mod schemas {
     use raftbank_ledger::SOURCES_MAX;
-    use utoipa::openapi::schema::{ArrayBuilder, OneOfBuilder};
+    use utoipa::openapi::schema::ArrayBuilder;
     use utoipa::openapi::{RefOr, Schema};
     use utoipa::{PartialSchema, ToSchema};
 
@@ -195,8 +195,9 @@ mod schemas {
     impl PartialSchema for Sources {
         fn schema() -> RefOr<Schema> {
             let list = ArrayBuilder::new().items(String::schema()).min_items(Some(1)).max_items(Some(SOURCES_MAX));
-            let description = format!("Up to {SOURCES_MAX} accounts to debit, in order. A single one may be a string.");
-            OneOfBuilder::new().item(list).item(String::schema()).description(Some(description)).into()
+            let description =
+                format!("Up to {SOURCES_MAX} accounts to debit, in order. A single name is accepted too.");
+            list.description(Some(description)).into()
         }
     }
 }

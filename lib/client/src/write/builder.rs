@@ -43,7 +43,8 @@ impl Draft<'_> {
         let prepared =
             Prepared { transaction: Transaction::new(Vec::with_capacity(count), Vec::new()), holds: BTreeMap::new() };
         let (form, is_remainder) = (self.form, self.is_remainder());
-        let built = Built { prepared, is_remainder, asset: None, form, refund: None, wrong_asset: None };
+        let built =
+            Built { prepared, is_remainder, asset: None, whole_amount: None, form, refund: None, wrong_asset: None };
         let (opened, originals, refunded) = Default::default();
         let mut builder = Builder { draft: self, facts, opened, originals, refunded, built };
         for (number, step) in self.steps.iter().enumerate() {
@@ -140,7 +141,7 @@ impl Builder<'_> {
         let [first, other] = if self.draft.form == Form::Deposit { [&to, &from] } else { [&from, &to] };
         let asset =
             self.asset_of(slice::from_ref(first), other).or_else(|error| money::check(&amount.0).and(Err(error)))?;
-        let amount = money::read(&amount.0, asset)?;
+        let amount = self.money(amount, asset)?;
         self.read(None, stated, asset)?;
         Ok(Leg { from, to, amount, memo: memo.to_owned() })
     }
@@ -152,7 +153,15 @@ impl Builder<'_> {
             self.built.wrong_asset.get_or_insert(StepError { step, error });
         }
         self.built.asset = Some(asset);
-        amount.map(|amount| money::read(&amount.0, asset)).transpose()
+        amount.map(|amount| self.money(amount, asset)).transpose()
+    }
+
+    fn money(&mut self, amount: &Amount, asset: Asset) -> Result<Money, ApiError> {
+        let money = money::read(&amount.0, asset)?;
+        if asset.decimals() > 0 && !amount.0.contains('.') {
+            self.built.whole_amount.get_or_insert(money);
+        }
+        Ok(money)
     }
 
     fn known(&self, account: &Account) -> Option<Asset> {

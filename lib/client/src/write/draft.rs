@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ASSETS_ASKED_MAX, ApiError, FactsQuery, FactsReply, HeldRow, NodeReply, NodeRequest, UNSUPPORTED};
 use raftbank_ledger::{
-    Asset, Assets, Entry, Leg, Operation, Pending, RequestId, Returned, SOURCES_MAX, Step, Transaction,
+    Asset, Assets, Entry, Leg, Money, Operation, Pending, RequestId, Returned, SOURCES_MAX, Step, Transaction,
 };
 use raftbank_query::{Facts, Freshness, STALE_FACTS};
 
@@ -64,6 +64,9 @@ pub struct Built {
     pub is_remainder: bool,
     /// The asset in which the last amount was read.
     pub asset: Option<Asset>,
+    /// The first amount that was written without a decimal point although its asset has decimals.
+    #[doc(hidden)]
+    pub whole_amount: Option<Money>,
     pub(super) form: Form,
     /// The single verb of a refund, which its step alone does not determine.
     pub(super) refund: Option<Operation>,
