@@ -35,7 +35,7 @@ verifier:
 python:
     cd clients/python && python3 -m unittest discover -s tests
 
-# Install the TypeScript and Python packages, and test them against faults in a real cluster
+# Install the clients' packages, and test them against faults in a real cluster
 clients:
     tests/clients/run
 

@@ -140,3 +140,14 @@ install_cargo_deny() {
       cargo install cargo-deny --version "$version" --locked --debug --quiet --root "$TOOLS/cargo-deny"
   fi
 }
+
+# Debian 12 has Go 1.19, and the client needs 1.23.
+PATH=$TOOLS/go/bin:$PATH
+install_go() {
+  [[ ! $(go env GOVERSION 2>/dev/null) =~ ^go1\.([0-9]+) ]] || [ "${BASH_REMATCH[1]}" -lt 23 ] || return 0
+  command -v micromamba >/dev/null || { echo "skipped: install Go 1.23 or newer, or micromamba"; return 77; }
+  micromamba create --yes --quiet --prefix "$TOOLS/go" --channel conda-forge go-nocgo=1.26
+}
+
+# shellcheck disable=SC2034 # used by the scripts that source this file
+JAVA_PACKAGES=(javac:openjdk-17-jdk-headless mvn:maven)

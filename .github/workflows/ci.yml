@@ -30,7 +30,7 @@ jobs:
           ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '[".ci/run"]' || '[
             ".ci/extended long advisories",
             ".ci/extended future busy oldest",
-            ".ci/extended seeds mutants damage torture fuzz counts",
+            ".ci/extended seeds mutants damage torture porcupine fuzz counts",
             ".ci/extended openapi alerts witness systemd container bench",
             ".ci/extended upgrade"
           ]') }}

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
 import sys
 import time
 from collections.abc import Callable
+from contextlib import closing
+from http.client import HTTPConnection
 from typing import Any
 
 from harness import Harness, wait_for
@@ -38,6 +41,27 @@ class Answers(Harness):
         self.assertIsInstance(self.pay("a"), bool)
         self.assert_received(1)
 
+    def test_stalled_body_ends_with_the_timeout(self) -> None:
+        proxy = self.through_proxy(self.cluster.url, timeout_s=0.3)
+        proxy.stalls = True
+
+        def stalls_in_time() -> bool:
+            proxy.statuses.clear()
+            return self.pay("a") == {"error": "Unknown", "id": self.key("a")} and bool(proxy.statuses)
+
+        wait_for("an unknown outcome", stalls_in_time)
+        self.assert_received(1)
+
+    def test_event_of_100_kb(self) -> None:
+        leg = {"from": "payer", "to": self.payee, "amount": "1", "memo": '"' * 160 + "€" * 32}
+        self.ask_gateway("/v1/transfers/linked", json.dumps({"transfers": [leg] * 128}))
+        stream = self.ask_gateway(f"/v1/events?from={self.height}&follow=false")
+        self.assertGreater(max(map(len, stream.splitlines())), 100_000)
+        self.connect(self.cluster.url)
+        self.pay("b")
+        self.call("subscribe", self.payee, self.height)
+        self.assertEqual([self.call("next_event") for _ in "ab"], [self.key("a"), self.key("b")])
+
     def test_killed_gateway(self) -> None:
         gateway, url = self.start_gateway()
         self.connect(url, self.cluster.url)
@@ -45,11 +69,7 @@ class Answers(Harness):
 
     def test_killed_leader(self) -> None:
         self.connect(self.cluster.url)
-        leader = wait_for("a leader", lambda: self.bankctl("status")["leader"])
-        pid = next(node["pid"] for node in self.cluster.description()["nodes"] if node["id"] == leader)
-        node = leader, "--dir", self.cluster.dir
-        self.addCleanup(self.cluster.bankctl, "dev", "start", *node)
-        self.pay_and_follow_while_killing(pid, lambda: self.cluster.bankctl("dev", "kill", *node))
+        self.pay_and_follow_while_killing(*self.leader())
 
     def test_rate_limit_is_waited_out(self) -> None:
         proxy = self.through_proxy(self.start_gateway("token_requests_per_second = 1")[1])
@@ -109,8 +129,8 @@ class Answers(Harness):
         self.pay("7", "2")
         # The gateway rejects the first in its row, and the other two with the whole request.
         rows[5]["amount"] = "0"
-        rows[900]["memo"] = "thanks \ud83c"
-        rows[1_200]["to"] = 17
+        rows[900]["memo"] = self.bad_memo()
+        rows[1_200]["to"] = "no name" if self.is_typed else 17
         failure = self.call("fail_batch", rows)
         self.assertEqual((failure["error"], failure["id"]), ("WrongUsage", self.key("5")))
         errors = {5: "WrongUsage", 7: "IdReused", 900: "WrongUsage", 1_200: "WrongUsage"}
@@ -121,12 +141,12 @@ class Answers(Harness):
     def test_error_of_a_batch_names_the_row_at_fault_or_none(self) -> None:
         self.connect(self.cluster.url)
         rows = self.rows(3)
-        rows[2]["amount"] = 0.1
+        rows[2] |= {"id": self.key("2 ")} if self.is_typed else {"amount": 0.1}
         failure = self.call("fail_batch", rows)
-        self.assertEqual((failure["error"], failure["results"]), ("TypeError", None))
+        self.assertEqual((failure["error"], failure["results"]), ("WrongUsage" if self.is_typed else "TypeError", None))
         self.assertIn(self.key("2"), failure["message"])
         self.assert_received(0)
-        rows[2] |= {"amount": "1", "memo": "\ud83c"}
+        rows[2] = self.rows(3)[2] | {"memo": self.bad_memo()}
         self.assertEqual(self.call("fail_batch", rows)["id"], self.key("2"))
         self.call("connect", [self.cluster.url], "revoked", 60)
         failure = self.call("fail_batch", self.rows(1_001))
@@ -158,6 +178,17 @@ class Answers(Harness):
         self.call("subscribe", self.payee, self.height)
         self.assertEqual(self.call("next_event"), self.key("a"))
         self.assertLessEqual(len(silent.used), 1)
+
+    def ask_gateway(self, target: str, body: str | None = None) -> bytes:
+        headers = {"Authorization": f"Bearer {self.cluster.token}", "Idempotency-Key": self.key("a")}
+        with closing(HTTPConnection(self.cluster.url.removeprefix("http://"), timeout=60)) as gateway:
+            gateway.request("POST" if body else "GET", target, body, headers)
+            response = gateway.getresponse()
+            self.assertIn(response.status, (200, 201))
+            return response.read()
+
+    def bad_memo(self) -> str:
+        return "long" * 100 if self.is_typed else "thanks \ud83c"
 
     def rows(self, count: int) -> list[dict[str, Any]]:
         return [{"id": self.key(str(at)), "to": self.payee, "amount": "1"} for at in range(count)]

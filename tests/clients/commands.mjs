@@ -14,6 +14,14 @@ export const commands = {
     const outcomes = await bank.transfers(ids.map((id) => ({ id, from: "payer", to, amount: "1" })));
     return outcomes.map(({ duplicate }) => duplicate);
   },
+  async checkout(orders, shop, fees) {
+    for (const id of orders) {
+      await bank.hold({ id, from: "payer", to: shop, amount: "10", expires_in_s: 600 });
+      const steps = [{ op: "post", hold: id, amount: "8" }, { op: "transfer", from: shop, to: fees, amount: "1" }];
+      await bank.transaction({ id: `${id}:capture`, steps });
+      await bank.refund({ id: `${id}:refund`, payment: `${id}:capture`, step: 0, amount: "3" });
+    }
+  },
   async fail_batch(rows) {
     const error = await bank.transfers(rows.map((row) => ({ from: "payer", ...row }))).catch((error) => error);
     const results = error.results?.map((each) => [each.id, each.name ?? "Committed"]) ?? null;

@@ -32,15 +32,14 @@ class Connections(Harness):
         self.call("delay_connecting", "127.0.0.1", 0.4)
         self.assertIs(self.pay("a"), False)
 
-    def test_nothing_is_sent_after_the_deadline(self) -> None:
-        live = self.behind_name("127.0.0.1", lookup_s=0.6, timeout_s=0.3)
-        self.assertEqual(self.pay("a"), {"error": "NotExecuted", "id": self.key("a")})
+    def test_nothing_is_sent_after_a_slow_lookup(self) -> None:
+        self.assert_sends_nothing(self.behind_name("127.0.0.1", lookup_s=0.6, timeout_s=0.3))
+
+    def test_nothing_is_sent_after_a_slow_handshake(self) -> None:
+        live = self.forwarder(self.cluster.url)
         self.call("delay_connecting", "127.0.0.1", 0.6)
         self.connect(live.url, timeout_s=0.3)
-        self.assertEqual(self.pay("a"), {"error": "NotExecuted", "id": self.key("a")})
-        self.connect(self.cluster.url)
-        self.assertIs(self.pay("a"), False)
-        self.assertEqual(live.used, set())
+        self.assert_sends_nothing(live)
 
     def test_pool_of_reset_connections_costs_one_attempt(self) -> None:
         forwarder = self.dead_pool(resets=True)
@@ -74,6 +73,13 @@ class Connections(Harness):
         self.call("read_with_new_clients", 100)
         # Shorter than any idle timeout.
         wait_for("the connections to close", lambda: len(forwarder.open) <= 1, 20)
+
+    def assert_sends_nothing(self, live: Forwarder) -> None:
+        self.assertEqual(self.pay("a"), {"error": "NotExecuted", "id": self.key("a")})
+        # As slow as the first attempt, so that has ended by now.
+        self.connect(f"http://localhost:{self.forwarder(self.cluster.url).port}")
+        self.assertIs(self.pay("a"), False)
+        self.assertEqual(live.used, set())
 
     def behind_name(self, *addresses: str, lookup_s: float = 0, timeout_s: float = 25) -> Forwarder:
         """Only 127.0.0.1 leads to the gateway."""

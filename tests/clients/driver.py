@@ -64,6 +64,13 @@ class Commands:
         outcomes = await result(self.bank.transfers([raftbank.Transfer("payer", to, 1, id=id) for id in ids]))
         return [each.duplicate for each in outcomes]
 
+    async def checkout(self, orders: list[str], shop: str, fees: str) -> None:
+        for order in orders:
+            await result(self.bank.hold("payer", shop, 10, 600, id=order))
+            steps = [raftbank.Post(order, 8), raftbank.Transfer(shop, fees, 1)]
+            await result(self.bank.transaction(steps, id=f"{order}:capture"))
+            await result(self.bank.refund(f"{order}:capture", 3, step=0, id=f"{order}:refund"))
+
     async def fail_batch(self, rows: list[dict[str, Any]]) -> dict[str, Any] | None:
         try:
             await result(self.bank.transfers([raftbank.Transfer("payer", **row) for row in rows]))

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -44,6 +45,8 @@ class Harness:
     """Each scenario pays into its own account, whose balance `bankctl` then reads. A payment returns `duplicate`."""
 
     command: list[str | Path]
+    # Its language cannot express a float as an amount or a number as a name, and it sends no malformed text.
+    is_typed = False
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -65,13 +68,21 @@ class Harness:
             os.killpg(self.driver.pid, signal.SIGKILL)
 
     def start_gateway(self, setting: str = "") -> tuple[Process, str]:
-        config = self.cluster.dir / f"{self.payee}.toml"
+        config = self.cluster.dir / f"gateway{next(numbers)}.toml"
         original = (self.cluster.dir / "http.toml").read_text()
         config.write_text(re.sub(r"(?m)^listen = .*", f'listen = "127.0.0.1:0"\n{setting}', original))
         gateway = Process([PROGRAMS / "raftbank-httpd", "--config", config], config.with_suffix(".log"))
         self.addCleanup(gateway.kill)
         address = gateway.wait_for("its port", lambda: re.search(r"(127\.0\.0\.1:[1-9]\d*)\D", gateway.output()))
         return gateway, f"http://{address[1]}"
+
+    def leader(self) -> tuple[int, Callable[[], object]]:
+        """The leader's process id, and a function that kills it. It returns after the scenario."""
+        name = wait_for("a leader", lambda: self.bankctl("status")["leader"])
+        pid = next(node["pid"] for node in self.cluster.description()["nodes"] if node["id"] == name)
+        node = name, "--dir", self.cluster.dir
+        self.addCleanup(self.cluster.bankctl, "dev", "start", *node)
+        return pid, lambda: self.cluster.bankctl("dev", "kill", *node)
 
     def forwarder(self, *arguments: Any) -> Forwarder:
         forwarder = Forwarder(*arguments)

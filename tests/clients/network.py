@@ -12,7 +12,7 @@ class Forwarder:
     """Forwards TCP connections to a gateway. Without one, it accepts them and never responds."""
 
     def __init__(self, gateway_url: str | None, address: tuple[str, int] = ("127.0.0.1", 0)) -> None:
-        self._gateway = gateway_url and ("127.0.0.1", int(gateway_url.rpartition(":")[2]))
+        self.lead_to(gateway_url)
         self._listener = socket.create_server(address, backlog=1024)
         self.port = self._listener.getsockname()[1]
         self.url = f"http://127.0.0.1:{self.port}"
@@ -20,12 +20,16 @@ class Forwarder:
         # The connections on which a request has arrived, and those of them on which one went no further.
         self.used: set[socket.socket] = set()
         self.dead_ends: set[socket.socket] = set()
+        self.requests = 0
         # No request is forwarded until that many have arrived.
         self.gather = 0
         self._gathered = threading.Event()
         self._forgotten: set[socket.socket] = set()
         self._resets = False
         threading.Thread(target=self._accept, daemon=True).start()
+
+    def lead_to(self, gateway_url: str | None) -> None:
+        self._gateway = gateway_url and ("127.0.0.1", int(gateway_url.rpartition(":")[2]))
 
     def forget(self, *, resets: bool) -> None:
         """Loses the open connections and tells nobody. A request on one gets a reset, or no response."""
@@ -63,6 +67,7 @@ class Forwarder:
     def _forward(self, client: socket.socket, gateway: socket.socket) -> None:
         while data := client.recv(1 << 16):
             self.used.add(client)
+            self.requests += data.startswith(b"POST")
             if len(self.used) >= self.gather:
                 self._gathered.set()
             self._gathered.wait()
@@ -79,6 +84,9 @@ def _copy(source: socket.socket, target: socket.socket) -> None:
     with suppress(OSError):
         while data := source.recv(1 << 16):
             target.sendall(data)
+    # A gateway that has died closes its connections.
+    with suppress(OSError):
+        target.shutdown(socket.SHUT_RDWR)
 
 
 class BlackHole:

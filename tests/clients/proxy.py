@@ -1,4 +1,4 @@
-"""A proxy in front of a real gateway, which loses responses or cuts them off."""
+"""A proxy in front of a real gateway, which loses responses, cuts them off or stalls them."""
 
 from __future__ import annotations
 
@@ -20,9 +20,13 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.replies_to_lose = 0
         # The next response that contains this text ends just before it.
         self.cut_at: str | None = None
+        # Every response stops after its headers and the start of its body.
+        self.stalls = False
+        self.closed = threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def close(self) -> None:
+        self.closed.set()
         self.shutdown()
         self.server_close()
 
@@ -52,6 +56,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if name in response.headers:
                 self.send_header(name, response.headers[name])
         self.end_headers()
+        if self.server.stalls:
+            self.wfile.write(response.read(5))
+            self.server.closed.wait()
+            return
         for line in response:
             if (text := self.server.cut_at) and text.encode() in line:
                 self.server.cut_at = None

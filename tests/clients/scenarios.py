@@ -1,14 +1,15 @@
-"""One set of faults for all three clients, against a real cluster. `run` starts it where the packages are installed."""
+"""One set of faults for all clients, against a real cluster. `run` starts it where the packages are installed."""
 
 import sys
 import unittest
 
 from answers import Answers
+from checkout import Checkout
 from connections import Connections, IdleConnections
 from harness import HERE, Harness
 
 
-class TypeScript(Answers, Connections, unittest.TestCase):
+class TypeScript(Answers, Checkout, Connections, unittest.TestCase):
     # The copy beside the installed package.
     command = ["node", "driver.mjs"]
 
@@ -24,12 +25,29 @@ class WorkerdImitatingNode(Harness, unittest.TestCase):
     test_no_response = Answers.test_request_without_a_response_is_unknown
 
 
-class Bank(Answers, Connections, unittest.TestCase):
+class Bank(Answers, Checkout, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "Bank"]
 
 
 class AsyncBank(Answers, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "AsyncBank"]
+
+
+class Go(Answers, Checkout, Connections, unittest.TestCase):
+    command = ["go/driver"]
+    is_typed = True
+
+
+class Java(Answers, Checkout, Connections, unittest.TestCase):
+    command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "--add-opens=java.base/java.net=ALL-UNNAMED",
+               "-cp", "java/classes:java/lib/*", "Driver"]
+    is_typed = True
+
+    # java.net.http connects to the first address of a name only, and offers no hook into connecting.
+    test_address_that_drops_packets_is_passed_over = None
+    test_address_that_accepts_and_hangs_is_passed_over = None
+    test_distant_address_is_not_given_up_for_an_unreachable_one = None
+    test_nothing_is_sent_after_a_slow_handshake = None
 
 
 class Gateway(IdleConnections, unittest.TestCase):

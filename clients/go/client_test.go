@@ -1,0 +1,129 @@
+// What no real gateway of today shows. The faults of networks are in the scenarios of tests/clients.
+package raftbank_test
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"raftbank"
+)
+
+const committed = `{"id":"a","outcome":"committed","height":1,"index":0,"duplicate":false,"novel":{"x":[1]}}`
+
+func respond(status int, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		fmt.Fprint(w, body)
+	}
+}
+
+// serve responds to each request with the next handler.
+func serve(t *testing.T, handlers ...http.HandlerFunc) *raftbank.Client {
+	var count atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		must(io.ReadAll(r.Body))
+		handlers[count.Add(1)-1](w, r)
+	}))
+	t.Cleanup(func() {
+		server.Close()
+		equal(t, count.Load(), len(handlers))
+	})
+	return must(raftbank.New(raftbank.Options{URLs: []string{server.URL}, Token: "s3cret"}))
+}
+
+func TestZeroValuesSendNothing(t *testing.T) {
+	bank := serve(t)
+	for _, step := range []raftbank.Step{
+		raftbank.Refund{Payment: "p"}, raftbank.Capture{Hold: "h"}, raftbank.Draw{From: []string{"a"}, To: "b"}, pay(""),
+	} {
+		err := failure(t, second(bank.Transaction(ctx, "a", []raftbank.Step{pay("1"), step})), raftbank.WrongUsage, "bad_amount")
+		equal(t, *err.Step, 1)
+	}
+	failure(t, second(bank.Refund(ctx, "a", raftbank.Refund{Payment: "p"})), raftbank.WrongUsage, "bad_amount")
+	failure(t, second(bank.Capture(ctx, "a", raftbank.Capture{Hold: "h"})), raftbank.WrongUsage, "bad_amount")
+	for _, id := range []string{"", " a", `"a"`, "a/1"} {
+		failure(t, second(bank.Transfer(ctx, id, pay("1"))), raftbank.WrongUsage, "bad_id")
+	}
+	for _, err := range []error{
+		second(bank.RefundAll(ctx, "a", raftbank.RefundAll{})),
+		second(bank.Hold(ctx, "a", raftbank.Hold{From: "a", To: "b", Amount: "1", ExpiresIn: 600})),
+		second(bank.Transfer(ctx, "a", raftbank.Transfer{From: "a", To: "b", Amount: "1", Memo: "€"[:2]})),
+		second(bank.Transaction(ctx, "a", []raftbank.Step{nil})),
+		second(bank.Balance(ctx, "")),
+		second(raftbank.New(raftbank.Options{URLs: []string{"http://bank.example"}, Token: "t"})),
+	} {
+		failure(t, err, raftbank.WrongUsage, "bad_argument")
+	}
+	equal(t, strings.Contains(fmt.Sprintf("%+v %#v", bank, *bank), "s3cret"), false)
+}
+
+func TestUnknownFieldsCodesAndStepsAreNoError(t *testing.T) {
+	events := func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		fmt.Fprint(w, "event: novel\ndata: 1\n\nid: 1-0\r\ndata: {\"verb\":\"novel\",\"x\":1}\r\n\r\nevent: caught_up\ndata: {}\n\n")
+	}
+	bank := serve(t, respond(201, committed), respond(422, `{"code":"novel","detail":"no","more":1}`),
+		respond(200, `{"id":"a","verb":"transaction","steps":[{"op":"novel","x":{}}]}`), events)
+	equal(t, must(bank.Transfer(ctx, "a", pay("1"))).Height, 1)
+	failure(t, second(bank.Transfer(ctx, "a", pay("1"))), raftbank.Refused, "novel")
+	equal(t, must(bank.Request(ctx, "a")).Steps[0].Op, "novel")
+	event := all(bank.Events(ctx, raftbank.EventOptions{UntilCaughtUp: true}))[0]
+	equal(t, []any{event.Verb, event.Cursor}, "[novel 1-0]")
+}
+
+func TestTransportRepeatsNoPostByItself(t *testing.T) {
+	drop := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+	// The transport repeats only on a connection that it has used before.
+	bank := serve(t, respond(201, committed), drop, respond(401, `{"code":"unauthorized"}`))
+	must(bank.Transfer(ctx, "a", pay("1")))
+	failure(t, second(bank.Transfer(ctx, "b", pay("1"))), raftbank.Unknown, "unauthorized")
+}
+
+func TestProxyNeitherConfirmsNorRefuses(t *testing.T) {
+	bank := serve(t, respond(200, "<html>"), respond(502, ""), respond(200, committed), respond(422, "<html>"))
+	must(bank.Transfer(ctx, "a", pay("1")))
+	failure(t, second(bank.Transfer(ctx, "b", pay("1"))), raftbank.WrongUsage, "http_422")
+}
+
+func TestCancelledWriteIsUnknownOnlyOnceItIsSent(t *testing.T) {
+	running, cancel := context.WithCancel(ctx)
+	bank := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	})
+	for _, kind := range []raftbank.Kind{raftbank.Unknown, raftbank.NotExecuted} {
+		err := failure(t, second(bank.Transfer(running, "a", pay("1"))), kind, "aborted")
+		equal(t, errors.Is(err, context.Canceled), true)
+	}
+}
+
+func TestPrivateCA(t *testing.T) {
+	server := httptest.NewUnstartedServer(respond(201, committed))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	options := raftbank.Options{URLs: []string{server.URL}, Token: "t", Timeout: time.Minute}
+	failure(t, second(must(raftbank.New(options)).Transfer(ctx, "a", pay("1"))), raftbank.WrongUsage, "untrusted_certificate")
+	options.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+	options.TLS.RootCAs.AddCert(server.Certificate())
+	equal(t, must(must(raftbank.New(options)).Transfer(ctx, "a", pay("1"))).Height, 1)
+}
+
+func TestMinorUnitsAreExact(t *testing.T) {
+	equal(t, []any{raftbank.FromMinor(1250, 2), raftbank.FromMinor(-5, 3), raftbank.FromMinor(7, 0)}, "[12.50 -0.005 7]")
+	equal(t, must(raftbank.Amount("92233720368547758.07").Minor(2)), int64(1<<63-1))
+	for _, amount := range []raftbank.Amount{"0.005", "92233720368547758.08", "", "1e3", "1/2"} {
+		failure(t, second(amount.Minor(2)), raftbank.WrongUsage, "bad_amount")
+	}
+}

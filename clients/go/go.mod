@@ -1,0 +1,3 @@
+module raftbank
+
+go 1.23

@@ -1,0 +1,143 @@
+package raftbank
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"strings"
+	"sync"
+)
+
+type request struct {
+	// target is the path and the query.
+	target string
+	// A body makes it a POST.
+	body []byte
+	id   string
+	// cursor resumes a stream.
+	cursor           string
+	isFile, isStream bool
+}
+
+// failure is an attempt without a complete response.
+type failure struct {
+	host    string
+	wasSent bool
+	cause   error
+}
+
+func (f *failure) Error() string {
+	switch {
+	case f.isUntrusted():
+		return fmt.Sprintf("the certificate of %s is not trusted: %v; a private CA goes into Options.TLS", f.host, f.cause)
+	case f.wasSent:
+		return fmt.Sprintf("no complete response from %s: %v", f.host, f.cause)
+	}
+	return fmt.Sprintf("cannot connect to %s: %v", f.host, f.cause)
+}
+
+func (f *failure) isUntrusted() bool {
+	var untrusted *tls.CertificateVerificationError
+	return errors.As(f.cause, &untrusted)
+}
+
+// link makes attempts at one gateway, and tells whether they may have arrived.
+type link struct {
+	base, host string
+	// authorization is a function so that printing a Client does not print its token.
+	authorization func() string
+	pool          *pool
+	warnOnce      sync.Once
+}
+
+func newLink(address string, options Options) (*link, *Error) {
+	parsed, err := url.Parse(address)
+	isWeb := err == nil && (parsed.Scheme == "http" || parsed.Scheme == "https") && parsed.Hostname() != ""
+	if !isWeb || parsed.User != nil || strings.ContainsAny(address, "?#") {
+		return nil, invalid("bad_argument", "a gateway's URL is such as https://bank.example:8645, without a user or a query")
+	}
+	isLoopback := parsed.Hostname() == "localhost" || net.ParseIP(parsed.Hostname()).IsLoopback()
+	if parsed.Scheme == "http" && !isLoopback && !options.InsecurePlaintext {
+		const advice = "use https or, for a development container, set InsecurePlaintext"
+		return nil, invalid("bad_argument", "%s would get the token in cleartext: "+advice, address)
+	}
+	token := strings.TrimSpace(options.Token)
+	if token == "" || strings.ContainsFunc(token, func(each rune) bool { return each < ' ' || each > '~' }) {
+		return nil, invalid("bad_argument", "the token is empty, or is not one printed by `raftbank-httpd token add`")
+	}
+	authorization := "Bearer " + token
+	return &link{
+		base:          strings.TrimRight(address, "/"),
+		host:          parsed.Host,
+		authorization: func() string { return authorization },
+		pool:          poolFor(parsed.Host, options),
+	}, nil
+}
+
+// exchange sends a request and lets read have its response, both until ctx ends. It follows no redirect.
+func (l *link) exchange(ctx context.Context, request request, read func(*http.Response) error) *failure {
+	var used net.Conn
+	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
+		used = got.Conn
+		// Another goroutine writes the request, and it may run after this call has given up. The error of a closed
+		// connection recurs in that write.
+		deadline, _ := ctx.Deadline()
+		_ = used.SetWriteDeadline(deadline)
+	}}
+	err := l.roundTrip(httptrace.WithClientTrace(ctx, trace), request, read)
+	if err == nil {
+		return nil
+	}
+	if used != nil && !request.isStream {
+		// Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
+		l.pool.dropIdle()
+	}
+	if used != nil {
+		l.pool.dialer.avoid(used.RemoteAddr().String())
+	}
+	return &failure{host: l.host, wasSent: used != nil, cause: err}
+}
+
+func (l *link) roundTrip(ctx context.Context, request request, read func(*http.Response) error) error {
+	method := http.MethodGet
+	var body io.Reader
+	if request.body != nil {
+		method = http.MethodPost
+		body = bytes.NewReader(request.body)
+	}
+	outgoing, err := http.NewRequestWithContext(ctx, method, l.base+request.target, body)
+	if err != nil {
+		return err
+	}
+	// With GetBody, the transport silently repeats a POST that has an Idempotency-Key. A payment would then come back
+	// as a duplicate, or as not sent although it was.
+	outgoing.GetBody = nil
+	outgoing.Header = http.Header{
+		"Authorization": {l.authorization()},
+		"Content-Type":  {"application/json"},
+		"User-Agent":    {"raftbank-go"},
+	}
+	if request.id != "" {
+		outgoing.Header.Set("Idempotency-Key", request.id)
+	}
+	if request.isStream {
+		outgoing.Header.Set("Accept", eventStream)
+		outgoing.Header.Set("Event-Stream-Version", "2")
+	}
+	if request.cursor != "" {
+		outgoing.Header.Set("Last-Event-ID", request.cursor)
+	}
+	incoming, err := l.pool.transport(request.isStream).RoundTrip(outgoing)
+	if err != nil {
+		return err
+	}
+	defer incoming.Body.Close()
+	return read(incoming)
+}

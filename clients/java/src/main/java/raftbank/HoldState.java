@@ -1,0 +1,23 @@
+package raftbank;
+
+import com.google.gson.annotations.SerializedName;
+import java.math.BigDecimal;
+import java.time.Instant;
+
+/**
+ * A hold as the ledger has it.
+ *
+ * @param status one of the constants
+ * @param asset null in a {@link Request}, which has its own
+ * @param amount what it reserves, or did when it ended
+ * @param held what it reserves now: 0 once it has ended
+ * @param captured the sum of its captures
+ */
+public record HoldState(
+    String id, String status, String from, String to, String asset, BigDecimal amount, BigDecimal held,
+    @SerializedName("posted") BigDecimal captured, @SerializedName("expires_ms") Instant expires) {
+  public static final String OPEN = "pending";
+  public static final String CAPTURED = "posted";
+  public static final String VOIDED = "voided";
+  public static final String EXPIRED = "expired";
+}

@@ -1,0 +1,65 @@
+package raftbank;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+
+import java.io.File;
+import java.lang.reflect.Field;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Every public type, method and constant of a release stays, and keeps its signature. To record a release:
+ *
+ * <pre>mvn test -Dtest=ReleasedTest -Drecord=src/test/released/VERSION.txt</pre>
+ */
+class ReleasedTest {
+  private static final Path CLASSES = Path.of("target", "classes");
+
+  /** Without the records' constructors, which package-info.java excepts. */
+  private static void describe(Class<?> type, SortedSet<String> lines) throws ReflectiveOperationException {
+    lines.add(type.getName() + " extends " + type.getSuperclass());
+    Stream.of(type.getInterfaces()).forEach(each -> lines.add(type.getName() + " implements " + each.getName()));
+    for (Method method : type.getDeclaredMethods()) {
+      if (Modifier.isPublic(method.getModifiers()) && !method.getName().matches("equals|hashCode|toString")) {
+        lines.add(method.toGenericString().replaceAll("\\b(public |java\\.\\w+\\.)", ""));
+      }
+    }
+    for (Field field : type.getFields()) {
+      Object value = field.getType() == String.class ? field.get(null) : field.getType().getName();
+      lines.add(type.getName() + "." + field.getName() + ": " + value);
+    }
+  }
+
+  @Test
+  void interfaceHasOnlyGrown() throws Exception {
+    SortedSet<String> today = new TreeSet<>();
+    try (Stream<Path> files = Files.walk(CLASSES)) {
+      for (Path file : files.filter(each -> each.toString().endsWith(".class")).toList()) {
+        String name = CLASSES.relativize(file).toString().replace(File.separatorChar, '.').replace(".class", "");
+        Class<?> type = Class.forName(name);
+        if (Modifier.isPublic(type.getModifiers())) {
+          describe(type, today);
+        }
+      }
+    }
+    if (System.getProperty("record") != null) {
+      Files.write(Path.of(System.getProperty("record")), today);
+    }
+    try (Stream<Path> files = Files.list(Path.of("src", "test", "released"))) {
+      List<Path> releases = files.toList();
+      assertFalse(releases.isEmpty());
+      for (Path release : releases) {
+        List<String> missing = Files.readAllLines(release).stream().filter(line -> !today.contains(line)).toList();
+        assertEquals(List.of(), missing, "removed or changed since " + release);
+      }
+    }
+  }
+}

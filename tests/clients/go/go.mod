@@ -1,0 +1,7 @@
+module clienttests
+
+go 1.23
+
+require raftbank v0.0.0
+
+replace raftbank => ../../../clients/go
