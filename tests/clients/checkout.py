@@ -21,11 +21,14 @@ class Checkout(Harness):
         self.call("subscribe", self.payee, self.height)
         third_url = self.start_gateway()[1]
 
+        def requests() -> int:
+            return sum(front.requests for front in fronts)
+
         for turn, kill in enumerate([first.kill, second.kill, self.leader()[1]]):
             orders = [self.key(f"{turn}.{number}") for number in range(ORDERS)]
-            wanted = sum(front.requests for front in fronts) + 4 + turn
+            wanted = requests() + 4 + turn
             self.send("checkout", orders, self.payee, fees)
-            wait_for("a few requests", lambda wanted=wanted: sum(each.requests for each in fronts) >= wanted, 120, 0.001)
+            wait_for("a few requests", lambda wanted=wanted: requests() >= wanted, interval_s=0.001)
             kill()
             self.assertIsNone(self.receive())
             fronts[0].lead_to(third_url)

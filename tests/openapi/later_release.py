@@ -29,7 +29,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def forward(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         with closing(http.client.HTTPConnection(GATEWAY["url"].removeprefix("http://"), timeout=60)) as gateway:
-            headers = {name: self.headers[name] for name in ("Authorization", "Idempotency-Key") if name in self.headers}
+            headers = {name: self.headers.get(name, "") for name in ("Authorization", "Idempotency-Key")}
             gateway.request(self.command, self.path, body or None, headers)
             response = gateway.getresponse()
             self.send_response_only(response.status)
