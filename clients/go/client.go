@@ -13,6 +13,7 @@ import (
 	"encoding/json"
 	"net"
 	"net/url"
+	"reflect"
 	"strings"
 	"time"
 )
@@ -47,11 +48,11 @@ type Client struct {
 
 // New checks the options. It does not connect.
 func New(options Options) (*Client, error) {
-	if options.Timeout < 0 {
-		return nil, invalid("bad_argument", "the timeout is negative")
-	}
 	if options.Timeout == 0 {
 		options.Timeout = defaultTimeout
+	}
+	if options.Timeout < time.Millisecond {
+		return nil, invalid("bad_argument", "the timeout is %v, but must be at least a millisecond", options.Timeout)
 	}
 	gateways, err := newGateways(options)
 	if err != nil {
@@ -68,7 +69,11 @@ func (c *Client) DryRun() *Client {
 }
 
 // Close ends every [Client.Events] and closes the idle connections. Calls in flight finish, and a later one reconnects.
+// It does nothing to the view that [Client.DryRun] returns.
 func (c *Client) Close() {
+	if c.isDryRun {
+		return
+	}
 	c.streams.stopAll()
 	for _, link := range c.gateways.links {
 		link.pool.dropIdle()
@@ -97,6 +102,8 @@ func (c *Client) Call(ctx context.Context, call Call, result any) error {
 		return invalid("bad_argument", "use Events and Transfers for %s", call.Path)
 	case call.Query.Has("dry_run"):
 		return invalid("bad_argument", "use DryRun in place of the parameter dry_run")
+	case result != nil && (reflect.TypeOf(result).Kind() != reflect.Pointer || reflect.ValueOf(result).IsNil()):
+		return invalid("bad_argument", "the result must be a pointer, or nil to ignore the response")
 	case call.ID == "" && call.Body == nil:
 		return c.read(ctx, path, call.Query, result)
 	}
@@ -107,8 +114,13 @@ func (c *Client) Call(ctx context.Context, call Call, result any) error {
 	if err != nil {
 		return err
 	}
-	if result != nil && json.Unmarshal(done.body, result) != nil {
-		return &Error{Kind: Unknown, Code: "malformed", ID: call.ID, Message: "the response does not fit the result"}
+	if result == nil {
+		return nil
+	}
+	if err := json.Unmarshal(done.body, result); err != nil {
+		// The only kind that does not say that the write had no effect.
+		message := "the write succeeded, but its response does not fit the result: " + err.Error()
+		return &Error{Kind: Unknown, Code: "malformed", ID: call.ID, Message: message, cause: err}
 	}
 	return nil
 }

@@ -61,6 +61,9 @@ func TestZeroValuesSendNothing(t *testing.T) {
 		second(bank.Transfer(ctx, "a", raftbank.Transfer{From: "a", To: "b", Amount: "1", Memo: "€"[:2]})),
 		second(bank.Transaction(ctx, "a", []raftbank.Step{nil})),
 		second(bank.Balance(ctx, "")),
+		second(bank.RefundAll(ctx, "a", raftbank.RefundAll{Payment: "p", Step: raftbank.StepNumber(-1)})),
+		bank.Call(ctx, raftbank.Call{Path: "/v1/credits", ID: "a"}, raftbank.Committed{}),
+		second(raftbank.New(raftbank.Options{URLs: []string{"https://bank.example"}, Token: "t", Timeout: 30})),
 		second(raftbank.New(raftbank.Options{URLs: []string{"http://bank.example"}, Token: "t"})),
 	} {
 		failure(t, err, raftbank.WrongUsage, "bad_argument")

@@ -86,7 +86,10 @@ func (f *fields) metadata(pairs map[string]string) *fields {
 		f.checkText("a metadata value", value)
 	}
 	if len(pairs) > 0 {
-		f.set("metadata", pairs)
+		if f.values["metadata"] == nil {
+			f.set("metadata", map[string]string{})
+		}
+		maps.Copy(f.values["metadata"].(map[string]string), pairs)
 	}
 	return f
 }

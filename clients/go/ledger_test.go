@@ -69,7 +69,7 @@ func TestPayments(t *testing.T) {
 	bank := start(t)
 	equal(t, must(bank.DryRun().Transfer(ctx, "..", pay("50"))).DryRun, true)
 	tags := raftbank.WithMetadata(map[string]string{"order": "a&b c"})
-	equal(t, must(bank.Transfer(ctx, "..", pay("10"), tags)).Balances["ada"], "90.00")
+	equal(t, must(bank.Transfer(ctx, "..", pay("10"), tags, raftbank.WithMetadata(map[string]string{"x": "y"}))).Balances["ada"], "90.00")
 	equal(t, must(bank.Refund(ctx, "r1", raftbank.Refund{Payment: "..", Amount: "4"})).Balances["ada"], "94.00")
 	equal(t, *must(bank.Request(ctx, "..")).Payment, "{partly_refunded [{EUR 10.00 4.00}]}")
 	equal(t, must(bank.RefundAll(ctx, "r2", raftbank.RefundAll{Payment: ".."})).Balances["ada"], "100.00")
@@ -128,6 +128,13 @@ func TestHoldsAndSteps(t *testing.T) {
 	equal(t, []any{events[0].ID, events[0].RequestID(), events[0].Last}, "[sale/0 sale false]")
 	equal(t, []any{events[4].Verb, events[4].HoldID, events[4].Last}, []any{raftbank.VerbCapture, "h3", true})
 	equal(t, all(bank.Events(ctx, raftbank.EventOptions{After: events[4].Cursor, UntilCaughtUp: true}))[0].RefundOf, "sale")
+}
+
+func TestClosingAViewEndsNoStream(t *testing.T) {
+	bank := start(t)
+	events := bank.Events(ctx, raftbank.EventOptions{UntilCaughtUp: true})
+	bank.DryRun().Close()
+	equal(t, len(all(events)) > 0, true)
 }
 
 func TestControls(t *testing.T) {

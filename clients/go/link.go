@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -35,8 +36,10 @@ type failure struct {
 
 func (f *failure) Error() string {
 	switch {
-	case f.isUntrusted():
+	case errors.As(f.cause, &x509.UnknownAuthorityError{}):
 		return fmt.Sprintf("the certificate of %s is not trusted: %v; a private CA goes into Options.TLS", f.host, f.cause)
+	case f.isUntrusted():
+		return fmt.Sprintf("the certificate of %s is not valid: %v", f.host, f.cause)
 	case f.wasSent:
 		return fmt.Sprintf("no complete response from %s: %v", f.host, f.cause)
 	}

@@ -158,7 +158,9 @@ func (s Refund) encode() (string, *fields) {
 
 func (s RefundAll) encode() (string, *fields) {
 	body := described(s.Asset, s.Memo).required("request", s.Payment).flag("force", s.Force)
-	if s.Step != nil {
+	if s.Step != nil && *s.Step < 0 {
+		body.fail(invalid("bad_argument", "Step is %d, but steps count from 0", *s.Step))
+	} else if s.Step != nil {
 		body.set("step", *s.Step)
 	}
 	return "reverse", body

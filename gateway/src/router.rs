@@ -95,11 +95,16 @@ async fn not_found(State(app): State<Arc<App>>, request: Request) -> Response {
     Problem::new(StatusCode::NOT_FOUND, "not_found", format!("no such route; {advice}")).into_response()
 }
 
-/// The docs and the clients call these writes by other words than their routes do.
+/// The docs, the clients and other APIs have other words for these than the routes do.
 fn route_meant(path: &str) -> Option<&'static str> {
     path.rsplit('/').find_map(|segment| match segment.trim_end_matches('s') {
         "capture" => Some("to capture a hold, use POST /v1/holds/{id}/post"),
         "refund" => Some("to refund a payment, use POST /v1/requests/{id}/reverse"),
+        "release" | "cancel" => Some("to release a hold, use POST /v1/holds/{id}/void"),
+        "transfer" | "transaction" | "payment" => {
+            Some("to pay, use POST /v1/transfers, and to look a payment up, GET /v1/requests/{id}")
+        }
+        "balance" => Some("for a balance, use GET /v1/accounts/{account}"),
         "deposit" => Some("to deposit, use POST /v1/credits"),
         "withdraw" | "withdrawal" => Some("to withdraw, use POST /v1/debits"),
         _ => None,

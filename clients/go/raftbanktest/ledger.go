@@ -139,7 +139,12 @@ func (l *Ledger) start(ctx context.Context, flags []string) error {
 }
 
 func (l *Ledger) supervise(dir string, command []string) error {
-	shell := exec.Command("sh", slices.Concat([]string{"-c", supervisor, "sh", dir}, command)...)
+	command = slices.Concat([]string{"sh", "-c", supervisor, "sh", dir}, command)
+	// A test runner may kill the test's whole process group. macOS has no setsid.
+	if setsid, err := exec.LookPath("setsid"); err == nil {
+		command = slices.Insert(command, 0, setsid)
+	}
+	shell := exec.Command(command[0], command[1:]...)
 	shell.Env = append(os.Environ(), "BANKCTL_DEV_TOKEN="+l.Token)
 	input, err := shell.StdinPipe()
 	if err != nil {

@@ -118,7 +118,7 @@ async fn batch(
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
-    let notation = body.notation();
+    let notation = &body.notation()?;
     if mode == Mode::DryRun {
         let mut requests = Vec::new();
         let mut warnings = build(&app, &caller, &rows, notation, &mut |request| requests.push(request)).await?;
@@ -158,7 +158,7 @@ async fn build(
     app: &App,
     caller: &Caller,
     rows: &[Row<'_>],
-    notation: Notation,
+    notation: &Notation,
     each: &mut (dyn FnMut(Result<Request, Problem>) + Send),
 ) -> Result<Warnings, Problem> {
     let query = |_| {
@@ -174,7 +174,9 @@ async fn build(
                 Err(problem) if problem.code == STALE_FACTS => return Err(problem),
                 Err(problem) => each(Err(problem)),
                 Ok(write) => {
-                    warnings.extend(notation.warning(write.whole_amount).map(|text| (rows.len() - left.len(), text)));
+                    let position = rows.len() - left.len();
+                    let warning = write.whole_amounts.first().and_then(|(_, money)| notation.warning(position, *money));
+                    warnings.extend(warning.map(|text| (position, text)));
                     each(Ok(write.request));
                 }
             }
@@ -198,7 +200,7 @@ struct Encoded {
 }
 
 /// Checks and encodes each row.
-async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: Notation) -> Result<Encoded, Problem> {
+async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: &Notation) -> Result<Encoded, Problem> {
     let (mut parts, mut bytes) = (vec![Many::default()], Vec::new());
     let mut push = |request: &Request| {
         bytes.clear();

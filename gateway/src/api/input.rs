@@ -89,15 +89,29 @@ impl Whole {
         })
     }
 
-    /// How it writes its amounts, which [`Amount`] does not keep. A quote inside a string is escaped, so only a key
-    /// matches.
-    pub fn notation(&self) -> Notation {
+    /// How it writes its amounts, which [`Amount`] does not keep.
+    ///
+    /// # Errors
+    /// `bad_json`.
+    pub fn notation(&self) -> Result<Notation, Problem> {
+        #[derive(Deserialize)]
+        struct Part {
+            #[serde(default)]
+            amount: Value,
+            #[serde(alias = "transfers")]
+            steps: Option<Vec<Part>>,
+        }
         let is_number = |rest: &str| {
             let value = rest.trim_ascii_start().strip_prefix(':').unwrap_or_default();
             value.trim_ascii_start().starts_with(|first: char| first.is_ascii_digit())
         };
-        let has_numbers = str::from_utf8(&self.0).is_ok_and(|text| text.split("\"amount\"").skip(1).any(is_number));
-        Notation { has_numbers }
+        // Saves nearly all bodies the second parse.
+        if !str::from_utf8(&self.0).is_ok_and(|text| text.split("\"amount\"").skip(1).any(is_number)) {
+            return Ok(Notation(Vec::new()));
+        }
+        let Part { amount, steps } = self.json()?;
+        let of_steps = steps.map(|steps| steps.iter().map(|step| step.amount.is_number()).collect());
+        Ok(Notation(of_steps.unwrap_or_else(|| vec![amount.is_number()])))
     }
 }
 
@@ -125,24 +139,23 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Payment<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
         let body = Whole::from_request(request, state).await?;
-        Ok(Self(body.json()?, body.notation()))
+        Ok(Self(body.json()?, body.notation()?))
     }
 }
 
-/// Whether a body has a JSON number as an amount.
-#[derive(Clone, Copy, Debug)]
-pub struct Notation {
-    has_numbers: bool,
-}
+/// For each step or row of a body, whether its amount is a JSON number.
+#[derive(Clone, Debug)]
+pub struct Notation(Vec<bool>);
 
 impl Notation {
     /// Other payment APIs take cents as integers, so that 1250 means 12.50 there.
-    pub fn warning(self, whole_amount: Option<Money>) -> Option<String> {
-        let money = whole_amount.filter(|_| self.has_numbers)?;
-        Some(format!(
-            "an amount is a JSON number, which counts whole units and not cents: this request was read as {money}. \
-             Send amounts as strings, such as \"12.50\""
-        ))
+    pub fn warning(&self, position: usize, read_as: Money) -> Option<String> {
+        (self.0.get(position) == Some(&true)).then(|| {
+            format!(
+                "a JSON number counts whole units and not cents, so this amount was read as {read_as}. Send amounts \
+                 as strings, such as \"12.50\""
+            )
+        })
     }
 }
 
@@ -279,9 +292,12 @@ mod tests {
 
     #[test]
     fn only_an_amount_counts_as_a_number() {
-        let has_numbers = |body: &str| Whole(body.into()).notation().has_numbers;
-        assert!(has_numbers(r#"{"steps":[{"amount":"1"},{"amount" : 7}]}"#));
-        assert!(!has_numbers(r#"{"amount":"7","memo":"\"amount\":7","to":"amount","step":7}"#));
+        let numbers = |body: &str| Whole(body.into()).notation().unwrap().0;
+        assert_eq!(
+            numbers(r#"{"metadata":{"amount":"1"},"steps":[{"amount":"1"},{},{"amount" : 7}]}"#),
+            [false, false, true]
+        );
+        assert!(numbers(r#"{"amount":"7","memo":"\"amount\":7","to":"amount","step":7}"#).is_empty());
     }
 
     #[test]

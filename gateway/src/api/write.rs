@@ -34,8 +34,8 @@ pub struct Write<'a> {
     pub asset: Option<Asset>,
     /// The leader may reduce it to what is left of the payment that it refunds.
     pub is_remainder: bool,
-    /// The first amount without decimals in an asset that has some.
-    pub whole_amount: Option<Money>,
+    /// The steps whose amount has no decimals although its asset has some.
+    pub whole_amounts: Vec<(usize, Money)>,
     /// Unless the caller wrote a transaction, a step number would only confuse.
     form: Form,
 }
@@ -49,7 +49,7 @@ impl<'a> Write<'a> {
         let request =
             caller.may(&id, &operation).and_then(|()| Ok(raftbank_client::request(id.clone(), None, operation)?));
         let request = request.map_err(|problem| problem.of(id.as_str()))?;
-        Ok(Self { caller, request, asset: None, is_remainder: false, whole_amount: None, form: Form::Single })
+        Ok(Self { caller, request, asset: None, is_remainder: false, whole_amounts: Vec::new(), form: Form::Single })
     }
 
     /// Builds and authorizes steps, with at most one read unless they name something that the node lacks.
@@ -87,10 +87,10 @@ impl<'a> Write<'a> {
         for (number, step) in steps.iter().enumerate().filter(|_| steps.len() <= STEPS_MAX) {
             caller.may_name(step, &steps[..number], facts).map_err(|problem| denial(problem.in_step(number)))?;
         }
-        let built = draft(id, steps, form).build(facts).map_err(invalid)?;
+        let mut built = draft(id, steps, form).build(facts).map_err(invalid)?;
         caller.may_take(id, &built.prepared, facts).map_err(denial)?;
         let limit = caller.within_limit(id, &built.prepared, facts).map_err(denial);
-        let whole_amount = built.whole_amount;
+        let whole_amounts = std::mem::take(&mut built.whole_amounts);
         let (asset, is_remainder, operation) =
             (built.asset, built.is_remainder, built.into_operation().map_err(invalid));
         // Routes differ in which of two mistakes they report.
@@ -111,7 +111,7 @@ impl<'a> Write<'a> {
             Some(_) => facts.require(Freshness::Current)?,
             None => {}
         }
-        Ok(Self { caller, request, asset, is_remainder, whole_amount, form })
+        Ok(Self { caller, request, asset, is_remainder, whole_amounts, form })
     }
 
     /// Adds metadata.
@@ -141,7 +141,7 @@ impl<'a> Write<'a> {
     /// As [`Write::send`].
     pub async fn pay(&self, mode: Mode, notation: Notation) -> Result<Done, Problem> {
         let mut done = self.run(mode).await?;
-        if let Some(warning) = notation.warning(self.whole_amount) {
+        for warning in self.whole_amounts.iter().filter_map(|(step, money)| notation.warning(*step, *money)) {
             done.0.warnings.get_or_insert_default().push(warning);
         }
         Ok(done)

@@ -156,7 +156,7 @@ impl Caller {
         rights.sees_request(request, &lines)
     }
 
-    /// The current state of a hold. The errors are those of a capture, so that they disclose no more.
+    /// The current state of a hold. It fails where a capture would, so that it discloses no more.
     ///
     /// # Errors
     /// It does not exist, the caller has no access to it, or no node responds.
@@ -166,7 +166,10 @@ impl Caller {
         query.holds.push(id.to_string());
         query.entries.push(id.to_string());
         let facts = self.client().facts(query, Freshness::Current).await?;
-        self.visible_hold(id, &facts).cloned()
+        self.visible_hold(id, &facts).cloned().map_err(|problem| match problem.status == StatusCode::FORBIDDEN {
+            true => Denied::Id(format!("hold {id} involves only accounts that your token has no access to")).into(),
+            false => problem,
+        })
     }
 
     fn visible_hold<'a>(&self, id: &RequestId, facts: &'a Facts) -> Result<&'a Pending, Problem> {

@@ -1,37 +1,52 @@
 import java.math.BigDecimal;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.HexFormat;
+import java.util.Scanner;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.atomic.AtomicLong;
 import raftbank.Bank;
 import raftbank.Transfer;
 
 /** The same as ../go/load. */
 public final class Load {
   private static final BigDecimal AMOUNT = new BigDecimal("10.00");
-  private static final AtomicLong PAID = new AtomicLong();
 
   private Load() {}
 
-  public static void main(String[] arguments) throws InterruptedException {
-    Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
-      error.printStackTrace();
-      System.exit(1);
-    });
+  public static void main(String[] arguments) throws InterruptedException, ExecutionException {
     Bank bank = Bank.builder(arguments[0]).token(arguments[1]).build();
+    int callers = Integer.parseInt(arguments[2]);
     String[] users = new String[Integer.parseInt(arguments[3])];
     Arrays.setAll(users, "user:%06d"::formatted);
-    for (int caller = 0; caller < Integer.parseInt(arguments[2]); caller++) {
-      new Thread(() -> pay(bank, users)).start();
+    ExecutorService threads = Executors.newFixedThreadPool(callers);
+    try (Scanner input = new Scanner(System.in, StandardCharsets.UTF_8)) {
+      while (input.hasNextLong()) {
+        long duration = Duration.ofSeconds(input.nextLong()).toNanos();
+        long start = System.nanoTime();
+        long cpuBefore = cpuNanos();
+        Callable<Long> caller = () -> {
+          long paid = 0;
+          for (; System.nanoTime() - start < duration; paid++) {
+            pay(bank, users);
+          }
+          return paid;
+        };
+        double count = 0;
+        for (Future<Long> paid : threads.invokeAll(Collections.nCopies(callers, caller))) {
+          count += paid.get();
+        }
+        System.out.println(count * 1e9 / (System.nanoTime() - start) + " " + (cpuNanos() - cpuBefore) / 1000 / count);
+      }
+    } finally {
+      threads.shutdown();
     }
-    Thread.sleep(1000 * Long.parseLong(arguments[4]));
-    long start = System.nanoTime();
-    long cpuBefore = cpuNanos();
-    PAID.set(0);
-    Thread.sleep(1000 * Long.parseLong(arguments[5]));
-    double count = (double) PAID.get();
-    System.out.println(count * 1e9 / (System.nanoTime() - start) + " " + (cpuNanos() - cpuBefore) / 1000 / count);
-    System.exit(0);
   }
 
   private static long cpuNanos() {
@@ -40,12 +55,9 @@ public final class Load {
 
   private static void pay(Bank bank, String[] users) {
     ThreadLocalRandom random = ThreadLocalRandom.current();
-    while (true) {
-      int payer = random.nextInt(users.length);
-      int payee = (payer + 4 + 2 * random.nextInt(1000)) % users.length;
-      String id = HexFormat.of().toHexDigits(random.nextLong()) + HexFormat.of().toHexDigits(random.nextLong());
-      bank.transfer(id, Transfer.of(users[payer], users[payee], AMOUNT));
-      PAID.incrementAndGet();
-    }
+    int payer = random.nextInt(users.length);
+    int payee = (payer + 4 + 2 * random.nextInt(1000)) % users.length;
+    String id = HexFormat.of().toHexDigits(random.nextLong()) + HexFormat.of().toHexDigits(random.nextLong());
+    bank.transfer(id, Transfer.of(users[payer], users[payee], AMOUNT));
   }
 }

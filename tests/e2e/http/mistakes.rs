@@ -142,11 +142,7 @@ async fn json_number_is_warned_of_where_it_could_mean_cents() {
         ("/v1/transfers", "paid", pay.clone()),
         ("/v1/transfers?dry_run=true", "dry", pay.clone()),
         ("/v1/transfers/linked", "linked", json!({ "transfers": [pay, pay] })),
-        (
-            "/v1/transactions",
-            "steps",
-            steps([op("transfer", transfer("a0", "a1", "0.50")), op("transfer", pay.clone())]),
-        ),
+        ("/v1/transactions", "steps", steps([op("transfer", transfer("a0", "a1", "7")), op("transfer", pay.clone())])),
         ("/v1/credits", "in", number(json!({ "account": "a0" }))),
         ("/v1/debits", "out", number(json!({ "account": "a0" }))),
         ("/v1/holds", "held", number(hold("a0", "a1", ""))),
@@ -156,7 +152,7 @@ async fn json_number_is_warned_of_where_it_could_mean_cents() {
     ] {
         assert!(warning(path, id, body).is_some_and(|text| text.contains("read as 12.00 EUR")), "{path}");
     }
-    let rows = [super::with(transfer("a0", "a1", "0.50"), "id", "r0"), super::with(pay, "id", "r1")];
+    let rows = [super::with(transfer("a0", "a1", "7"), "id", "r0"), super::with(pay, "id", "r1")];
     for path in ["/v1/transfers/batch?dry_run=true", "/v1/transfers/batch"] {
         let results = &api.post(path, "unused", &json!({ "transfers": rows })).json["results"];
         assert!(results[0]["warnings"].is_null() && results[1]["warnings"][0].is_string(), "{results}");
@@ -170,6 +166,8 @@ async fn missing_route_names_the_one_that_captures_or_refunds() {
         ("/v1/holds/h/capture", "POST /v1/holds/{id}/post"),
         ("/v1/requests/p/refund", "POST /v1/requests/{id}/reverse"),
         ("/v1/refunds", "POST /v1/requests/{id}/reverse"),
+        ("/v1/holds/h/release", "POST /v1/holds/{id}/void"),
+        ("/v1/transfers/p/x", "GET /v1/requests/{id}"),
         ("/v1/holds/h/other", "/openapi.json"),
     ] {
         let reply = api.post(guess, "guess", &json!({}));
@@ -195,5 +193,5 @@ async fn hold_is_found_by_its_id_before_and_after_it_ends() {
         assert_eq!((reply.status, &reply.json["code"]), (404, &json!("unknown_pending")), "{id}");
     }
     let stranger = api.add_token("stranger --role read --account fees");
-    assert_eq!(api.gateway.ask(&stranger, "GET /v1/holds/single", &[], None).unwrap().status, 403);
+    assert_eq!(api.gateway.ask(&stranger, "GET /v1/holds/single", &[], None).unwrap().code(), "id_not_permitted");
 }

@@ -43,8 +43,15 @@ impl Draft<'_> {
         let prepared =
             Prepared { transaction: Transaction::new(Vec::with_capacity(count), Vec::new()), holds: BTreeMap::new() };
         let (form, is_remainder) = (self.form, self.is_remainder());
-        let built =
-            Built { prepared, is_remainder, asset: None, whole_amount: None, form, refund: None, wrong_asset: None };
+        let built = Built {
+            prepared,
+            is_remainder,
+            asset: None,
+            whole_amounts: Vec::new(),
+            form,
+            refund: None,
+            wrong_asset: None,
+        };
         let (opened, originals, refunded) = Default::default();
         let mut builder = Builder { draft: self, facts, opened, originals, refunded, built };
         for (number, step) in self.steps.iter().enumerate() {
@@ -159,7 +166,7 @@ impl Builder<'_> {
     fn money(&mut self, amount: &Amount, asset: Asset) -> Result<Money, ApiError> {
         let money = money::read(&amount.0, asset)?;
         if asset.decimals() > 0 && !amount.0.contains('.') {
-            self.built.whole_amount.get_or_insert(money);
+            self.built.whole_amounts.push((self.built.prepared.transaction.steps.len(), money));
         }
         Ok(money)
     }

@@ -64,9 +64,9 @@ pub struct Built {
     pub is_remainder: bool,
     /// The asset in which the last amount was read.
     pub asset: Option<Asset>,
-    /// The first amount that was written without a decimal point although its asset has decimals.
+    /// The steps whose amount was written without a decimal point although its asset has decimals.
     #[doc(hidden)]
-    pub whole_amount: Option<Money>,
+    pub whole_amounts: Vec<(usize, Money)>,
     pub(super) form: Form,
     /// The single verb of a refund, which its step alone does not determine.
     pub(super) refund: Option<Operation>,

@@ -19,6 +19,7 @@ public record Adjust(String hold, BigDecimal amount, Duration expiresIn, String 
   }
 
   public Adjust withAmount(BigDecimal amount) {
+    Fields.require("amount", amount);
     return new Adjust(hold, amount, expiresIn, asset);
   }
 

@@ -33,10 +33,12 @@ public final class Bank extends Reports implements AutoCloseable {
   private static final Duration LONGEST = Duration.ofDays(3_650);
 
   private final Set<EventStream> streams;
+  private final boolean isView;
 
-  private Bank(Client client, Set<EventStream> streams) {
+  private Bank(Client client, Set<EventStream> streams, boolean isView) {
     super(client);
     this.streams = streams;
+    this.isView = isView;
   }
 
   /** Takes gateways of one cluster. The next takes over when one is unreachable, silent or returns a server error. */
@@ -50,6 +52,8 @@ public final class Bank extends Reports implements AutoCloseable {
     private String token;
     private Duration timeout = Duration.ofSeconds(30);
     private SSLContext tls;
+    /** What {@code tls} trusts. Null if that is unknown, so that its connections cannot be shared. */
+    private List<Certificate> trusted = List.of();
     private boolean allowsPlaintext;
 
     private Builder(List<String> urls) {
@@ -73,7 +77,8 @@ public final class Bank extends Reports implements AutoCloseable {
       try (InputStream pem = Files.newInputStream(authorities)) {
         KeyStore store = KeyStore.getInstance(KeyStore.getDefaultType());
         store.load(null, null);
-        for (Certificate each : CertificateFactory.getInstance("X.509").generateCertificates(pem)) {
+        List<Certificate> certificates = List.copyOf(CertificateFactory.getInstance("X.509").generateCertificates(pem));
+        for (Certificate each : certificates) {
           store.setCertificateEntry("ca" + store.size(), each);
         }
         if (store.size() == 0) {
@@ -83,7 +88,9 @@ public final class Bank extends Reports implements AutoCloseable {
         trust.init(store);
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, trust.getTrustManagers(), null);
-        return sslContext(context);
+        tls = context;
+        trusted = certificates;
+        return this;
       } catch (GeneralSecurityException cause) {
         throw new IOException("cannot read certificates from " + authorities + ": " + cause.getMessage(), cause);
       }
@@ -92,6 +99,7 @@ public final class Bank extends Reports implements AutoCloseable {
     /** Replaces {@link #trust}, as for a client certificate. */
     public Builder sslContext(SSLContext context) {
       tls = Objects.requireNonNull(context);
+      trusted = null;
       return this;
     }
 
@@ -106,19 +114,20 @@ public final class Bank extends Reports implements AutoCloseable {
       if (urls.isEmpty()) {
         throw new IllegalArgumentException("the list of gateway URLs is empty");
       }
-      List<Link> links = urls.stream().map(url -> new Link(url, token, tls, allowsPlaintext)).toList();
-      return new Bank(new Client(new Gateways(links), nanos(timeout), false), ConcurrentHashMap.newKeySet());
+      List<Link> links = urls.stream()
+          .map(url -> new Link(url, token, allowsPlaintext, authority -> Pool.of(authority, tls, trusted))).toList();
+      return new Bank(new Client(new Gateways(links), nanos(timeout), false), ConcurrentHashMap.newKeySet(), false);
     }
   }
 
   /** A view of this client whose writes return or throw what they would, but record nothing and leave their id free. */
   public Bank dryRun() {
-    return new Bank(new Client(client.gateways(), client.timeoutNanos(), true), streams);
+    return new Bank(new Client(client.gateways(), client.timeoutNanos(), true), streams, true);
   }
 
   /** A view of this client with another timeout. */
   public Bank withTimeout(Duration timeout) {
-    return new Bank(new Client(client.gateways(), nanos(timeout), client.isDryRun()), streams);
+    return new Bank(new Client(client.gateways(), nanos(timeout), client.isDryRun()), streams, true);
   }
 
   /** Moves money between two accounts. */
@@ -267,30 +276,36 @@ public final class Bank extends Reports implements AutoCloseable {
   /**
    * Reaches the routes that have no method, with the same retries and exceptions.
    *
-   * @param type {@code Map}, a record whose components have the API's names in camel case, or {@code String} for the
-   *     text of the response. {@code /v1/export} needs {@code String}; a download that breaks off is repeated
+   * @param type {@code Map}, a record whose components have the API's names in camel case, {@code Void}, or
+   *     {@code String} for the text. {@code /v1/export} needs {@code String}; a download that breaks off is repeated
    */
   public <T> T call(Call call, Class<T> type) {
+    Objects.requireNonNull(type, "type");
     boolean isFile = call.path.equals("export");
     if (isFile && type != String.class) {
       throw new IllegalArgumentException("the type of an export must be String");
     }
     Function<JsonObject, T> decode = body -> type == String.class
         ? type.cast(isFile ? Json.text(body, "text") : body.toString())
-        : Json.decode(body, type);
+        : type == Void.class ? null : Json.decode(body, type);
     return call.id == null
         ? client.read(call.path, call.query, decode)
         : client.write(call.id, call.path, call.query, new Fields(call.body), decode);
   }
 
-  /** Ends every event stream. Calls in flight finish. Idle connections stay, for the other clients of this JVM. */
+  /**
+   * Ends every event stream, and does nothing to a view. Calls in flight finish. Idle connections stay for the other
+   * clients of this JVM or, with {@link Builder#sslContext}, until the client is garbage collected.
+   */
   @Override
   public void close() {
-    streams.forEach(EventStream::close);
+    if (!isView) {
+      streams.forEach(EventStream::close);
+    }
   }
 
   static long nanos(Duration duration) {
-    if (duration.toMillis() <= 0) {
+    if (duration.compareTo(Duration.ofMillis(1)) < 0) {
       throw new IllegalArgumentException("a timeout must be at least a millisecond, but is " + duration);
     }
     return (duration.compareTo(LONGEST) > 0 ? LONGEST : duration).toNanos();

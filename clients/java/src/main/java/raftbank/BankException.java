@@ -5,7 +5,7 @@ import java.util.List;
 /**
  * The failure of a call. The class says what became of the request, and {@link #code} says why.
  *
- * <p>An argument that is null, empty or malformed causes an {@link IllegalArgumentException} or a
+ * <p>An argument that is null or empty, or text that is not Unicode, causes an {@link IllegalArgumentException} or a
  * {@link NullPointerException} instead, and nothing is sent.
  */
 public abstract sealed class BankException extends RuntimeException

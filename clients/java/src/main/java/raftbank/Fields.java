@@ -108,7 +108,7 @@ final class Fields {
   }
 
   Fields metadata(Map<String, String> pairs) {
-    Fields object = new Fields();
+    Fields object = json.has("metadata") ? new Fields(json.getAsJsonObject("metadata")) : new Fields();
     pairs.forEach((key, value) -> object.text(wellFormed("a metadata key", key), value));
     if (!pairs.isEmpty()) {
       json.add("metadata", object.json);

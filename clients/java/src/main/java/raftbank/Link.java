@@ -10,14 +10,15 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.net.http.HttpTimeoutException;
 import java.nio.ByteBuffer;
+import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertificateException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Flow;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 import java.util.regex.Pattern;
-import javax.net.ssl.SSLContext;
 
 /** Makes attempts at one gateway, and tells whether they may have arrived. It follows no redirect. */
 final class Link {
@@ -47,7 +48,7 @@ final class Link {
     }
   }
 
-  Link(String url, String token, SSLContext tls, boolean allowsPlaintext) {
+  Link(String url, String token, boolean allowsPlaintext, Function<String, Pool> poolOf) {
     URI parsed = url.matches("https?://[^?#@\\s]+") ? URI.create(url) : null;
     if (parsed == null || parsed.getHost() == null) {
       throw new IllegalArgumentException("a gateway's URL is such as https://bank.example:8645, without a user or a "
@@ -63,7 +64,7 @@ final class Link {
     base = url.replaceAll("/+$", "");
     host = parsed.getHost();
     authorization = "Bearer " + token.strip();
-    pool = Pool.of(parsed.getAuthority(), tls);
+    pool = poolOf.apply(parsed.getAuthority());
   }
 
   /** Sends a request and reads its response, both until the deadline. */
@@ -123,7 +124,8 @@ final class Link {
     for (Throwable each = cause; each != null; each = each.getCause()) {
       if (each instanceof CertificateException) {
         String message = "the certificate of " + host + " is not trusted: " + each.getMessage();
-        return new Failure(message + "; a private CA goes into Builder.trust", cause, false, true);
+        String advice = each.getCause() instanceof CertPathBuilderException ? "; pass its CA to Builder.trust" : "";
+        return new Failure(message + advice, cause, false, true);
       }
     }
     String what = wasSent ? "no complete response from " : "cannot connect to ";

@@ -47,7 +47,8 @@ final class Operation {
     try {
       return decode.apply(body);
     } catch (WrongUsageException malformed) {
-      throw isWrite ? new UnknownOutcomeException(malformed.problem().withId(id)) : malformed;
+      Problem found = malformed.problem().withId(id);
+      throw isWrite ? Kind.UNKNOWN.of(found.withMessage("the write succeeded; " + found.message())) : malformed;
     }
   }
 

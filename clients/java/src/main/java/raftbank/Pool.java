@@ -1,7 +1,9 @@
 package raftbank;
 
 import java.net.http.HttpClient;
+import java.security.cert.Certificate;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
@@ -14,7 +16,7 @@ final class Pool {
   /** After a longer suspension of the machine, the gateway may have closed the connections unnoticed. */
   private static final long SUSPENSION_MILLIS_MAX = Duration.ofSeconds(30).toMillis();
   /** Keeps a program that makes a client for each request from leaking connections and threads. */
-  private static final Map<String, Pool> SHARED = new ConcurrentHashMap<>();
+  private static final Map<List<?>, Pool> SHARED = new ConcurrentHashMap<>();
 
   final Semaphore turns = new Semaphore(REQUESTS_MAX);
   private final SSLContext tls;
@@ -28,8 +30,9 @@ final class Pool {
     this.tls = tls;
   }
 
-  static Pool of(String authority, SSLContext tls) {
-    return tls == null ? SHARED.computeIfAbsent(authority, unused -> new Pool(null)) : new Pool(tls);
+  /** Shares the connections among the clients that are known to trust the same certificates. */
+  static Pool of(String authority, SSLContext tls, List<Certificate> trusted) {
+    return trusted == null ? new Pool(tls) : SHARED.computeIfAbsent(List.of(authority, trusted), key -> new Pool(tls));
   }
 
   synchronized HttpClient client() {

@@ -104,7 +104,8 @@ class ClientTest {
   @Test
   void laterRejectionDoesNotSettleAnEarlierAttempt() throws IOException {
     Bank bank = serve(exchange -> {}, respond(401, "{'code':'unauthorized'}"));
-    assertEquals("unauthorized", assertThrows(UnknownOutcomeException.class, () -> bank.transfer("a", pay("1"))).code());
+    BankException error = assertThrows(UnknownOutcomeException.class, () -> bank.transfer("a", pay("1")));
+    assertEquals("unauthorized", error.code());
   }
 
   @Test
@@ -125,7 +126,7 @@ class ClientTest {
     char[] password = "password".toCharArray();
     Path store = dir.resolve("keys.p12");
     String keytool = Path.of(System.getProperty("java.home"), "bin", "keytool").toString();
-    assertEquals(0, new ProcessBuilder(keytool, "-genkeypair", "-keyalg", "EC", "-alias", "gateway", "-dname", "CN=test",
+    assertEquals(0, new ProcessBuilder(keytool, "-genkeypair", "-keyalg", "EC", "-alias", "gateway", "-dname", "CN=t",
         "-ext", "san=ip:127.0.0.1", "-keystore", store.toString(), "-storepass", "password").start().waitFor());
     KeyStore keys = KeyStore.getInstance(store.toFile(), password);
     KeyManagerFactory managers = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
@@ -137,7 +138,7 @@ class ClientTest {
     Bank.Builder builder = serve(https, respond(201, COMMITTED));
 
     BankException untrusted = assertThrows(WrongUsageException.class, () -> builder.build().transfer("a", pay("1")));
-    assertEquals("untrusted_certificate", untrusted.code());
+    assertValues("untrusted_certificate, true", untrusted.code(), untrusted.getMessage().contains("Builder.trust"));
     String pem = "-----BEGIN CERTIFICATE-----\n"
         + Base64.getMimeEncoder().encodeToString(keys.getCertificate("gateway").getEncoded())
         + "\n-----END CERTIFICATE-----\n";

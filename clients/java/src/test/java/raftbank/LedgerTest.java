@@ -11,6 +11,7 @@ import java.math.BigDecimal;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.time.LocalDate;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Iterator;
@@ -59,7 +60,8 @@ class LedgerTest {
   @Test
   void payments() {
     assertTrue(bank.dryRun().transfer("..", pay("50")).dryRun());
-    Committed paid = bank.transfer("..", pay("1E+1"), WriteOption.metadata(Map.of("order", "a&b c")));
+    Committed paid = bank.transfer("..", pay("1E+1"), WriteOption.metadata(Map.of("order", "a&b c")),
+        WriteOption.metadata(Map.of("x", "y")));
     assertValues("90.00", paid.balances().get("ada"));
     bank.refund("r1", Refund.of("..", eur("4")));
     Request.Payment payment = bank.request("..").payment();
@@ -72,7 +74,8 @@ class LedgerTest {
     bank.deposit("in", cash, WriteOption.date(LocalDate.of(2020, 2, 3)));
     assertValues("7.00", bank.balanceAt("shop", "2020-02-03").balance());
     assertValues("0.00", bank.withdraw("out", cash).balances().get("shop"));
-    assertValues("2.00", bank.draw("draw", Draw.of(List.of("promo", "ada"), "shop", eur("5"))).effects().get(1).amount());
+    Draw draw = Draw.of(List.of("promo", "ada"), "shop", eur("5"));
+    assertValues("2.00", bank.draw("draw", draw).effects().get(1).amount());
     assertValues("5.00", bank.sweep("sweep", Sweep.of(List.of("shop"), "fees")).effects().get(0).amount());
 
     RefusedException refusal =
@@ -154,8 +157,10 @@ class LedgerTest {
   }
 
   @Test
-  void interruptEndsAStreamAndIsKept() {
+  void streamOutlivesAViewButNotAnInterrupt() {
     Iterator<Event> events = bank.events(EventOptions.ALL).iterator();
+    bank.withTimeout(ChronoUnit.FOREVER.getDuration()).close();
+    assertTrue(events.hasNext());
     Thread.currentThread().interrupt();
     assertEquals("aborted", assertThrows(NotExecutedException.class, () -> events.forEachRemaining(each -> {})).code());
     assertThrows(NotExecutedException.class, () -> bank.transfer("a", pay("1")));

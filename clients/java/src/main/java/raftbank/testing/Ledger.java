@@ -125,6 +125,8 @@ public final class Ledger implements AutoCloseable {
           List.of("run", "--rm", "--name", name, "--publish", "127.0.0.1::8645", "--env", "BANKCTL_DEV_TOKEN", image));
     }
     command.addAll(flags);
+    // A test runner may kill the test's whole process group. macOS has no setsid.
+    find("setsid", Optional.empty()).ifPresent(setsid -> command.add(0, setsid));
     ProcessBuilder builder = new ProcessBuilder(command);
     builder.environment().put("BANKCTL_DEV_TOKEN", token);
     supervisor = builder.start();
