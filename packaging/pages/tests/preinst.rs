@@ -181,8 +181,9 @@ fn only_a_new_installation_limits_its_backups() {
 }
 
 #[test]
-fn samples_replace_no_file_and_an_upgrade_adds_no_genesis() {
-    for (previous, genesis) in [("", Some("sample")), ("0.5.0", None)] {
+fn samples_replace_no_file_and_an_upgrade_recreates_none() {
+    let sample = Some("sample");
+    for (previous, gateway, genesis) in [("", sample, sample), ("0.2.0", sample, None), ("0.5.0", None, None)] {
         let root = tempfile::tempdir().unwrap();
         let samples = root.path().join("usr/share/raftbank/samples");
         let names = ["raftbankd.toml", "httpd.toml", "genesis.toml"];
@@ -193,7 +194,7 @@ fn samples_replace_no_file_and_an_upgrade_adds_no_genesis() {
         configured(root.path(), "raftbankd.toml", "generated");
         assert!(run_with(root.path(), include_str!("../../debian/postinst"), ["configure", previous]).0);
         let found = names.map(|name| fs::read_to_string(root.path().join("etc/raftbank").join(name)).ok());
-        assert_eq!(found.each_ref().map(Option::as_deref), [Some("generated"), Some("sample"), genesis]);
+        assert_eq!(found.each_ref().map(Option::as_deref), [Some("generated"), gateway, genesis]);
     }
 }
 
