@@ -101,7 +101,7 @@ pub fn summary(snapshot: &Snapshot) -> String {
         _ if snapshot.members.is_empty() => "No node is reachable.".to_owned(),
         Some(leader) => format!("{} is the leader of a {}-node cluster.", leader.id, snapshot.members.len()),
         // A gateway on the small side of a partition cannot know more.
-        None if snapshot.members.iter().any(|member| [UNREACHABLE, FORKED].contains(&&*member.role)) => {
+        None if snapshot.members.iter().any(|member| [UNREACHABLE, FORKED].contains(&member.role)) => {
             format!("The {}-node cluster has no leader that this gateway knows of.", snapshot.members.len())
         }
         None => format!("The {}-node cluster has no leader.", snapshot.members.len()),
