@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"os"
 
-	api "example.com/shop/bank"
+	api "github.com/shop/bank"
 )
 
 func must[T any](value T, _ *http.Response, err error) T {

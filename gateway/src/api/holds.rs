@@ -13,7 +13,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{Amount, Body, Checked, Key, MetadataOnly, Payment, Segment, day};
-use super::query::{Mode, PostMode};
+use super::query::{Mode, NoQuery, PostMode};
 use super::responses::{Lookups, WriteParams, Writes};
 use super::write::{Done, Write};
 use crate::app::App;
@@ -162,7 +162,7 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
 #[utoipa::path(get, path = "/v1/holds/{id}", tag = "holds",
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The hold.", body = HoldBody), Lookups))]
-async fn get_hold(caller: Caller, Segment(id): Segment) -> Result<Json<HoldBody>, Problem> {
+async fn get_hold(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<HoldBody>, Problem> {
     let id = request_id(&id)?;
     Ok(Json(HoldBody::new(&id, &caller.current_hold(&id).await?)))
 }

@@ -122,6 +122,7 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
         ("GET /v1/accounts/a0/statement", None, ALL),
         ("GET /v1/accounts/a0/proof", None, ALL),
         ("GET /v1/holds", None, ALL),
+        ("GET /v1/holds/plain", None, ALL),
         ("GET /v1/requests/paid", None, ALL),
         ("GET /v1/requests/paid/receipt", None, ALL),
         ("GET /v1/blocks", None, ALL),

@@ -159,7 +159,7 @@ fn lines_are_short_enough_to_read() -> Result<()> {
     for path in pages()? {
         for (number, line) in fs::read_to_string(&path)?.lines().enumerate() {
             let literal = line.split(' ').any(|word| word.chars().count() >= LITERAL_CHARS_MIN);
-            if !line.starts_with('|') && !literal && line.chars().count() > LINE_CHARS_MAX {
+            if !line.trim_start().starts_with('|') && !literal && line.chars().count() > LINE_CHARS_MAX {
                 long.push(format!("{}:{}", path.display(), number + 1));
             }
         }
