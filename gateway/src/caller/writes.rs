@@ -167,7 +167,7 @@ impl Caller {
         query.entries.push(id.to_string());
         let facts = self.client().facts(query, Freshness::Current).await?;
         self.visible_hold(id, &facts).cloned().map_err(|problem| match problem.status == StatusCode::FORBIDDEN {
-            true => Denied::Id(format!("hold {id} involves only accounts that your token has no access to")).into(),
+            true => Denied::Id(format!("request {id} involves only accounts that your token has no access to")).into(),
             false => problem,
         })
     }
