@@ -4,6 +4,7 @@
 
 mod completion;
 mod input;
+mod screen;
 
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
@@ -144,7 +145,7 @@ impl Shell {
         loop {
             tokio::select! {
                 biased;
-                printed = oldest_output(&mut self.in_flight) => self.show(printed, context).await,
+                printed = oldest_output(&mut self.in_flight) => self.show(printed, context),
                 text = self.input.next(&prompt) => return text,
             }
         }
@@ -153,18 +154,18 @@ impl Shell {
     async fn print_all(&mut self, context: &Context) {
         while !self.in_flight.is_empty() {
             let printed = oldest_output(&mut self.in_flight).await;
-            self.show(printed, context).await;
+            self.show(printed, context);
         }
     }
 
     /// Waits for the oldest command, and prints its result.
     async fn print_next(&mut self, context: &Context) {
         let printed = context.answer(oldest_output(&mut self.in_flight)).await;
-        self.show(printed, context).await;
+        self.show(printed, context);
     }
 
     /// Prints the oldest command's output, and removes it.
-    async fn show(&mut self, mut printed: Vec<Printed>, context: &Context) {
+    fn show(&mut self, mut printed: Vec<Printed>, context: &Context) {
         let Some(command) = self.in_flight.pop_front() else { return };
         if command.is_labelled && !context.out.is_json() {
             let id = printed.iter().find_map(|printed| match printed {
@@ -182,7 +183,7 @@ impl Shell {
         if last.is_some_and(|last| *last != b'\n') {
             printed.push(Printed::Data(b"\n".to_vec()));
         }
-        self.input.show(printed).await;
+        self.input.show(printed);
     }
 
     /// Waits until no command in flight matches the predicate.

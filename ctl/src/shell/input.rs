@@ -1,18 +1,16 @@
 //! The shell's input, from a terminal or a pipe, and the printing of results while the user is typing.
 
-use std::io::{BufRead, IsTerminal, Read, stderr, stdin, stdout};
-use std::sync::{Arc, Mutex, PoisonError, mpsc as std_mpsc};
+use std::io::{BufRead, IsTerminal, Read, stdin, stdout};
+use std::sync::{Arc, mpsc as std_mpsc};
 use std::thread;
 
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
-use rustyline::{Config, Editor, ExternalPrinter};
+use rustyline::{ColorMode, Config, Editor};
 use tokio::sync::mpsc;
-use tokio::task::spawn_blocking;
-use tokio::time::timeout;
 
 use super::completion::Completion;
-use crate::context::SPINNER_DELAY;
+use super::screen::Screen;
 use crate::failure::Failure;
 use crate::output::{Printed, bytes, escaped_note};
 
@@ -28,8 +26,7 @@ pub struct Input {
     is_interactive: bool,
     /// A line has been requested, but has not arrived yet.
     is_reading: bool,
-    /// Writes above the line that is being typed.
-    printer: Option<Arc<Mutex<dyn ExternalPrinter + Send>>>,
+    screen: Arc<Screen>,
 }
 
 impl Input {
@@ -37,21 +34,21 @@ impl Input {
         let (prompts, requests) = std_mpsc::channel();
         let (sender, lines) = mpsc::channel(1);
         let is_interactive = stdin().is_terminal();
-        let mut printer = None;
+        let screen = Arc::<Screen>::default();
         if is_interactive {
+            // The helper learns of the line only while colours are on, so NO_COLOR must not turn them off.
+            let colors = if stdout().is_terminal() { ColorMode::Forced } else { ColorMode::Disabled };
             // Treat pasted lines as separate commands.
-            let config = Config::builder().bracketed_paste(false).build();
+            let config = Config::builder().bracketed_paste(false).color_mode(colors).build();
             let mut editor: Editor<Completion, DefaultHistory> = Editor::with_config(config)
                 .map_err(|error| Failure::internal(format!("cannot initialize the terminal: {error}")))?;
-            editor.set_helper(Some(Completion::new()));
-            if let Ok(above) = editor.create_external_printer() {
-                printer = Some(Arc::new(Mutex::new(above)) as _);
-            }
-            thread::spawn(move || type_lines(&mut editor, &requests, &sender));
+            editor.set_helper(Some(Completion::new(Arc::clone(&screen))));
+            let screen = Arc::clone(&screen);
+            thread::spawn(move || type_lines(&mut editor, &screen, &requests, &sender));
         } else {
             thread::spawn(move || read_lines(&requests, &sender));
         }
-        Ok(Self { prompts, lines, is_interactive, is_reading: false, printer })
+        Ok(Self { prompts, lines, is_interactive, is_reading: false, screen })
     }
 
     /// Returns true if the input is a terminal.
@@ -71,33 +68,30 @@ impl Input {
     }
 
     /// Prints a command's output, above the line that is being typed.
-    pub async fn show(&self, printed: Vec<Printed>) {
-        let mut above = String::new();
-        let printer = self.printer.as_ref().filter(|_| self.is_reading);
-        for printed in printed {
-            match printed {
-                Printed::Data(data) if printer.is_some() && stdout().is_terminal() => {
-                    above += &String::from_utf8_lossy(&data);
+    pub fn show(&self, printed: Vec<Printed>) {
+        self.screen.print_above(|| {
+            for printed in printed {
+                match printed {
+                    Printed::Data(data) => bytes(&data),
+                    Printed::Note(text) => escaped_note(&text),
+                    Printed::Id(_) => {}
                 }
-                Printed::Note(text) if printer.is_some() && stderr().is_terminal() => above += &format!("{text}\n"),
-                Printed::Data(data) => bytes(&data),
-                Printed::Note(text) => escaped_note(&text),
-                Printed::Id(_) => {}
             }
-        }
-        if let Some(printer) = printer.filter(|_| !above.is_empty()) {
-            let printer = Arc::clone(printer);
-            let print = spawn_blocking(move || printer.lock().unwrap_or_else(PoisonError::into_inner).print(above));
-            // If the line was finished at this very moment, it may be printed only with the next prompt.
-            let _ = timeout(SPINNER_DELAY, print).await;
-        }
+        });
     }
 }
 
-fn type_lines(editor: &mut Editor<Completion, DefaultHistory>, prompts: &std_mpsc::Receiver<String>, lines: &Lines) {
+fn type_lines(
+    editor: &mut Editor<Completion, DefaultHistory>,
+    screen: &Screen,
+    prompts: &std_mpsc::Receiver<String>,
+    lines: &Lines,
+) {
     for prompt in prompts {
         let line = loop {
-            match editor.readline(&prompt) {
+            let typed = editor.readline(&prompt);
+            screen.finish_line();
+            match typed {
                 Ok(text) => {
                     let _ = editor.add_history_entry(&text); // history is best effort
                     break Ok(text);

@@ -114,6 +114,23 @@ async fn shell_shows_errors_in_red_and_users_escapes_as_text() {
 }
 
 #[tokio::test]
+async fn shell_prints_a_late_result_above_the_line_being_typed() {
+    let mut cluster = ready(Plan::new(1)).await;
+    let mut shell = terminal(&cluster.ctl(0), &["--timeout", "120s", "shell"]);
+    shell.expect("bank> ").unwrap();
+    cluster.pause(0).unwrap();
+    // All at once, as a paste arrives. The last key moves the cursor left.
+    shell.press("transfer a0 a1 1\rbalance 1\x02").unwrap();
+    shell.expect("You can keep typing").unwrap();
+    shell.expect("balance 1\x1b[D").unwrap();
+    cluster.resume(0).unwrap();
+    shell.expect("\r\x1b[Jcommitted at height").unwrap();
+    shell.expect("bank> balance 1\r\x1b[14C").unwrap();
+    shell.press("a\r").unwrap();
+    shell.expect("1000001").unwrap();
+}
+
+#[tokio::test]
 async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
     let cluster = ready(Plan { assets: &["EUR"], ..Plan::new(1) }).await;
     let ctl = cluster.ctl(0);
