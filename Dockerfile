@@ -1,4 +1,5 @@
 # A ledger for development and tests: `bankctl dev up`, without TLS. See docs/guide/container.md.
+# packaging/container/build makes the same image from prebuilt programs.
 #
 #   docker build -t raftbank .
 #   docker run -p 127.0.0.1:8645:8645 -e BANKCTL_DEV_TOKEN=test raftbank --asset EUR

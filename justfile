@@ -76,6 +76,10 @@ powercut cuts="20":
 deb:
     packaging/build-deb
 
+# Build every file of a release, for x86-64 and arm64
+release:
+    packaging/release
+
 # Test the package on systemd hosts: kills, hangs, full disks, partitions, upgrades (needs root)
 systemd *arguments:
     tests/systemd/run {{arguments}}

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The step runner and the tool installers shared by .ci/run and .ci/extended. Source it from the repository root.
+# The step runner and the tool installers shared by .ci/run, .ci/extended and packaging/release. Source it from the
+# repository root.
 #
 # A failed step does not stop the run. On exit, a summary lists every step with its time and repeats the relevant lines
 # of each failure, because CI systems often keep only the tail of a log.
@@ -107,19 +108,25 @@ summarize() {
 trap summarize EXIT
 trap 'exit 130' INT TERM HUP
 
-# install_packages PACKAGE...: installs the missing Debian packages.
+# missing_packages PACKAGE...: prints those Debian packages that are not installed. COMMAND:PACKAGE accepts the command
+# from any source, such as a version manager.
+missing_packages() {
+  local package
+  for package in "$@"; do
+    if [[ $package == *:* ]] && command -v "${package%:*}" >/dev/null; then continue; fi
+    package=${package#*:}
+    [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || echo "$package"
+  done
+}
+
+# install_packages PACKAGE...: installs the missing ones.
 install_packages() {
-  local package missing=()
+  local missing
   if [ "$(id -u)" != 0 ] || [ -n "${SKIP_INSTALL:-}" ]; then
     echo "not installing Debian packages: not root, or SKIP_INSTALL is set"
     return
   fi
-  for package in "$@"; do
-    # COMMAND:PACKAGE accepts the command from any source, such as a version manager.
-    if [[ $package == *:* ]] && command -v "${package%:*}" >/dev/null; then continue; fi
-    package=${package#*:}
-    [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
-  done
+  mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0
   echo "installing ${missing[*]}"
   local apt=(apt-get -qq -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
@@ -129,8 +136,8 @@ install_packages() {
 
 # Optional for `cargo test`: the tests that need one of these return early without it.
 # shellcheck disable=SC2034 # used by the scripts that source this file
-TEST_PACKAGES=(python3:python3 node:nodejs strace e2fsprogs hledger beancount nginx libnss-wrapper curl jq openssl
-  tzdata rsync rclone)
+TEST_PACKAGES=(python3:python3 strace e2fsprogs hledger beancount nginx libnss-wrapper curl jq openssl
+  tzdata rsync rclone procps)
 
 install_cargo_deny() {
   local version=0.19.0
@@ -139,6 +146,16 @@ install_cargo_deny() {
     micromamba create --yes --quiet --prefix "$TOOLS/cargo-deny" --channel conda-forge "cargo-deny=$version" ||
       cargo install cargo-deny --version "$version" --locked --debug --quiet --root "$TOOLS/cargo-deny"
   fi
+}
+
+# The JavaScript verifier and the TypeScript client need Node 20, and Debian 12 has 18.
+PATH=$TOOLS/node/bin:$PATH
+install_node() {
+  local major
+  major=$(node -p 'process.versions.node.split(".")[0]' 2>/dev/null || echo 0)
+  if [ "$major" -ge 20 ] && command -v npm >/dev/null; then return 0; fi
+  command -v micromamba >/dev/null || { echo "skipped: install Node 20 or newer with npm, or micromamba"; return 77; }
+  micromamba create --yes --quiet --prefix "$TOOLS/node" --channel conda-forge nodejs=20
 }
 
 # Debian 12 has Go 1.19, and the client needs 1.23.

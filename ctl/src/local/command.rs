@@ -89,7 +89,7 @@ async fn drain(pipe: Option<impl AsyncRead + Unpin>, bytes_max: usize) -> io::Re
 pub fn binary(name: &str) -> Result<PathBuf, Failure> {
     find_own(name).ok_or_else(|| {
         Failure::internal(format!("cannot find {name} next to bankctl or in PATH"))
-            .hint("cargo build --release builds all programs")
+            .hint("keep raftbank's four programs in one directory; in a checkout, cargo dev-build builds them all")
     })
 }
 
