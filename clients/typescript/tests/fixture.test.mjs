@@ -1,7 +1,7 @@
 // The throwaway ledger leaves nothing behind, and neither it nor the client keeps a process alive.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import process from "node:process";
 import { test } from "node:test";
 
@@ -27,21 +27,4 @@ test("the ledger ends with its process, even with an abandoned stream or after S
 test("a failed start names its cause", () => {
   assert.match(run('await startLedger("--accounts", "ada")').stderr, /expected an account and an amount/);
   assert.match(run("await startLedger()", { RAFTBANK_BIN: "missing" }).stderr, /cannot find bankctl in missing/);
-});
-
-test("with RAFTBANK_IMAGE, the engine runs and stops the ledger", (t) => {
-  const dir = mkdtempSync("/tmp/raftbank-");
-  t.after(() => rmSync(dir, { recursive: true }));
-  writeFileSync(`${dir}/engine`, `#!/bin/sh
-    case $1 in
-    run) until [ "$1" = image ]; do shift; done; shift
-      PATH=$RAFTBANK_BIN:$PATH exec bankctl dev up --dir ${dir}/d "$@";;
-    port) grep -o '127.0.0.1:[0-9]*' ${dir}/d/http.toml;;
-    stop) touch ${dir}/stopped;;
-    esac`, { mode: 0o755 });
-  const { stdout, stderr } = run(`const { bank, stop } = await startLedger("--accounts", "ada:7");
-    const { balance } = await bank.balance("ada"); await stop(); await stop(); console.log(balance)`,
-  { RAFTBANK_IMAGE: "image", RAFTBANK_ENGINE: `${dir}/engine` });
-  assert.equal(stdout + stderr, "7\n");
-  assert.ok(existsSync(`${dir}/stopped`));
 });

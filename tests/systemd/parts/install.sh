@@ -5,7 +5,11 @@ UNITS="raftbankd.service raftbankd@n1.service raftbankd-init@n1.service raftbank
 
 build_packages() {
   mkdir -p "$STAGE/deb"
-  "$REPO/packaging/build-deb" ${FROM:+--from "$FROM"} --out "$STAGE/deb" >/dev/null && mv "$STAGE"/deb/raftbank_*.deb "$STAGE/deb/new.deb" || return 1
+  if [ -n "$ARTIFACTS" ]; then
+    cp "$ARTIFACTS"/raftbank_*_amd64.deb "$STAGE/deb/new.deb" || return 1
+  else
+    "$REPO/packaging/build-deb" ${FROM:+--from "$FROM"} --out "$STAGE/deb" >/dev/null && mv "$STAGE"/deb/raftbank_*.deb "$STAGE/deb/new.deb" || return 1
+  fi
   # What is installed first and upgraded, and one whose programs are too old for this version's data.
   if [ -n "$OLD" ]; then cp "$OLD" "$STAGE/deb/old.deb"; else variant old "$(dpkg-deb -f "$STAGE/deb/new.deb" Version)~1"; fi || return 1
   # Until its version is raised, a checkout has that of the last release.
