@@ -4,6 +4,7 @@ name: CI
 on:
   push:
     branches: [main]
+    tags: ["v[0-9]*"]
   pull_request:
   schedule:
     - cron: "17 2 * * 0"
@@ -13,12 +14,10 @@ permissions:
   contents: read
 
 env:
-  # As root on Debian 12, the scripts install what they need. Mounts and systemd hosts need a privileged container.
+  # Mounts, systemd hosts and Podman need a privileged container. The damage tests copy data directories to /dev/shm.
   IN_DEBIAN: >-
-    docker run --rm --privileged --cgroupns=host --volume ${{ github.workspace }}:/src --workdir /src
-    --volume ${{ github.workspace }}/../micromamba:/usr/local/bin/micromamba
-    --env GIT_CONFIG_COUNT=1 --env GIT_CONFIG_KEY_0=safe.directory --env GIT_CONFIG_VALUE_0=/src
-    rust:1.95-bookworm
+    docker run --rm --init --privileged --cgroupns=host --shm-size=1g --volume ${{ github.workspace }}:/src
+    --workdir /src --volume ${{ github.workspace }}/../micromamba:/usr/local/bin/micromamba debian:12 .ci/bootstrap
 
 jobs:
   check:
@@ -32,7 +31,8 @@ jobs:
             ".ci/extended future busy oldest",
             ".ci/extended seeds mutants damage torture porcupine fuzz counts",
             ".ci/extended openapi alerts witness systemd container bench",
-            ".ci/extended upgrade"
+            ".ci/extended upgrade",
+            ".ci/extended artifacts"
           ]') }}
     runs-on: ubuntu-latest
     timeout-minutes: 180
@@ -40,16 +40,72 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases from history
+          persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: ${{ github.workspace }}/../micromamba
-      - run: ${{ env.IN_DEBIAN }} sh -c 'rustup component add clippy rustfmt && ${{ matrix.command }}'
+      - run: ${{ env.IN_DEBIAN }} ${{ matrix.command }}
 
-  image:
+  dockerfile:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - run: docker build --tag raftbank .
       - run: docker run --rm --entrypoint bankctl raftbank --version
+
+  artifacts:
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Check that the tag names the version in Cargo.toml
+        run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: ${{ github.workspace }}/../micromamba
+      - run: ${{ env.IN_DEBIAN }} sh -c 'packaging/release && ARTIFACTS=target/artifacts .ci/extended artifacts'
+      - uses: actions/upload-artifact@v4
+        with:
+          name: artifacts
+          path: target/artifacts
+          if-no-files-found: error
+
+  # The only job that may write. It has no checkout, so neither the project's code nor a dependency's runs in it.
+  publish:
+    needs: [check, artifacts]
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: artifacts
+      - run: sha256sum --check SHA256SUMS
+      - name: Push the image
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          image=ghcr.io/${GITHUB_REPOSITORY,,}
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker load --input "raftbank-$version-image.tar"
+          for arch in amd64 arm64; do
+            docker tag "localhost/raftbank:$version-$arch" "$image:$version-$arch"
+            docker push "$image:$version-$arch"
+          done
+          docker manifest create "$image:$version" "$image:$version-amd64" "$image:$version-arm64"
+          docker manifest push "$image:$version"
+      - name: Attach the files to a draft release
+        run: |
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "raftbank ${GITHUB_REF_NAME#v}" \
+            --notes "CHANGELOG.md has the changes and the upgrade steps." ./*
