@@ -19,7 +19,8 @@ fn scripts_match_their_recorded_output() {
     let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
     let mut failed = Vec::new();
     for (protocol, own) in [(Protocol::Raft, "raft"), (Protocol::Paxos, "paxos")] {
-        let [both, own] = [scripts(&directory), scripts(&directory.join(own))];
+        let both = scripts(&directory);
+        let own = scripts(&directory.join(own));
         assert!(!both.is_empty() && !own.is_empty());
         for script in both.iter().chain(&own) {
             let name = script.file_name().unwrap().to_string_lossy();

@@ -79,7 +79,8 @@ impl AccountState {
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader(bytes);
         let balance = Balance::from_be_bytes(reader.array("balance")?);
-        let (asset, overdraft) = (Asset::read(&mut reader)?, reader.u64("overdraft")?);
+        let asset = Asset::read(&mut reader)?;
+        let overdraft = reader.u64("overdraft")?;
         reader.end()?;
         match overdraft {
             0..=OVERDRAFT_UNLIMITED | CLOSED => Ok(Self { balance, asset, overdraft }),

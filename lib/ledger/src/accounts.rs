@@ -86,7 +86,8 @@ impl Rows {
     fn totals(&self, prefix: &Prefix) -> Totals {
         let text = prefix.as_str().as_bytes();
         let name_prefix = name_prefix_of(text);
-        let (wanted, mask) = (word(name_prefix), word(name_prefix.map(|byte| if byte == 0 { 0 } else { u8::MAX })));
+        let wanted = word(name_prefix);
+        let mask = word(name_prefix.map(|byte| if byte == 0 { 0 } else { u8::MAX }));
         let mut totals = Totals::default();
         for chunk in &self.0 {
             for row in chunk.iter() {
@@ -202,7 +203,9 @@ impl Accounts {
         let row = self.rows.at_mut(number);
         let sum = self.sums.entry(asset).or_default();
         *sum = sum.wrapping_add(balance.wrapping_sub(row.balance));
-        (row.balance, row.asset, row.overdraft) = (balance, asset, overdraft);
+        row.balance = balance;
+        row.asset = asset;
+        row.overdraft = overdraft;
     }
 
     /// Sets the balance of the account with this number, and its seed if one is given.
@@ -308,7 +311,8 @@ mod tests {
         fn matches_btree_map_for_any_salt(
             names in prop::collection::vec("[a-c]{1,3}|[a-z0-9:._-]{64}", 0..300), salt in any::<u64>(), salted_at in 0_usize..300,
         ) {
-            let (mut accounts, mut map) = (Accounts::default(), BTreeMap::new());
+            let mut accounts = Accounts::default();
+            let mut map = BTreeMap::new();
             for (balance, name) in names.iter().enumerate() {
                 if balance == salted_at {
                     accounts.salt(salt);
@@ -326,7 +330,8 @@ mod tests {
 
     #[test]
     fn snapshot_does_not_see_later_changes() {
-        let (mut accounts, empty) = (Accounts::default(), AccountState::new(Asset::NONE, 0));
+        let mut accounts = Accounts::default();
+        let empty = AccountState::new(Asset::NONE, 0);
         let names: Vec<_> =
             (0..3 * super::CHUNK).map(|number| Account::parse(&format!("a{number}")).unwrap()).collect();
         let before = &names[..2 * super::CHUNK + 7];

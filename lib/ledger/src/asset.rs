@@ -316,7 +316,9 @@ mod tests {
 
     #[test]
     fn balance_is_formatted_with_its_assets_decimals() {
-        let [eur, gold, wei] = [asset("EUR", 2), asset("GOLD", 0), asset("WEI", 18)];
+        let eur = asset("EUR", 2);
+        let gold = asset("GOLD", 0);
+        let wei = asset("WEI", 18);
         for (text, shown) in [
             (eur.show(1_250), "12.50"),
             (eur.show(5), "0.05"),

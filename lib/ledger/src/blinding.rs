@@ -89,14 +89,16 @@ impl Seed {
     /// Blinds the values of these leaves, each as by [`Seed::leaf_salt`] and [`Salt::blind`].
     pub(crate) fn blind_leaves(self, leaves: &mut [Leaf]) {
         let capacity = leaves.len().min(PER_PASS);
-        let (mut salts, mut values) = (Vec::with_capacity(capacity), Vec::with_capacity(capacity));
+        let mut salts = Vec::with_capacity(capacity);
+        let mut values = Vec::with_capacity(capacity);
         for leaves in leaves.chunks_mut(PER_PASS) {
             salts.clear();
             Hash::of_each(leaves.iter().map(|leaf| [STATE_TAG, &self.0, &leaf.key.0]), &mut salts);
             let salted = salts.iter().zip(&*leaves);
             Hash::of_each(salted.map(|(salt, leaf)| [BLINDED_TAG, &salt.0[..16], &leaf.value.0]), &mut values);
             for (leaf, value) in leaves.iter_mut().zip(values.drain(..)) {
-                (leaf.value, leaf.kind) = (value, LeafKind::Blinded);
+                leaf.value = value;
+                leaf.kind = LeafKind::Blinded;
             }
         }
     }

@@ -256,7 +256,8 @@ impl Block {
     pub fn split(bytes: &[u8]) -> Result<(&[u8], Vec<&[u8]>), DecodeError> {
         let mut reader = Reader(bytes);
         read_prefix(&mut reader)?;
-        let (header, mut entries) = (&bytes[..bytes.len() - reader.0.len()], Vec::new());
+        let header = &bytes[..bytes.len() - reader.0.len()];
+        let mut entries = Vec::new();
         while !reader.0.is_empty() {
             let rest = reader.0;
             let length = reader.bytes32(ENTRY_BYTES_MAX, "entry")?.len();
@@ -358,8 +359,11 @@ pub fn entry_leaf(salt: Option<&Salt>, entry: &[u8]) -> Hash {
 /// The bytes are not a sequence of such entries.
 pub(crate) fn root_of_body(seed: Option<Seed>, body: &[u8]) -> Result<Hash, DecodeError> {
     let capacity = (body.len() / ENTRY_BYTES_MIN).min(SUBTREE_ENTRIES);
-    let (mut entries, mut leaves, mut spare) = (Vec::with_capacity(capacity), Vec::new(), Vec::new());
-    let (mut reader, mut subtrees) = (Reader(body), Vec::new());
+    let mut entries = Vec::with_capacity(capacity);
+    let mut leaves = Vec::new();
+    let mut spare = Vec::new();
+    let mut reader = Reader(body);
+    let mut subtrees = Vec::new();
     while !reader.0.is_empty() {
         entries.clear();
         while entries.len() < SUBTREE_ENTRIES && !reader.0.is_empty() {

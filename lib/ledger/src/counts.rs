@@ -36,7 +36,9 @@ pub fn hashed(bytes: usize) {
 pub fn hashed_after(known: usize, bytes: usize) {
     #[cfg(feature = "counts")]
     {
-        let (known, bytes, before) = (known as u64, bytes as u64, HASHED.get());
+        let known = known as u64;
+        let bytes = bytes as u64;
+        let before = HASHED.get();
         let all = (known + bytes + PADDING_BYTES).div_ceil(BLOCK_BYTES);
         let compressions = before.compressions + all - known / BLOCK_BYTES;
         HASHED.set(Hashed { calls: before.calls + 1, bytes: before.bytes + bytes, compressions });

@@ -36,7 +36,8 @@ impl Day {
     pub fn of(time_ms: u64) -> Self {
         // Howard Hinnant's `civil_from_days`: eras of 400 years, and years that begin in March.
         let days = (time_ms / DAY_MS).min(2_932_896) + 719_468;
-        let (era, day) = (days / 146_097, days % 146_097);
+        let era = days / 146_097;
+        let day = days % 146_097;
         let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
         let day = day - (365 * year + year / 4 - year / 100);
         let month = (5 * day + 2) / 153;

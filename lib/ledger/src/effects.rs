@@ -43,7 +43,8 @@ impl Entry {
             |id| holds.get(id).map(HoldRef::from),
             |line| {
                 let part = u8::try_from(line.refunded_step.unwrap_or(0)).expect("legs are bounded");
-                let (from, to) = (line.from.into_owned(), line.to.into_owned());
+                let from = line.from.into_owned();
+                let to = line.to.into_owned();
                 effects.push(Effect { step: 0, part, from, to, amount: line.amount });
             },
         );

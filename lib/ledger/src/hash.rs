@@ -33,7 +33,8 @@ impl Hash {
         if length > Padded::BYTES_MAX {
             return Self::of_long(parts);
         }
-        let (mut message, mut state) = (Padded::EMPTY, INITIAL);
+        let mut message = Padded::EMPTY;
+        let mut state = INITIAL;
         message.set(parts, 0);
         compress256(&mut state, message.blocks());
         Self::of_state(&state)

@@ -272,7 +272,8 @@ impl Pendings {
     pub fn check(&self) -> Result<(), Violation> {
         let derived = Self::new(self.rows.clone());
         for account in self.held.keys().chain(derived.held.keys()) {
-            let (held, expected) = (self.held(account), derived.held(account));
+            let held = self.held(account);
+            let expected = derived.held(account);
             if held != expected {
                 return Err(Violation::Held { account: account.to_string(), held, expected });
             }

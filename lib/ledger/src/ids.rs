@@ -143,7 +143,8 @@ impl Ids {
 
     /// Adds an id. Returns false, and changes nothing, if it exists.
     pub fn insert(&mut self, id: &RequestId, record: IdRecord) -> bool {
-        let (hash, text) = (self.hash(id), id.as_str().as_bytes());
+        let hash = self.hash(id);
+        let text = id.as_str().as_bytes();
         let is_new = self.index.try_insert(hash, self.rows.count, |number| self.rows.text(number) == text);
         if is_new {
             self.rows.push(text, record);
@@ -242,12 +243,14 @@ mod tests {
         fn matches_btree_map_for_any_salt(
             names in prop::collection::vec("[a-c]{1,3}|[a-z0-9:._-]{64}", 0..300), salt in any::<u64>(), salted_at in 0_usize..300,
         ) {
-            let (mut ids, mut map) = (Ids::default(), BTreeMap::new());
+            let mut ids = Ids::default();
+            let mut map = BTreeMap::new();
             for (height, name) in names.iter().enumerate() {
                 if height == salted_at {
                     ids.salt(salt);
                 }
-                let (id, record) = (RequestId::parse(name).expect("valid"), record(height as u64));
+                let id = RequestId::parse(name).expect("valid");
+                let record = record(height as u64);
                 prop_assert_eq!(ids.get(&id), map.get(&id));
                 prop_assert_eq!(ids.insert(&id, record.clone()), !map.contains_key(&id));
                 map.entry(id).or_insert(record);

@@ -143,7 +143,8 @@ impl Ledger {
     pub fn replay(&self, block: &Block, fetched: &Fetched) -> Changes {
         let context = BlockContext::of(block);
         let mut overlay = Overlay::new(self, fetched, &[], context, block.entries.len(), Mode::Replay);
-        let (mut indexes, mut resolved) = (0.., Vec::new());
+        let mut indexes = 0..;
+        let mut resolved = Vec::new();
         for entries in block.entries.chunks(REQUESTS_PER_PASS) {
             overlay.resolve(entries.iter().map(|entry| &entry.request), &mut resolved);
             for ((entry, parties), index) in entries.iter().zip(&resolved).zip(&mut indexes) {
@@ -163,7 +164,8 @@ impl Ledger {
     /// Checks the double-entry invariants: the changes in each asset sum to zero, no payment exceeds an overdraft
     /// limit, and each account's held amount is the sum of its open holds.
     fn check_sums(&self, effects: &Effects) -> Result<(), Violation> {
-        let (registry, changes) = (&self.registry, &effects.holds);
+        let registry = &self.registry;
+        let changes = &effects.holds;
         registry.holds.check_changes(changes)?;
         let mut moved: ArrayVec<(Asset, Balance), ASSETS_MAX> = ArrayVec::new();
         let passes = effects.accounts.rows().chunks(prefetch::PER_PASS);

@@ -103,7 +103,8 @@ impl Entry {
 
     /// Collects the lines of [`Entry::for_each_line`].
     pub fn lines<'a>(&'a self, holds: &'a [RelatedHold]) -> Vec<EntryLine<'a>> {
-        let (mut lines, holds) = (Vec::new(), BTreeMap::from_iter(holds.iter().rev().map(|hold| (&hold.id, hold))));
+        let mut lines = Vec::new();
+        let holds = BTreeMap::from_iter(holds.iter().rev().map(|hold| (&hold.id, hold)));
         self.for_each_line(|id| holds.get(id).copied().map(HoldRef::from), |line| lines.push(line));
         lines
     }
@@ -241,8 +242,8 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
         memo: &'a str,
     ) -> Option<EntryLine<'a>> {
         let hold = (self.holds)(id)?;
-        let (accounts, amount) =
-            (borrowed(&hold.pending.from, &hold.pending.to), amount.unwrap_or(hold.pending.amount));
+        let accounts = borrowed(&hold.pending.from, &hold.pending.to);
+        let amount = amount.unwrap_or(hold.pending.amount);
         Some(with_hold(self.line(0, kind, accounts, amount, memo), id, Some(hold)))
     }
 

@@ -94,11 +94,13 @@ mod tests {
 
     #[test]
     fn each_node_is_returned_once_on_completion() {
-        let (mut tree, all) = (LogTree::default(), leaves(0..300));
+        let mut tree = LogTree::default();
+        let all = leaves(0..300);
         let mut nodes = BTreeMap::new();
         for number in 0..300_u64 {
             for LogNode { level, index, hash } in tree.push(block(number)) {
-                let (first, end) = (index << level, (index + 1) << level);
+                let first = index << level;
+                let end = (index + 1) << level;
                 assert_eq!(end, number + 1, "complete with this block");
                 assert_eq!(hash, merkle::root(&all[first as usize..end as usize]), "level {level}, index {index}");
                 assert_eq!(nodes.insert((level, index), hash), None, "twice");

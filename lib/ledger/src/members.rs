@@ -233,7 +233,8 @@ impl Members {
             MemberChange::Refound { number, identity } => {
                 let survivor = self.all.remove(number).ok_or(Refusal::UnknownMember)?;
                 self.all = BTreeMap::from([(*number, Member { role: MemberRole::Voter, ..survivor })]);
-                (self.identity, self.unsigned) = (Some(*identity), None);
+                self.identity = Some(*identity);
+                self.unsigned = None;
             }
             MemberChange::Signed { .. } => {}
         }
@@ -291,7 +292,8 @@ impl Members {
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let invalid = |reason: &str| DecodeError::field("members", reason);
         let mut reader = Reader(bytes);
-        let (version, next) = (reader.u64("version")?, reader.u16("next member number")?);
+        let version = reader.u64("version")?;
+        let next = reader.u16("next member number")?;
         let unsigned = Some(reader.u64("unsigned change height")?).filter(|height| *height > 0);
         let identity = Some(Hash(reader.array("cluster id")?)).filter(|identity| *identity != Hash::ZERO);
         let mut all = BTreeMap::new();

@@ -56,7 +56,8 @@ fn put_level(below: &[Hash], above: &mut Vec<Hash>) {
 /// If `index` is not below `size`.
 pub fn inclusion<E>(index: u64, size: u64, mut read: impl FnMut(u8, u64) -> Result<Hash, E>) -> Result<Vec<Hash>, E> {
     assert!(index < size, "leaf {index} of {size}");
-    let (mut low, mut high) = (0, size);
+    let mut low = 0;
+    let mut high = size;
     let mut path = Vec::new();
     while high - low > 1 {
         let middle = low + left_part(high - low);
@@ -117,7 +118,8 @@ impl Levels {
 /// If `old` is 0 or above `new`.
 pub fn consistency<E>(old: u64, new: u64, mut read: impl FnMut(u8, u64) -> Result<Hash, E>) -> Result<Vec<Hash>, E> {
     assert!(0 < old && old <= new, "from {old} to {new}");
-    let (mut low, mut high) = (0, new);
+    let mut low = 0;
+    let mut high = new;
     // True while the current subtree starts at leaf 0. If it then equals the old tree, the verifier knows its hash.
     let mut whole = true;
     let mut path = Vec::new();
@@ -181,7 +183,8 @@ pub fn root_by_inclusion(leaf: Hash, index: u64, size: u64, proof: &[Hash]) -> R
     if index >= size {
         return Err(MerkleError::OutOfRange(index, size));
     }
-    let (mut node, mut last) = (index, size - 1);
+    let mut node = index;
+    let mut last = size - 1;
     let mut hash = leaf;
     for sibling in proof {
         if last == 0 {
@@ -226,8 +229,10 @@ pub fn check_consistency(
     let first = if old.is_power_of_two() { Some(old_root) } else { hashes.next() };
     let Some(first) = first else { return Err(MerkleError::Length) };
     let shift = (old - 1).trailing_ones();
-    let (mut node, mut last) = ((old - 1) >> shift, (new - 1) >> shift);
-    let (mut from_old, mut from_new) = (first, first);
+    let mut node = (old - 1) >> shift;
+    let mut last = (new - 1) >> shift;
+    let mut from_old = first;
+    let mut from_new = first;
     for hash in hashes {
         if last == 0 {
             return Err(MerkleError::Length);

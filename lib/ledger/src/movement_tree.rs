@@ -187,8 +187,10 @@ impl MovementTree {
 
     /// Computes the root, and shows `visit` each level from the leaves up, padded to an even length.
     fn reduce(&self, blinding: &Blinding, mut visit: impl FnMut(&[Hash])) -> Hash {
-        let (seed, count) = (blinding.seed.of_movements(), self.leaves.len());
-        let (mut level, mut above) = (Vec::with_capacity(count + 1), Vec::new());
+        let seed = blinding.seed.of_movements();
+        let count = self.leaves.len();
+        let mut level = Vec::with_capacity(count + 1);
+        let mut above = Vec::new();
         let salted = seed.entry_salts_in(0..count, &mut above).zip(&self.leaves);
         Hash::of_each(salted.map(|(salt, leaf)| [LEAF_TAG, salt, &self.bytes[leaf.clone()]]), &mut level);
         let mut depth = 0;

@@ -171,7 +171,8 @@ fn short_string(text: &str) -> SmolStr {
 
 /// The bytes that a name may contain: letters, digits and `others`.
 const fn alphabet(others: &str) -> [bool; 256] {
-    let (mut allowed, mut at) = ([false; 256], 0);
+    let mut allowed = [false; 256];
+    let mut at = 0;
     while at < 128 {
         allowed[at] = (at as u8).is_ascii_alphanumeric();
         at += 1;

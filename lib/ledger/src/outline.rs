@@ -80,8 +80,10 @@ impl<'a> Outline<'a> {
                 }
             };
             let mut name = |field| request.u8(field).and_then(|length| request.take(length.into(), field));
-            let (id, _) = (name("id")?, name("author")?);
-            let (date, end) = (Day::read(&mut request)?, (body.len() - reader.0.len()) as u32);
+            let id = name("id")?;
+            let _ = name("author")?;
+            let date = Day::read(&mut request)?;
+            let end = (body.len() - reader.0.len()) as u32;
             entries.push(EntryOutline { id, verb, date, outcome, end });
         }
         reader.end()?;

@@ -36,8 +36,10 @@ mod tests {
     #[test]
     fn mine_finds_the_first_valid_nonce_within_the_count() {
         let node = NodeName::parse("n1").expect("a name");
-        let (name, salt) = ("bank".to_owned(), "salt".to_owned());
-        let (accounts, transfers) = (Vec::new(), Vec::new());
+        let name = "bank".to_owned();
+        let salt = "salt".to_owned();
+        let accounts = Vec::new();
+        let transfers = Vec::new();
         let genesis = Genesis {
             time_zone: None,
             assets: Default::default(),

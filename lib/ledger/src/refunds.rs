@@ -122,7 +122,8 @@ impl Returned {
     /// # Errors
     /// Anything that [`Returned::encode`] would not have written.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (mut reader, mut drawn) = (Reader(bytes), Vec::new());
+        let mut reader = Reader(bytes);
+        let mut drawn = Vec::new();
         if let Some(rest) = bytes.strip_prefix(&HAS_DRAWN) {
             reader = Reader(rest);
             for _ in 0..reader.u16("draws")? {

@@ -205,7 +205,8 @@ impl Request {
             "" => None,
             name => Some(Author::parse(name).map_err(|error| DecodeError::field("author", error))?),
         };
-        let (date, metadata) = (Day::read(&mut reader)?, metadata(&mut reader, has_metadata)?);
+        let date = Day::read(&mut reader)?;
+        let metadata = metadata(&mut reader, has_metadata)?;
         if verb != Verb::Transfer {
             return Self::read_rest(verb, (id, by, date, metadata), reader);
         }
@@ -223,8 +224,8 @@ impl Request {
     /// The digests of these requests, in their order.
     pub(crate) fn digests<'a>(requests: impl Iterator<Item = &'a Self>) -> Vec<Hash> {
         let count = requests.size_hint().0;
-        let (mut contents, mut digests) =
-            (Messages::with_capacity(count, CONTENT_BYTES_USUAL), Vec::with_capacity(count));
+        let mut contents = Messages::with_capacity(count, CONTENT_BYTES_USUAL);
+        let mut digests = Vec::with_capacity(count);
         for request in requests {
             contents.push(|out| request.operation.put_content(request.date, &request.metadata, out));
         }

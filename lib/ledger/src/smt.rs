@@ -209,7 +209,8 @@ mod tests {
             groups in prop::collection::vec((prop::collection::vec((key(), 0_u8..2), 0..12), 0_u8..3), 0..12),
             from in key(),
         ) {
-            let (mut tree, mut content) = (Smt::default(), std::collections::BTreeMap::new());
+            let mut tree = Smt::default();
+            let mut content = std::collections::BTreeMap::new();
             let mut waiting: Vec<TreeUpdate> = Vec::new();
             for (group, applied) in groups {
                 let change = |(key, keep): (Hash, u8)| match keep {
@@ -274,7 +275,8 @@ mod tests {
     #[test]
     fn deep_pipelines_with_removals_agree_with_applying_each_update() {
         let key = |number: u32| Hash::of(&[&(number % 300).to_be_bytes()]);
-        let (mut pipelined, mut direct) = (Smt::default(), Smt::default());
+        let mut pipelined = Smt::default();
+        let mut direct = Smt::default();
         let mut waiting: Vec<TreeUpdate> = Vec::new();
         for round in 0..600_u32 {
             let change = |at: u32| match Hash::of(&[&round.to_be_bytes(), &at.to_be_bytes()]) {
@@ -312,7 +314,8 @@ mod tests {
     fn incremental_and_bulk_insertion_agree() {
         let key = |number: u32| Hash::of(&[&number.to_be_bytes()]);
         let all: Vec<Change> = (0..150_000).map(|number| (key(number), key(number + 1))).collect();
-        let (mut bulk, mut incremental) = (Smt::default(), Smt::default());
+        let mut bulk = Smt::default();
+        let mut incremental = Smt::default();
         bulk.set(all.clone());
         all.chunks(7_001).for_each(|some| incremental.set(some.to_vec()));
         assert_eq!(bulk.root(), incremental.root());

@@ -104,7 +104,8 @@ mod tests {
     proptest! {
         #[test]
         fn matches_btree_map_for_any_seed(seed in any::<u64>(), keys in prop::collection::vec(0_u16..300, 0..400)) {
-            let (mut table, mut map) = (Table::with_capacity(0), BTreeMap::new());
+            let mut table = Table::with_capacity(0);
+            let mut map = BTreeMap::new();
             for (number, key) in keys.iter().enumerate() {
                 // Pairs of keys collide.
                 let hash = KeyHasher(seed).hash(&(key / 2).to_be_bytes());

@@ -101,7 +101,8 @@ impl Context {
             contacts.entry(NodeId(number)).or_insert_with(|| member.clone());
         }
         if self.contacts != contacts {
-            (self.contacts, self.contacts_version) = (contacts, self.contacts_version + 1);
+            self.contacts = contacts;
+            self.contacts_version += 1;
         }
         self.members = joined.unwrap_or(members).clone();
     }
@@ -117,7 +118,8 @@ impl Context {
     /// Starts handling an event. `more` means that another follows before the actions are performed.
     pub fn begin(&mut self, now: Now, more: bool) {
         assert!(now.mono_ms >= self.now.mono_ms, "a monotonic clock never goes back");
-        (self.now, self.more_follows) = (now, more);
+        self.now = now;
+        self.more_follows = more;
     }
 
     pub fn more_follows(&self) -> bool {
@@ -246,7 +248,8 @@ impl Context {
                 says: body.to_string(),
             });
         }
-        let (incarnation, wall_ms) = (self.config.incarnation, self.now.wall_ms);
+        let incarnation = self.config.incarnation;
+        let wall_ms = self.now.wall_ms;
         Action::Send { to, also, payload: Envelope { incarnation, wall_ms, body }.encode(), again }
     }
 

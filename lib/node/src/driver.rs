@@ -205,7 +205,8 @@ impl Driver {
 
     /// Handles the queued events, those of clients for [`CLIENT_SLICE_MS`]. Reads the clocks with `now` for each.
     pub fn step(&mut self, node: &mut Node, mut now: impl FnMut() -> Now) {
-        let (had_backlog, mut slice_end_ms) = (self.has_backlog(), None);
+        let had_backlog = self.has_backlog();
+        let mut slice_end_ms = None;
         if had_backlog {
             self.postpone_clients(node);
             self.events.append(&mut self.backlog);

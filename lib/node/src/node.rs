@@ -92,7 +92,8 @@ impl Node {
         state.salt_tables(config.seed);
         state.set_secret(config.secret);
         durable.members = roster(state.members());
-        let (genesis, unapplied) = (state.cluster_id(), durable.tail.clone());
+        let genesis = state.cluster_id();
+        let unapplied = durable.tail.clone();
         let chain = Chain::new(state, applied, unapplied);
         let mut cx = Context::new(config, genesis, chain.state().members(), chain.members_ahead(), now);
         cx.set_level(chain.state().level());

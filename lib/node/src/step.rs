@@ -240,7 +240,8 @@ impl Node {
 
     /// Refuses a record whose result differs from the leader's.
     fn dispute(&mut self, record: &Record, violation: &Violation) -> Option<Input> {
-        let (index, term) = (record.index, record.term);
+        let index = record.index;
+        let term = record.term;
         let leader = self.leadership.leader().map_or("?", |leader| self.cx.name(leader));
         self.cx.warn(format!("not acknowledging record {index} of term {term} from {leader}: {violation}"));
         if let Some(Ok(block)) = record.entry.as_ref().map(|entry| header_hash_of(entry)) {

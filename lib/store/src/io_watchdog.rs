@@ -30,7 +30,8 @@ impl IoWatchdog {
     /// Starts the thread. `config` must be the one that opened `db`, because it holds sled's error.
     pub fn start(db: &sled::Db, config: &sled::Config) -> io::Result<IoWatchdog> {
         let (end, ended) = mpsc::channel();
-        let (watched, config) = (db.clone(), config.clone());
+        let watched = db.clone();
+        let config = config.clone();
         let thread =
             thread::Builder::new().name("store-watchdog".to_owned()).spawn(move || watch(&watched, &config, &ended))?;
         Ok(IoWatchdog { db: db.clone(), end: Some(end), thread: Some(thread) })

@@ -85,7 +85,8 @@ proptest! {
         let mut swapped = parts.clone();
         swapped.swap(1, 2);
         let mut flipped = parts.clone();
-        let (part, byte) = (at.index(parts.len()), at.index(parts[at.index(parts.len())].len()));
+        let part = at.index(parts.len());
+        let byte = at.index(parts[at.index(parts.len())].len());
         flipped[part][byte] ^= 1 << (seed % 8);
         // The same bytes, split elsewhere.
         let mut moved = parts.clone();

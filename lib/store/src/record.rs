@@ -63,9 +63,11 @@ impl RecordHeader {
         let (kind, rest) = rest.split_first_chunk::<1>()?;
         let (length, rest) = rest.split_first_chunk::<4>()?;
         let (digest, front) = rest.split_first_chunk::<32>()?;
-        let ([kind], length) = (*kind, u32::from_be_bytes(*length));
+        let [kind] = *kind;
+        let length = u32::from_be_bytes(*length);
         let is_possible = if kind == NO_OP { length == 0 } else { length as usize <= ENTRY_BYTES_MAX };
-        let (term, prev_term) = (u64::from_be_bytes(*term), u64::from_be_bytes(*prev_term));
+        let term = u64::from_be_bytes(*term);
+        let prev_term = u64::from_be_bytes(*prev_term);
         let head = RecordHeader { term, prev_term, kind, length, digest: *digest };
         (kind <= CHANGE && is_possible).then_some((head, front))
     }

@@ -87,8 +87,9 @@ impl SledDb {
 
     /// Closes and reopens the database, which is the only way to empty sled's cache.
     pub fn reopen(self) -> Result<SledDb, StoreError> {
-        let (sled_dir, data_dir, is_durable) =
-            (self.handle_path.with_file_name(""), self.tree.dir.clone(), self.is_durable);
+        let sled_dir = self.handle_path.with_file_name("");
+        let data_dir = self.tree.dir.clone();
+        let is_durable = self.is_durable;
         drop(self);
         Self::open_as(&sled_dir, &data_dir, is_durable)
     }
@@ -261,7 +262,9 @@ fn remove_unfinished(sled_dir: &Path) -> Result<(), StoreError> {
 pub(crate) fn check_readable(sled_dir: &Path) -> Result<(), StoreError> {
     let path = sled_dir.join("db");
     let read = || {
-        let (file, mut buffer, mut offset) = (File::open(&path)?, vec![0; 1 << 20], 0);
+        let file = File::open(&path)?;
+        let mut buffer = vec![0; 1 << 20];
+        let mut offset = 0;
         loop {
             match file.read_at(&mut buffer, offset) {
                 Ok(0) => return Ok(()),

@@ -31,7 +31,8 @@ pub fn open(dir: &Path) -> Result<(SledStore, SledReader, Opened), StoreError> {
 
 /// Transfers, holds and refunds, with new terms, no-ops and member changes in between.
 pub fn chain(last: Index) -> ModelLog {
-    let (mut chain, mut term) = (ModelLog::new(), 0);
+    let mut chain = ModelLog::new();
+    let mut term = 0;
     for index in 1..=last {
         // Every other election is followed by a second one at once.
         if index % 7 == 1 || index % 14 == 9 {
@@ -136,7 +137,8 @@ pub fn assert_knows_ids(chain: &ModelLog, reader: &impl Reader, opened: &Opened)
 
 /// Asserts that a start recovered every record up to `acknowledged`, its vote, and the right state.
 pub fn assert_contains(chain: &ModelLog, acknowledged: Index, reader: &SledReader, opened: &Opened) {
-    let (last, hard) = (opened.durable.last_index, opened.durable.hard);
+    let last = opened.durable.last_index;
+    let hard = opened.durable.hard;
     assert!(last >= acknowledged, "record {acknowledged} was acknowledged, but the log ends at {last}");
     assert!(hard.term >= chain.record(last).term && hard.vote == Some(NodeId(2)), "{hard:?}");
     assert_eq!(opened.peers.get(&NodeId(3)), Some(&77));

@@ -117,11 +117,13 @@ impl ModelLog {
     /// A hold that expires two blocks later, and one that stays open, is captured or is voided.
     pub fn holds(&mut self) -> Vec<Request> {
         let mut hold = |timeout_ms| {
-            let (from, to) = (Account::parse("alice").unwrap(), Account::parse("bob").unwrap());
+            let from = Account::parse("alice").unwrap();
+            let to = Account::parse("bob").unwrap();
             let amount = Amount::new(2).unwrap().into();
             self.request(Operation::Pending { from, to, amount, timeout_ms, memo: String::new(), four_eyes: false })
         };
-        let (short, long) = (hold(2), hold(1_000));
+        let short = hold(2);
+        let long = hold(1_000);
         let pending = long.id.clone();
         let end = match self.next_id % 3 {
             0 => return vec![short, long],
@@ -135,12 +137,12 @@ impl ModelLog {
     pub fn refunded(&mut self) -> Vec<Request> {
         let payment = self.transfer("dinner").by(Author::parse("ann").ok()).dated(Day::new(1970, 1, 1)).unwrap();
         let Request { id, date, operation, .. } = payment.clone();
-        let (original, amount) = (
-            Box::new(Original { metadata: Default::default(), id, date, operation }),
-            Some(Amount::new(1).unwrap().into()),
-        );
+        let original = Box::new(Original { metadata: Default::default(), id, date, operation });
+        let amount = Some(Amount::new(1).unwrap().into());
         let refund = self.request(Operation::Reverse { original, amount, memo: String::new() });
-        let (account, asset, overdraft) = (Account::parse("bob").unwrap(), Asset::NONE, self.next_id);
+        let account = Account::parse("bob").unwrap();
+        let asset = Asset::NONE;
+        let overdraft = self.next_id;
         vec![payment, refund, self.request(Operation::Overdraft { account, asset, overdraft })]
     }
 

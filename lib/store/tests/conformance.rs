@@ -271,7 +271,8 @@ fn run<B: Backend>(steps: &[Step]) {
                     opened.applied,
                     model.applied
                 );
-                (model.applied, known) = (opened.applied, opened.applied);
+                model.applied = opened.applied;
+                known = opened.applied;
                 model.check_opened(&reader, &opened);
             }
             other => store.write(&model.batch(other)).unwrap(),

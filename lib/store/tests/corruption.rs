@@ -107,15 +107,18 @@ fn flipped_bits_are_detected_or_harmless() {
         })
         .collect();
     let mut rng = ChaCha12Rng::seed_from_u64(20);
-    let (mut detected, mut harmless) = (0, 0);
+    let mut detected = 0;
+    let mut harmless = 0;
     let rounds = common::rounds(60, 200);
     for round in 0..rounds {
         let dir = base.path().join("corrupt");
         common::copy_tree(&intact, &dir);
         // Mostly sled's file, which holds almost everything.
         let (name, used) = &files[if round % 10 < 7 { 2 } else { [0, 1, 3, 4][round as usize % 4] }];
-        let (at, bit) = (rng.random_range(0..*used), rng.random_range(0..8));
-        let (file, mut byte) = (fs::File::options().read(true).write(true).open(dir.join(name)).unwrap(), [0]);
+        let at = rng.random_range(0..*used);
+        let bit = rng.random_range(0..8);
+        let file = fs::File::options().read(true).write(true).open(dir.join(name)).unwrap();
+        let mut byte = [0];
         file.read_exact_at(&mut byte, at).unwrap();
         file.write_all_at(&[byte[0] ^ (1 << bit)], at).unwrap();
         match open(&dir) {
@@ -226,7 +229,8 @@ fn stale_incarnation_table_is_corruption() {
 #[test]
 fn foreign_watermark_is_corruption() {
     let base = tempfile::tempdir().unwrap();
-    let (one, two) = (base.path().join("one"), base.path().join("two"));
+    let one = base.path().join("one");
+    let two = base.path().join("two");
     SledStore::create(&one, &common::meta(), &common::genesis()).unwrap();
     let mut other = common::meta();
     other.incarnation = 43;
@@ -239,8 +243,9 @@ fn foreign_watermark_is_corruption() {
 #[test]
 fn foreign_sled_files_are_corruption() {
     let base = tempfile::tempdir().unwrap();
-    let (one, two, other) =
-        (base.path().join("one"), base.path().join("two"), Meta { incarnation: 43, ..common::meta() });
+    let one = base.path().join("one");
+    let two = base.path().join("two");
+    let other = Meta { incarnation: 43, ..common::meta() };
     populate(&one);
     populate_as(&other, &two);
     fs::remove_file(two.join("sled/db")).unwrap();
@@ -381,7 +386,8 @@ fn foreign_block_is_corruption() {
 /// Encodes a small record as specified in lib/store/src/record.rs.
 fn stored(record: &Record, before: u64) -> Vec<u8> {
     let entry = record.entry.as_deref().unwrap_or_default();
-    let (kind, length) = ([u8::from(record.entry.is_some())], (entry.len() as u32).to_be_bytes());
+    let kind = [u8::from(record.entry.is_some())];
+    let length = (entry.len() as u32).to_be_bytes();
     let head = [&record.term.to_be_bytes()[..], &before.to_be_bytes(), &kind, &length].concat();
     let digest = Hash::of(&[b"raftbank/record/1\n", &record.index.to_be_bytes(), &head, entry]);
     [&head[..], &digest.0, entry].concat()

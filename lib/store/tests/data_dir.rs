@@ -25,7 +25,8 @@ fn format_of(dir: &Path) -> u8 {
 #[test]
 fn new_directory_has_the_format_of_its_first_level() {
     for (level, format) in [(2, 9), (3, 10), (4, 11)] {
-        let (base, genesis) = (tempfile::tempdir().unwrap(), common::genesis_at(level));
+        let base = tempfile::tempdir().unwrap();
+        let genesis = common::genesis_at(level);
         SledStore::create(base.path(), &Meta { cluster_id: genesis.hash(), ..common::meta() }, &genesis).unwrap();
         assert_eq!(format_of(base.path()), format);
     }

@@ -111,7 +111,8 @@ impl Disk {
     }
 
     pub fn image(&self, crash: Crash) -> Image {
-        let (mut image, mut dirs) = (Vec::new(), vec![(PathBuf::new(), Inode::open(&self.root).unwrap())]);
+        let mut image = Vec::new();
+        let mut dirs = vec![(PathBuf::new(), Inode::open(&self.root).unwrap())];
         while let Some((dir, node)) = dirs.pop() {
             let entries = match crash {
                 Crash::NamesLost => self.dirs.get(&node.inode).map(|(_, entries)| entries.clone()).unwrap_or_default(),

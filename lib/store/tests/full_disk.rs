@@ -56,9 +56,11 @@ fn run(dir: &Path, chain: &ModelLog, last: Index, acknowledged: &mut Index) -> R
     let mut applied = opened.applied;
     for index in opened.durable.last_index + 1..=last {
         aged::append(&mut store, chain, applied, index)?;
-        (applied, *acknowledged) = (index - 1, index);
+        applied = index - 1;
+        *acknowledged = index;
     }
-    let (index, deadline) = (reader.index(), Instant::now() + Duration::from_secs(60));
+    let index = reader.index();
+    let deadline = Instant::now() + Duration::from_secs(60);
     index.view_through(reader.applied().1 - 1).map_err(of_index)?;
     while !index.is_idle(SMALL.index) {
         index.archived().map_err(of_index)?;
@@ -89,7 +91,8 @@ fn run_with(
         if matches!(op, Op::Read | Op::Remove) {
             return Ok(());
         }
-        let (kind, mut seen) = (kind(op, path), seen.lock().unwrap());
+        let kind = kind(op, path);
+        let mut seen = seen.lock().unwrap();
         let number = seen.iter().filter(|point| point.0 == kind).count();
         seen.push((kind.clone(), number));
         match &fault {
@@ -112,7 +115,8 @@ fn fail_each(original: &Path, chain: &ModelLog, last: Index) -> BTreeSet<String>
     let (result, _, points) = run_with(aged::copy_of(original).path(), chain, last, None);
     result.unwrap();
     let indexed = segments(original).into_iter().map(|(_, last)| last).max();
-    let (every, mut failures) = (common::rounds(53, 1) as usize, 0);
+    let every = common::rounds(53, 1) as usize;
+    let mut failures = 0;
     for (number, point) in points.iter().enumerate() {
         // The libraries hide the error numbers of temporary files.
         let is_sampled = number % every == 0 || point.1 == 0 && point.0.ends_with("/temporary");
@@ -124,7 +128,8 @@ fn fail_each(original: &Path, chain: &ModelLog, last: Index) -> BTreeSet<String>
         for is_persistent in [true, false].into_iter().take(if is_sampled { common::rounds(1, 2) as usize } else { 0 })
         {
             let errno = errnos[(number + usize::from(is_persistent)) % errnos.len()];
-            let (dir, fault) = (aged::copy_of(original), Fault { point: point.clone(), errno, is_persistent });
+            let dir = aged::copy_of(original);
+            let fault = Fault { point: point.clone(), errno, is_persistent };
             let (result, acknowledged, _) = run_with(dir.path(), chain, last, Some(fault.clone()));
             let case = format!("{fault:?}: {result:?}");
             match &result {

@@ -7,12 +7,14 @@ use std::{fs, sync::mpsc};
 
 #[test]
 fn lagging_indexer_is_reported_and_delays_only_unindexed_records() {
-    let (chain, last) = (aged::chain(24), 24);
+    let chain = aged::chain(24);
+    let last = 24;
     let dir = aged::directory(SMALL, &chain, 1);
     let (mut store, reader, _) = aged::open(dir.path()).unwrap();
     assert_eq!(reader.index().lag(), None);
     // The indexer blocks in its first flush, until `release` is dropped.
-    let ((release, released), (block, blocked)) = (mpsc::channel::<()>(), mpsc::channel());
+    let (release, released) = mpsc::channel::<()>();
+    let (block, blocked) = mpsc::channel();
     let watch = syscalls::watch(&dir.path().join("index"), move |op, _| {
         if op == Op::Create && block.send(()).is_ok() {
             let _ = released.recv();

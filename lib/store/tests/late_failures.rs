@@ -167,7 +167,8 @@ fn run(nth: u64) -> Outcome {
         }
         thread::sleep(Duration::from_millis(10));
     }
-    let (mut stdout_text, mut stderr_text) = (String::new(), String::new());
+    let mut stdout_text = String::new();
+    let mut stderr_text = String::new();
     child.stdout.take().unwrap().read_to_string(&mut stdout_text).unwrap();
     child.stderr.take().unwrap().read_to_string(&mut stderr_text).unwrap();
     if stdout_text.lines().any(|line| line == "completed") {

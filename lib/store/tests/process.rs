@@ -87,7 +87,8 @@ fn writer_killed_during_seals_and_flushes_loses_no_synced_record() {
 fn kill_repeatedly(shell: &str, rounds: u64) -> u64 {
     let base = tempfile::tempdir().unwrap();
     SledStore::create(base.path(), &common::meta(), &common::genesis()).unwrap();
-    let (mut acknowledged, mut ranges) = (0, 0);
+    let mut acknowledged = 0;
+    let mut ranges = 0;
     for round in 0..rounds {
         let mut writer = child(shell, base.path());
         let lines = BufReader::new(writer.stdout.take().unwrap()).lines();

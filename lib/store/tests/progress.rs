@@ -14,7 +14,8 @@ use std::{
 
 #[test]
 fn rebuild_reports_progress_within_large_records_and_merges() {
-    let (mut chain, last) = (ModelLog::new(), 8);
+    let mut chain = ModelLog::new();
+    let last = 8;
     let mut noise = <rand_chacha::ChaCha8Rng as rand::SeedableRng>::seed_from_u64(1);
     for _ in 0..last {
         // Incompressible, so that the segments are as large as the blocks.
@@ -51,7 +52,8 @@ fn log_is_recovered_twice_only_after_a_reboot() {
     // As under `ProcSubset=pid`.
     let _hidden = syscalls::watch(Path::new("/proc/uptime"), |_, _| Err(Errno::NOENT));
     for (written, expected) in [(SystemTime::now(), 1), (UNIX_EPOCH, 2)] {
-        let (dir, (sender, copies)) = (aged::copy_of(original.path()), mpsc::channel());
+        let dir = aged::copy_of(original.path());
+        let (sender, copies) = mpsc::channel();
         fs::File::open(dir.path().join("mark")).unwrap().set_modified(written).unwrap();
         let _watch = syscalls::watch(dir.path(), move |op, path| {
             if op == Op::Create && path == Path::new("sled") {

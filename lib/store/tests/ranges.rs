@@ -35,7 +35,8 @@ fn assert_corrupt(dir: &Path, case: &str) {
 #[test]
 fn all_readers_agree_across_ranges() {
     let chain = aged::chain(LAST);
-    let (dir, records) = (aged::directory(SMALL, &chain, LAST), chain.records(0));
+    let dir = aged::directory(SMALL, &chain, LAST);
+    let records = chain.records(0);
     assert!(ranges(dir.path()).len() >= 4);
     let before = common::snapshot(dir.path());
     let copy = SledStore::open_copy(dir.path()).unwrap();
@@ -51,7 +52,8 @@ fn all_readers_agree_across_ranges() {
     let (_store, reader, _) = aged::open(dir.path()).unwrap();
     assert!(reader.scrub(&mut |_| true).unwrap() == Some(0) && reader.audit(&mut || true).unwrap());
     for (from, bytes_max) in (0..=LAST).flat_map(|from| [0, 700, 3_000].map(|bytes_max| (from, bytes_max))) {
-        let (mut expected, mut bytes) = (chain.records(from), 0);
+        let mut expected = chain.records(from);
+        let mut bytes = 0;
         let fitting = expected.iter().take_while(|record| {
             bytes += record.entry.as_ref().map_or(0, |entry| entry.len());
             bytes <= bytes_max
@@ -91,7 +93,8 @@ fn either_slot_of_the_watermark_suffices_right_after_a_seal() {
     });
     drop((store, reader));
     for slot in [0, 4096] {
-        let (copy, mut watermark) = (aged::copy_of(dir.path()), fs::read(dir.path().join("mark")).unwrap());
+        let copy = aged::copy_of(dir.path());
+        let mut watermark = fs::read(dir.path().join("mark")).unwrap();
         watermark[slot] ^= 1;
         fs::write(copy.path().join("mark"), watermark).unwrap();
         aged::assert_recovers(copy.path(), &chain, last.unwrap(), &format!("the slot at {slot} is corrupt"));
@@ -158,7 +161,8 @@ fn old_active_range_is_rejected_even_with_its_watermark() {
     let newer = aged::copy_of(older.path());
     aged::run(newer.path(), SMALL, &chain, LAST, drop).unwrap();
     for names in [&["sled"][..], &["sled", "mark"], &["sled", "mark", "index"]] {
-        let (dir, older) = (aged::copy_of(newer.path()), aged::copy_of(older.path()));
+        let dir = aged::copy_of(newer.path());
+        let older = aged::copy_of(older.path());
         names.iter().for_each(|name| swap(&dir.path().join(name), &older.path().join(name)));
         assert_corrupt(dir.path(), &format!("{names:?}"));
     }

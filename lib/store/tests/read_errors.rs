@@ -35,9 +35,11 @@ fn with_a_lagging_watermark(chain: &ModelLog) -> TempDir {
 fn fail_each_read(original: &Path, chain: &ModelLog, written: SystemTime, every: u64, is_hit: fn(&Path) -> bool) {
     for (is_persistent, every) in [(false, every), (true, every * common::rounds(3, 1))] {
         for nth in (0..).step_by(every as usize) {
-            let (dir, (sender, receiver)) = (aged::copy_of(original), mpsc::channel());
+            let dir = aged::copy_of(original);
+            let (sender, receiver) = mpsc::channel();
             fs::File::open(dir.path().join("mark")).unwrap().set_modified(written).unwrap();
-            let (mut reads, mut bad) = (0, None);
+            let mut reads = 0;
+            let mut bad = None;
             let watch = syscalls::watch(dir.path(), move |op, path| {
                 if op != Op::Read || !is_hit(path) {
                     return Ok(());

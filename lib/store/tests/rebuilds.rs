@@ -41,7 +41,8 @@ fn missing_or_corrupt_index_file_is_rebuilt() {
     let files: Vec<_> = files.into_iter().filter(|(_, bytes)| !bytes.is_empty()).collect();
     assert!(files.len() >= 6);
     for (number, (path, mut bytes)) in files.into_iter().enumerate().step_by(common::rounds(2, 1) as usize) {
-        let (dir, name) = (aged::copy_of(intact.path()), Path::new(&path).strip_prefix(intact.path()).unwrap());
+        let dir = aged::copy_of(intact.path());
+        let name = Path::new(&path).strip_prefix(intact.path()).unwrap();
         match number % 3 {
             0 => bytes.clear(),
             1 => bytes.truncate(bytes.len() / 2),

@@ -18,7 +18,8 @@ const HOLE_BYTES_MIN: usize = 1 << 20;
 /// Like `pwrite`, but a long run of zeros becomes a hole if the file system supports that.
 pub fn write_at(file: BorrowedFd<'_>, bytes: &[u8], offset: u64) -> Result<usize, Errno> {
     let is_padding = bytes.len() >= HOLE_BYTES_MIN && bytes.chunks(ZEROS.len()).all(|page| ZEROS.starts_with(page));
-    let (hole, length) = (FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, bytes.len() as u64);
+    let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+    let length = bytes.len() as u64;
     if is_padding && fallocate(file, hole, offset, length).is_ok() {
         // Writing the last byte extends the file, or fails at the file size limit.
         return rustix::io::pwrite(file, &[0], offset + length - 1).map(|_| bytes.len());
@@ -28,7 +29,8 @@ pub fn write_at(file: BorrowedFd<'_>, bytes: &[u8], offset: u64) -> Result<usize
 
 /// Returns the offset and contents of each part of the file that is not a hole.
 pub fn extents(file: &File) -> Vec<(u64, Vec<u8>)> {
-    let (mut extents, mut end) = (Vec::new(), 0);
+    let mut extents = Vec::new();
+    let mut end = 0;
     loop {
         let start = match seek(file, SeekFrom::Data(end)) {
             Err(Errno::NXIO) => return extents,
@@ -43,7 +45,8 @@ pub fn extents(file: &File) -> Vec<(u64, Vec<u8>)> {
 
 /// Like `fs::copy`, but keeps holes.
 pub fn copy(from: &Path, to: &Path) {
-    let (source, target) = (File::open(from).unwrap(), File::create(to).unwrap());
+    let source = File::open(from).unwrap();
+    let target = File::create(to).unwrap();
     let metadata = source.metadata().unwrap();
     target.set_len(metadata.len()).unwrap();
     extents(&source).iter().for_each(|(offset, bytes)| target.write_all_at(bytes, *offset).unwrap());

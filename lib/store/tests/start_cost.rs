@@ -20,7 +20,8 @@ fn cost(chain: &ModelLog, last: u64) -> (Option<u64>, u64) {
     let dir = aged::directory(LIMITS, chain, last);
     // The index may have been stopped just before a flush.
     SledStore::open_watched(dir.path(), &common::expected(), LIMITS, |_| ()).unwrap().0.close().unwrap();
-    let (before, mut replayed) = (bytes_read(), 0);
+    let before = bytes_read();
+    let mut replayed = 0;
     let count = |progress| {
         if let Progress::Reading { done: 0, total, .. } = progress {
             replayed += total.unwrap();
@@ -33,12 +34,15 @@ fn cost(chain: &ModelLog, last: u64) -> (Option<u64>, u64) {
 
 #[test]
 fn startup_cost_does_not_grow_with_the_chain() {
-    let (mut chain, short, long) = (ModelLog::new(), 50, common::rounds(400, 2_000));
+    let mut chain = ModelLog::new();
+    let short = 50;
+    let long = common::rounds(400, 2_000);
     for _ in 0..long {
         let request = chain.put("key", VALUE_BYTES as usize);
         chain.block(1, vec![request]);
     }
-    let (few, many) = (cost(&chain, short), cost(&chain, long));
+    let few = cost(&chain, short);
+    let many = cost(&chain, long);
     println!("{short} blocks: {few:?}; {long} blocks: {many:?}");
     // One range, and two flushes.
     assert!(few.1.max(many.1) <= 32 + 2 * 16);

@@ -37,8 +37,12 @@ fn assert_covers(steps: &[(Op, PathBuf)]) {
 
 fn crash_at_each_step(dir: &Path, chain: &ModelLog, last: Index) {
     let every = common::rounds(37, 1);
-    let (acknowledged, (sender, receiver)) = (Arc::new(AtomicU64::new(BEFORE)), mpsc::channel());
-    let (mut disk, mut step, mut follows_rename, seen) = (Disk::new(dir), 0, false, Arc::clone(&acknowledged));
+    let acknowledged = Arc::new(AtomicU64::new(BEFORE));
+    let (sender, receiver) = mpsc::channel();
+    let mut disk = Disk::new(dir);
+    let mut step = 0;
+    let mut follows_rename = false;
+    let seen = Arc::clone(&acknowledged);
     let watch = syscalls::watch(dir, move |op, path| {
         if !matches!(op, Op::Read | Op::Open) {
             // The renames are the commit points.
@@ -46,7 +50,8 @@ fn crash_at_each_step(dir: &Path, chain: &ModelLog, last: Index) {
             let crashes = crashes.filter(|(_, shift)| follows_rename || (step + 12 * shift) % every == 0);
             let images: Vec<_> = crashes.map(|(crash, _)| (crash, disk.image(crash))).collect();
             sender.send(((op, path.to_owned()), seen.load(SeqCst), images)).unwrap();
-            (step, follows_rename) = (step + 1, op == Op::Rename && !path.to_string_lossy().contains("snap."));
+            step += 1;
+            follows_rename = op == Op::Rename && !path.to_string_lossy().contains("snap.");
         }
         if op == Op::Sync {
             disk.sync(path);
@@ -72,7 +77,8 @@ fn fail_at_each_step(original: &Path, chain: &ModelLog, last: Index) {
     let every = common::rounds(47, 1) as usize;
     for (is_full, first) in [(true, 0), (false, every / 2)] {
         for nth in (first..).step_by(every) {
-            let (dir, (sender, receiver)) = (aged::copy_of(original), mpsc::channel());
+            let dir = aged::copy_of(original);
+            let (sender, receiver) = mpsc::channel();
             let mut step = 0;
             let watch = syscalls::watch(dir.path(), move |op, path| {
                 if matches!(op, Op::Read | Op::Open) || is_full && op == Op::Remove {

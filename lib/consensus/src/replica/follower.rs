@@ -56,7 +56,8 @@ impl Replica {
         self.leader_heard = Some(self.now);
         self.reset_election_timer();
 
-        let (round, carries) = (append.round, !append.records.is_empty());
+        let round = append.round;
+        let carries = !append.records.is_empty();
         let committed = self.log.commit();
         match self.log.term_at(append.prev_index) {
             Some(own) if own == append.prev_term => self.accept_append(append),

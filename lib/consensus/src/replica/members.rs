@@ -112,7 +112,8 @@ impl Configurations {
     pub fn first_invalid_change(&self, previous: (Index, Term), records: &[Record]) -> Option<Index> {
         let before = self.all.iter().take_while(|(index, _)| *index <= previous.0).last();
         // If the committed configuration is newer than these records, the log has them already.
-        let (mut members, mut term) = (before.map(|(_, members)| members), previous.1);
+        let mut members = before.map(|(_, members)| members);
+        let mut term = previous.1;
         for record in records {
             if let Some(next) = &record.members {
                 // A refounding jumps to a single voter. Only members that joined later can receive that record.
@@ -156,7 +157,8 @@ impl Replica {
     /// Updates the peers after a configuration change.
     pub(super) fn members_changed(&mut self) {
         self.peers = self.configs.peers();
-        let (next, now) = (self.log.last_index() + 1, self.now);
+        let next = self.log.last_index() + 1;
+        let now = self.now;
         let RoleState::Leader(leader) = &mut self.state else { return };
         leader.peers.retain(|id, _| self.peers.contains(id));
         for id in &self.peers {

@@ -28,7 +28,8 @@ pub(super) struct Fetching {
 impl Replica {
     /// Returns whether a voter's log is more recent than this node's, and if so starts fetching it.
     pub(super) fn lacks_records(&mut self) -> bool {
-        let (own, timeout) = (self.log.end(), self.fetch_timeout());
+        let own = self.log.end();
+        let timeout = self.fetch_timeout();
         let RoleState::Candidate(election) = &mut self.state else { return false };
         let asked = election.fetching.as_ref().map(|fetching| fetching.from);
         let best = rules::log_to_adopt(&election.granted, asked);

@@ -56,7 +56,8 @@ impl Replica {
     fn successors(&self) -> Vec<NodeId> {
         let RoleState::Leader(leader) = &self.state else { return Vec::new() };
         let target = leader.transfer.as_ref().and_then(|transfer| transfer.target);
-        let (window, voters) = (u64::from(self.timers.election_ticks_max), self.configs.others());
+        let window = u64::from(self.timers.election_ticks_max);
+        let voters = self.configs.others();
         let mut peers: Vec<_> = leader
             .peers
             .iter()
@@ -82,7 +83,8 @@ impl Replica {
 
     /// Times out the transfer, or its current recipient.
     pub(super) fn transfer_tick(&mut self) {
-        let (now, timeout) = (self.now, u64::from(self.timers.election_ticks_max.div_ceil(2)));
+        let now = self.now;
+        let timeout = u64::from(self.timers.election_ticks_max.div_ceil(2));
         let RoleState::Leader(leader) = &mut self.state else { return };
         let Some(transfer) = &mut leader.transfer else { return };
         if now >= transfer.until {
@@ -101,7 +103,9 @@ impl Replica {
         if !self.is_transferring() {
             return;
         }
-        let (end, now, successors) = (self.log.end(), self.now, self.successors());
+        let end = self.log.end();
+        let now = self.now;
+        let successors = self.successors();
         let RoleState::Leader(leader) = &mut self.state else { return };
         let Leader { peers, transfer: Some(transfer), .. } = &mut **leader else { return };
         let to = match transfer.notified {

@@ -53,7 +53,8 @@ impl World {
         members: Option<Members>,
     ) -> StepResult {
         let status = self.engine(node)?.status();
-        let (term, last_index) = (term.unwrap_or(status.term), last.unwrap_or(status.last_index));
+        let term = term.unwrap_or(status.term);
+        let last_index = last.unwrap_or(status.last_index);
         let entry = Entry::from(format!("{text:.<bytes$}").into_bytes());
         self.step(
             node,

@@ -122,7 +122,8 @@ impl World {
 
     /// Asserts that a message promises only what is durable, as an independent check of `gated`.
     fn check_promise(&self, from: Name, message: &Message) {
-        let (durable, term) = (&self.nodes[from.0].disk.durable, message.term());
+        let durable = &self.nodes[from.0].disk.durable;
+        let term = message.term();
         match message.kind() {
             "vote" | "transfer-vote" => {
                 assert!(durable.hard.term >= term, "a vote is asked for in a term that is not durable")

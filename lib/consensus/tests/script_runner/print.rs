@@ -35,7 +35,8 @@ impl World {
 
     pub fn print_log(&mut self, node: Name) {
         let disk = &self.nodes[node.0].disk;
-        let (durable, visible) = (&disk.durable, disk.visible());
+        let durable = &disk.durable;
+        let visible = disk.visible();
         let same = durable.records.iter().zip(&visible.records).take_while(|(one, other)| one == other).count();
         let vote = durable.hard.vote.map_or("none".to_owned(), wire::name);
         let mut text = format!("n{} term={} vote={vote}", node.0 + 1, durable.hard.term);

@@ -80,7 +80,8 @@ impl World {
         let members: Vec<NodeId> = (0..nodes).map(|node| id(Name(node))).collect();
         self.founders = Members { voters: members[..voters].to_vec(), learners: Vec::new() };
         for node in &members {
-            let (id, seed) = (*node, node.position() as u64 * 1000);
+            let id = *node;
+            let seed = node.position() as u64 * 1000;
             let config = Config {
                 protocol: self.protocol,
                 id,
@@ -91,7 +92,9 @@ impl World {
                 piggybacks_commit: false,
             };
             let durable = Image { members: self.founders.clone(), ..Image::default() };
-            let (engine, disk, loads) = (None, Disk { durable, ..Disk::default() }, VecDeque::new());
+            let engine = None;
+            let disk = Disk { durable, ..Disk::default() };
+            let loads = VecDeque::new();
             self.nodes.push(Node { engine, disk, slow: false, config, loads, rejects: BTreeSet::new(), committed: 0 });
             self.open(name(*node));
         }

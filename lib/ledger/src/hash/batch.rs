@@ -34,7 +34,8 @@ impl Hash {
             full = [Padded::EMPTY; LANES];
             &mut full
         };
-        let (mut waiting, mut long) = (0, Vec::new());
+        let mut waiting = 0;
+        let mut long = Vec::new();
         for parts in messages {
             let length = parts.iter().map(|part| part.len()).sum();
             counts::hashed(length);
@@ -68,7 +69,8 @@ fn hash_long(mut messages: Vec<(usize, usize, &[&[u8]])>, hashes: &mut [Hash]) {
             group.iter().for_each(|(_, place, parts)| hashes[*place] = Hash::of_long(parts));
             continue;
         };
-        let (padded, mut found) = (Vec::from_iter(group.iter().map(|(.., parts)| padded_copy(parts))), Vec::new());
+        let padded = Vec::from_iter(group.iter().map(|(.., parts)| padded_copy(parts)));
+        let mut found = Vec::new();
         kernel(&INITIAL, &Vec::from_iter(padded.iter().map(|bytes| bytes.as_chunks().0)), &mut found);
         group.iter().zip(found).for_each(|((_, place, _), hash)| hashes[*place] = hash);
     }
@@ -163,7 +165,8 @@ pub(crate) struct Midstate {
 impl Midstate {
     pub(crate) fn new(bytes: &[u8]) -> Self {
         let (whole, rest) = bytes.as_chunks();
-        let (mut state, mut tail) = (INITIAL, Padded::EMPTY);
+        let mut state = INITIAL;
+        let mut tail = Padded::EMPTY;
         compress256(&mut state, whole);
         tail.set(&[rest, &[0; 8]], whole.len());
         Self { length: bytes.len(), state, tails: [tail; LANES], hashes: Vec::with_capacity(LANES) }
@@ -213,7 +216,8 @@ mod tests {
         for first in 0..=Padded::BYTES_MAX {
             let all: [_; LANES] = std::array::from_fn(|at| message(at, (first + 37 * at) % (Padded::BYTES_MAX + 1)));
             group.iter_mut().zip(&all).for_each(|(padded, bytes)| padded.set(&[bytes], 0));
-            let (mut fastest, mut portable) = (Vec::new(), Vec::new());
+            let mut fastest = Vec::new();
+            let mut portable = Vec::new();
             hash_group(&INITIAL, &group, &mut fastest);
             let lanes = group.each_ref().map(Padded::blocks);
             lanes.chunks(INTERLEAVED).for_each(|lanes| hash_interleaved(&INITIAL, lanes, &mut portable));
@@ -226,7 +230,8 @@ mod tests {
     fn long_messages_match_sha2_on_the_fastest_and_the_portable_path() {
         let lengths = (Padded::BYTES_MAX..Padded::BYTES_MAX + 200).chain([70_000, 3]).chain(9_000..9_040);
         let all = Vec::from_iter(lengths.enumerate().map(|(number, length)| message(number, length)));
-        let (mut fastest, mut portable) = (Vec::new(), Vec::new());
+        let mut fastest = Vec::new();
+        let mut portable = Vec::new();
         Hash::of_each(all.iter().map(|bytes| [&bytes[..]]), &mut fastest);
         all.iter().for_each(|bytes| hash_interleaved(&INITIAL, &[padded_copy(&[bytes]).as_chunks().0], &mut portable));
         assert_eq!(fastest, Vec::from_iter(all.iter().map(|bytes| expected(bytes))));

@@ -37,7 +37,8 @@ impl Padded {
         bytes[length..length + BLOCK_BYTES].fill(0);
         bytes[length] = 0x80;
         self.used = (length + PADDING_BYTES_MIN).div_ceil(BLOCK_BYTES);
-        let (end, bits) = (self.used * BLOCK_BYTES, 8 * (blocks_before * BLOCK_BYTES + length) as u64);
+        let end = self.used * BLOCK_BYTES;
+        let bits = 8 * (blocks_before * BLOCK_BYTES + length) as u64;
         bytes[end - 8..end].copy_from_slice(&bits.to_be_bytes());
     }
 

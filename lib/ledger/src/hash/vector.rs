@@ -49,7 +49,8 @@ fn hash<S: Simd>(simd: S, start: &[u32; 8], group: &[&Blocks], hashes: &mut Vec<
     unrolled!(at => state[at] = Words::splat(simd, start[at]); 0 1 2 3 4 5 6 7);
     for position in 0..longest(group) {
         // A lane whose message has ended hashes zeros, and masks out the result.
-        let (mut block, mut mask) = ([zero; LANES], [0; LANES]);
+        let mut block = [zero; LANES];
+        let mut mask = [0; LANES];
         unrolled!(lane => {
             let bytes = group.get(lane).and_then(|message| message.get(position));
             mask[lane] = if bytes.is_some() { u32::MAX } else { 0 };
@@ -59,7 +60,8 @@ fn hash<S: Simd>(simd: S, start: &[u32; 8], group: &[&Blocks], hashes: &mut Vec<
         let mask = Words::from_slice(simd, &mask);
         unrolled!(at => state[at] += sums[at] & mask; 0 1 2 3 4 5 6 7);
     }
-    let (rows, mut bytes) = (shuffle(shuffle(shuffle(state))), [[0; 64]; 8]);
+    let rows = shuffle(shuffle(shuffle(state)));
+    let mut bytes = [[0; 64]; 8];
     unrolled!(at => rows[at].swap_bytes().to_bytes().store_slice(&mut bytes[at]); 0 1 2 3 4 5 6 7);
     hashes.extend(bytes.as_flattened().as_chunks().0[..group.len()].iter().copied().map(Hash));
 }
@@ -81,7 +83,8 @@ fn rounds<S: Simd>(mut state: [Words<S>; 8], mut schedule: [Words<S>; 16]) -> [W
     for (pass, constants) in ROUND_CONSTANTS.as_chunks::<16>().0.iter().enumerate() {
         if pass > 0 {
             unrolled!(at => {
-                let (early, late) = (schedule[(at + 1) % 16], schedule[(at + 14) % 16]);
+                let early = schedule[(at + 1) % 16];
+                let late = schedule[(at + 14) % 16];
                 let sigma0 = rotate(early, 7) ^ rotate(early, 18) ^ (early >> 3);
                 let sigma1 = rotate(late, 17) ^ rotate(late, 19) ^ (late >> 10);
                 schedule[at] += sigma0 + schedule[(at + 9) % 16] + sigma1;
@@ -95,7 +98,8 @@ fn rounds<S: Simd>(mut state: [Words<S>; 8], mut schedule: [Words<S>; 16]) -> [W
 #[cfg_attr(not(test), inline(always))]
 #[cfg_attr(test, inline(never))]
 fn round<S: Simd>([a, b, c, d, e, f, g, h]: [Words<S>; 8], input: Words<S>) -> [Words<S>; 8] {
-    let (choice, majority) = (((f ^ g) & e) ^ g, (a & b) | (c & (a | b)));
+    let choice = ((f ^ g) & e) ^ g;
+    let majority = (a & b) | (c & (a | b));
     let first = h + input + choice + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25));
     let second = majority + (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22));
     [first + second, a, b, c, d + first, e, f, g]
@@ -131,7 +135,8 @@ mod tests {
     fn assert_matches_sha2(prefix: &[[u8; BLOCK_BYTES]], lengths: &[usize]) {
         let mut start = INITIAL;
         compress256(&mut start, prefix);
-        let (mut group, mut wanted) = (vec![Padded::EMPTY; lengths.len()], vec![Hash::ZERO]);
+        let mut group = vec![Padded::EMPTY; lengths.len()];
+        let mut wanted = vec![Hash::ZERO];
         for (lane, (padded, length)) in group.iter_mut().zip(lengths).enumerate() {
             let bytes: Vec<u8> = (0..*length).map(|at| (lane * 11 + at * 7) as u8).collect();
             padded.set(&[&bytes], prefix.len());

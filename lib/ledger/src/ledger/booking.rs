@@ -33,7 +33,8 @@ impl Overlay<'_> {
             outcome,
             |id| hold.or_else(|| named.get(id).map(HoldRef::from)),
             |line| {
-                let (from, to) = (self.slot(&line.from) as u32, self.slot(&line.to) as u32);
+                let from = self.slot(&line.from) as u32;
+                let to = self.slot(&line.to) as u32;
                 self.lines.push(BookedLine { entry: index, from, to, moved: moved(&line) });
             },
         );

@@ -155,11 +155,13 @@ impl Ledger {
     pub(super) fn changes_of(&self, height: u64, effects: Effects) -> Changes {
         let Effects { accounts, lines, values, members, assets, level, holds, refunds, controls, blinded, hold_ids: _ } =
             effects;
-        let (mut details, mut opens_accounts) = (Vec::new(), false);
+        let mut details = Vec::new();
+        let mut opens_accounts = false;
         let accounts = Vec::from_iter(accounts.rows().iter().enumerate().map(|(position, (name, slot))| {
             let number = slot.now().and_then(|_| self.registry.number(name, slot.number()));
             if number.is_none() || slot.has_new_terms {
-                let (existed, after) = (number.is_some(), slot.now().filter(|_| slot.is_changed));
+                let existed = number.is_some();
+                let after = slot.now().filter(|_| slot.is_changed);
                 details.push(Detail { slot: position as u32, name: name.clone(), existed, after });
                 opens_accounts |= !existed && slot.is_changed;
             }
@@ -193,7 +195,8 @@ impl Ledger {
         let finished = changes.finished_holds().map(|(id, _)| id);
         finished.chain(changes.refunds.keys()).for_each(|id| self.evictable.push(changes.height, id));
         self.adopt_seeds(changes);
-        let (registry, seed) = (&mut self.registry, changes.blinded.map(|(seed, _)| seed));
+        let registry = &mut self.registry;
+        let seed = changes.blinded.map(|(seed, _)| seed);
         for Detail { name, after, .. } in changes.opened.iter().map(|at| &changes.details[*at as usize]) {
             registry.accounts.open(name, after.expect("a new account has a state"));
         }
@@ -246,9 +249,10 @@ impl Ledger {
     /// Checks changes that were computed on another copy of this ledger, so that a corrupt copy cannot infect this one:
     /// each new balance must be the one here plus the lines, and each hold that changes must be open here.
     pub fn check_changes(&self, changes: &Changes) -> Result<(), Violation> {
-        let (accounts, holds) = (&self.registry.accounts, &self.registry.holds);
-        let (count, number_of) =
-            (accounts.len() as u32, |detail: &Detail| changes.accounts[detail.slot as usize].number);
+        let accounts = &self.registry.accounts;
+        let holds = &self.registry.holds;
+        let count = accounts.len() as u32;
+        let number_of = |detail: &Detail| changes.accounts[detail.slot as usize].number;
         let is_known = |detail: &Detail| accounts.find(&detail.name) == number_of(detail).filter(|_| detail.existed);
         let opened = changes.opened.iter().map(|at| number_of(&changes.details[*at as usize]));
         let end = count + changes.opened.len() as u32;

@@ -82,8 +82,10 @@ impl Ledger {
             attestation: None,
             movements: (self.level(parents) >= LEVEL_MOVEMENTS).then(MovementTree::default),
         };
-        let (mut decisions, mut asked) = (Vec::with_capacity(capacity), fetched.asked.iter());
-        let (mut hashes, mut resolved) = (Vec::new(), Vec::new());
+        let mut decisions = Vec::with_capacity(capacity);
+        let mut asked = fetched.asked.iter();
+        let mut hashes = Vec::new();
+        let mut resolved = Vec::new();
         let local_day = utc_offset_s.map(|offset_s| Day::local(time_ms, offset_s));
         for submitted in batch.chunks(REQUESTS_PER_PASS) {
             let dated = local_day.map(|day| with_default_date(submitted, day));
@@ -116,7 +118,8 @@ impl Ledger {
             }
         }
         let Execution { overlay, body, blames, reductions, results, attestation, movements } = execution;
-        let (body, (mut effects, ids)) = (body.unwrap_or_default(), overlay.finish());
+        let body = body.unwrap_or_default();
+        let (mut effects, ids) = overlay.finish();
         let own_root = || root_of_body(blinding_seed, &body).expect("execution encoded these entries");
         let backfills = blinding_seed.is_some() && self.backfill(parents).is_none_or(|before| before.cursor.is_some());
         let tree = self.plan_tree(&mut effects, parents, height, blinding_seed);

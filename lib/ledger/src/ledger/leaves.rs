@@ -103,7 +103,8 @@ impl Ledger {
             self.blind(effects, parents, height, Blinding { seed, cursor });
         }
         // The last change to a key wins, so these override the backfill.
-        let (first, Effects { accounts, values, holds, refunds, .. }) = (changes.len(), &*effects);
+        let first = changes.len();
+        let Effects { accounts, values, holds, refunds, .. } = &*effects;
         changes.reserve_exact(accounts.rows().len() + values.len() + holds.rows.len() + refunds.len());
         put_account_leaves(accounts.rows(), &mut changes);
         changes.extend(values.iter().map(|(key, value)| leaf(value_key(key), Hash::of(&[value]), None)));
@@ -123,7 +124,8 @@ impl Ledger {
     pub(super) fn adopt_seeds(&mut self, changes: &Changes) {
         let Some((seed, backfill)) = changes.blinded else { return };
         self.backfill = Some(backfill);
-        let (values, holds) = (changes.values.keys().map(|key| value_key(key)), changes.holds.rows.keys());
+        let values = changes.values.keys().map(|key| value_key(key));
+        let holds = changes.holds.rows.keys();
         let keys = values.chain(holds.map(pending_key)).chain(changes.refunds.keys().map(returned_key));
         self.seeds.extend(keys.map(|key| (key, seed)));
     }
@@ -131,7 +133,8 @@ impl Ledger {
     /// Builds the state tree from the contents in memory and the `evicted` leaves. Hashes every leaf.
     pub fn build_tree(&self, evicted: Vec<Leaf>) -> Smt {
         // The last leaf for a key wins, and memory is newer than the archive.
-        let (mut leaves, registry) = (evicted, &self.registry);
+        let mut leaves = evicted;
+        let registry = &self.registry;
         leaves.extend(registry.accounts.with_seeds().map(|(account, state, seed)| {
             let key = account_key(account);
             leaf(key, state.hash(), self.seed_of(&key, seed))
@@ -167,7 +170,8 @@ impl Ledger {
 
     /// The salt of an account's leaf, if it has a blinded one.
     pub fn account_salt(&self, account: &Account) -> Option<Salt> {
-        let (accounts, key) = (&self.registry.accounts, account_key(account));
+        let accounts = &self.registry.accounts;
+        let key = account_key(account);
         Some(self.seed_of(&key, accounts.seed(accounts.find(account)?))?.leaf_salt(&key))
     }
 
@@ -186,7 +190,8 @@ impl Ledger {
 /// Appends the unblinded leaves of the accounts whose leaves a block replaces.
 fn put_account_leaves(accounts: &[(Account, Slot)], leaves: &mut Vec<Leaf>) {
     let capacity = accounts.len().min(PER_PASS);
-    let (mut keys, mut values) = (Vec::with_capacity(capacity), Vec::with_capacity(capacity));
+    let mut keys = Vec::with_capacity(capacity);
+    let mut values = Vec::with_capacity(capacity);
     let mut states = Messages::with_capacity(capacity, AccountState::BYTES_MAX);
     for accounts in accounts.chunks(PER_PASS) {
         let rewritten = || accounts.iter().filter(|(_, slot)| slot.is_changed && !slot.keeps_salt);

@@ -74,13 +74,16 @@ impl Slot {
     #[inline]
     pub fn load(&mut self, state: AccountState) {
         self.put(state);
-        (self.balance_before, self.presence) = (state.balance, Presence::Old);
+        self.balance_before = state.balance;
+        self.presence = Presence::Old;
     }
 
     /// Sets the current state, without marking the account as changed.
     #[inline]
     pub fn put(&mut self, AccountState { balance, asset, overdraft }: AccountState) {
-        (self.balance, self.asset, self.overdraft) = (balance, asset, overdraft);
+        self.balance = balance;
+        self.asset = asset;
+        self.overdraft = overdraft;
         if self.presence == Presence::Missing {
             self.presence = Presence::New;
         }

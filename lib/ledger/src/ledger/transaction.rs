@@ -70,9 +70,11 @@ impl RunningTransaction {
 impl Overlay<'_> {
     /// Leaves the result in [`Overlay::result`].
     pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
-        let (mut progress, parts) = (RunningTransaction::default(), transaction.refunded_parts());
+        let mut progress = RunningTransaction::default();
+        let parts = transaction.refunded_parts();
         for (number, step) in (0..).zip(&transaction.steps) {
-            (progress.step, progress.attempt) = (number, Attempt::Nothing);
+            progress.step = number;
+            progress.attempt = Attempt::Nothing;
             let effects = progress.effects.len();
             let result = self.step(request, transaction, step, &parts, &mut progress);
             let Err(refusal) = result.and_then(|()| progress.check_limit(request, step, effects)) else { continue };
@@ -144,7 +146,8 @@ impl Overlay<'_> {
             }
             Step::Draw { from, to, amount, .. } => self.draw(transaction, (from, to), *amount, progress),
             Step::Refund { request: payment, step, amount, force, .. } => {
-                let (original, parts) = (transaction.original(payment), parts.of(payment, *step));
+                let original = transaction.original(payment);
+                let parts = parts.of(payment, *step);
                 self.refund_step(&request.id, original, parts, (*amount, *force), progress)
             }
         }
@@ -189,7 +192,8 @@ impl Overlay<'_> {
         if !is_forced {
             return self.transfer(from, to, amount);
         }
-        let (result, payer) = (self.force(from, to, amount), self.slot(from));
+        let result = self.force(from, to, amount);
+        let payer = self.slot(from);
         if result == Err(Refusal::BalanceOverflow) && rules::is_too_deep(self, payer, amount) {
             progress.attempt = Attempt::Account(from.clone());
         }

@@ -76,7 +76,8 @@ fn refounding_leaves_one_member_and_a_new_cluster_id() {
     let mut members = three();
     members.change(&MemberChange::Remove { name: name("n1") }, 5).unwrap();
     members.change(&add("n4", 4), 6).unwrap();
-    let (genesis, identity) = (Hash([1; 32]), Hash([7; 32]));
+    let genesis = Hash([1; 32]);
+    let identity = Hash([7; 32]);
     assert_eq!(members.identity(genesis), genesis);
     let refound = |number| MemberChange::Refound { number, identity };
     assert_eq!(members.change(&refound(1), 7), Err(Refusal::UnknownMember));

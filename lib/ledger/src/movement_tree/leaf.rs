@@ -92,7 +92,8 @@ impl MovementLeaf {
     /// The leaf of an account in an entry or, without an account, that of a single capture. `None` if there is no such
     /// leaf. `hold` is the one that a single capture or void has ended.
     pub fn of(index: u32, entry: &Entry, hold: Option<&Pending>, account: Option<&Account>) -> Option<Self> {
-        let (request, mut movements) = (&entry.request, MovementRecord::all_of(entry, hold));
+        let request = &entry.request;
+        let mut movements = MovementRecord::all_of(entry, hold);
         let subject = match account {
             Some(account) => {
                 movements.retain(|MovementRecord { leg, .. }| leg.from == *account || leg.to == *account);

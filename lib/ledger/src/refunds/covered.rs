@@ -46,7 +46,9 @@ impl Covered {
     }
 
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (start, end, left) = (reader.u64("start")?, reader.u64("end")?, reader.u64("left")?);
+        let start = reader.u64("start")?;
+        let end = reader.u64("end")?;
+        let left = reader.u64("left")?;
         if start == 0 || start.checked_add(left).is_none_or(|used| used > end) {
             return Err(DecodeError::field("covered", "the remainder does not fit between start and end"));
         }

@@ -151,7 +151,8 @@ impl Original {
         if !(is_payment || in_transaction && matches!(verb, Verb::Post | Verb::Transaction)) {
             return Err(DecodeError::field("original", "it is not a refundable payment"));
         }
-        let (date, metadata) = (Day::read(reader)?, metadata(reader, has_metadata)?);
+        let date = Day::read(reader)?;
+        let metadata = metadata(reader, has_metadata)?;
         Ok(Self { id, date, metadata, operation: Operation::read(verb, reader)? })
     }
 }
@@ -211,7 +212,8 @@ pub(super) fn put_transfer(out: &mut Vec<u8>, from: &Account, to: &Account, amou
 
 #[inline(always)]
 pub(super) fn leg(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
-    let (from, to) = (account(reader, "from")?, account(reader, "to")?);
+    let from = account(reader, "from")?;
+    let to = account(reader, "to")?;
     Ok(Leg { from, to, amount: Money::read(reader)?, memo: memo(reader)? })
 }
 

@@ -26,7 +26,8 @@ impl Metadata {
         let invalid = |why: String| Err(DecodeError::field("metadata", why));
         let mut all = BTreeMap::new();
         for (key, value) in pairs {
-            let (key, value): (String, String) = (key.into(), value.into());
+            let key: String = key.into();
+            let value: String = value.into();
             if all.len() == METADATA_PAIRS_MAX {
                 return invalid(format!("at most {METADATA_PAIRS_MAX} pairs are allowed"));
             }

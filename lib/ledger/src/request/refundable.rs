@@ -142,7 +142,8 @@ impl<'a> RefundBalance<'a> {
                 let (paid, caps) = match capture {
                     None => (hold.posted, vec![of_hold]),
                     Some((offset, paid)) => {
-                        let (mut own, mut of_hold) = (own(paid)?, RefundCap { share: None, ..of_hold });
+                        let mut own = own(paid)?;
+                        let mut of_hold = RefundCap { share: None, ..of_hold };
                         if let Some(total) = totals(id)
                             && let Some(covered) = total.covered.as_ref().filter(|covered| covered.includes(offset))
                         {
@@ -179,7 +180,8 @@ impl<'a> RefundBalance<'a> {
 
     /// Divides a refund of at most [`RefundBalance::left`] among the payers. The last payer is repaid first.
     pub fn split(&self, mut units: u64) -> Vec<(&Account, Money)> {
-        let (mut shares, mut unpaid) = (Vec::new(), self.left);
+        let mut shares = Vec::new();
+        let mut unpaid = self.left;
         // What is left to refund therefore belongs to the first payers.
         let owed = self.paid.iter().map(|(payer, paid)| {
             let owed = unpaid.min(*paid);

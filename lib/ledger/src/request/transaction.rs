@@ -134,7 +134,9 @@ impl Transaction {
 
     /// The payments that its steps refund, and the holds behind the posts among them, each once.
     pub fn refunded_ids(&self) -> Vec<&RequestId> {
-        let (parts, mut ids, mut seen) = (self.refunded_parts(), Vec::new(), BTreeSet::new());
+        let parts = self.refunded_parts();
+        let mut ids = Vec::new();
+        let mut seen = BTreeSet::new();
         for step in &self.steps {
             let Step::Refund { request, step, .. } = step else { continue };
             let holds = parts.of(request, *step).iter().filter_map(|(_, part)| part.hold());

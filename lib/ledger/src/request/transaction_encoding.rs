@@ -171,7 +171,8 @@ impl Transaction {
         self.originals = (0..count).map(|_| Original::read(reader, true)).collect::<Result<_, _>>()?;
         for _ in 0..reader.u16("effects")? {
             let [step, part] = reader.array("effect")?;
-            let (from, to) = (account(reader, "from")?, account(reader, "to")?);
+            let from = account(reader, "from")?;
+            let to = account(reader, "to")?;
             self.effects.push(Effect { step, part, from, to, amount: Money::read(reader)? });
         }
         let step = reader.u8("refused step")?;

@@ -18,7 +18,8 @@ const NO_CHILD: Child = Child { subtree: EMPTY, origin: Origin::APPLIED };
 
 /// The last change to a key wins.
 pub(super) fn plan(view: View<'_>, changes: Vec<Leaf>) -> TreeUpdate {
-    let (mut plan, before) = (Plan::new(view, changes), view.root());
+    let mut plan = Plan::new(view, changes);
+    let before = view.root();
     let root = plan.run(before);
     plan.link_freed();
     let Plan { generation, branches, changes, leaf_numbers, branch_space, leaf_space, .. } = plan;
@@ -145,7 +146,8 @@ impl<'a> Plan<'a> {
     /// each depth in `depths`, and returns the leaves and empty subtrees at which the paths end.
     fn descend(&mut self, places: &mut Vec<Place>, depths: &mut Vec<Range<usize>>) -> Vec<Place> {
         let mut ends = Vec::with_capacity(self.order.len());
-        let (mut level, mut sources) = (0..1, Vec::with_capacity(self.order.len().min(PER_PASS)));
+        let mut level = 0..1;
+        let mut sources = Vec::with_capacity(self.order.len().min(PER_PASS));
         while !level.is_empty() {
             depths.push(level.clone());
             for parent in level.clone() {

@@ -139,7 +139,8 @@ impl Smt {
 
     /// Up to `limit` leaves from the key `from` on, in key order, after these updates are applied.
     pub fn leaves_from(&self, parents: &[&TreeUpdate], from: &Hash, limit: usize) -> Vec<Leaf> {
-        let (view, mut leaves) = (View::new(self, parents), Vec::new());
+        let view = View::new(self, parents);
+        let mut leaves = Vec::new();
         // A subtree with its depth, and whether it is on the path of `from`.
         let mut stack = vec![(view.root(), 0, true)];
         while let Some((child, depth, is_on_path)) = stack.pop().filter(|_| leaves.len() < limit) {
@@ -149,7 +150,8 @@ impl Smt {
                     leaves.extend(Some(*view.leaf(number, child.origin)).filter(|leaf| leaf.key >= *from));
                 }
                 Node::Branch(number) => {
-                    let (branch, goes_right) = (view.branch(number, child.origin), is_on_path && bit(from, depth));
+                    let branch = view.branch(number, child.origin);
+                    let goes_right = is_on_path && bit(from, depth);
                     stack.push((branch.child(1), depth + 1, goes_right));
                     if !goes_right {
                         stack.push((branch.child(0), depth + 1, is_on_path));
@@ -172,7 +174,8 @@ impl Smt {
     /// If it was planned on another tree.
     pub fn apply(&mut self, update: TreeUpdate) {
         assert_eq!(update.before, self.root.hash, "planned on this tree");
-        (self.root, self.space) = (update.root.subtree, update.space);
+        self.root = update.root.subtree;
+        self.space = update.space;
         for branch in &update.branches {
             self.branches.put(branch.number, branch.sides);
         }

@@ -43,7 +43,8 @@ impl PlannedBranch {
 
     #[inline]
     pub fn set_child(&mut self, side: usize, child: Child) {
-        (self.sides[side], self.origins[side]) = (child.subtree, child.origin);
+        self.sides[side] = child.subtree;
+        self.origins[side] = child.origin;
     }
 }
 

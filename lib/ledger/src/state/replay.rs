@@ -167,7 +167,8 @@ impl Replay {
         let Self(mut state) = self;
         // The replay has restored everything but the state tree, which is built only once.
         state.ledger.tree = state.ledger.build_tree(evicted);
-        let (expected, found) = (state.ledger.root(), state.tip.state_root);
+        let expected = state.ledger.root();
+        let found = state.tip.state_root;
         if found != expected {
             return Err(Violation::StateRoot { expected, found });
         }

@@ -124,7 +124,8 @@ fn read_ledger(ledger: &mut Ledger, reader: &mut Reader<'_>) -> Result<(), Decod
 }
 
 fn read_seeds(ledger: &mut Ledger, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
-    let (height, Blinding { seed, cursor }) = (reader.u64("backfill")?, Blinding::read(reader)?);
+    let height = reader.u64("backfill")?;
+    let Blinding { seed, cursor } = Blinding::read(reader)?;
     if height == 0 {
         return Err(DecodeError::field("backfill", "block 0 is never blinded"));
     }

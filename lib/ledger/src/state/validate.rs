@@ -59,7 +59,8 @@ impl State {
             term: header.term,
             state_root: executed.state_root,
         });
-        let (header, tip) = (&block.header, parent_tip.as_ref().unwrap_or(&self.tip));
+        let header = &block.header;
+        let tip = parent_tip.as_ref().unwrap_or(&self.tip);
         self.check_follows(tip, header)?;
         let parents: Vec<&Executed> = parents.iter().map(|(_, executed)| *executed).collect();
         level::check(block, self.ledger.level(&parents))?;
@@ -147,20 +148,23 @@ pub(super) fn compare(block: &Block, executed: &Executed) -> Result<(), Violatio
         match decision {
             Decision::Included { outcome, .. } if *outcome == entry.outcome => {}
             Decision::Included { outcome, .. } => {
-                let (expected, found) = (outcome.code(), entry.outcome.code());
+                let expected = outcome.code();
+                let found = entry.outcome.code();
                 return Err(Violation::Outcome { index, id: id(), expected, found });
             }
             Decision::Duplicate { .. } | Decision::IdReused => return Err(Violation::IdTwice(id())),
         }
     }
     for (index, result) in &executed.results {
-        let (index, request) = (*index as usize, &block.entries[*index as usize].request);
+        let index = *index as usize;
+        let request = &block.entries[index].request;
         if request.transaction().is_none_or(|found| (&found.effects, &found.failure) != (&result.0, &result.1)) {
             return Err(Violation::Effects { index, id: request.id.to_string() });
         }
     }
     if let Some((index, expected)) = &executed.attestation {
-        let (index, request) = (*index as usize, &block.entries[*index as usize].request);
+        let index = *index as usize;
+        let request = &block.entries[index].request;
         if !rules::totals_match(request, expected) {
             return Err(Violation::Totals { index, id: request.id.to_string() });
         }

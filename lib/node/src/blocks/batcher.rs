@@ -165,7 +165,8 @@ impl Batcher {
     /// Handles the commit of the last block in flight. Opens a group commit window if the `responded` clients are
     /// likely to send more.
     pub fn drained(&mut self, responded: usize, cx: &mut Context) {
-        let (config, backlog) = (cx.config(), self.queue.backlog(cx.config()));
+        let config = cx.config();
+        let backlog = self.queue.backlog(cx.config());
         let is_decided = backlog.is_full || self.prefetch.is_some() || self.mining.is_some();
         if is_decided || responded + backlog.requests < config.group_commit_requests_min {
             return self.pacer.reset();

@@ -70,7 +70,8 @@ pub(crate) struct Chain {
 
 impl Chain {
     pub fn new(state: State, applied: Index, unapplied: Vec<Record>) -> Self {
-        let (validated, cached) = (VecDeque::new(), VecDeque::new());
+        let validated = VecDeque::new();
+        let cached = VecDeque::new();
         let mut chain = Self {
             settings_version: state.tip().height,
             state,
@@ -336,11 +337,13 @@ impl Chain {
         cx: &Context,
     ) -> Result<(StateWrite, Option<Notice>), Violation> {
         assert_eq!(record.index, self.applied + 1, "records are committed in order, each once");
-        let (mut write, mut notice) =
-            (StateWrite { index: record.index, term: record.term, height: None, delta: None }, None);
+        let mut write = StateWrite { index: record.index, term: record.term, height: None, delta: None };
+        let mut notice = None;
         // A committed block that cannot be applied stops the node. It is never skipped.
         if let Some((delta, committed)) = self.commit_block(record, balances, cx)? {
-            (write.height, write.delta, notice) = (Some(delta.tip.height), Some(delta), Some(committed));
+            write.height = Some(delta.tip.height);
+            write.delta = Some(delta);
+            notice = Some(committed);
         }
         self.applied = record.index;
         self.member_changes.retain(|(index, _)| *index > record.index);
@@ -373,7 +376,8 @@ impl Chain {
             self.settings_version = header.height;
         }
         self.refusals.push_block(header.height, blames);
-        let (height, hash) = (delta.tip.height, delta.tip.hash);
+        let height = delta.tip.height;
+        let hash = delta.tip.hash;
         Ok(Some((delta, Notice::Committed { height, hash, requests, balances })))
     }
 

@@ -12,7 +12,8 @@ use crate::rules;
 impl Node {
     /// Applies committed records in order, and responds to the requests that waited for them.
     pub(crate) fn apply_committed(&mut self, records: &[Record]) {
-        let (had_proposals, mut responded) = (!self.batcher.pipeline.is_empty(), 0);
+        let had_proposals = !self.batcher.pipeline.is_empty();
+        let mut responded = 0;
         for record in records {
             let version = self.chain.state().members().version();
             let want_balances = self.cx.is_verbose() || self.watchers.wants_balances();

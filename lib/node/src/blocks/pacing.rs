@@ -105,7 +105,8 @@ impl Pacer {
     }
 
     fn open(&mut self, window: Window, length: Duration) -> Pace {
-        (self.window, self.number) = (window, self.number + 1);
+        self.window = window;
+        self.number += 1;
         Pace::Open(self.number, length)
     }
 
@@ -126,7 +127,8 @@ impl Pacer {
         }
         self.window = match self.window {
             Window::GroupCommit { .. } => {
-                (self.skip, self.backoff) = (self.backoff, (2 * self.backoff + 1).min(BACKOFF_MAX));
+                self.skip = self.backoff;
+                self.backoff = (2 * self.backoff + 1).min(BACKOFF_MAX);
                 Window::Closed
             }
             _ => Window::Over,

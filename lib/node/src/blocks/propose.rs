@@ -33,7 +33,8 @@ impl Node {
 
     /// Admits the next attestation to the queue, if it is due.
     pub(crate) fn queue_attestation(&mut self) {
-        let (now_ms, accounts) = (self.cx.now_ms(), self.chain.state().account_count());
+        let now_ms = self.cx.now_ms();
+        let accounts = self.chain.state().account_count();
         if let Some(ticket) =
             self.batcher.attestations.next(now_ms, accounts, |ticket| self.tracker.get(ticket).is_some())
         {
@@ -67,7 +68,8 @@ impl Node {
     /// first, or if the requests need no block.
     fn execute_next(&mut self) -> Option<BuiltBlock> {
         let Draft { tickets, requests, remainders, is_exclusive, places } = self.batcher.draft(&self.tracker, &self.cx);
-        let (state, fetched) = (self.chain.state(), self.batcher.take_fetched());
+        let state = self.chain.state();
+        let fetched = self.batcher.take_fetched();
         if !state.is_covered(&fetched, requests.iter().copied()) {
             let ids = state.lookup(requests.into_iter());
             self.prefetch(ids, places);
@@ -75,7 +77,8 @@ impl Node {
         }
         self.batcher.dequeue(places);
         let parents = self.chain.parents();
-        let (positions, time_ms) = (Vec::from_iter(remainders.keys().copied()), self.peers.block_time_ms(&self.cx));
+        let positions = Vec::from_iter(remainders.keys().copied());
+        let time_ms = self.peers.block_time_ms(&self.cx);
         let adjustments = Adjustments { remainders: &positions, utc_offset_s: self.utc_offset_s(time_ms) };
         let mut executed = state.execute_adjusted(&fetched, &parents, requests, adjustments, time_ms);
         let reductions = BTreeMap::from_iter(std::mem::take(&mut executed.reductions));
@@ -118,7 +121,8 @@ impl Node {
 
     /// Builds the header on top of the blocks in flight, and marks the requests as being in a block.
     fn seal(&mut self, executed: Executed, waiters: Waiters, is_exclusive: bool) -> BuiltBlock {
-        let (state, proposer) = (self.chain.state(), self.cx.config().name.clone());
+        let state = self.chain.state();
+        let proposer = self.cx.config().name.clone();
         let previous = self.chain.uncommitted().next_back().map_or(state.tip().hash, |(header, _)| header.hash());
         let header = executed.seal_behind(previous, state, self.leadership.term(), proposer);
         waiters.tickets().for_each(|ticket| self.tracker.mark_in_block(ticket));
@@ -152,11 +156,14 @@ impl Node {
     fn propose(&mut self, BuiltBlock { header, executed, waiters, is_exclusive }: BuiltBlock) {
         assert!(self.leadership.is_serving(), "mining is abandoned when leadership is lost");
         let last_index = self.batcher.pipeline.newest().map_or(self.chain.applied(), |parent| parent.index);
-        let (term, height) = (self.leadership.term(), header.height);
+        let term = self.leadership.term();
+        let height = header.height;
         let entry = Entry::from(executed.block_bytes(&header));
         let members = executed.members().map(|members| Box::new(roster(members)));
         self.chain.proposed(entry.clone(), header, executed);
-        let (index, bytes, proposed_ms) = (last_index + 1, entry.len(), self.cx.now_ms());
+        let index = last_index + 1;
+        let bytes = entry.len();
+        let proposed_ms = self.cx.now_ms();
         let proposal = Proposal { index, term, height, bytes, proposed_ms, is_exclusive, waiters };
         self.tracker.announce_proposal(&proposal, &self.peers, &mut self.cx);
         self.batcher.pipeline.push(proposal);

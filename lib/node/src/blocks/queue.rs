@@ -92,7 +92,8 @@ impl Queue {
             requests: Vec::with_capacity(self.writes.min(config.batch_requests_max)),
             ..Draft::default()
         };
-        let (mut bytes, mut extra_steps) = (0, 0);
+        let mut bytes = 0;
+        let mut extra_steps = 0;
         for queued in self.all.iter().take(places_max) {
             // Its deadline may have passed while it waited.
             if let Some(tracked) = tracker.get(queued.ticket) {

@@ -46,7 +46,8 @@ impl Checkpoints {
             cx.warn(format!("{} sent a checkpoint that is not valid for this cluster", cx.name(from)));
             return None;
         };
-        let (size, root) = (checkpoint.head.size, checkpoint.head.root);
+        let size = checkpoint.head.size;
+        let root = checkpoint.head.root;
         // A checkpoint that waits for the chain is not replaced by a newer one, or a lagging node would never adopt
         // any.
         if size <= self.latest_size() || self.ahead.as_ref().is_some_and(|ahead| ahead.head.size <= size) {

@@ -65,7 +65,9 @@ impl Checkpoints {
         } else if let Some(round) = &self.round {
             let has_signed = |member: &&Member| round.signatures.contains_key(&member.key.0);
             let signed = cx.contacts().values().filter(has_signed).map(|member| member.name.as_str());
-            let (signed, quorum, voters) = (signed.collect::<Vec<_>>().join(", "), cx.quorum(), cx.voters());
+            let signed = signed.collect::<Vec<_>>().join(", ");
+            let quorum = cx.quorum();
+            let voters = cx.voters();
             format!("{quorum} of {voters} members must sign; signed so far: {signed}")
         } else if cx.config().checkpoint_ms == 0 {
             "checkpoints are disabled on this node (checkpoints.interval_ms = 0)".to_owned()

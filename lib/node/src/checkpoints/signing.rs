@@ -18,7 +18,8 @@ impl Checkpoints {
     /// On the leader, requests signatures if there is something new to sign, and repeats what may have been lost.
     pub fn collect_signatures(&mut self, members: &Members, cx: &mut Context) {
         self.rebroadcast(cx);
-        let (size, interval_ms) = (self.size(), cx.config().checkpoint_ms);
+        let size = self.size();
+        let interval_ms = cx.config().checkpoint_ms;
         if size <= self.latest_size() || interval_ms == 0 {
             self.round = None;
             return;

@@ -12,7 +12,8 @@ pub(crate) fn is_valid_checkpoint(checkpoint: &Checkpoint, members: &Members) ->
 
 /// Returns whether exactly a quorum of these voters has signed, in their order.
 pub(crate) fn is_signed_by(checkpoint: &Checkpoint, voters: &[(MemberNumber, &Member)]) -> bool {
-    let (text, cluster) = (checkpoint.head.text(), &checkpoint.head.cluster_id);
+    let text = checkpoint.head.text();
+    let cluster = &checkpoint.head.cluster_id;
     let mut keys = voters.iter().filter_map(|(_, member)| verifier(cluster, member));
     let mut has_signed = |line: &SignatureLine| {
         let key = keys.find(|key| key.name() == line.name && key.id() == line.id);

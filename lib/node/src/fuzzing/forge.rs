@@ -71,7 +71,8 @@ impl Victim<'_> {
                     index: program.near(status.last_index),
                     record_term: program.near(status.term),
                 };
-                let (yours, own) = (promise(), promise());
+                let yours = promise();
+                let own = promise();
                 match program.byte() & 1 {
                     0 => Body::Promises { incarnation: Some(self.incarnation), yours, own: Some(own) },
                     _ => self.forge_chain(own, program),
@@ -253,7 +254,8 @@ fn forge_block(
     let header = executed.seal(state, term, proposer);
     let nonce = pow::mine(&header, 0, 1 << 10).unwrap_or(0);
     let block = executed.block(Header { nonce, ..header });
-    let (bytes, members) = (block.encode(), executed.members().map(roster));
+    let bytes = block.encode();
+    let members = executed.members().map(roster);
     // If the state refuses the block it stays unchanged, and the next block is invalid too.
     let _ = state.commit(executed, &block.header);
     (bytes, members)
@@ -274,7 +276,8 @@ fn reply(program: &mut Program<'_>) -> Option<NodeReply> {
         }),
         5 => {
             // A response in which the holds exceed the balance would be rejected outright.
-            let (free, held) = (i128::from(program.byte()), i128::from(program.byte()));
+            let free = i128::from(program.byte());
+            let held = i128::from(program.byte());
             NodeReply::Balance(BalanceReply {
                 account: values::account(program).to_string(),
                 state: AccountState::new(Asset::NONE, 0).with_balance(free + held).encode(),

@@ -81,7 +81,8 @@ impl Machine {
         };
         let mut host = Host::start(config, opened, [self.id; 32], now);
         host.node.set_verbose(true);
-        (self.height, self.archive) = (host.node.state().tip().height, None);
+        self.height = host.node.state().tip().height;
+        self.archive = None;
         self.host = Some(host);
         // Messages sent at startup are dropped. The first tick repeats them.
         let observed = self.run(now);

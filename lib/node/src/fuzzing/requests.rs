@@ -84,8 +84,8 @@ fn zone(program: &mut Program<'_>) -> Vec<u8> {
 /// Returns a membership change.
 pub(super) fn change(program: &mut Program<'_>) -> Request {
     let id = id(program);
-    let (name, key) =
-        (name(program.byte() % 5), MemberKey(signer(program.byte() % 5, &Hash::ZERO).verifier().public()));
+    let name = name(program.byte() % 5);
+    let key = MemberKey(signer(program.byte() % 5, &Hash::ZERO).verifier().public());
     let change = match program.byte() % 8 {
         0 => MemberChange::Promote { number: program.byte().into() },
         1 => MemberChange::Remove { name },
@@ -169,7 +169,8 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
             }
         },
         _ => {
-            let (request, by) = (change(program).encode(), author(program));
+            let request = change(program).encode();
+            let by = author(program);
             NodeRequest::ChangeMembers { request, by, force: local, timeout_ms }
         }
     }

@@ -73,7 +73,8 @@ fn step(program: &mut Program<'_>) -> Step {
         4 => draw(program),
         5 => Step::PartialPost { hold: id(program), amount: money(program), memo: String::new() },
         6 => {
-            let (hold, amount) = (id(program), amount(program));
+            let hold = id(program);
+            let amount = amount(program);
             Step::Adjust { hold, amount, timeout_ms: Some(100 * u64::from(program.byte() / 2)).filter(|ms| *ms > 0) }
         }
         7 => Step::Open { account: account(program), asset: Asset::NONE, overdraft: 0 },
@@ -89,7 +90,8 @@ fn step(program: &mut Program<'_>) -> Step {
 }
 
 fn draw(program: &mut Program<'_>) -> Step {
-    let (from, to) = ((0..=program.byte() % 2).map(|_| account(program)).collect(), account(program));
+    let from = (0..=program.byte() % 2).map(|_| account(program)).collect();
+    let to = account(program);
     Step::Draw { from, to, amount: (program.byte() % 2 == 1).then(|| money(program)), memo: String::new() }
 }
 
@@ -134,7 +136,9 @@ mod tests {
     #[test]
     fn grammar_yields_every_step_and_option() {
         let bytes = Vec::from_iter((0..1_000_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0));
-        let (mut program, mut steps, mut others) = (Program(&bytes), BTreeSet::new(), BTreeSet::new());
+        let mut program = Program(&bytes);
+        let mut steps = BTreeSet::new();
+        let mut others = BTreeSet::new();
         while !program.0.is_empty() {
             let request = write(&mut program);
             let all = request.transaction().into_iter().flat_map(|transaction| &transaction.steps);

@@ -203,7 +203,8 @@ impl World {
             6..=10 => self.forge(id, program),
             11 => {
                 self.is_tampered = true;
-                let (from, payload) = (program.byte(), program.chunk().to_vec());
+                let from = program.byte();
+                let payload = program.chunk().to_vec();
                 self.event(id, Event::Frame { from: member(from), payload });
             }
             12..=14 => {
@@ -270,7 +271,9 @@ impl World {
 
     /// Corrupts one byte of a message in flight, as if before its encryption.
     fn corrupt(&mut self, program: &mut Program<'_>) {
-        let (position, at, value) = (program.byte(), program.byte(), program.byte());
+        let position = program.byte();
+        let at = program.byte();
+        let value = program.byte();
         let Some((.., payload)) = self.wire.get_mut(usize::from(position)) else { return };
         let position = usize::from(at) % payload.len().max(1);
         if let Some(byte) = payload.get_mut(position) {
@@ -282,8 +285,8 @@ impl World {
     /// Delivers a message that a hostile member has forged for this node.
     fn forge(&mut self, id: u8, program: &mut Program<'_>) {
         let from = program.byte() % MEMBERS;
-        let (wall_ms, incarnation) =
-            (program.near(self.now(from).wall_ms), self.machines[usize::from(from)].incarnation);
+        let wall_ms = program.near(self.now(from).wall_ms);
+        let incarnation = self.machines[usize::from(from)].incarnation;
         let machine = &self.machines[usize::from(id)];
         let Some(host) = machine.host() else { return };
         let victim = Victim {

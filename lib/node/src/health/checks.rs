@@ -222,7 +222,8 @@ impl Node {
             return None;
         }
         let all = self.cx.members().iter().count();
-        let (reachable, voters) = (all - missing.len(), self.cx.voters());
+        let reachable = all - missing.len();
+        let voters = self.cx.voters();
         let voters_reachable = voters - missing.iter().filter(|id| self.cx.is_voter(**id)).count();
         let describe = |id: &NodeId| match self.peers.get(*id).and_then(|peer| peer.last_heard_ms) {
             Some(heard_ms) => {
@@ -231,7 +232,8 @@ impl Node {
             None => format!("{} (never seen)", self.cx.name(*id)),
         };
         let missing: Vec<String> = missing.iter().map(describe).collect();
-        let (missing, remedy) = (missing.join(", "), "run bankctl doctor on their machines");
+        let missing = missing.join(", ");
+        let remedy = "run bankctl doctor on their machines";
         if voters_reachable * 2 > voters {
             let message = format!("{reachable} of {all} members are reachable; missing: {missing}");
             return Some(Finding::warning(check, message, remedy));

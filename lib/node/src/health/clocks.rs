@@ -25,8 +25,10 @@ impl Peers {
 
     /// Reports a clock that is far from the median. An even number of clocks has two medians, which may disagree.
     pub fn clocks_apart(&self, cx: &Context) -> Option<Finding> {
-        let (clocks, own) = (self.clocks_ms(cx), cx.wall_ms());
-        let (low, high) = (clocks[(clocks.len() - 1) / 2], clocks[clocks.len() / 2]);
+        let clocks = self.clocks_ms(cx);
+        let own = cx.wall_ms();
+        let low = clocks[(clocks.len() - 1) / 2];
+        let high = clocks[clocks.len() / 2];
         let is_split = high - low > SKEW_MS_MAX;
         let others = self.reachable(cx).filter_map(|(id, peer)| Some((cx.name(id), peer.clock_ms(cx)?)));
         let all = others.chain([("this node", own)]);

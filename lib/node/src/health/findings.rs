@@ -68,7 +68,8 @@ impl Health {
             if let Some(since_ms) = record.since_ms.take().filter(|_| record.is_logged) {
                 cx.info(format!("{check}: resolved after {}", format_duration(now_ms - since_ms)));
             }
-            (record.is_reported, record.is_logged) = (false, false);
+            record.is_reported = false;
+            record.is_logged = false;
         }
         self.reported.clear();
         for mut finding in found {
@@ -97,7 +98,8 @@ impl FindingHistory {
             self.recurrences += 1;
             return None;
         }
-        (self.is_logged, self.logged_ms) = (true, Some(now_ms));
+        self.is_logged = true;
+        self.logged_ms = Some(now_ms);
         let recurrences = match std::mem::take(&mut self.recurrences) {
             0 => String::new(),
             recurrences => format!(" (recurred {recurrences} times since it was last logged)"),

@@ -44,7 +44,8 @@ impl Node {
 
     /// Reports that the previous voters cannot sign the last change of the voters, or have not for too long.
     pub(crate) fn unsigned_change(&mut self) -> Option<Finding> {
-        let (members, seen) = (self.chain.state().members(), self.health.unsigned.take());
+        let members = self.chain.state().members();
+        let seen = self.health.unsigned.take();
         // A node that is removed, partitioned or catching up may just have missed the signature.
         let height = members.unsigned().filter(|_| self.has_leader())?;
         let since_ms = seen.filter(|(seen, _)| *seen == height).map_or(self.cx.now_ms(), |(_, since_ms)| since_ms);
@@ -54,7 +55,8 @@ impl Node {
             return None;
         }
         let before = members.voters_before(height);
-        let (mut absent, mut missing) = (0, Vec::new());
+        let mut absent = 0;
+        let mut missing = Vec::new();
         for (number, old) in &before {
             let is_own = NodeId(*number) == self.cx.id();
             let is_present =

@@ -13,7 +13,9 @@ const BYTES_MAX: usize = 4 << 20;
 impl Node {
     /// Lists the tracked requests, oldest first.
     pub(crate) fn queue_status(&self) -> NodeReply {
-        let (mut rows, mut bytes, mut total) = (Vec::new(), 0, 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
+        let mut total = 0;
         for tracked in self.tracker.all() {
             let Some(place) = wire_stage(tracked, &self.cx) else { continue };
             total += tracked.kind.count().max(1) as u64;
@@ -23,7 +25,8 @@ impl Node {
                 Origin::Client { .. } | Origin::Internal => self.cx.name(self.cx.id()),
             };
             for request in requests(tracked, room, &self.cx) {
-                let (place, asked_at) = (place.clone(), asked_at.to_owned());
+                let place = place.clone();
+                let asked_at = asked_at.to_owned();
                 rows.push(QueueRow { request, asked_at, place, waited_ms: self.cx.since_ms(tracked.received_ms) });
             }
             bytes += if room > 0 { tracked.bytes } else { 0 };

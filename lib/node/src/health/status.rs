@@ -13,7 +13,8 @@ use crate::node::Node;
 
 impl Node {
     pub(crate) fn status(&self) -> StatusReply {
-        let (state, engine) = (self.chain.state(), self.engine.status());
+        let state = self.chain.state();
+        let engine = self.engine.status();
         StatusReply {
             node: self.cx.name(self.cx.id()).to_owned(),
             role: self.wire_role(),

@@ -68,7 +68,9 @@ impl Leadership {
     /// Records a role change. Returns whether it ends a leadership of this node.
     pub fn update(&mut self, role: Role, leader: Option<NodeId>, term: Term) -> bool {
         let was_deposed = self.is_leader() && (role != Role::Leader || term != self.term);
-        (self.role, self.leader, self.term) = (role, leader, term);
+        self.role = role;
+        self.leader = leader;
+        self.term = term;
         self.is_serving &= !was_deposed;
         self.transferring &= self.is_leader() && !was_deposed;
         was_deposed
@@ -113,7 +115,8 @@ impl Leadership {
         if self.transferring || !can_transfer {
             return None;
         }
-        (self.transferring, self.awaits_successor) = (true, true);
+        self.transferring = true;
+        self.awaits_successor = true;
         Some(Input::TransferLeadership(None))
     }
 

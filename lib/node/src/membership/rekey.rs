@@ -80,7 +80,8 @@ impl Node {
 
     /// Returns `None` while the member may still respond.
     fn verdict(&self, check: &KeyCheck, timeout_ms: u64) -> Option<Result<(), ApiError>> {
-        let (name, key) = (&check.rekeyed.name, check.rekeyed.key);
+        let name = &check.rekeyed.name;
+        let key = check.rekeyed.key;
         let refused = |code, message: String| Some(Err(ApiError::new(FailKind::Refused, code, message)));
         if check.is_proven {
             return Some(Ok(()));
@@ -116,7 +117,8 @@ impl Node {
         // A member signs only heads of its own chain, and under load it is always a little behind.
         let height = self.peers.get(check.id).map_or(0, |peer| peer.height).min(self.chain.height());
         let Some(head) = self.checkpoints.own_head(height + 1, &self.cx) else { return };
-        (check.challenged_ms, check.unanswered) = (Some(self.cx.now_ms()), Some(head.size));
+        check.challenged_ms = Some(self.cx.now_ms());
+        check.unanswered = Some(head.size);
         for key in [check.rekeyed.key, check.listed] {
             self.cx.send(check.id, Body::HaveHead { size: head.size, root: head.root.0, key: key.0 });
         }

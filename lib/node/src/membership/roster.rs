@@ -14,7 +14,8 @@ const BEHIND_PER_PIPELINED: u64 = 3;
 pub fn roster(members: &Members) -> consensus::Members {
     let before = members.unsigned().map(|height| members.voters_before(height)).unwrap_or_default();
     let left = before.into_iter().map(|(number, _)| number).filter(|number| members.get(*number).is_none());
-    let (mut voters, mut learners) = (Vec::new(), left.map(NodeId).collect::<Vec<_>>());
+    let mut voters = Vec::new();
+    let mut learners = left.map(NodeId).collect::<Vec<_>>();
     for (number, member) in members.iter() {
         if member.role == MemberRole::Voter { &mut voters } else { &mut learners }.push(NodeId(number));
     }
@@ -45,7 +46,8 @@ mod tests {
     #[test]
     fn allowed_lag_grows_with_the_blocks_in_flight() {
         let lag_max = |in_flight: u64| {
-            let (last_index, committed) = (1_000, 1_000 - in_flight);
+            let last_index = 1_000;
+            let committed = 1_000 - in_flight;
             let leader = Status {
                 role: Role::Leader,
                 leader: Some(NodeId(1)),

@@ -89,7 +89,8 @@ impl Survey {
     }
 
     pub fn respond(&self, peer: NodeId, asked_ms: u64, cx: &mut Context) {
-        let (level, old_clients) = (cx.config().level_max, self.old_clients.clone());
+        let level = cx.config().level_max;
+        let old_clients = self.old_clients.clone();
         cx.send(peer, Body::Surveyed { asked_ms, level, old_clients });
     }
 

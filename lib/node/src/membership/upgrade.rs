@@ -28,7 +28,8 @@ impl Node {
         {
             return LevelCheck::Refused(ApiError::unsupported(&software.name));
         }
-        let (needed, level) = (kind.level(), self.cx.level());
+        let needed = kind.level();
+        let level = self.cx.level();
         if needed <= level {
             return LevelCheck::Open;
         }
@@ -106,7 +107,8 @@ impl Node {
     fn upgrade_status(&self, since_ms: u64) -> UpgradeReply {
         let member = |(number, member): (u16, &raftbank_ledger::Member)| {
             let id = NodeId(number);
-            let (response, announced) = (self.survey.response_of(id, since_ms, &self.cx), self.peers.level(id));
+            let response = self.survey.response_of(id, since_ms, &self.cx);
+            let announced = self.peers.level(id);
             let is_live = self.peers.live(&self.cx).any(|(live, _)| live == id);
             let software = match self.peers.get(id) {
                 Some(peer) => peer.software.as_ref().map(|software| software.name.clone()),

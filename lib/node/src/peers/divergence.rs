@@ -109,7 +109,8 @@ impl Divergence {
         let is_due = dispute.queried_ms.is_none_or(|queried_ms| cx.since_ms(queried_ms) >= cx.heartbeat_ms());
         if dispute.committed_by.is_some() && is_due {
             dispute.queried_ms = Some(cx.now_ms());
-            let (size, root) = (dispute.head.size, dispute.head.root.0);
+            let size = dispute.head.size;
+            let root = dispute.head.root.0;
             let key = |(number, member): (u16, &Member)| (NodeId(number), member.key.0);
             let is_queried = |(id, _): &(NodeId, _)| *id != cx.id() && Some(*id) != dispute.committed_by;
             let others: Vec<_> = cx.members().voters().map(key).filter(is_queried).collect();
@@ -132,7 +133,9 @@ impl Divergence {
     /// Returns the exit message for when `other` has confirmed the disputed block.
     pub fn outvoted(&mut self, other: NodeId, cx: &Context) -> Option<String> {
         let Dispute { head, reason, committed_by, .. } = self.dispute.take()?;
-        let (height, committed_by, other) = (head.size - 1, cx.name(committed_by?), cx.name(other));
+        let height = head.size - 1;
+        let committed_by = cx.name(committed_by?);
+        let other = cx.name(other);
         Some(format!(
             "compare with the other nodes first: run `bankctl block {height}` on each. {committed_by} and {other} have a \
              block {height} that conflicts with this node's state ({reason}). If all other nodes agree, this node's \

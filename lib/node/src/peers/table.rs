@@ -221,8 +221,10 @@ impl Peers {
                 return (!is_being_stored).then_some(Inbound::NewIncarnation { incarnation });
             }
         }
-        (peer.heard_ms, peer.last_heard_ms) = (Some(cx.now_ms()), Some(cx.now_ms()));
-        (peer.wall_ms, peer.last_drop) = (wall_ms, None);
+        peer.heard_ms = Some(cx.now_ms());
+        peer.last_heard_ms = Some(cx.now_ms());
+        peer.wall_ms = wall_ms;
+        peer.last_drop = None;
         if let Body::Beacon { height, software, .. } = &body {
             peer.height = *height;
             peer.standing = Standing::announced(software, *height).map(|standing| (standing, cx.now_ms()));

@@ -22,7 +22,8 @@ impl Node {
         let wants_all = write.wants_all;
         let write = LeaderRequest::Write { write, balances: false, timeout_ms: 0 };
         let checked = ParsedRequest::parse(write).and_then(|ParsedRequest { kind, is_remainder, .. }| {
-            let (needed, level) = (kind.level(), self.chain.state().level());
+            let needed = kind.level();
+            let level = self.chain.state().level();
             if needed > level {
                 return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, level_too_low(needed, level)));
             }
@@ -46,8 +47,10 @@ impl Node {
 
     /// `fetched` must cover the request.
     pub(crate) fn answer_dry_run(&self, run: DryRun, fetched: &Fetched) -> NodeReply {
-        let (state, DryRun { kind, is_remainder, is_explained, wants_all }) = (self.chain.state(), run);
-        let (kind, remainders) = (&kind, is_remainder.then_some(0));
+        let state = self.chain.state();
+        let DryRun { kind, is_remainder, is_explained, wants_all } = run;
+        let kind = &kind;
+        let remainders = is_remainder.then_some(0);
         let time_ms = self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx);
         let is_new = |request: &Request| state.request_with(fetched, &request.id).is_none();
         if let Some(error) = self.calendar_objection(kind.requests()).filter(|_| kind.requests().iter().all(is_new)) {
@@ -59,14 +62,17 @@ impl Node {
             NodeReply::Written(written) => written,
             refusal => return refusal,
         };
-        let (request, is_committed) = (&kind.requests()[0], written.outcome == WriteOutcome::Committed);
+        let request = &kind.requests()[0];
+        let is_committed = written.outcome == WriteOutcome::Committed;
         let accounts = if is_committed { affected_accounts(request, state, fetched) } else { Default::default() };
         let cause = executed.blames.first().map_or_else(RefusalCause::default, |(_, blame)| cause(blame));
         let reply = |entry: Vec<u8>, balances| match (wants_all, is_explained) {
             (true, _) => {
                 let mut reply = ExecutedReply::partial(written, balances);
                 reply.is_partial = entry.is_empty();
-                (reply.entry, reply.holds, reply.cause) = (entry, holds_behind(request, state, fetched), cause);
+                reply.entry = entry;
+                reply.holds = holds_behind(request, state, fetched);
+                reply.cause = cause;
                 NodeReply::Executed(reply)
             }
             (false, true) => NodeReply::ExplainedDryRun { written, entry, balances, cause },

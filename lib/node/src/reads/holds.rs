@@ -24,7 +24,8 @@ impl Node {
             Ok(after) => after,
             Err(error) => return failed(FailKind::Usage, "bad_id", &error.to_string()),
         };
-        let (mut rows, mut next) = (Vec::new(), None);
+        let mut rows = Vec::new();
+        let mut next = None;
         for (scanned, (id, hold)) in self.chain.state().pendings().open_after(after.as_ref()).enumerate() {
             if rows.len() == HELD_ROWS_MAX || scanned == SCANNED_MAX {
                 return self.holds_page(rows, next);

@@ -47,13 +47,15 @@ impl Node {
         if let Some(refusal) = self.refuse_oversized(read) {
             return refusal;
         }
-        let (state, height) = (self.chain.state(), self.chain.height());
+        let state = self.chain.state();
+        let height = self.chain.height();
         match read {
             Read::Balance(account) => balance(state, account, self.tracker.pending(account), local)
                 .map_or_else(NodeReply::Failed, NodeReply::Balance),
             Read::Account(account) => account_details(state, account, self.tracker.pending(account), local),
             Read::Accounts => {
-                let (second, (counted, listed)) = (self.cx.now_ms() / 1_000, self.reads.listed);
+                let second = self.cx.now_ms() / 1_000;
+                let (counted, listed) = self.reads.listed;
                 let listed = state.account_count() + if second == counted { listed } else { 0 };
                 if listed > ACCOUNTS_LISTED_PER_SECOND {
                     return failed(

@@ -76,7 +76,8 @@ fn a_relay_must_outlast_every_minority() {
 
 #[test]
 fn only_relays_that_all_voters_can_rely_on_count() {
-    let (mut known, members) = (listed(&["old:1", "a:1", "a:2", "b:1"]), voters(3, None));
+    let mut known = listed(&["old:1", "a:1", "a:2", "b:1"]);
+    let members = voters(3, None);
     known.list.relays[0].member = Some("n9".to_owned());
     for (second, cause) in [
         (link("b:1", 0), "b:1 is down"),
@@ -108,8 +109,10 @@ fn configurations_are_shared_until_a_list_is_set() {
 
 #[test]
 fn own_route_stands_in_for_a_listed_address() {
-    let (known, report) = (listed(&["public:1", "b:1"]), report(&[("public:1", true)]));
-    let (members, links) = (voters(3, Some(&report)), [link("public:1", 0), link("b:1", 3), link("private:1", 3)]);
+    let known = listed(&["public:1", "b:1"]);
+    let report = report(&[("public:1", true)]);
+    let members = voters(3, Some(&report));
+    let links = [link("public:1", 0), link("b:1", 3), link("private:1", 3)];
     let configured = [configured("private:1", Origin::Operator)];
     let with = View { configured: &configured, ..view(&known, &members, &links) };
     let without = View { links: &links[..2], ..with };
@@ -122,7 +125,9 @@ fn own_route_stands_in_for_a_listed_address() {
 
 #[test]
 fn dropped_relay_is_left_once_its_members_have_moved() {
-    let (known, members, old) = (listed(&["new:1"]), voters(3, None), link("old:1", 3));
+    let known = listed(&["new:1"]);
+    let members = voters(3, None);
+    let old = link("old:1", 3);
     let keeps = |moved| view(&known, &members, &[old.clone(), link("new:1", moved)]).keeps(&old);
     assert_eq!([0, 2, 3].map(keeps), [true, true, false]);
 }

@@ -177,7 +177,9 @@ impl<'a> View<'a> {
         if is_one_machine || voters.len() < 3 || 2 * running().count() <= voters.len() {
             return None;
         }
-        let (mut machines, mut causes, mut is_partly_used) = (BTreeSet::new(), String::new(), false);
+        let mut machines = BTreeSet::new();
+        let mut causes = String::new();
+        let mut is_partly_used = false;
         for link in self.links.iter().filter(|link| self.shows(link)) {
             let address = link.address();
             let absent = running().filter(|member| !member.is_own && !link.members.contains(&member.number));
@@ -198,7 +200,8 @@ impl<'a> View<'a> {
             };
             causes += &format!("; {address} {cause}");
         }
-        let (working, needed) = (machines.len(), needed(voters.len()));
+        let working = machines.len();
+        let needed = needed(voters.len());
         if working >= needed {
             return None;
         }

@@ -31,7 +31,8 @@ impl ClientBatch {
     /// The bytes are not a batch, or use a verb that this build does not know.
     pub fn new(packed: Vec<u8>, by: Option<Author>) -> Result<Self, ApiError> {
         let all = unpack(&packed).map_err(|error| ApiError::new(FailKind::Usage, "bad_batch", error.to_string()))?;
-        let (count, mut level) = (all.len(), LEVEL_MIN);
+        let count = all.len();
+        let mut level = LEVEL_MIN;
         for bytes in all {
             match Verb::level_of(bytes) {
                 // Their level also depends on quoted metadata, on a limit, or on the steps.

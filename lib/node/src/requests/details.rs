@@ -73,7 +73,8 @@ impl Details {
             self.cause = block.and_then(|block| block.refusals.get((height, index))).unwrap_or_default();
             return Captured::All;
         }
-        let (operation, mut accounts) = (&request.operation, affected_accounts(request, state, fetched));
+        let operation = &request.operation;
+        let mut accounts = affected_accounts(request, state, fetched);
         let mut captured = Captured::All;
         if operation.steps().next().is_some() && !operation.has_effects() {
             self.entry = Some(Vec::new());
@@ -106,7 +107,9 @@ impl Details {
         }
         let mut reply = ExecutedReply::partial(written, balances);
         reply.is_partial = entry.is_none();
-        (reply.entry, reply.holds, reply.cause) = (entry.unwrap_or_default(), holds, cause);
+        reply.entry = entry.unwrap_or_default();
+        reply.holds = holds;
+        reply.cause = cause;
         NodeReply::Executed(reply)
     }
 }

@@ -74,7 +74,8 @@ impl RequestTracker {
             Origin::Peer { peer, call } => (peer, call),
             Origin::Client { .. } | Origin::Internal => (cx.id(), CallId { process: cx.config().seed, ticket }),
         };
-        let (mut seen, mut is_in_doubt) = (BTreeSet::new(), false);
+        let mut seen = BTreeSet::new();
+        let mut is_in_doubt = false;
         for written in results {
             // A row that repeats an earlier row of its batch is a duplicate in any case.
             if !seen.insert((written.height, written.index)) || !written.duplicate {

@@ -22,7 +22,8 @@ const BATCH_RETRY_ELECTIONS: u64 = 5;
 impl RequestTracker {
     /// Returns the requests to route again after the leader or the connectivity has changed.
     pub fn misrouted(&self, leadership: &Leadership) -> Vec<Ticket> {
-        let (is_leader, leader) = (leadership.is_leader(), leadership.leader());
+        let is_leader = leadership.is_leader();
+        let leader = leadership.leader();
         self.select(|tracked| match tracked.stage {
             Stage::Waiting => true,
             Stage::Forwarded { to, .. } => is_leader || leader.is_some_and(|leader| leader != to),
@@ -121,7 +122,8 @@ impl RequestTracker {
             return;
         };
         // The leader sees the writes of all nodes, but a later block may contain those that it counted as pending.
-        let (account, pending) = (account.clone(), (leaders.height == height).then_some(leaders.pending));
+        let account = account.clone();
+        let pending = (leaders.height == height).then_some(leaders.pending);
         let pending = pending.unwrap_or_else(|| self.pending(&account));
         let reply = account_details(state, &account, pending, false);
         self.finish(ticket, reply, cx);

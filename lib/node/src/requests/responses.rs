@@ -58,7 +58,8 @@ fn write_result(request: &Request, height: u64, decision: &Decision) -> WriteRes
 /// Returns the balances of those of these accounts that exist.
 pub(crate) fn balances(accounts: BTreeSet<Account>, state: &State) -> Vec<BalanceAfter> {
     let row = |account: Account| {
-        let (current, held) = (state.account(&account)?, state.pendings().held(&account));
+        let current = state.account(&account)?;
+        let held = state.pendings().held(&account);
         Some(BalanceAfter { account: account.as_str().to_owned(), state: current.encode(), held })
     };
     accounts.into_iter().filter_map(row).collect()
@@ -98,7 +99,8 @@ pub(crate) fn balance(
         };
         return Err(ApiError::new(FailKind::Refused, "unknown_account", message));
     };
-    let (held, height) = (state.pendings().held(account), state.tip().height);
+    let held = state.pendings().held(account);
+    let height = state.tip().height;
     Ok(BalanceReply { account: account.to_string(), state: current.encode(), held, pending, height, local })
 }
 

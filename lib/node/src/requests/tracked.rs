@@ -172,7 +172,8 @@ impl TrackedRequest {
         self.origin.respond(reply, cx);
         if cx.is_verbose() && self.origin.is_client() {
             let forwarded_to = if let Stage::Forwarded { to, .. } = self.stage { Some(to) } else { None };
-            let (what, waited_ms) = (self.kind.to_string(), cx.since_ms(self.received_ms));
+            let what = self.kind.to_string();
+            let waited_ms = cx.since_ms(self.received_ms);
             cx.notice(Notice::Responded { what, forwarded_to, waited_ms });
         }
     }

@@ -137,7 +137,8 @@ impl RequestTracker {
             self.return_to_sender(ticket, cx);
             return false;
         }
-        (tracked.deadline_ms, tracked.stage) = (cx.now_ms(), Stage::Declined { code, message });
+        tracked.deadline_ms = cx.now_ms();
+        tracked.stage = Stage::Declined { code, message };
         self.due_ms = cx.now_ms();
         self.all.len() > REQUESTS_MAX + DECLINED_MAX || self.bytes > REQUESTS_BYTES_MAX + DECLINED_BYTES_MAX
     }

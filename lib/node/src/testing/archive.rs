@@ -124,7 +124,8 @@ impl Archive {
 
     fn add_ids(&mut self, block: &Block) -> Result<(), Violation> {
         for (index, entry) in (0..).zip(&block.entries) {
-            let (id, digest) = (&entry.request.id, entry.request.digest());
+            let id = &entry.request.id;
+            let digest = entry.request.digest();
             let record = IdRecord::of(&block.header, index, entry, digest);
             let holds = entry.hold_ids().map(|id| (id, IdRecord::of_hold_step(block.header.height, index)));
             for (id, record) in holds.chain([(id, record)]) {

@@ -66,7 +66,8 @@ fn dry_runs_of_a_large_ledger_are_paced() {
     let accounts = (0..3_000).map(|number| request(&format!("o{number}"), open(&format!("c{number}"))));
     response(&mut cluster, leader, batch(accounts));
     let dry_run = || NodeRequest::DryRun { request: request("a", attest()).encode(), by: String::new(), height_min: 0 };
-    let (first, second) = (cluster.send(leader, dry_run()), cluster.send(leader, dry_run()));
+    let first = cluster.send(leader, dry_run());
+    let second = cluster.send(leader, dry_run());
     cluster.run_ms(100);
     assert!(matches!(cluster.replies[leader][&first], NodeReply::DryRun { .. }));
     assert_eq!(code(&cluster.replies[leader][&second]), "overloaded");

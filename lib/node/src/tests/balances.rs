@@ -45,18 +45,22 @@ fn any_node_returns_the_balances_of_the_affected_accounts() {
     let (mut cluster, leader) = Cluster::with_leader(3);
     for at in [leader, (leader + 1) % 3] {
         let name = |what: &str| format!("{what}-{at}");
-        let (bob, before) = (name("bob"), cluster.balance_at(at, "alice").unwrap());
+        let bob = name("bob");
+        let before = cluster.balance_at(at, "alice").unwrap();
         assert_eq!(after(&mut cluster, at, &name("open"), open(&bob)), rows(&[(&bob, 0, 0)]));
         let credited = after(&mut cluster, at, &name("credit"), credit("alice", 100));
         let balance = before + 100;
         let world = cluster.balance_at(at, "world").unwrap();
         assert_eq!(credited, rows(&[("alice", balance, 0), ("world", world, 0)]), "both sides");
-        let (from, to, memo) = (account("alice"), account(&bob), String::new());
+        let from = account("alice");
+        let to = account(&bob);
+        let memo = String::new();
         let amount = money(30);
         let leg = || Leg { from: from.clone(), to: to.clone(), amount, memo: memo.clone() };
         let linked = after(&mut cluster, at, &name("linked"), Operation::Linked { legs: vec![leg(), leg()] });
         assert_eq!(linked, rows(&[("alice", balance - 60, 0), (&bob, 60, 0)]), "each account once");
-        let (from, to) = (from.clone(), to.clone());
+        let from = from.clone();
+        let to = to.clone();
         let pending = Operation::Pending { from, to, amount, timeout_ms: 60_000, memo, four_eyes: false };
         assert_eq!(
             after(&mut cluster, at, &name("hold"), pending),

@@ -214,7 +214,8 @@ fn malformed_requests_reach_no_block() {
 fn follower_responds_only_after_applying_the_block() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.leader();
-    let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let follower = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.execute(leader, "a", open("alice"));
     for number in 0..5 {
         let token = cluster.write(follower, &format!("b{number}"), credit("alice", 1));

@@ -10,7 +10,8 @@ use crate::message::CallId;
 /// Returns an append of one entry.
 fn append(term: Term, (prev_index, prev_term): (Index, Term), commit: Index, entry: Vec<u8>) -> Message {
     let record = Record { index: prev_index + 1, term, entry: Some(Entry::from(entry)), members: None };
-    let (kind, round) = (4_u32, 1_u64);
+    let kind = 4_u32;
+    let round = 1_u64;
     let bytes = raftbank_codec::encode(&(term, kind, prev_index, prev_term, commit, round, vec![record]));
     raftbank_codec::decode(&bytes, FRAME_BYTES_MAX).unwrap()
 }
@@ -113,7 +114,8 @@ fn leader_that_sends_invalid_records_is_replaced() {
                     if from == old && message.records().iter().any(|record| record.entry.is_some()) =>
                 {
                     garbled += 1;
-                    let (previous, commit) = (message.previous().unwrap(), message.committed().unwrap());
+                    let previous = message.previous().unwrap();
+                    let commit = message.committed().unwrap();
                     inject(&mut cluster, from, to, append(message.term(), previous, commit, b"garbage".to_vec()));
                 }
                 _ => cluster.event(to, Event::Frame { from: NodeId::at(from), payload }),
@@ -137,7 +139,10 @@ fn false_outcome_from_the_leader_is_not_passed_on() {
     let lie = |cluster: &mut Cluster, ticket: u64, reply: NodeReply| {
         cluster.inject(leader, follower, Body::Answer { call: CallId { process, ticket }, reply: Some(reply) });
     };
-    let (outcome, height, index, duplicate) = (WriteOutcome::Committed, 9_999, 0, false);
+    let outcome = WriteOutcome::Committed;
+    let height = 9_999;
+    let index = 0;
+    let duplicate = false;
     let result = Ok(Written { outcome: outcome.clone(), height, index, duplicate });
     lie(&mut cluster, 1, NodeReply::Written(Written { outcome, height, index, duplicate }));
     lie(&mut cluster, 2, NodeReply::WrittenMany { results: vec![result] });

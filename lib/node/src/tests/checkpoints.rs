@@ -134,7 +134,8 @@ fn lost_checkpoints_and_signatures_are_repeated() {
     assert_eq!(size(&cluster, behind), newest, "it was sent again");
     // Signatures are lost four times.
     let request = cluster.write(leader, "again", credit("alice", 1));
-    let (mut requests, mut lost) = (0, 0);
+    let mut requests = 0;
+    let mut lost = 0;
     filtered(&mut cluster, 1_000, |_, _, body| {
         requests += u32::from(matches!(body, Body::SignHead { .. }));
         let loses = matches!(body, Body::HeadSigned { .. }) && lost < 4;
@@ -152,7 +153,8 @@ fn lost_checkpoints_and_signatures_are_repeated() {
 #[test]
 fn node_signs_only_roots_of_its_own_chain() {
     let (mut cluster, leader) = setup(3);
-    let (victim, liar) = ((leader + 1) % 3, (leader + 2) % 3);
+    let victim = (leader + 1) % 3;
+    let liar = (leader + 2) % 3;
     cluster.wire.clear();
     let key = signer(victim, &genesis(3, 1)).verifier().public();
     let root = cluster.node(victim).state().log().root();
@@ -181,7 +183,8 @@ fn node_signs_only_roots_of_its_own_chain() {
 #[test]
 fn checkpoint_without_a_valid_quorum_is_not_adopted() {
     let (mut cluster, leader) = setup(3);
-    let (victim, liar) = ((leader + 1) % 3, (leader + 2) % 3);
+    let victim = (leader + 1) % 3;
+    let liar = (leader + 2) % 3;
     let genesis = genesis(3, 1);
     let announce = |cluster: &mut Cluster, cluster_id: Hash, size: u64, root: Hash, signers: &[SignerKey]| {
         let mut checkpoint = Checkpoint::new(Head { cluster_id, size, root });
@@ -192,7 +195,8 @@ fn checkpoint_without_a_valid_quorum_is_not_adopted() {
         cluster.node(victim).checkpoint().unwrap().head.size
     };
     let keys_of = |ids: &[usize]| -> Vec<SignerKey> { ids.iter().map(|id| signer(*id, &genesis)).collect() };
-    let (cluster_id, root) = (genesis.hash(), Hash([9; 32]));
+    let cluster_id = genesis.hash();
+    let root = Hash([9; 32]);
     assert_eq!(announce(&mut cluster, cluster_id, 9, root, &keys_of(&[])), 2);
     assert_eq!(announce(&mut cluster, cluster_id, 9, root, &keys_of(&[0])), 2);
     assert_eq!(announce(&mut cluster, cluster_id, 9, root, &keys_of(&[0, 0])), 2);
@@ -225,7 +229,8 @@ fn checkpoint_without_a_valid_quorum_is_not_adopted() {
 #[test]
 fn invalid_signatures_are_requested_again() {
     let (mut cluster, leader) = setup(3);
-    let (honest, liar) = ((leader + 1) % 3, (leader + 2) % 3);
+    let honest = (leader + 1) % 3;
+    let liar = (leader + 2) % 3;
     let key = signer(liar, &genesis(3, 1)).verifier().public();
     cluster.isolate(liar);
     assert_eq!(size(&cluster, leader), 2);

@@ -144,7 +144,8 @@ fn block_far_ahead_of_all_clocks_is_rejected_and_its_leader_replaced() {
 fn lone_follower_that_rejects_a_timestamp_delays_commits_only_briefly() {
     // Its clock is an hour behind, and its only contact is the leader.
     let (mut cluster, leader) = setup(3, 0);
-    let (wrong, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let wrong = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.blocked.extend([(wrong, other), (other, wrong)]);
     cluster.restart(wrong, |config| config.seed = 1);
     cluster.skew_ms[wrong] = -HOUR_MS;

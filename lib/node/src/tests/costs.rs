@@ -28,7 +28,8 @@ fn block_is_bounded_by_the_steps_of_its_requests() {
 #[test]
 fn heartbeats_overtake_a_backlog_of_requests_which_keeps_its_order() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (mut now, host) = (cluster.now(leader), &mut cluster.hosts[leader]);
+    let mut now = cluster.now(leader);
+    let host = &mut cluster.hosts[leader];
     let run = |token| Event::Request { token, request: Routed::from(dry_run(&request("try", credit("alice", 1)))) };
     (0..8).for_each(|token| host.driver.push(run(token)));
     for step in 0..4 {

@@ -110,7 +110,9 @@ fn isolated_node_recognizes_an_evicted_id() {
 #[test]
 fn evicted_holds_and_refunds_still_count() {
     let (mut cluster, leader, follower) = evicted();
-    let (from, to, memo) = (account("alice"), account("bob"), String::new);
+    let from = account("alice");
+    let to = account("bob");
+    let memo = String::new;
     let hold = Operation::Pending { from, to, amount: money(30), timeout_ms: 600_000, memo: memo(), four_eyes: false };
     let post = || Operation::Post { pending: id("hold"), amount: None, memo: memo() };
     let refund = |amount| {

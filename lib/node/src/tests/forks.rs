@@ -126,7 +126,8 @@ fn shorter_chain_that_has_agreed_is_compared_again_when_it_grows() {
     let (mut cluster, _) = Cluster::pipelined(3);
     pay(&mut cluster, "common", 2);
     let log = cluster.node(2).state().log();
-    let (size, root) = (log.size(), log.root());
+    let size = log.size();
+    let root = log.root();
     let committed = cluster.node(2).engine.committed();
     pay(&mut cluster, "lost", 8);
     cluster.isolate(2);

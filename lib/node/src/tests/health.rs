@@ -11,7 +11,8 @@ use crate::{Event, LinkChange};
 
 /// Returns the findings of `status`, and asserts that `doctor` has the same.
 fn findings(cluster: &mut Cluster, at: usize) -> Vec<Finding> {
-    let (status, mut diagnosis) = (cluster.status(at), cluster.diagnosis(at));
+    let status = cluster.status(at);
+    let mut diagnosis = cluster.diagnosis(at);
     diagnosis.findings.retain(|finding| finding.level > Level::Ok);
     assert_eq!(status.findings, diagnosis.findings);
     status.findings
@@ -109,7 +110,8 @@ fn refusal_from_any_incarnation_is_reported_and_not_answered() {
 fn both_sides_report_a_dispute_until_a_quorum_decides() {
     for wrong_leads in [true, false] {
         let (mut cluster, leader) = Cluster::with_leader(3);
-        let (follower, down) = ((leader + 1) % 3, (leader + 2) % 3);
+        let follower = (leader + 1) % 3;
+        let down = (leader + 2) % 3;
         cluster.isolate(down);
         let wrong = if wrong_leads { leader } else { follower };
         cluster.hosts[wrong].node.corrupt_balance_for_tests(&account("alice"), 1_000);
@@ -139,7 +141,8 @@ fn both_sides_report_a_dispute_until_a_quorum_decides() {
 #[test]
 fn stalled_follower_reports_how_far_it_is_behind() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let follower = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.blocked.extend([(leader, follower), (follower, leader)]);
     cluster.execute(leader, "b", credit("alice", 1));
     cluster.execute(leader, "c", credit("alice", 1));
@@ -198,7 +201,8 @@ fn isolated_node_does_not_claim_to_receive_messages() {
 #[test]
 fn catching_up_is_a_note_and_stalling_a_problem() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (follower, ahead) = ((leader + 1) % 3, (leader + 2) % 3);
+    let follower = (leader + 1) % 3;
+    let ahead = (leader + 2) % 3;
     cluster.blocked.insert((ahead, follower));
     let step = |cluster: &mut Cluster, id: &str| {
         cluster.inject(ahead, follower, Body::Beacon { height: 1_000, software: String::new(), members: 1 });

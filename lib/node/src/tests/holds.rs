@@ -6,7 +6,8 @@ use raftbank_ledger::{Operation, Pending, RequestId};
 use super::cluster::{Cluster, account, balance_of, credit, is_committed, money, open};
 
 fn hold(value: u64, timeout_ms: u64) -> Operation {
-    let (from, to) = (account("alice"), account("bob"));
+    let from = account("alice");
+    let to = account("bob");
     Operation::Pending { from, to, amount: money(value), timeout_ms, memo: String::new(), four_eyes: false }
 }
 
@@ -105,7 +106,9 @@ fn pages(
     at: usize,
     list: impl Fn(Option<(u64, String)>) -> NodeRequest,
 ) -> (Vec<usize>, Vec<String>) {
-    let (mut after, mut sizes, mut ids) = (None, Vec::new(), Vec::new());
+    let mut after = None;
+    let mut sizes = Vec::new();
+    let mut ids = Vec::new();
     loop {
         let token = cluster.send(at, list(after));
         let Some(NodeReply::Held(HeldReply { rows, next, .. })) = cluster.replies[at].remove(&token) else {

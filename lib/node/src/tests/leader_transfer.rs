@@ -38,7 +38,9 @@ fn target_is_the_leader_when_any_node_responds() {
     for at in 0..3 {
         for target in 0..3 {
             let (mut cluster, nodes) = three_nodes();
-            let (at, target, before) = (nodes[at], nodes[target], cluster.node(nodes[0]).role().2);
+            let at = nodes[at];
+            let target = nodes[target];
+            let before = cluster.node(nodes[0]).role().2;
             let token = request_transfer(&mut cluster, at, target);
             let term = response(&mut cluster, at, token).unwrap();
             assert!(is_leader(&cluster, target));

@@ -78,7 +78,8 @@ fn learner_is_not_promoted_and_counts_for_nothing() {
     assert_eq!(roles(&mut cluster, leader)[3].2, MemberPart::Learner);
     let token = cluster.send(new, NodeRequest::Balance { account: "alice".into(), local: true, timeout_ms: 0 });
     assert!(matches!(&cluster.replies[new][&token], NodeReply::Balance(BalanceReply { local: true, .. })));
-    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.isolate(one);
     assert!(is_committed(&cluster.execute(new, "b", credit("alice", 1))), "it forwards requests");
     assert!(cluster.node(leader).state().tip().time_ms < cluster.true_ms() + 20_000, "its clock moves no block");
@@ -95,7 +96,8 @@ fn learner_is_not_promoted_and_counts_for_nothing() {
 fn member_with_a_lost_disk_rejoins_under_a_new_number() {
     for size in [3, 5] {
         let (mut cluster, leader) = Cluster::with_leader(size);
-        let (lost, dead) = ((leader + 1) % size, (leader + 2) % size);
+        let lost = (leader + 1) % size;
+        let dead = (leader + 2) % size;
         if size == 5 {
             cluster.isolate(dead);
             cluster.run_ms(3_000);
@@ -144,7 +146,8 @@ fn removed_leader_transfers_leadership_and_disrupts_nothing() {
 #[test]
 fn change_that_loses_the_quorum_needs_force() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (alive, gone) = ((leader + 1) % 3, (leader + 2) % 3);
+    let alive = (leader + 1) % 3;
+    let gone = (leader + 2) % 3;
     cluster.isolate(gone);
     cluster.run_ms(3_000);
     for at in [leader, alive] {
@@ -168,7 +171,8 @@ fn change_that_loses_the_quorum_needs_force() {
 #[test]
 fn changes_are_sequential_and_limited_to_what_operators_may_request() {
     let (mut cluster, leader) = Cluster::with_leader(5);
-    let (a, b) = ((leader + 1) % 5, (leader + 2) % 5);
+    let a = (leader + 1) % 5;
+    let b = (leader + 2) % 5;
     assert!(is_committed(&cluster.change_members(leader, "one", remove(a), false)));
     assert!(is_committed(&cluster.change_members(leader, "two", remove(b), false)), "the first is signed by then");
     for change in [MemberChange::Promote { number: 4 }, MemberChange::Signed { note: "n".into() }] {
@@ -255,7 +259,8 @@ fn rekey_is_refused_until_the_running_member_holds_the_key() {
 #[test]
 fn member_needed_for_the_quorum_is_rekeyed_only_with_proof() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (needed, down) = ((leader + 1) % 3, (leader + 2) % 3);
+    let needed = (leader + 1) % 3;
+    let down = (leader + 2) % 3;
     cluster.isolate(down);
     cluster.run_ms(3_000);
     assert_eq!(refusal_code(&cluster.change_members(leader, "rekey", rekey(needed, 6), false)), "member_running");

@@ -37,7 +37,8 @@ fn last_sizes(cluster: &Cluster, at: usize, count: usize) -> Vec<usize> {
 fn blocks_build_on_their_uncommitted_parents_and_commit_in_one_round_trip() {
     for offset in [0, 1] {
         let (mut cluster, leader) = Cluster::pipelined(3);
-        let (at, height) = ((leader + offset) % 3, cluster.node(leader).state().tip().height);
+        let at = (leader + offset) % 3;
+        let height = cluster.node(leader).state().tip().height;
         cluster.stall_followers(leader);
         let mut tokens = credits(&mut cluster, at, 0..3);
         tokens.extend([("spend", 3), ("overdraw", 1)].map(|(id, units)| cluster.write(at, id, debit(units))));
@@ -63,7 +64,8 @@ fn one_block_is_in_flight_until_level_3_is_applied() {
         assert_eq!(cluster.node(leader).blocks_in_flight(), 1);
         cluster.resume_all();
         cluster.stall_followers(leader);
-        let (id, timeout_ms) = (format!("to-{level}"), 3_000);
+        let id = format!("to-{level}");
+        let timeout_ms = 3_000;
         cluster.send(leader, NodeRequest::Finalize { id, level: level as u32, force: false, timeout_ms });
         credits(&mut cluster, leader, 100 * level..100 * level + 3);
         assert_eq!(cluster.node(leader).blocks_in_flight(), 1, "nothing follows the level record");

@@ -47,7 +47,8 @@ fn lost_blocks_are_retried_although_the_new_log_is_shorter() {
 #[test]
 fn leader_that_is_elected_again_commits_its_earlier_blocks() {
     let (mut cluster, old) = Cluster::pipelined(3);
-    let (other, absent) = ((old + 1) % 3, (old + 2) % 3);
+    let other = (old + 1) % 3;
+    let absent = (old + 2) % 3;
     (0..3).for_each(|id| cluster.isolate(id));
     let mut tokens = credits(&mut cluster, old, 0..4);
     cluster.run_ms(1_000);
@@ -128,7 +129,8 @@ fn block_that_consensus_refuses_goes_to_the_next_leader_with_those_queued_behind
 #[test]
 fn follower_that_disputes_a_block_acknowledges_none_on_top_of_it() {
     let (mut cluster, leader) = Cluster::pipelined(3);
-    let (wrong, absent) = ((leader + 1) % 3, (leader + 2) % 3);
+    let wrong = (leader + 1) % 3;
+    let absent = (leader + 2) % 3;
     cluster.isolate(absent);
     cluster.hosts[wrong].node.corrupt_balance_for_tests(&account("alice"), 1_000);
     cluster.stall_syncs([wrong]);
@@ -152,7 +154,9 @@ fn time_of_every_uncommitted_block_is_checked() {
         let (mut cluster, leader) = Cluster::pipelined(3);
         let follower = (leader + 1) % 3;
         let node = cluster.node(leader);
-        let (mut state, applied, term) = (node.state().clone(), node.applied(), node.role().2);
+        let mut state = node.state().clone();
+        let applied = node.applied();
+        let term = node.role().2;
         let mut records = Vec::new();
         for (ahead_ms, index) in ahead_ms.into_iter().zip(applied + 1..) {
             let executed =
@@ -167,7 +171,8 @@ fn time_of_every_uncommitted_block_is_checked() {
             });
             state.commit(executed, &header).unwrap();
         }
-        let (kind, round) = (4_u32, 1_u64);
+        let kind = 4_u32;
+        let round = 1_u64;
         let append = raftbank_codec::encode(&(term, kind, applied, term, applied, round, records));
         cluster.inject(leader, follower, Body::Consensus(raftbank_codec::decode(&append, FRAME_BYTES_MAX).unwrap()));
         let stored = cluster.node(follower).engine_status().last_index - applied;

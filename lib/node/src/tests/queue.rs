@@ -21,7 +21,8 @@ fn id(row: &QueueRow) -> String {
 #[test]
 fn queue_shows_the_age_and_stage_of_each_request() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (follower, alone) = ((leader + 1) % 3, (leader + 2) % 3);
+    let follower = (leader + 1) % 3;
+    let alone = (leader + 2) % 3;
     for at in 0..3 {
         let QueueReply { node, total, rows, .. } = queue(&mut cluster, at);
         assert_eq!((node, total, rows), (format!("n{}", at + 1), 0, vec![]));
@@ -89,7 +90,9 @@ fn keys_are_paginated() {
     cluster.send(leader, pack(&rows));
     cluster.run_ms(500);
     for (at, local) in [(leader, false), ((leader + 1) % 3, false), ((leader + 2) % 3, true)] {
-        let (mut found, mut pages, mut after) = (Vec::new(), 0, None);
+        let mut found = Vec::new();
+        let mut pages = 0;
+        let mut after = None;
         loop {
             let request = NodeRequest::Keys { prefix: b"k".to_vec(), after, local, timeout_ms: 1_000 };
             let token = cluster.send(at, request);
@@ -99,7 +102,8 @@ fn keys_are_paginated() {
             };
             assert!(keys.len() <= KEYS_ROWS_MAX && keys.iter().all(|(_, bytes)| *bytes == 3));
             found.extend(keys.into_iter().map(|(key, _)| String::from_utf8(key).unwrap()));
-            (pages, after) = (pages + 1, next);
+            pages += 1;
+            after = next;
             if after.is_none() {
                 break;
             }

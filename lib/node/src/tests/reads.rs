@@ -23,7 +23,8 @@ fn setup() -> (Cluster, usize) {
 
 /// Runs one turn of the leader, with all these events ready at once.
 fn turn(cluster: &mut Cluster, leader: usize, events: Vec<Event>) -> Output {
-    let (mut output, now) = (Output::default(), cluster.now(leader));
+    let mut output = Output::default();
+    let now = cluster.now(leader);
     let host = &mut cluster.hosts[leader];
     events.into_iter().for_each(|event| host.driver.push(event));
     assert!(host.turn(now).is_none());

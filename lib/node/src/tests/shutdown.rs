@@ -42,7 +42,8 @@ fn current_leader(cluster: &Cluster) -> Option<usize> {
 fn leader_under_load_loses_nothing_and_is_succeeded_within_a_few_ticks() {
     for members in [3, 5, 7] {
         let (mut cluster, old) = Cluster::with_leader(members);
-        let (mut writes, mut number) = (Vec::new(), 0);
+        let mut writes = Vec::new();
+        let mut number = 0;
         let mut write = |cluster: &mut Cluster, at: usize| {
             number += 1;
             let token = cluster.write(at, &format!("w{number}"), credit("alice", 1));
@@ -50,7 +51,8 @@ fn leader_under_load_loses_nothing_and_is_succeeded_within_a_few_ticks() {
         };
         // All disks are slow, so there is always a block in flight and more queued.
         cluster.stall_syncs(0..members);
-        let (mut ticks, mut new) = (0, None);
+        let mut ticks = 0;
+        let mut new = None;
         for round in 0..60 {
             if round == 20 {
                 (0..10).for_each(|_| write(&mut cluster, old));
@@ -60,7 +62,8 @@ fn leader_under_load_loses_nothing_and_is_succeeded_within_a_few_ticks() {
             cluster.sync();
             cluster.run_ms(10);
             if round >= 20 && new.is_none() {
-                (ticks, new) = (ticks + 1, current_leader(&cluster).filter(|leader| *leader != old));
+                ticks += 1;
+                new = current_leader(&cluster).filter(|leader| *leader != old);
             }
         }
         assert!(new.is_some() && ticks < 15, "{members} members: {ticks} ticks, and an election takes at least 15");

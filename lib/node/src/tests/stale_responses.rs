@@ -72,7 +72,8 @@ fn send_undelivered(cluster: &mut Cluster, at: usize, request: NodeRequest) -> u
 fn forwarded_request_is_never_reported_as_not_executed() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.leader();
-    let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let follower = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.run_ms(200);
     // The leader appends the request, but can neither commit it nor respond.
     cluster.blocked.insert((leader, follower));

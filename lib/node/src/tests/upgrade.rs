@@ -45,7 +45,8 @@ fn assert_refused(result: Result<(), ApiError>, code: &str, words: &str) {
 #[test]
 fn finalize_waits_for_the_last_member_and_happens_once() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (old, follower) = ((leader + 1) % 3, (leader + 2) % 3);
+    let old = (leader + 1) % 3;
+    let follower = (leader + 2) % 3;
     cluster.restart(old, |config| config.level_max = 1);
     cluster.run_ms(600);
     let status = upgrade(&mut cluster, follower);
@@ -185,7 +186,8 @@ fn unknown_verb_is_unsupported() {
 #[test]
 fn unknown_peer_message_is_not_a_fault_and_a_forwarded_one_is_refused() {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let (peer, call) = ((leader + 1) % 3, CallId { process: 1, ticket: 2 });
+    let peer = (leader + 1) % 3;
+    let call = CallId { process: 1, ticket: 2 };
     let body = Body::Forward { call, request: NodeRequest::Status };
     let frame = Envelope { incarnation: peer as u64 + 100, wall_ms: cluster.true_ms(), body }.encode();
     // The variant of the body, and that of the request in it.

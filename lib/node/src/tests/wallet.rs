@@ -89,7 +89,8 @@ fn level_2_refuses_wallet_requests_on_every_path() {
 fn forced_step_travels_only_as_a_single_write() {
     let (mut cluster, at) = at_level_3();
     let chargeback = transaction("chargeback", vec![forced()]);
-    let (request, by) = (chargeback.encode(), String::new());
+    let request = chargeback.encode();
+    let by = String::new();
     for wrapped in [batch(&chargeback), NodeRequest::ChangeMembers { request, by, force: true, timeout_ms: 3_000 }] {
         assert_eq!(error(response(&mut cluster, at, wrapped)), "bad_request");
     }
@@ -98,7 +99,8 @@ fn forced_step_travels_only_as_a_single_write() {
 
 #[test]
 fn dry_run_write_and_retry_report_the_same_accounts() {
-    let (usage, night) = (transaction("usage", vec![draw(Some(25))]), transaction("night", vec![capture_part(20)]));
+    let usage = transaction("usage", vec![draw(Some(25))]);
+    let night = transaction("night", vec![capture_part(20)]);
     let gift = Leg { from: account("alice"), to: account("promo"), amount: money(10), memo: String::new() };
     let script = [
         (transaction("onboard", vec![open_promo()]), "promo=0/0"),

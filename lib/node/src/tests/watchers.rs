@@ -17,7 +17,8 @@ fn watchers_receive_only_the_events_that_they_asked_for() {
     let (mut cluster, old) = Cluster::with_leader(3);
     let others = [(old + 1) % 3, (old + 2) % 3];
     let watch = |cluster: &mut Cluster, interest| others.map(|at| cluster.send(at, NodeRequest::Watch(interest)));
-    let (roles, tracers) = (watch(&mut cluster, Interest::Node), watch(&mut cluster, Interest::Messages));
+    let roles = watch(&mut cluster, Interest::Node);
+    let tracers = watch(&mut cluster, Interest::Messages);
     let [all, blocks] =
         [Interest::Balances, Interest::Blocks].map(|interest| cluster.send(others[0], NodeRequest::Watch(interest)));
     cluster.isolate(old);
@@ -26,7 +27,8 @@ fn watchers_receive_only_the_events_that_they_asked_for() {
     assert!(is_committed(&cluster.execute(others[new], "more", credit("alice", 5))));
 
     let trace = |token| cluster.events[token].iter().filter_map(message).collect::<Vec<_>>();
-    let (candidate, voter) = (trace(&tracers[new]), trace(&tracers[1 - new]));
+    let candidate = trace(&tracers[new]);
+    let voter = trace(&tracers[1 - new]);
     let term = cluster.node(others[new]).role().2;
     let position =
         |trace: &[(&str, &str)], expected: &str| trace.iter().position(|(_, says)| says.starts_with(expected));

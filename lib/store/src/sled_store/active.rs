@@ -75,7 +75,8 @@ pub(super) fn bytes(layout: &Layout) -> u64 {
 pub(super) fn check_room_to_convert(layout: &Layout) -> Result<(), StoreError> {
     let disk = rustix::fs::statvfs(layout.root())
         .map_err(|error| StoreError::io("measuring the free space of", layout.root(), error.into()))?;
-    let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), bytes(layout) / 2 * 3 + SPARE_BYTES);
+    let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+    let needed = bytes(layout) / 2 * 3 + SPARE_BYTES;
     if free >= needed {
         return Ok(());
     }

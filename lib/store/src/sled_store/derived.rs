@@ -43,7 +43,9 @@ pub(super) fn note(summary: &LogSummary, record: &Record) -> Option<Vec<u8>> {
 
 /// Reconstructs the log's summary up to the last block of a view.
 fn read_notes(view: &View) -> Result<(LogSummary, MemberChanges), IndexError> {
-    let (mut summary, mut changes, mut positions) = (LogSummary::default(), MemberChanges::new(), Vec::new());
+    let mut summary = LogSummary::default();
+    let mut changes = MemberChanges::new();
+    let mut positions = Vec::new();
     for (height, note) in view.notes()? {
         let malformed = |_| IndexError::Corrupt(format!("the note on block {height} is malformed"));
         let (index, runs, members) = raftbank_codec::decode::<Note>(&note, note.len() as u64).map_err(malformed)?;
@@ -154,7 +156,8 @@ impl Committed<'_> {
             }
             notes.push(format!("the index was rebuilt from the log: {contradiction}"));
             crate::crashsafe::remove_dir_all(&dir)?;
-            (sled, is_rebuild) = (SledDb::open(&self.layout.sled(), &self.layout.shown)?, true);
+            sled = SledDb::open(&self.layout.sled(), &self.layout.shown)?;
+            is_rebuild = true;
         }
     }
 

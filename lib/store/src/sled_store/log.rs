@@ -60,7 +60,8 @@ impl<'a> LogCursor<'a> {
                 stored.prev_term
             )));
         }
-        (self.next, self.prev_term) = (index + 1, Some(stored.record.term));
+        self.next = index + 1;
+        self.prev_term = Some(stored.record.term);
         Ok(stored)
     }
 }
@@ -81,9 +82,11 @@ pub(super) fn scan<E: From<StoreError>>(
     from: Index,
     mut each: impl FnMut(Index, Result<StoredRecord, StoreError>) -> Result<bool, E>,
 ) -> Result<SledDb, E> {
-    let (mut next, mut prev_term) = (from, None);
+    let mut next = from;
+    let mut prev_term = None;
     loop {
-        let (mut log, mut bytes) = (LogCursor { prev_term, ..LogCursor::at(sled.tree(), next)? }, 0);
+        let mut log = LogCursor { prev_term, ..LogCursor::at(sled.tree(), next)? };
+        let mut bytes = 0;
         while bytes < READ_BYTES_MAX {
             let stored = (!log.has_ended()).then(|| log.read());
             bytes += stored.iter().flatten().map(|stored| weight(&stored.record)).sum::<u64>();

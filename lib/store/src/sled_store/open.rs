@@ -142,7 +142,8 @@ struct Checked {
 }
 
 fn check_hard_state(files: Files) -> Result<Checked, StoreError> {
-    let (tree, recorded) = (files.sled.tree(), &files.recorded);
+    let tree = files.sled.tree();
+    let recorded = &files.recorded;
     let hard = tree.get(&[rows::HARD])?.and_then(|value| rows::decode_hard(&value));
     let hard = hard.ok_or_else(|| tree.corrupt("term and vote are missing or corrupt"))?;
     let incarnations = tree.get(&[rows::INCARNATIONS])?.and_then(|value| rows::decode_incarnations(&value));
@@ -246,7 +247,9 @@ fn read_active(
     let sled = log::scan(sled, first, |index, stored| {
         match stored {
             Ok(stored) => {
-                (active.last_index, active.last_term, active.last_digest) = (index, stored.record.term, stored.digest);
+                active.last_index = index;
+                active.last_term = stored.record.term;
+                active.last_digest = stored.digest;
                 active.bytes += log::weight(&stored.record);
                 if index <= committed {
                     active.recent.clear();

@@ -37,7 +37,8 @@ pub(super) fn path(layout: &Layout, first: Index) -> PathBuf {
 
 /// Lists the ranges from record 0 up to `active`, the first record of the active range.
 pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<Vec<Range>, StoreError> {
-    let (mut ranges, mut first) = (Vec::new(), 0);
+    let mut ranges = Vec::new();
+    let mut first = 0;
     while first < active {
         let range = Range::read(&path(layout, first))?;
         if range.seal.fields[0] != incarnation || range.first != first || range.last > active {
@@ -116,13 +117,15 @@ impl Range {
         from: Index,
         each: &mut dyn FnMut(Record) -> Result<bool, E>,
     ) -> Result<bool, E> {
-        let (mut next, mut has_failed) = (from, false);
+        let mut next = from;
+        let mut has_failed = false;
         loop {
             let mut verdict = Ok(true);
             let read = self.open_checked(layout).and_then(|(sled, _copy)| {
                 log::scan::<StoreError>(sled, next, |index, stored| {
                     let record = stored?.record;
-                    (next, verdict) = (index + 1, each(record));
+                    next = index + 1;
+                    verdict = each(record);
                     Ok(next < self.last && matches!(verdict, Ok(true)))
                 })
                 .map(drop)

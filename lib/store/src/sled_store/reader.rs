@@ -54,7 +54,9 @@ fn length(record: &Record) -> usize {
 impl Contents {
     fn active_records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
         let tree = self.tree.as_ref().ok_or_else(stopped)?;
-        let (mut records, mut bytes, mut log) = (Vec::new(), 0_usize, LogCursor::at(tree, from)?);
+        let mut records = Vec::new();
+        let mut bytes = 0_usize;
+        let mut log = LogCursor::at(tree, from)?;
         for _ in from..=self.summary.last_index {
             bytes = bytes.saturating_add(log.next_length());
             if bytes > bytes_max && !records.is_empty() {
@@ -127,10 +129,12 @@ impl SledReader {
         bytes_max: usize,
         block: impl Fn(u64) -> Result<Option<Entry>, StoreError>,
     ) -> Result<Vec<Record>, StoreError> {
-        let (mut records, mut bytes) = (Vec::new(), 0_usize);
+        let mut records = Vec::new();
+        let mut bytes = 0_usize;
         loop {
             // The active range may be sealed at any time.
-            let (index, contents) = (from + records.len() as u64, self.contents());
+            let index = from + records.len() as u64;
+            let contents = self.contents();
             if index >= contents.first {
                 let room = bytes_max.saturating_sub(bytes);
                 let rest = contents.active_records(index, room)?;
@@ -139,7 +143,8 @@ impl SledReader {
                 }
                 return Ok(records);
             }
-            let (term, height) = (contents.summary.term_at(index), contents.summary.block_map.height_at(index));
+            let term = contents.summary.term_at(index);
+            let height = contents.summary.block_map.height_at(index);
             let members = contents.changes.get(&index).cloned().map(Box::new);
             drop(contents);
             let entry = height.map(&block).transpose()?.flatten();
@@ -178,7 +183,8 @@ impl Reader for SledReader {
     }
 
     fn each_stored(&self, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
-        let (mut next, last) = (0, self.contents().summary.last_index);
+        let mut next = 0;
+        let last = self.contents().summary.last_index;
         while next <= last {
             // The active range may be sealed at any time.
             let contents = self.contents();

@@ -21,7 +21,8 @@ impl SledStore {
             return Ok(());
         }
         let shared = Arc::clone(&self.reader.contents);
-        let (first, last) = (self.reader.contents().first, self.reader.contents().summary.applied);
+        let first = self.reader.contents().first;
+        let last = self.reader.contents().summary.applied;
         if first == last {
             return Ok(());
         }
@@ -53,8 +54,10 @@ impl SledStore {
         active::commit(&self.layout, last, &ranges::path(&self.layout, first))?;
 
         contents.ranges.push(range);
-        (contents.first, contents.tree) = (last, Some(sled.tree().clone()));
-        (self.sled, self.active_bytes) = (Some(sled), kept(self));
+        contents.first = last;
+        contents.tree = Some(sled.tree().clone());
+        self.sled = Some(sled);
+        self.active_bytes = kept(self);
         Ok(())
     }
 }

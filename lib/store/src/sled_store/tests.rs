@@ -100,7 +100,8 @@ fn converts_a_format_7_log_larger_than_the_cache() {
     old.write(&no_ops(1, 1_000, 1)).unwrap();
     let state = (1..=700).map(|index| raftbank_log::StateWrite { index, term: 1, height: None, delta: None }).collect();
     old.write(&Batch { state, ..Batch::default() }).unwrap();
-    let (identity, records) = (old.meta.clone(), old.reader.records(0, usize::MAX).unwrap());
+    let identity = old.meta.clone();
+    let records = old.reader.records(0, usize::MAX).unwrap();
     old.close().unwrap();
     meta::write(&dir.path().join("meta"), &identity, 7).unwrap();
     let expected = Expected { cluster_id: identity.cluster_id, node: identity.node };

@@ -166,7 +166,8 @@ impl SledStore {
 
     /// Removes all records from `from` on, after lowering the watermark.
     fn truncate(&mut self, from: Index) -> Result<(), StoreError> {
-        let (last_index, last_digest) = (from - 1, log::digest_at(self.sled()?.tree(), from - 1)?);
+        let last_index = from - 1;
+        let last_digest = log::digest_at(self.sled()?.tree(), from - 1)?;
         if self.watermark.current().last_index >= from {
             self.watermark.lower(Watermark { last_index, last_digest, ..*self.watermark.current() })?;
         }

@@ -154,7 +154,8 @@ fn delayed_append_truncates_nothing() {
 #[test]
 fn old_records_are_loaded_in_chunks() {
     let mut ahead = durable(&[1; 20], 1);
-    (ahead.committed, ahead.tail) = (20, Vec::new());
+    ahead.committed = 20;
+    ahead.tail = Vec::new();
     let logs = vec![ahead.clone(), ahead, Durable::default()];
     let mut net = Net::on(logs, |config| (config.cache_bytes_max, config.chunk_bytes_max) = (0, 100));
     net.isolate(2);

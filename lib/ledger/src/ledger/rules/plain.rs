@@ -74,7 +74,8 @@ pub fn check_forced(overlay: &Overlay<'_>, parties: Parties, amount: Money) -> R
 
 /// Whether paying `amount` would take the debt of the account in this slot beyond the largest balance.
 pub fn is_too_deep(overlay: &Overlay<'_>, payer: usize, amount: Money) -> bool {
-    let (name, balance) = (overlay.name(payer), overlay.at(payer).map_or(0, |payer| payer.balance));
+    let name = overlay.name(payer);
+    let balance = overlay.at(payer).map_or(0, |payer| payer.balance);
     !name.is_world() && balance - overlay.holds.held(name) - Balance::from(amount) < -BALANCE_MAX
 }
 
@@ -191,7 +192,8 @@ pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
 
 /// An attestation sums the newest state of each account, including changes in the uncommitted `parents`.
 pub fn attested_totals(accounts: &Accounts, parents: &[&Executed], prefix: &Prefix) -> Totals {
-    let (mut totals, mut seen) = (accounts.totals(prefix), BTreeSet::new());
+    let mut totals = accounts.totals(prefix);
+    let mut seen = BTreeSet::new();
     for (account, _, after) in parents.iter().rev().flat_map(|parent| parent.effects.changed()) {
         if prefix.matches(account) && seen.insert(account) {
             accounts.get(account).into_iter().for_each(|committed| totals.remove(committed));
