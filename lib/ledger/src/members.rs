@@ -215,9 +215,10 @@ impl Members {
             }
             MemberChange::Promote { number } => {
                 let member = self.all.get_mut(number).ok_or(Refusal::UnknownMember)?;
-                if std::mem::replace(&mut member.role, MemberRole::Voter) == MemberRole::Voter {
+                if member.role == MemberRole::Voter {
                     return Err(Refusal::VotesAlready);
                 }
+                member.role = MemberRole::Voter;
             }
             MemberChange::Remove { name } => {
                 let number = number_of(self, name).ok_or(Refusal::UnknownMember)?;

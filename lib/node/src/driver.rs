@@ -262,17 +262,20 @@ impl Driver {
                 }
                 Action::Persist { group, batch } => ports.persist(group, batch),
                 Action::Load { peer, from, bytes_max } => {
-                    if !ports.load(Load { peer, from, bytes_max }) {
+                    let is_queued = ports.load(Load { peer, from, bytes_max });
+                    if !is_queued {
                         self.after_tick.push(Event::Loaded { peer, from, records: Vec::new() });
                     }
                 }
                 Action::ReadRoot { peer, size } => {
-                    if !ports.read_root(peer, size) {
+                    let is_queued = ports.read_root(peer, size);
+                    if !is_queued {
                         self.after_tick.push(Event::RootRead { peer, size, root: None });
                     }
                 }
                 Action::Reply { token, reply, last } => {
-                    if !ports.reply(token, reply, last) && !last {
+                    let is_delivered = ports.reply(token, reply, last);
+                    if !is_delivered && !last {
                         self.events.push_back(Event::ClientGone { token });
                     }
                 }

@@ -74,7 +74,8 @@ impl Node {
         self.build_empty_block();
         self.expire_requests();
         self.retry_requests();
-        if self.peers.beacon(self.standing(), &mut self.cx) {
+        let has_sent = self.peers.beacon(self.standing(), &mut self.cx);
+        if has_sent {
             for peer in self.cx.others() {
                 self.send_chain(peer);
                 self.send_promises(peer);
@@ -176,7 +177,8 @@ impl Node {
             }
             self.consensus_event(event);
         }
-        if self.chain.log_changed(&writes) {
+        let members_changed = self.chain.log_changed(&writes);
+        if members_changed {
             self.cx.set_members(self.chain.state().members(), self.chain.members_ahead());
         }
         if let Some(group) = group {
@@ -246,7 +248,9 @@ impl Node {
         self.cx.warn(format!("not acknowledging record {index} of term {term} from {leader}: {violation}"));
         if let Some(Ok(block)) = record.entry.as_ref().map(|entry| header_hash_of(entry)) {
             let by = self.leader_that_committed(index);
-            if self.divergence.dispute(index, self.chain.head_with(block), violation.to_string(), by) {
+            let has_two_leaders =
+                self.divergence.dispute(index, self.chain.head_with(block), violation.to_string(), by);
+            if has_two_leaders {
                 by.into_iter().for_each(|by| self.outvoted(by));
             }
         }

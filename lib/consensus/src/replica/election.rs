@@ -174,7 +174,11 @@ impl Replica {
     pub(super) fn count_votes(&mut self) {
         let RoleState::Candidate(election) = &self.state else { return };
         let is_elected = self.hard_synced == self.hard && self.configs.is_quorum(election.granted.keys(), true);
-        if is_elected && !self.lacks_records() && self.log.synced() == self.log.last_index() {
+        if !is_elected {
+            return;
+        }
+        let is_behind = self.fetch_if_behind();
+        if !is_behind && self.log.synced() == self.log.last_index() {
             self.become_leader();
         }
     }

@@ -175,7 +175,8 @@ impl Replica {
         let disputed: Vec<Index> = leader.peers.values().filter_map(|peer| peer.disputed).collect();
         for index in &disputed {
             let count = disputed.iter().filter(|other| *other == index).count();
-            if count >= self.configs.quorum() && leader.contradicted.insert(*index) {
+            if count >= self.configs.quorum() && !leader.contradicted.contains(index) {
+                leader.contradicted.insert(*index);
                 self.out.events.push(Event::Contradicted(*index));
             }
         }

@@ -340,9 +340,8 @@ impl Replica {
         if term > self.hard.term {
             self.hard = HardState { term, vote: None };
         }
-        if let RoleState::Leader(leader) =
-            std::mem::replace(&mut self.state, RoleState::Follower(Follower::new(leader)))
-        {
+        let previous = std::mem::replace(&mut self.state, RoleState::Follower(Follower::new(leader)));
+        if let RoleState::Leader(leader) = previous {
             self.out.events.extend(leader.refuse_reads());
             self.reset_election_timer();
         }

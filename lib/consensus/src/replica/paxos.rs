@@ -27,7 +27,7 @@ pub(super) struct Fetching {
 
 impl Replica {
     /// Returns whether a voter's log is more recent than this node's, and if so starts fetching it.
-    pub(super) fn lacks_records(&mut self) -> bool {
+    pub(super) fn fetch_if_behind(&mut self) -> bool {
         let own = self.log.end();
         let timeout = self.fetch_timeout();
         let RoleState::Candidate(election) = &mut self.state else { return false };

@@ -236,7 +236,8 @@ impl Replica {
         let records: Vec<Record> = records.collect();
         let RoleState::Leader(leader) = &mut self.state else { return self.loaded_for_candidate(id, from, records) };
         let Some(peer) = leader.peers.get_mut(&id) else { return };
-        if peer.loading.take_if(|(wanted, _)| *wanted == from).is_none() || peer.probing || peer.next != from {
+        let awaited = peer.loading.take_if(|(wanted, _)| *wanted == from);
+        if awaited.is_none() || peer.probing || peer.next != from {
             return; // from an earlier term, or no longer needed
         }
         if records.is_empty() {

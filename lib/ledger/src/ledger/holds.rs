@@ -53,7 +53,10 @@ impl Overlay<'_> {
         hold.partial = hold.posted;
         match Amount::new(hold.amount.amount.get() - amount.amount.get()) {
             Ok(rest) => hold.amount.amount = rest,
-            Err(_) => (hold.status, hold.ended_by) = (PendingStatus::Posted, Some(by.id.clone())),
+            Err(_) => {
+                hold.status = PendingStatus::Posted;
+                hold.ended_by = Some(by.id.clone());
+            }
         }
         let has_ended = !hold.is_open();
         self.holds.replace(id, hold);

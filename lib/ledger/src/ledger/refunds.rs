@@ -104,7 +104,8 @@ impl Overlay<'_> {
 
     /// Takes a refund total for the caller to replace. It is as large as its payment, so a transaction copies it once.
     fn take_total(&mut self, id: &RequestId, progress: &mut RunningTransaction) -> Option<Returned> {
-        if !progress.saved_totals.insert(id.clone()) {
+        let is_first = progress.saved_totals.insert(id.clone());
+        if !is_first {
             return self.refunds.remove(id);
         }
         let total = rules::refunded(self, id).cloned();

@@ -121,7 +121,8 @@ impl<'a> Plan<'a> {
                 changes.map(|at| self.changes[at].key.0[0] ^ self.changes[at].kind as u8 ^ self.hashes[at].0[0]),
             );
             for end in ends {
-                if !self.try_replace(end) {
+                let is_replaced = self.try_replace(end);
+                if !is_replaced {
                     let grown = self.grow(self.old(self.child_at(end)), end.changes(), end.depth.into());
                     self.set_child_at(end, grown);
                 }

@@ -143,7 +143,8 @@ impl Smt {
         let mut leaves = Vec::new();
         // A subtree with its depth, and whether it is on the path of `from`.
         let mut stack = vec![(view.root(), 0, true)];
-        while let Some((child, depth, is_on_path)) = stack.pop().filter(|_| leaves.len() < limit) {
+        while leaves.len() < limit {
+            let Some((child, depth, is_on_path)) = stack.pop() else { break };
             match child.subtree.node_ref.node() {
                 Node::Empty => {}
                 Node::Leaf(number) => {

@@ -103,12 +103,16 @@ impl Replay {
         let digests = Request::digests(block.entries.iter().map(|entry| &entry.request));
         for ((entry, digest), index) in block.entries.iter().zip(digests).zip(0..) {
             let record = IdRecord::of(&block.header, index, entry, digest);
-            if !self.0.ledger.ids.insert(&entry.request.id, record) {
+            let is_new = self.0.ledger.ids.insert(&entry.request.id, record);
+            if !is_new {
                 return Err(Violation::IdTwice(entry.request.id.to_string()));
             }
             let record = IdRecord::of_hold_step(block.header.height, index);
-            if let Some(id) = entry.hold_ids().find(|id| !self.0.ledger.ids.insert(id, record.clone())) {
-                return Err(Violation::IdTwice(id.to_string()));
+            for id in entry.hold_ids() {
+                let is_new = self.0.ledger.ids.insert(id, record.clone());
+                if !is_new {
+                    return Err(Violation::IdTwice(id.to_string()));
+                }
             }
         }
         Ok(())

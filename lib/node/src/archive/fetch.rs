@@ -70,7 +70,8 @@ impl Node {
             }
             Some(LookupPurpose::Propose) => self.batcher.fetched(job, fetched),
             Some(LookupPurpose::Request(ticket)) => {
-                if self.tracker.lookup_done(ticket, fetched, self.chain.state(), &mut self.cx) {
+                let needs_route = self.tracker.lookup_done(ticket, fetched, self.chain.state(), &mut self.cx);
+                if needs_route {
                     self.route(ticket);
                 } else if self.tracker.is_decided_by_peer(ticket) {
                     // The result may predate the latest eviction.

@@ -31,7 +31,8 @@ impl AttestationPacer {
 
     /// Returns the attestation that may go into a block now. `is_open` tells whether a request is still tracked.
     pub fn next(&mut self, now_ms: u64, accounts: usize, is_open: impl Fn(Ticket) -> bool) -> Option<Ticket> {
-        if self.running.take_if(|ticket| !is_open(*ticket)).is_some() {
+        if self.running.is_some_and(|ticket| !is_open(ticket)) {
+            self.running = None;
             self.next_ms = now_ms + pause_ms(accounts);
         }
         while self.waiting.front().is_some_and(|ticket| !is_open(*ticket)) {

@@ -29,9 +29,12 @@ impl Node {
                 self.tracker.capture_details(self.chain.state(), None, block.as_ref());
                 self.watchers.committed(&notice, &mut self.cx);
                 self.cx.notice(notice);
-            } else if self.leadership.begin_serving(record.term) {
-                self.cx.info(format!("leader in term {}", record.term));
-                self.reroute();
+            } else {
+                let has_begun = self.leadership.begin_serving(record.term);
+                if has_begun {
+                    self.cx.info(format!("leader in term {}", record.term));
+                    self.reroute();
+                }
             }
             if self.chain.state().level() != self.cx.level() {
                 self.cx.set_level(self.chain.state().level());
@@ -82,7 +85,12 @@ impl Node {
 
     /// Responds to the requests of a block. Returns how many came from this node's own clients.
     pub(crate) fn respond_to_block(&mut self, height: u64, waiters: &Waiters) -> usize {
-        waiters.each().filter(|(ticket, decisions)| self.respond_to_write(*ticket, height, decisions)).count()
+        let mut own = 0;
+        for (ticket, decisions) in waiters.each() {
+            let is_own = self.respond_to_write(ticket, height, decisions);
+            own += usize::from(is_own);
+        }
+        own
     }
 
     /// Responds to one request of a block. Returns whether it came from a client of this node.

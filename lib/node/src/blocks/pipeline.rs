@@ -88,7 +88,8 @@ impl Pipeline {
     /// Takes the next proposal whose fate is known once the record with this index and term has committed.
     pub fn take_decided(&mut self, index: Index, term: Term) -> Option<Proposal> {
         let oldest = self.oldest()?;
-        (oldest.index == index || rules::is_superseded(oldest.term, term)).then(|| self.0.pop_front()).flatten()
+        let is_decided = oldest.index == index || rules::is_superseded(oldest.term, term);
+        if is_decided { self.0.pop_front() } else { None }
     }
 
     /// Takes the proposal that consensus has refused, which is in no log. It is the newest, because a block is built

@@ -19,7 +19,11 @@ impl Node {
             return;
         }
         self.queue_attestation();
-        while self.batcher.is_due(self.writer.is_idle(), &mut self.cx) {
+        loop {
+            let is_due = self.batcher.is_due(self.writer.is_idle(), &mut self.cx);
+            if !is_due {
+                break;
+            }
             if let Some(built) = self.execute_next() {
                 return self.mine(built);
             }

@@ -81,10 +81,8 @@ impl Checkpoints {
     /// Adopts the waiting checkpoint once the chain has reached it, if the two match.
     pub fn adopt_reached(&mut self, members: &Members, cx: &mut Context) {
         let size = self.size();
-        if let Some(ahead) = self.ahead.take_if(|ahead| ahead.head.size <= size)
-            && is_valid_checkpoint(&ahead, members)
-            && self.matches_own_chain(&ahead.head, cx)
-        {
+        let Some(ahead) = self.ahead.take_if(|ahead| ahead.head.size <= size) else { return };
+        if is_valid_checkpoint(&ahead, members) && self.matches_own_chain(&ahead.head, cx) {
             self.adopt(ahead, cx);
         }
     }

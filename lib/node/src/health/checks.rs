@@ -41,7 +41,8 @@ impl Node {
 
     /// Runs all checks, at most once per heartbeat.
     pub(crate) fn check_health(&mut self) {
-        if !self.health.begin_check(self.chain.applied(), &self.cx) {
+        let has_begun = self.health.begin_check(self.chain.applied(), &self.cx);
+        if !has_begun {
             return;
         }
         // All other findings would be mere consequences, and their advice would do harm.

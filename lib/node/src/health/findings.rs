@@ -65,7 +65,10 @@ impl Health {
             if found.iter().any(|finding| finding.check == *check) {
                 continue;
             }
-            if let Some(since_ms) = record.since_ms.take().filter(|_| record.is_logged) {
+            let since_ms = record.since_ms.take();
+            if let Some(since_ms) = since_ms
+                && record.is_logged
+            {
                 cx.info(format!("{check}: resolved after {}", format_duration(now_ms - since_ms)));
             }
             record.is_reported = false;
@@ -79,7 +82,8 @@ impl Health {
             if lasted_ms < grace_ms && finding.check != CHECK_FORKED {
                 continue;
             }
-            if finding.level >= Level::Warning && !std::mem::replace(&mut record.is_reported, true) {
+            if finding.level >= Level::Warning && !record.is_reported {
+                record.is_reported = true;
                 record.log(&finding, now_ms).into_iter().for_each(|text| cx.warn(text));
             }
             // The list of missing members already has durations, and a fork may be older than this process.

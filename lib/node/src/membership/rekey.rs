@@ -53,7 +53,8 @@ impl Node {
             if key == check.rekeyed.key {
                 let signed = self.checkpoints.own_head(size, &self.cx).zip(self.cx.verifier(&check.rekeyed));
                 check.is_proven |= signed.is_some_and(|(head, verifier)| verifier.verify(&head.text(), signature));
-            } else if key == check.listed && check.unanswered.take_if(|challenged| *challenged == size).is_some() {
+            } else if key == check.listed && check.unanswered == Some(size) {
+                check.unanswered = None;
                 check.misses += 1;
             }
         }

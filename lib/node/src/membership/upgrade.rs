@@ -53,7 +53,8 @@ impl Node {
 
     /// Surveys the members for a status query, or for a request to raise the level.
     pub(crate) fn begin_survey(&mut self, requester: Requester) {
-        if self.survey.begin(requester, &self.peers, &mut self.cx) {
+        let has_begun = self.survey.begin(requester, &self.peers, &mut self.cx);
+        if has_begun {
             return self.conclude_surveys();
         }
         match requester {

@@ -87,7 +87,8 @@ impl Node {
                 }
             }
             Body::Members { list } => {
-                if cx.learn_members(from, &list) {
+                let has_learnt = cx.learn_members(from, &list);
+                if has_learnt {
                     cx.set_members(self.chain.state().members(), self.chain.members_ahead());
                     self.peers.members_changed(cx);
                 }
@@ -113,15 +114,20 @@ impl Node {
             return;
         }
         // Consensus rejects an older term without looking at the records.
-        let is_accepted = message.term() < self.leadership.term() || self.is_plausible(from, &message);
-        if is_accepted {
-            self.inputs.push_back(Input::Receive { from, message });
+        if message.term() >= self.leadership.term() {
+            let is_plausible = self.screen(from, &message);
+            if !is_plausible {
+                return;
+            }
         }
+        self.inputs.push_back(Input::Receive { from, message });
     }
 
-    fn is_plausible(&mut self, from: NodeId, message: &Message) -> bool {
+    /// Returns whether consensus may see the message, and records why not.
+    fn screen(&mut self, from: NodeId, message: &Message) -> bool {
         let (term, Some(commit)) = (message.term(), message.committed()) else { return true };
-        if !self.divergence.accepts(from, term, commit) {
+        let is_accepted = self.divergence.accepts(from, term, commit);
+        if !is_accepted {
             return false;
         }
         if let Err((index, violation)) = self.chain.precheck(message) {
@@ -157,7 +163,8 @@ impl Node {
                         self.watchers.broadcast(&relay_event(now), &mut self.cx);
                     }
                 }
-                if self.peers.set_relays(relays) {
+                let has_more_relays = self.peers.set_relays(relays);
+                if has_more_relays {
                     self.peers.announce(standing, &mut self.cx);
                 }
             }

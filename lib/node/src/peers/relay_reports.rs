@@ -49,8 +49,9 @@ impl RelayReports {
         }
         self.version += 1;
         self.received.retain(|peer, _| cx.contacts().contains_key(peer));
+        let previous = self.received.insert(from, report);
         // At first contact, the peer dropped this node's messages until it had stored the incarnation.
-        if self.received.insert(from, report).is_none() {
+        if previous.is_none() {
             self.link_reset(from);
             self.repeat(from, cx);
         }

@@ -28,9 +28,12 @@ impl Node {
                 return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, level_too_low(needed, level)));
             }
             let accounts = self.chain.state().account_count();
-            if kind.attests() && !self.batcher.attestations.admits_dry_run(self.cx.now_ms(), accounts) {
-                let message = "this node has just summed all accounts for another dry run; retry shortly";
-                return Err(ApiError::new(FailKind::NotExecuted, "overloaded", message));
+            if kind.attests() {
+                let is_admitted = self.batcher.attestations.admits_dry_run(self.cx.now_ms(), accounts);
+                if !is_admitted {
+                    let message = "this node has just summed all accounts for another dry run; retry shortly";
+                    return Err(ApiError::new(FailKind::NotExecuted, "overloaded", message));
+                }
             }
             Ok(DryRun { kind, is_remainder, is_explained, wants_all })
         });

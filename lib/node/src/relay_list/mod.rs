@@ -114,7 +114,10 @@ impl RelayPolicy {
 
     /// Reports the end of a [`RelayAction::Store`]. A failed one is repeated.
     pub fn written(&mut self, result: Result<(), String>, now_ms: u64) {
-        if let Some(known) = self.writing.take().filter(|_| result.is_ok()) {
+        let written = self.writing.take();
+        if let Some(known) = written
+            && result.is_ok()
+        {
             self.stored = known;
             self.reviewed = None;
         }

@@ -193,9 +193,10 @@ impl<'a> View<'a> {
             } else if !absent.is_empty() {
                 is_partly_used = true;
                 format!("does not reach {}", absent.join(", "))
-            } else if !machines.insert(self.machine(address)) {
+            } else if machines.contains(self.machine(address)) {
                 "shares a machine with another relay".to_owned()
             } else {
+                machines.insert(self.machine(address));
                 continue;
             };
             causes += &format!("; {address} {cause}");

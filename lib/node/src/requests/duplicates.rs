@@ -78,7 +78,8 @@ impl RequestTracker {
         let mut is_in_doubt = false;
         for written in results {
             // A row that repeats an earlier row of its batch is a duplicate in any case.
-            if !seen.insert((written.height, written.index)) || !written.duplicate {
+            let is_first = seen.insert((written.height, written.index));
+            if !is_first || !written.duplicate {
                 continue;
             }
             let is_proven = self.inclusions.source(written.height, written.index) == Some(source);

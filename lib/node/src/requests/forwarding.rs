@@ -134,7 +134,8 @@ impl RequestTracker {
     fn confirm(&mut self, ticket: Ticket, duplicates: Vec<bool>, state: &State, cx: &mut Context) -> Option<Vec<bool>> {
         let tracked = self.all.get(&ticket)?;
         let Some(mut reply) = recorded(&tracked.kind, state, tracked.fetched()) else { return Some(duplicates) };
-        if !self.complete_details(ticket, state) {
+        let is_complete = self.complete_details(ticket, state);
+        if !is_complete {
             return Some(duplicates);
         }
         // Only the node that executed it knows whether it was a duplicate.

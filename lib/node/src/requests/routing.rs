@@ -108,7 +108,8 @@ impl Node {
             () if self.leadership.is_stopping() => (STOPPING, IS_STOPPING),
             () => return self.route(ticket),
         };
-        if self.tracker.decline(ticket, code, message, &mut self.cx) {
+        let must_expire = self.tracker.decline(ticket, code, message, &mut self.cx);
+        if must_expire {
             self.expire_requests();
         }
     }
@@ -125,14 +126,18 @@ impl Node {
             }
         }
         let step = self.tracker.route(ticket, &self.leadership, &self.peers, self.chain.state(), &mut self.cx);
-        if matches!(step, Some(NextStep::Block)) && !self.passes_calendar(ticket) {
-            return;
+        if matches!(step, Some(NextStep::Block)) {
+            let has_passed = self.passes_calendar(ticket);
+            if !has_passed {
+                return;
+            }
         }
         match step {
             Some(NextStep::Block)
                 if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.raises_level().is_some()) =>
             {
-                if self.waits_for_archive(ticket) {
+                let is_waiting = self.waits_for_archive(ticket);
+                if is_waiting {
                     return;
                 }
                 self.begin_survey(Requester::Finalize(ticket));
@@ -143,10 +148,15 @@ impl Node {
                     self.queue_attestation();
                 }
                 (None, false) => self.batcher.queue(ticket, &self.tracker),
-                // A retry of a recorded request gets its original outcome instead of a refusal.
-                _ if self.waits_for_archive(ticket) => {}
-                (Some(check), _) => self.begin_key_check(check),
-                (None, true) => self.begin_signer_check(ticket),
+                (check, _) => {
+                    // A retry of a recorded request gets its original outcome instead of a refusal.
+                    let is_waiting = self.waits_for_archive(ticket);
+                    match check {
+                        _ if is_waiting => {}
+                        Some(check) => self.begin_key_check(check),
+                        None => self.begin_signer_check(ticket),
+                    }
+                }
             },
             Some(NextStep::Read) => match self.tracker.get(ticket).map(|tracked| &tracked.kind) {
                 Some(RequestKind::Read(Read::Leads(name))) => {
@@ -157,7 +167,8 @@ impl Node {
             },
             Some(NextStep::LookUp) => {
                 self.look_up_request(ticket);
-                if !self.tracker.waits_for_lookup(ticket) {
+                let is_waiting = self.tracker.waits_for_lookup(ticket);
+                if !is_waiting {
                     self.tracker.finish(
                         ticket,
                         failed(FailKind::Unknown, "outcome_unknown", IS_OVERLOADED),
@@ -195,7 +206,8 @@ impl Node {
         }
         let Some(error) = self.calendar_objection(requests) else { return true };
         // A retry of a recorded request gets its original outcome instead.
-        if !self.waits_for_archive(ticket) {
+        let is_waiting = self.waits_for_archive(ticket);
+        if !is_waiting {
             self.tracker.finish(ticket, error.into(), &mut self.cx);
         }
         false

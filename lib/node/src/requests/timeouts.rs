@@ -59,9 +59,9 @@ impl RequestTracker {
             (RequestKind::Write { .. }, _) if tracked.attempts > 1 => recorded(&tracked.kind, state, tracked.fetched()),
             _ => None,
         };
-        if let Some(reply) = reply
-            && self.complete_details(ticket, state)
-        {
+        let Some(reply) = reply else { return };
+        let is_complete = self.complete_details(ticket, state);
+        if is_complete {
             self.finish(ticket, reply, cx);
         }
     }

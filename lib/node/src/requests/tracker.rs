@@ -164,11 +164,8 @@ impl RequestTracker {
             // The leader may know whether an earlier attempt of this very request has recorded it.
             && !(leader.is_some() && self.clear_own_copies(ticket, &mut reply.clone(), cx))
         {
-            return Some(if self.complete_details(ticket, state) {
-                NextStep::Respond(reply)
-            } else {
-                NextStep::LookUp
-            });
+            let is_complete = self.complete_details(ticket, state);
+            return Some(if is_complete { NextStep::Respond(reply) } else { NextStep::LookUp });
         }
         let tracked = self.all.get_mut(&ticket)?;
         if leadership.is_leader() {
@@ -264,9 +261,8 @@ impl RequestTracker {
 
     /// Responds to a request and stops tracking it. Returns its origin, or `None` if it has timed out.
     pub fn finish(&mut self, ticket: Ticket, mut reply: NodeReply, cx: &mut Context) -> Option<Origin> {
-        if self.clear_own_copies(ticket, &mut reply, cx)
-            && let Origin::Client { token } = self.get(ticket)?.origin
-        {
+        let is_uncertain = self.clear_own_copies(ticket, &mut reply, cx);
+        if is_uncertain && let Origin::Client { token } = self.get(ticket)?.origin {
             cx.notice(Notice::PossibleDuplicate { token });
         }
         self.remove(ticket).map(|mut tracked| tracked.finish(reply, cx))
@@ -281,9 +277,8 @@ impl RequestTracker {
     /// Tells a peer that its request had no effect here and never will. An internal request is dropped: the next leader
     /// creates it again.
     pub fn return_to_sender(&mut self, ticket: Ticket, cx: &mut Context) {
-        if let Some(tracked) = self.remove(ticket)
-            && let Origin::Peer { peer, call } = tracked.origin
-        {
+        let Some(tracked) = self.remove(ticket) else { return };
+        if let Origin::Peer { peer, call } = tracked.origin {
             cx.respond_to_peer(peer, call, None);
         }
     }

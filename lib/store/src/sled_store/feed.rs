@@ -68,12 +68,17 @@ impl Committed<'_> {
     fn read(&self, sled: SledDb, from: Index, feed: &mut Feed) -> Result<SledDb, StoreError> {
         let push = |feed: &mut Feed, record: Record| {
             let is_last = record.index >= self.last;
-            Ok(feed.push(record) && !is_last)
+            let is_wanted = feed.push(record);
+            Ok(is_wanted && !is_last)
         };
         for range in self.ranges.iter().filter(|range| from < range.last) {
-            if !feed.opening(range.bytes_to_open())
-                || !range.each::<StoreError>(self.layout, from.max(range.first), &mut |record| push(feed, record))?
-            {
+            let is_wanted = feed.opening(range.bytes_to_open());
+            if !is_wanted {
+                return Ok(sled);
+            }
+            let wants_more =
+                range.each::<StoreError>(self.layout, from.max(range.first), &mut |record| push(feed, record))?;
+            if !wants_more {
                 return Ok(sled);
             }
         }
@@ -91,11 +96,12 @@ impl Feed {
         let block = record.entry.as_deref().map(Block::decode);
         self.bytes += log::weight(&record);
         self.batch.push((record, block));
-        self.bytes < BATCH_BYTES || self.flush()
+        if self.bytes < BATCH_BYTES { true } else { self.flush() }
     }
 
     fn opening(&mut self, bytes: u64) -> bool {
-        self.flush() && self.sender.send(Message::Opening { bytes }).is_ok()
+        let is_wanted = self.flush();
+        if is_wanted { self.sender.send(Message::Opening { bytes }).is_ok() } else { false }
     }
 
     fn flush(&mut self) -> bool {

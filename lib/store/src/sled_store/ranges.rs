@@ -139,9 +139,10 @@ impl Range {
                 Err(error) => error,
             };
             // To sled a read error looks like corruption. Real corruption is still there on a second copy.
-            if std::mem::replace(&mut has_failed, true) || !matches!(error, StoreError::Corrupt { .. }) {
+            if has_failed || !matches!(error, StoreError::Corrupt { .. }) {
                 return Err(error.into());
             }
+            has_failed = true;
         }
     }
 }

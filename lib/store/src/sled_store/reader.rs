@@ -190,7 +190,8 @@ impl Reader for SledReader {
             let contents = self.contents();
             if let Some(range) = contents.ranges.iter().find(|range| next < range.last).cloned() {
                 drop(contents);
-                if !range.each::<StoreError>(&self.layout, next, &mut |record| Ok(each(record)))? {
+                let wants_more = range.each::<StoreError>(&self.layout, next, &mut |record| Ok(each(record)))?;
+                if !wants_more {
                     break;
                 }
                 next = range.last;
@@ -199,7 +200,11 @@ impl Reader for SledReader {
             let records = contents.active_records(next, CHUNK_BYTES)?;
             drop(contents);
             next += records.len() as u64;
-            if records.is_empty() || !records.into_iter().all(&mut *each) {
+            if records.is_empty() {
+                break;
+            }
+            let wants_more = records.into_iter().all(&mut *each);
+            if !wants_more {
                 break;
             }
         }

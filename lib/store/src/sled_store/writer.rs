@@ -86,7 +86,8 @@ impl SledStore {
                 }
             }
         }
-        if self.incarnations.merge(batch) {
+        let is_changed = self.incarnations.merge(batch);
+        if is_changed {
             let row = rows::encode_incarnations(&self.incarnations);
             self.sled()?.insert(&[rows::INCARNATIONS], row)?;
             self.watermark_needs_sync = true;

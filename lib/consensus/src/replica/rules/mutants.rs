@@ -143,7 +143,7 @@ pub fn is_known_round(latest: u64, reply: &AppendReply) -> bool {
 pub fn continue_adoption(candidate: &mut Replica, from: NodeId, end: Index) {
     if !mutant!(AdoptsHalfALog | PromisesOfOldMembers) {
         plain::continue_adoption(candidate, from, end);
-    } else if mutant!(AdoptsHalfALog) || !candidate.lacks_records() {
+    } else if mutant!(AdoptsHalfALog) || !candidate.fetch_if_behind() {
         candidate.become_leader();
     } else {
         candidate.fetch(from, candidate.log.end());

@@ -171,7 +171,8 @@ pub fn is_known_round(latest: u64, reply: &AppendReply) -> bool {
 /// it leads only once it has the whole log.
 pub fn continue_adoption(candidate: &mut Replica, from: NodeId, end: Index) {
     candidate.count_votes();
-    if candidate.lacks_records() {
+    let is_behind = candidate.fetch_if_behind();
+    if is_behind {
         let last_term = candidate.log.term_at(end).expect("the adopted records are in the log");
         candidate.fetch(from, LogEnd { last_term, last_index: end });
     }

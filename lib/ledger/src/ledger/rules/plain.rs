@@ -195,7 +195,8 @@ pub fn attested_totals(accounts: &Accounts, parents: &[&Executed], prefix: &Pref
     let mut totals = accounts.totals(prefix);
     let mut seen = BTreeSet::new();
     for (account, _, after) in parents.iter().rev().flat_map(|parent| parent.effects.changed()) {
-        if prefix.matches(account) && seen.insert(account) {
+        if prefix.matches(account) && !seen.contains(account) {
+            seen.insert(account);
             accounts.get(account).into_iter().for_each(|committed| totals.remove(committed));
             totals.add(after);
         }
