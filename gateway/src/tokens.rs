@@ -23,9 +23,9 @@ mod node;
 mod secret;
 mod storage;
 mod store;
-mod taken;
 #[cfg(test)]
 mod tests;
+mod used;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -27,7 +27,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub fn subscribe(dir: PathBuf, messages: bool) -> mpsc::Receiver<WatchEvent> {
     let (out, events) = mpsc::channel(EVENTS_MAX);
     tokio::spawn(async move {
-        let (mut known, mut tasks) = (BTreeSet::new(), JoinSet::new());
+        let mut known = BTreeSet::new();
+        let mut tasks = JoinSet::new();
         while !out.is_closed() && control::send(&dir.join(CONTROL_SOCKET), "hello").await.is_ok() {
             for (name, socket) in layout::nodes_of(&dir) {
                 if known.insert(name.clone()) {
@@ -80,7 +81,8 @@ impl Leaders {
 
 /// Reports leader changes, at most one per second: the latest.
 pub async fn report_leaders(dir: PathBuf) {
-    let (mut events, mut leaders) = (subscribe(dir, false), Leaders::default());
+    let mut events = subscribe(dir, false);
+    let mut leaders = Leaders::default();
     while let Some(event) = events.recv().await {
         let mut new_leader = leaders.new_leader(&event);
         while let Ok(event) = events.try_recv() {

@@ -61,7 +61,7 @@ impl Cli<'_> {
         let is_local = !self.uses_cluster || args.local || args.dev_secret_file.is_some();
         // A development cluster keeps its token in the file, even if that was once imported.
         if is_local && args.dev_secret_file.is_none() {
-            let taken = cluster::taken_on(&self.known_tokens().await, &BTreeSet::new());
+            let taken = cluster::used_on(&self.known_tokens().await, &BTreeSet::new());
             taken.check(&commands::token_of(args.clone())?)?;
         }
         let issued = match is_local {

@@ -19,7 +19,7 @@ use super::chain::{self, ChainTokens, Secret};
 use super::commands::{self, Issued};
 use super::document::Document;
 use super::node::{Node, failure};
-use super::taken::Taken;
+use super::used::UsedNamesAndPrefixes;
 use super::{Token, delivery, kept, secret};
 use crate::args::AddArgs;
 use crate::rights::Role;
@@ -34,10 +34,10 @@ pub async fn add(node: &Node, path: &Path, args: AddArgs) -> Result<Issued, Fail
     let mut token = commands::token_of(args)?;
     let not_done = format!("token {} was not created", token.name);
     let chain = node.tokens().await.map_err(|error| failure(&not_done, &error))?;
-    let mut taken = taken_on(&chain, &BTreeSet::new());
-    check_room(taken.count() + 1)?;
-    taken.add_file(&Document::load(path)?);
-    taken.check(&token)?;
+    let mut used = used_on(&chain, &BTreeSet::new());
+    check_room(used.count() + 1)?;
+    used.add_file(&Document::load(path)?);
+    used.check(&token)?;
     // After the read, so that it is later than the revocation of the name's last holder.
     token.created_ms = token.rights.has(Role::Spend).then(now_ms);
     let warnings = commands::unused_limits(&token.rights);
@@ -115,11 +115,11 @@ pub async fn revoke(
 }
 
 /// The names and prefixes of the live secrets, apart from some.
-pub fn taken_on(chain: &ChainTokens, except: &BTreeSet<Hash>) -> Taken {
-    let mut taken = Taken::default();
+pub fn used_on(chain: &ChainTokens, except: &BTreeSet<Hash>) -> UsedNamesAndPrefixes {
+    let mut used = UsedNamesAndPrefixes::default();
     let others = chain.live.values().filter(|secret| !except.contains(&secret.token.sha256));
-    others.for_each(|secret| taken.add_token(&secret.token));
-    taken
+    others.for_each(|secret| used.add_token(&secret.token));
+    used
 }
 
 /// Checks that the cluster may have this many tokens.
@@ -174,7 +174,7 @@ async fn issue(node: &Node, mut token: Token, replaces: Option<Hash>, not_done: 
     }
     let chain = node.tokens().await.map_err(unconfirmed)?;
     let own: BTreeSet<Hash> = [token.sha256].into_iter().chain(replaces).collect();
-    let is_alone = taken_on(&chain, &own).check(&token).is_ok();
+    let is_alone = used_on(&chain, &own).check(&token).is_ok();
     if is_alone && own.iter().all(|sha256| chain.live.contains_key(sha256)) {
         return Ok(Issued {
             secret,

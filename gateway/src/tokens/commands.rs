@@ -13,7 +13,7 @@ use super::document::{Document, ParseResult};
 use super::kept::{self, ClusterCopy};
 use super::secret::Scheme;
 use super::storage::{self, LOAD_BYTES_MAX, WRITE_BYTES_MAX};
-use super::taken::Taken;
+use super::used::UsedNamesAndPrefixes;
 use super::{Expiry, Token, Tokens, secret};
 use crate::args::AddArgs;
 use crate::rights::{Limit, Rights, Role, Scope};
@@ -44,9 +44,9 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
     let mut token = token_of(args)?;
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
-    let mut taken = Taken::default();
-    taken.add_file(&document);
-    taken.check(&token)?;
+    let mut used = UsedNamesAndPrefixes::default();
+    used.add_file(&document);
+    used.check(&token)?;
     // Under the lock, so that it is later than the revocation of the name's last holder.
     token.created_ms = token.rights.has(Role::Spend).then(now_ms);
     let secret = secret_file.map_or_else(secret::generate, |file| chosen_secret(&file, path, &document))?;

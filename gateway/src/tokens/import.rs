@@ -10,10 +10,10 @@ use raftbank_client::ledger::Hash;
 use raftbank_service::Failure;
 
 use super::chain::{self, ChainTokens, Secret};
-use super::cluster::{check_room, setting_of, taken_on};
+use super::cluster::{check_room, setting_of, used_on};
 use super::document::Document;
 use super::node::{Node, failure};
-use super::taken::Taken;
+use super::used::UsedNamesAndPrefixes;
 use super::{Token, kept, storage};
 
 /// A running gateway has the imported tokens by then, so their requests and streams outlive the file's entries.
@@ -39,7 +39,7 @@ struct Plan<'a> {
     chain: &'a ChainTokens,
     revoked_here: kept::Revocations,
     revoked_names: HashSet<&'a str>,
-    taken: Taken,
+    used: UsedNamesAndPrefixes,
     /// Written first, so that an interrupted import never takes an old secret for one that was ended.
     old_secrets: Vec<Setting>,
     settings: Vec<Setting>,
@@ -57,7 +57,7 @@ pub async fn run(node: &Node, path: &Path) -> Result<Imported, Failure> {
         chain: &chain,
         revoked_here: kept::revocations(path)?,
         revoked_names: chain.revoked.values().map(String::as_str).collect(),
-        taken: taken_on(&chain, &BTreeSet::new()),
+        used: used_on(&chain, &BTreeSet::new()),
         old_secrets: Vec::new(),
         settings: document
             .reserved
@@ -74,7 +74,7 @@ pub async fn run(node: &Node, path: &Path) -> Result<Imported, Failure> {
             Err(why) => plan.report.problems.push(format!("token {}: {why}", token.name)),
         }
     }
-    check_room(plan.taken.count())?;
+    check_room(plan.used.count())?;
     node.write(plan.old_secrets).await.map_err(not_done)?;
     node.write(plan.settings).await.map_err(not_done)?;
     // Last, because the name of a revoked secret keeps a repeated import from moving that secret's successor.
@@ -117,10 +117,10 @@ impl Plan<'_> {
             if self.revoked_names.contains(name.as_str()) {
                 return Err("the cluster has revoked a secret of this name, and this may be an older one".to_owned());
             }
-            if self.taken.has_name(&name) {
+            if self.used.has_name(&name) {
                 return Err("the cluster has another token with its name".to_owned());
             }
-            self.taken.check(token).map_err(|failure| failure.to_string())?;
+            self.used.check(token).map_err(|failure| failure.to_string())?;
         }
         let setting = |token: Token, replaces| {
             setting_of(&Secret { token: Arc::new(token), replaces }).map_err(|failure| failure.to_string())
@@ -130,7 +130,7 @@ impl Plan<'_> {
             self.old_secrets.push(setting(old, None)?);
         }
         self.settings.push(newest);
-        self.taken.add_token(token);
+        self.used.add_token(token);
         self.report.moved.push(name);
         Ok(())
     }

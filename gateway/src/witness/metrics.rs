@@ -23,7 +23,7 @@ pub struct WitnessMetrics {
 }
 
 impl WitnessMetrics {
-    /// Registers them.
+    /// Registers the witness gauges.
     pub fn new(registry: &mut Registry) -> Self {
         let all = Self::default();
         let about = "Cosignatures that a witnessed checkpoint needs; 0 without witnesses";

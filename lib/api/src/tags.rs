@@ -96,6 +96,18 @@ pub struct TagClause {
 }
 
 impl TagClause {
+    /// The clause that admits whatever has all of these tags.
+    #[doc(hidden)]
+    pub const fn requiring(tags: Tags) -> Self {
+        tags.without(Tags::NONE)
+    }
+
+    /// The clause that admits whatever has none of these tags.
+    #[doc(hidden)]
+    pub const fn forbidding(tags: Tags) -> Self {
+        Tags::NONE.without(tags)
+    }
+
     /// Both conditions.
     #[must_use]
     pub fn and(self, other: Self) -> Self {

@@ -66,10 +66,12 @@ pub fn of_movements(
     time_ms: u64,
     date: Option<Day>,
 ) -> String {
-    let (payments, held) = (flows::of_kind(movements, LineKind::moves_money), flows::still_held(movements));
+    let payments = flows::of_kind(movements, LineKind::moves_money);
+    let held = flows::still_held(movements);
     let released = flows::of_kind(movements, |kind| kind == LineKind::Void);
     let (mut clauses, mut notes) = payment_clauses(&payments, account);
-    clauses.extend(hold_clause(&held, "held").into_iter().chain(hold_clause(&released, "no longer held")));
+    clauses.extend(hold_clause(&held, "held"));
+    clauses.extend(hold_clause(&released, "no longer held"));
     match (payments.is_empty(), held.is_empty()) {
         (true, false) => notes += &format!(": {ONLY_HELD}"),
         (true, true) => notes += ": not a payment",
@@ -93,7 +95,8 @@ pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64)
 }
 
 fn of_attestation(attestation: &Attestation, when: &str) -> String {
-    let (prefix, totals) = (attestation.prefix.as_str(), attestation.totals.rows());
+    let prefix = attestation.prefix.as_str();
+    let totals = attestation.totals.rows();
     let named = if prefix.is_empty() { String::new() } else { format!(" whose names start with \"{prefix}\"") };
     if totals.is_empty() {
         return format!("There were no accounts{named} {when}");
@@ -116,7 +119,8 @@ fn payment_clauses(payments: &[Flow<'_>], account: Option<&Account>) -> (Vec<Str
         }
     }
     let (nets, clauses): (Vec<_>, Vec<_>) = pairs.iter().map(|pair| pair_clause(pair)).unzip();
-    let (changes, mut notes) = (flows::net_changes(payments), String::new());
+    let changes = flows::net_changes(payments);
+    let mut notes = String::new();
     for name in flows::paying_and_paid(&nets) {
         let (asset, units) = changes[name];
         notes += &format!("; net change for {name}: {}{}", if units > 0 { "+" } else { "" }, asset.tell(units));
@@ -126,22 +130,33 @@ fn payment_clauses(payments: &[Flow<'_>], account: Option<&Account>) -> (Vec<Str
 
 /// The net payment between two accounts, and its words.
 fn pair_clause<'a>(payments: &[Flow<'a>]) -> (Flow<'a>, String) {
-    let paid_by =
-        |payer: &str| payments.iter().filter(|each| each.from == payer).map(|each| each.units).sum::<Balance>();
-    let Flow { from, to, asset, .. } = payments[0];
-    let (from, to) = if paid_by(to) > paid_by(from) { (to, from) } else { (from, to) };
-    let units = paid_by(from) - paid_by(to);
-    let [net, forth, back] = [units, paid_by(from), paid_by(to)].map(|units| asset.tell(units));
-    let text = match paid_by(to) {
-        0 => format!("{net} {} from {from} to {to}", paid_word(payments)),
-        _ => format!("{net} net paid from {from} to {to} ({forth} less {back} TAKEN BACK in the same request)"),
+    let Flow { mut from, mut to, asset, .. } = payments[0];
+    let mut forth = paid_by(payments, from);
+    let mut back = paid_by(payments, to);
+    // The sentence leads with whoever paid more.
+    if back > forth {
+        std::mem::swap(&mut from, &mut to);
+        std::mem::swap(&mut forth, &mut back);
+    }
+    let units = forth - back;
+    let net = asset.tell(units);
+    let text = if back == 0 {
+        format!("{net} {} from {from} to {to}", paid_word(payments))
+    } else {
+        let parts = format!("{} less {} TAKEN BACK in the same request", asset.tell(forth), asset.tell(back));
+        format!("{net} net paid from {from} to {to} ({parts})")
     };
     (Flow { from, to, units, ..payments[0] }, text)
 }
 
+fn paid_by(payments: &[Flow<'_>], payer: &str) -> Balance {
+    payments.iter().filter(|each| each.from == payer).map(|each| each.units).sum()
+}
+
 /// The net result of payments between many accounts; that for `account` if they are only its own.
 fn bulk_clause(payments: &[Flow<'_>], account: Option<&Account>) -> String {
-    let (changes, count) = (flows::net_changes(payments), payments.len());
+    let changes = flows::net_changes(payments);
+    let count = payments.len();
     let is_net = !flows::paying_and_paid(payments).is_empty();
     let own = account.filter(|_| is_net).and_then(|account| changes.get_key_value(account.as_str()));
     if let Some((name, (asset, units))) = own {
@@ -152,8 +167,8 @@ fn bulk_clause(payments: &[Flow<'_>], account: Option<&Account>) -> String {
     if total.is_empty() {
         return format!("no balance changed in {count} movements");
     }
-    let [from, to] = [-1, 1]
-        .map(|sign| parties(changes.iter().filter(|(_, (_, units))| units.signum() == sign).map(|(name, _)| *name)));
+    let from = parties(changes.iter().filter(|(_, (_, units))| *units < 0).map(|(name, _)| *name));
+    let to = parties(changes.iter().filter(|(_, (_, units))| *units > 0).map(|(name, _)| *name));
     let word = if is_net { "net paid" } else { paid_word(payments) };
     format!("{total} {word} from {from} to {to} in {count} movements")
 }
@@ -170,7 +185,8 @@ fn bulk_note(payments: &[Flow<'_>]) -> &'static str {
 
 fn hold_clause(holds: &[Flow<'_>], word: &str) -> Option<String> {
     let total = summed(holds.iter().map(|hold| (hold.asset, hold.units)));
-    let (from, to) = (parties(holds.iter().map(|hold| hold.from)), parties(holds.iter().map(|hold| hold.to)));
+    let from = parties(holds.iter().map(|hold| hold.from));
+    let to = parties(holds.iter().map(|hold| hold.to));
     (!holds.is_empty()).then(|| format!("{total} {word} from {from} for {to}"))
 }
 

@@ -5,26 +5,34 @@ use raftbank_frontend::payment::main_step;
 
 use super::filter::{Filter, Type};
 
-/// Clauses of which every match meets one. The rows of a restricted token, or for one account, are made of only some of
-/// a request's lines.
+/// Returns clauses, of which every matching request meets at least one.
 pub fn clauses(filter: &Filter, is_restricted: bool, has_zone: bool) -> Vec<TagClause> {
-    let cases = [Tags::NONE, Tags::AMBIGUOUS].into_iter().chain(is_restricted.then_some(Tags::COMPOUND));
-    let of_case = |case: Tags| {
+    // The tags describe a request as a whole. They decide exactly unless the request is ambiguous, or its row shows only
+    // some of its lines, as for a restricted token or one account. Such requests get a looser clause.
+    let mut cases = vec![Tags::NONE, Tags::AMBIGUOUS];
+    if is_restricted {
+        cases.push(Tags::COMPOUND);
+    }
+    let mut clauses = Vec::new();
+    for case in cases {
         let is_exact = case == Tags::NONE;
-        let of_type = of_type(filter.kind, is_exact).and(case.without(Tags::NONE));
-        let of_state =
-            filter.state.map_or_else(|| vec![TagClause::default()], |state| state.candidates(is_exact, has_zone));
-        of_state.into_iter().map(move |clause| clause.and(of_type))
-    };
-    cases.flat_map(of_case).collect()
+        let of_type = of_type(filter.kind, is_exact).and(TagClause::requiring(case));
+        match filter.state {
+            Some(state) => {
+                clauses.extend(state.candidates(is_exact, has_zone).iter().map(|clause| clause.and(of_type)))
+            }
+            None => clauses.push(of_type),
+        }
+    }
+    clauses
 }
 
 fn of_type(kind: Type, is_exact: bool) -> TagClause {
     match kind {
-        Type::Payments => Tags::NONE.without(Tags::NO_PAYMENT),
+        Type::Payments => TagClause::forbidding(Tags::NO_PAYMENT),
         // The kinds of one type share the tags of the first.
-        Type::Of(kinds) => main_step(kinds[0], is_exact).without(Tags::NONE),
-        Type::Forced => Tags::FORCED.without(Tags::NONE),
+        Type::Of(kinds) => TagClause::requiring(main_step(kinds[0], is_exact)),
+        Type::Forced => TagClause::requiring(Tags::FORCED),
         Type::All => TagClause::default(),
     }
 }

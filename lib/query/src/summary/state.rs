@@ -90,8 +90,8 @@ impl State {
         let undone = Tags::REFUSED | exactly(Tags::REFUNDED);
         let closed = undone | Tags::HOLDS_ENDED;
         match self {
-            Self::Declined => vec![Tags::REFUSED.without(Tags::NONE)],
-            Self::Refunded => vec![(Tags::REFUNDED | exactly(Tags::REFUNDED_IN_FULL)).without(Tags::NONE)],
+            Self::Declined => vec![TagClause::requiring(Tags::REFUSED)],
+            Self::Refunded => vec![TagClause::requiring(Tags::REFUNDED | exactly(Tags::REFUNDED_IN_FULL))],
             Self::PartlyRefunded => vec![Tags::REFUNDED.without(exactly(Tags::REFUNDED_IN_FULL))],
             // The tag goes by the block's day in UTC, which in the west is already tomorrow.
             Self::FutureDated => vec![Tags::DATED_AHEAD.when(!has_zone).without(undone)],
@@ -103,7 +103,7 @@ impl State {
             }
             Self::Voided => vec![void.without(undone), Tags::HOLD_VOIDED.without(undone)],
             Self::Expired => vec![Tags::HOLD_EXPIRED.without(undone)],
-            Self::Completed => vec![Tags::NONE.without(undone | exactly(hold | capture | void))],
+            Self::Completed => vec![TagClause::forbidding(undone | exactly(hold | capture | void))],
         }
     }
 }

@@ -12,13 +12,13 @@ use super::document::Document;
 
 /// The names and prefixes in use.
 #[derive(Default)]
-pub struct Taken {
+pub struct UsedNamesAndPrefixes {
     names: BTreeSet<String>,
     /// With the name of each one's token.
     prefixes: BTreeMap<String, String>,
 }
 
-impl Taken {
+impl UsedNamesAndPrefixes {
     /// Adds the entries of a file, invalid ones too.
     pub fn add_file(&mut self, document: &Document) {
         for entry in &document.entries {
