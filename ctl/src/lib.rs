@@ -15,6 +15,7 @@ mod failure;
 mod files;
 mod interrupt;
 mod local;
+mod membership;
 mod output;
 mod payment_file;
 #[cfg(test)]

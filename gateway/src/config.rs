@@ -1,5 +1,7 @@
 //! The gateway's configuration: one TOML file, each key of which an environment variable can override.
 
+mod endpoint;
+
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -8,7 +10,7 @@ use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
 use serde::{Deserialize, Deserializer};
 
-use crate::witness::Endpoint;
+pub use self::endpoint::Endpoint;
 
 /// The maximum number of nodes, and of relays.
 const SOCKETS_MAX: usize = 16;

@@ -15,8 +15,8 @@ use super::{next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::tokens::{GATEWAY_CONFIG, cluster_has_tokens, gateway_tokens};
+use crate::membership;
 use crate::output::note;
-use crate::verbs::member;
 
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
@@ -60,7 +60,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
     let path = PathBuf::from(format!("{name}.bundle"));
     // First, because a membership change cannot be undone.
     let file = NewFile::reserve(&path)?;
-    let status = member::leader_status(node).await?;
+    let status = membership::leader_status(node).await?;
     // Adding a name again already replaces its member.
     let old = old.filter(|old| old != name);
     let is_running = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str() && other.reachable);
@@ -82,13 +82,13 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Res
             afterwards.push(format!("once bankctl member lists {name} as a voter: bankctl member remove {old}"));
         }
         Some(old) => {
-            member::check_successor(&status, old, name, public, args.force)?;
-            member::remove(node, old, args.force).await?;
-            note(&member::removed_first(&status, old));
+            membership::check_successor(&status, old, name, public, args.force)?;
+            membership::remove(node, old, args.force).await?;
+            note(&membership::removed_first(&status, old));
         }
         None => {}
     }
-    member::add(node, name, public, true, args.force).await?;
+    membership::add(node, name, public, true, args.force).await?;
     let replaces = old.as_ref().or(is_member(name).then_some(name)).map(NodeName::as_str);
     let enlisted = members::enlist(node, Arrival { member: &args.member, replaces, has_relay: false }).await;
     let again = format!("{name} was added, but has no bundle yet: bankctl cluster add {name}={address}");

@@ -13,8 +13,8 @@ use super::{control, process};
 use crate::failure::Failure;
 use crate::local::command::binary;
 use crate::local::paths::CONTROL_SOCKET;
+use crate::membership;
 use crate::output::note;
-use crate::verbs::member;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -43,8 +43,8 @@ pub async fn run(dir: &Path, node: &str, by: Option<&str>, limit: Duration) -> R
             Ok(key) => key,
             Err(_) => process::run(&daemon, &layout, node, &["--new-key"]).await?,
         };
-        let key = member::key(&key)?;
-        member::add(&client, &name, key, true, false).await?;
+        let key = membership::key(&key)?;
+        membership::add(&client, &name, key, true, false).await?;
         let file = dir.join(format!("{node}.join"));
         layout::write_private(&file, &client.invite(node).await?)?;
         process::run(&daemon, &layout, node, &["--init", "--join", &file.display().to_string()]).await?;
@@ -58,7 +58,7 @@ pub async fn run(dir: &Path, node: &str, by: Option<&str>, limit: Duration) -> R
         return Err(Failure::usage("dev", response));
     }
     note(&format!("{node} is catching up"));
-    while !member::votes(&client.status().await?, &name) {
+    while !membership::votes(&client.status().await?, &name) {
         sleep(POLL_INTERVAL).await;
     }
     note(&format!("{node} is now a voter"));

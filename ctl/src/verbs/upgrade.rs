@@ -6,10 +6,10 @@ use raftbank_ledger::LEVEL_BLINDED;
 use serde_json::{Value, json};
 
 use super::doctor::blinding::Blinded;
-use super::member::require_signed;
 use super::submit::random_id;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::membership::require_signed;
 use crate::output::table;
 
 /// `upgrade`.

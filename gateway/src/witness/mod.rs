@@ -24,7 +24,6 @@ use tokio::time::timeout;
 
 pub use self::metrics::WitnessMetrics;
 pub use self::setup::{Setup, submission_key};
-pub use self::transport::Endpoint;
 use crate::problem::Problem;
 
 /// How long a request waits for cosignatures.

@@ -13,8 +13,8 @@ use rand::TryRng;
 use rand::rngs::SysRng;
 use tokio_rustls::rustls::ClientConfig;
 
-use super::transport::{Endpoint, client_config};
-use crate::config;
+use super::transport::client_config;
+use crate::config::{self, Endpoint};
 
 const KEYS: &str = "witness.keys";
 const SUBMISSION_KEY: &str = "witness.submission_key";

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use axum::body::{Body, to_bytes};
 use axum::http::header::{CONTENT_TYPE, HOST, RETRY_AFTER, USER_AGENT};
-use axum::http::{Request, Response, StatusCode, Uri};
+use axum::http::{Request, Response, StatusCode};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -17,11 +17,12 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::pace::Usage;
+use crate::config::Endpoint;
 
 /// The maximum size of a response's headers, and of its body. Post-quantum cosignatures take over 3 KiB each.
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
@@ -33,47 +34,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_MAX: Duration = Duration::from_secs(90);
 
 type AnyError = Box<dyn Error + Send + Sync>;
-
-/// Where a witness takes submissions.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Endpoint {
-    is_https: bool,
-    host: ServerName<'static>,
-    port: u16,
-    authority: String,
-    path: String,
-}
-
-impl Endpoint {
-    /// Reads a witness's submission prefix.
-    ///
-    /// # Errors
-    /// The URL is invalid.
-    pub fn parse(url: &str) -> Result<Self, String> {
-        let uri: Uri = url.parse().map_err(|error| format!("the URL is invalid: {error}"))?;
-        let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
-            return Err("the URL must begin with https:// or http://".to_owned());
-        };
-        if authority.as_str().contains('@') || url.contains(['?', '#']) {
-            return Err("the URL cannot have a user, a query or a fragment".to_owned());
-        }
-        let is_https = scheme == "https";
-        let port = match authority.port_u16() {
-            Some(port) if port > 0 => port,
-            None if authority.as_str() == authority.host() => [80, 443][usize::from(is_https)],
-            _ => return Err("the URL's port is invalid".to_owned()),
-        };
-        let host = ServerName::try_from(authority.host().trim_matches(['[', ']']).to_owned());
-        let host = host.map_err(|_| "the URL's host is invalid".to_owned())?;
-        let prefix = uri.path().trim_end_matches('/');
-        let path = format!("{}/add-checkpoint", prefix.strip_suffix("/add-checkpoint").unwrap_or(prefix));
-        Ok(Self { is_https, host, port, authority: authority.to_string(), path })
-    }
-
-    pub(super) fn is_https(&self) -> bool {
-        self.is_https
-    }
-}
 
 /// The HTTP client of one witness.
 pub(super) struct Transport {
@@ -253,21 +213,5 @@ mod tests {
     fn retry_after_is_seconds_or_a_date() {
         let seconds = |value| retry_after(value, SystemTime::UNIX_EPOCH).map(|wait| wait.as_secs());
         assert_eq!(["60", "Thu, 01 Jan 1970 00:02:00 GMT", "-1", ""].map(seconds), [Some(60), Some(120), None, None]);
-    }
-
-    #[test]
-    fn prefix_names_the_host_port_and_path() {
-        for (url, expected) in [
-            ("https://w.example", "w.example 443 /add-checkpoint"),
-            ("http://w.example/a/", "w.example 80 /a/add-checkpoint"),
-            ("http://[::1]:7380/add-checkpoint", "::1 7380 /add-checkpoint"),
-        ] {
-            let Endpoint { host, port, path, .. } = Endpoint::parse(url).unwrap();
-            assert_eq!(format!("{} {port} {path}", host.to_str()), expected);
-        }
-        for url in ["", "w.example", "ftp://w", "http://a:b@w", "http://w?a", "http://w#a", "http://w:99999", "http://"]
-        {
-            Endpoint::parse(url).unwrap_err();
-        }
     }
 }

@@ -10,8 +10,9 @@ use tokio::time::{Instant, sleep};
 use super::plan::Plan;
 use crate::cluster::next_steps;
 use crate::failure::Failure;
+use crate::membership;
 use crate::output::{Out, table};
-use crate::verbs::{member, status};
+use crate::verbs::status;
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long members that are connected get to elect a leader, and a new one to catch up.
@@ -36,7 +37,7 @@ pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, F
     let plan = &plans[0];
     let bundle = plan.bundle;
     let names: Vec<&str> = plans.iter().map(|plan| plan.bundle.node.as_str()).collect();
-    let all_vote = |status: &StatusReply| plans.iter().all(|plan| member::votes(status, &plan.bundle.node));
+    let all_vote = |status: &StatusReply| plans.iter().all(|plan| membership::votes(status, &plan.bundle.node));
     let node = NodeClient::of_any(vec![plan.node_socket.clone()], STATUS_TIMEOUT);
     let deadline = Instant::now() + SETTLE_WAIT;
     let status = loop {

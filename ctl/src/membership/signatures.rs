@@ -14,7 +14,7 @@ pub(super) fn has_left(status: &StatusReply) -> bool {
 }
 
 /// Waits until the node has reached `height`, and knows that the last change is signed. Returns false on timeout.
-pub(super) async fn wait_until_signed(node: &NodeClient, height: u64, deadline: Instant) -> Result<bool, Failure> {
+pub async fn wait_until_signed(node: &NodeClient, height: u64, deadline: Instant) -> Result<bool, Failure> {
     loop {
         let status = node.status().await?;
         // A removed node is cut off by the very block that records the signatures.

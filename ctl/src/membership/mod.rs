@@ -1,0 +1,141 @@
+//! The steps of a membership change, which `bankctl member`, `cluster` and `dev add` share.
+//!
+//! Every step can be repeated after an interruption: it reads the current state, and continues from there.
+
+mod signatures;
+mod view;
+
+use std::time::Duration;
+
+use raftbank_api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusReply, WriteOutcome};
+use raftbank_client::{NodeClient, request};
+use raftbank_ledger::{MemberChange, MemberKey, MemberKeyError, NodeName, Operation};
+use raftbank_proofs::is_key;
+use tokio::time::Instant;
+
+use self::signatures::has_left;
+pub use self::signatures::{require_signed, wait_until_signed};
+pub use self::view::{leader_status, removed_first};
+use crate::failure::Failure;
+use crate::output::note;
+use crate::verbs::submit::random_id;
+
+/// The interval for polling the node's status.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub const NOT_SIGNED: &str = "the change is committed, but a quorum of the previous members has not signed it yet";
+
+/// Parses a key: the line that `raftbankd --key` prints, or just its digits.
+pub fn key(text: &str) -> Result<MemberKey, Failure> {
+    let digits = text.rsplit('=').next().unwrap_or_default().trim().trim_matches('"');
+    digits.parse().map_err(|error: MemberKeyError| Failure::usage("bad_key", error.to_string()))
+}
+
+/// The member with this name.
+pub fn member<'a>(status: &'a StatusReply, name: &NodeName) -> Option<&'a MemberStatus> {
+    status.members.iter().find(|member| member.id == name.as_str())
+}
+
+/// Adds a member, unless it was already added and has not joined yet.
+pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool, force: bool) -> Result<(), Failure> {
+    let status = leader_status(node).await?;
+    // A leader that has restarted reports no height for a member that is down, so this node's memory counts too.
+    let has_joined = |member: &&MemberDiagnosis| member.id == name.as_str() && member.incarnation.is_some();
+    let has_joined = node.diagnose().await?.members.iter().any(|member| has_joined(&member));
+    let is_awaited = |member: &MemberStatus| {
+        let part = if votes { MemberPart::Joining } else { MemberPart::Learner };
+        member.key == key.0 && member.part == part && !member.reachable && member.height == 0 && !has_joined
+    };
+    if member(&status, name).is_some_and(is_awaited) {
+        note(&format!("{name} was already added but has not joined yet; printing its join file again"));
+        return Ok(());
+    }
+    change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await.map(drop)
+}
+
+/// Whether the member with this name is a voter.
+pub fn votes(status: &StatusReply, name: &NodeName) -> bool {
+    member(status, name).is_some_and(|member| member.part == MemberPart::Voter)
+}
+
+/// Checks that the new member will be accepted, because the preceding removal of the old one cannot be undone.
+pub fn check_successor(
+    status: &StatusReply,
+    old: &NodeName,
+    name: &NodeName,
+    key: MemberKey,
+    force: bool,
+) -> Result<(), Failure> {
+    if !is_key(&key.0) {
+        return Err(Failure::usage("bad_key", "invalid public key: run `raftbankd --key` on that machine to print it"));
+    }
+    let mut others = status.members.iter().filter(|member| member.id != old.as_str() && member.id != name.as_str());
+    if let Some(owner) = others.find(|member| member.key == key.0) {
+        let message = format!("this is the key of {}: run `raftbankd --key` on the machine of {name}", owner.id);
+        return Err(Failure::new(FailKind::Refused, "key_in_use", message));
+    }
+    if !force && member(status, name).is_some_and(|member| member.reachable && member.key != key.0) {
+        let message = format!("{name} is running with another key and would be locked out");
+        return Err(Failure::new(FailKind::Refused, "member_running", message));
+    }
+    Ok(())
+}
+
+/// Removes a member, and waits until the previous voters have signed the change, which may need its signature. Returns
+/// false if it was not a member.
+pub async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
+    let mut status = node.status().await?;
+    // The leader judges a removal when it is submitted, so it is asked only before none is. A removed node cannot ask.
+    let is_own_removal = has_left(&status) && status.node == name.as_str();
+    if member(&status, name).is_none() && !is_own_removal {
+        status = leader_status(node).await?;
+    }
+    let is_member = member(&status, name).is_some();
+    let height = match is_member {
+        true => change(node, MemberChange::Remove { name: name.clone() }, force).await?,
+        false => status.height,
+    };
+    confirm_removal(node, height).await?;
+    Ok(is_member)
+}
+
+/// Succeeds only if a member that was removed up to this height is no longer needed.
+pub async fn confirm_removal(node: &NodeClient, height: u64) -> Result<(), Failure> {
+    if wait_until_signed(node, height, Instant::now() + node.timeout()).await? {
+        return Ok(());
+    }
+    let hint = "keep all of them running, including the removed one, and rerun this command on a remaining member";
+    Err(Failure::new(FailKind::Unknown, "change_not_signed", NOT_SIGNED.to_owned()).hint(hint))
+}
+
+/// Submits one change, once the previous one is signed. Returns the height of its block.
+pub async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Result<u64, Failure> {
+    let deadline = Instant::now() + node.timeout();
+    loop {
+        // A change that is submitted too early is refused, and the refusal is recorded in the chain.
+        wait_until_signed(node, 0, deadline).await?;
+        let request = request(random_id(), None, Operation::Member(change.clone()))?;
+        let written = node.change_members(&request, force).await.map_err(|error| {
+            // Forcing a key on a running member that lacks it is never the remedy.
+            let is_rekey = matches!(change, MemberChange::Rekey { .. });
+            let hint = match error.code.as_str() {
+                "no_majority_left" => {
+                    "bring those members back first. --force skips this check, but if they never return, only \
+                     raftbankd --refound repairs the cluster"
+                }
+                "member_running" if !is_rekey => "to override this check, rerun with --force",
+                _ => return Failure::from(error),
+            };
+            Failure::from(error).hint(hint)
+        })?;
+        match written.outcome {
+            WriteOutcome::Committed => return Ok(written.height),
+            WriteOutcome::Refused { code, .. } if code == "change_under_way" && Instant::now() < deadline => {}
+            WriteOutcome::Refused { code, message } if code == "change_under_way" => {
+                return Err(
+                    Failure::new(FailKind::Refused, &code, message).hint("if this persists, run bankctl doctor")
+                );
+            }
+            WriteOutcome::Refused { code, message } => return Err(Failure::new(FailKind::Refused, &code, message)),
+        }
+    }
+}
