@@ -1,7 +1,7 @@
 //! Command failures: a kind that determines the exit code, a stable code, a message and hints.
 
 use clap::error::ErrorKind;
-use raftbank_api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED};
+use raftbank_api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED, codes};
 use raftbank_client::Culprit;
 
 /// The hint for a read that found no quorum.
@@ -101,33 +101,37 @@ impl Failure {
 impl From<ApiError> for Failure {
     fn from(ApiError { kind, code, message }: ApiError) -> Self {
         let hint = match code.as_str() {
-            "unknown_account" => "bankctl accounts lists all accounts; bankctl open NAME opens one",
-            "unknown_request" => {
+            codes::UNKNOWN_ACCOUNT => "bankctl accounts lists all accounts; bankctl open NAME opens one",
+            codes::UNKNOWN_REQUEST => {
                 "this node may be behind; to learn the outcome of a write, retry it with the same --id"
             }
-            "unknown_block" => "bankctl status shows this node's height",
-            "unknown_member" | "no_vote" => "bankctl member lists all members",
-            "member_unreachable" => "check that it is running: run bankctl doctor on its machine",
-            "member_behind" | "not_taken_over" => "check each member's height with bankctl status, then retry",
-            "no_leader" => "check bankctl status",
-            "timeout" if message.starts_with("no quorum") || message.starts_with("no majority") => NO_QUORUM_HINT,
-            "timeout" => "check bankctl status, or wait longer with --timeout 30s",
-            "bad_block" | "malformed" | "wrong_keys" | "not_signed" | "not_proven" => "bankctl verify",
-            "balance_differs" => "run bankctl verify, then compare with another node using bankctl diff",
-            "unknown_pending" => "bankctl holds lists the open holds",
+            codes::UNKNOWN_BLOCK => "bankctl status shows this node's height",
+            codes::UNKNOWN_MEMBER | codes::NO_VOTE => "bankctl member lists all members",
+            codes::MEMBER_UNREACHABLE => "check that it is running: run bankctl doctor on its machine",
+            codes::MEMBER_BEHIND | codes::NOT_TAKEN_OVER => {
+                "check each member's height with bankctl status, then retry"
+            }
+            codes::NO_LEADER => "check bankctl status",
+            codes::TIMEOUT if message.starts_with("no quorum") || message.starts_with("no majority") => NO_QUORUM_HINT,
+            codes::TIMEOUT => "check bankctl status, or wait longer with --timeout 30s",
+            codes::BAD_BLOCK | codes::MALFORMED | codes::WRONG_KEYS | codes::NOT_SIGNED | codes::NOT_PROVEN => {
+                "bankctl verify"
+            }
+            codes::BALANCE_DIFFERS => "run bankctl verify, then compare with another node using bankctl diff",
+            codes::UNKNOWN_PENDING => "bankctl holds lists the open holds",
             UPGRADE_REQUIRED => "bankctl upgrade shows what each member supports",
             OLD_CLIENTS => "upgrade or stop them, or override with bankctl upgrade finalize --force",
-            "asset_missing" => "specify the asset with --asset CODE",
-            "lagging" if message.starts_with("this node") => "retry, or use another node",
-            "unreachable" if message.starts_with("no relay") => {
+            codes::ASSET_MISSING => "specify the asset with --asset CODE",
+            codes::LAGGING if message.starts_with("this node") => "retry, or use another node",
+            codes::UNREACHABLE if message.starts_with("no relay") => {
                 "check the relay with systemctl status raftbank-relayd, or select another with --relay-socket \
                  PATH"
             }
-            "unreachable" if message.contains("/raftbank-dev/") => {
+            codes::UNREACHABLE if message.contains("/raftbank-dev/") => {
                 "restart the cluster in ./raftbank-dev with `bankctl dev up`, or diagnose it with `bankctl \
                  doctor`"
             }
-            "unreachable" => "diagnose it with `bankctl doctor`, or select another node with --socket PATH",
+            codes::UNREACHABLE => "diagnose it with `bankctl doctor`, or select another node with --socket PATH",
             _ => return Self::new(kind, &code, message),
         };
         Self::new(kind, &code, message).hint(hint)

@@ -4,7 +4,7 @@ use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use raftbank_client::api::settings::SETTING_EXISTS;
-use raftbank_client::api::{FailKind, WriteOutcome, Written};
+use raftbank_client::api::{FailKind, WriteOutcome, Written, codes};
 use raftbank_client::{ApiError, Culprit};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -152,7 +152,7 @@ impl Problem {
     #[must_use]
     pub fn of_lookup(self) -> Self {
         if self.status == 422
-            && (self.code.starts_with("unknown_") || matches!(&*self.code, "not_reversible" | "no_movements"))
+            && (self.code.starts_with("unknown_") || matches!(&*self.code, codes::NOT_REVERSIBLE | codes::NO_MOVEMENTS))
         {
             return Self { status: 404, title: "Not Found", ..self };
         }
@@ -171,7 +171,7 @@ fn shortened(text: String, chars_max: usize) -> String {
 }
 
 fn of_refusal(code: &str) -> StatusCode {
-    if code == "id_reused" { StatusCode::CONFLICT } else { StatusCode::UNPROCESSABLE_ENTITY }
+    if code == codes::ID_REUSED { StatusCode::CONFLICT } else { StatusCode::UNPROCESSABLE_ENTITY }
 }
 
 impl From<ApiError> for Problem {
@@ -186,7 +186,7 @@ impl From<ApiError> for Problem {
             }
             FailKind::Usage => StatusCode::BAD_REQUEST,
             // This is about the gateway's permissions at the node, which no client can change.
-            FailKind::Refused if code == "not_permitted" => {
+            FailKind::Refused if code == codes::NOT_PERMITTED => {
                 tracing::error!(
                     "the node rejected the gateway: {message}. Add the gateway's user to node.gateways \
                      in the node's configuration"

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use raftbank_api::{FailKind, Many};
+use raftbank_api::{FailKind, Many, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Asset, Operation, Request};
 
@@ -61,7 +61,7 @@ async fn first_chunk(node: &NodeClient, chunks: u32, asset: Asset) -> Result<u32
         let middle = begun.midpoint(not_begun);
         match node.find(open(middle * CHUNK, asset).id.as_str()).await {
             Ok(_) => begun = middle,
-            Err(error) if error.code == "unknown_request" => not_begun = middle,
+            Err(error) if error.code == codes::UNKNOWN_REQUEST => not_begun = middle,
             Err(error) => return Err(error.into()),
         }
     }
@@ -86,7 +86,7 @@ async fn all(node: &NodeClient, numbers: Range<u32>, make: impl Fn(u32) -> Reque
 fn check(request: &Request, outcome: RequestOutcome) -> Result<(), Failure> {
     let (kind, code) = match outcome {
         RequestOutcome::Done => return Ok(()),
-        RequestOutcome::Refused(code) if code == "account_exists" => return Ok(()),
+        RequestOutcome::Refused(code) if code == codes::ACCOUNT_EXISTS => return Ok(()),
         RequestOutcome::Refused(code) => (FailKind::Refused, code),
         RequestOutcome::Failed(kind, code) => (kind, code),
     };

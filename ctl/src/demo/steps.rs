@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use raftbank_api::{FailKind, PartitionCommand, VerifiedReply, WriteOutcome, Written};
+use raftbank_api::{FailKind, PartitionCommand, VerifiedReply, WriteOutcome, Written, codes};
 use raftbank_ledger::{Account, Amount, Asset, Money, Operation};
 use tokio::time::sleep;
 
@@ -58,7 +58,8 @@ impl Tour {
         check((height, index) == (first.0, first.1), "the retry returned a different height or index")?;
         self.say("a retry with the same id returns the original result and pays nothing twice");
         let refused = self.write(leader, "too-much", transfer(71), TIMEOUT).await?;
-        let refused = matches!(&refused.outcome, WriteOutcome::Refused { code, .. } if code == "insufficient_funds");
+        let refused =
+            matches!(&refused.outcome, WriteOutcome::Refused { code, .. } if code == codes::INSUFFICIENT_FUNDS);
         check(refused, "an overdraft was not refused")?;
         self.say("a transfer of one unit more than alice's balance is refused");
         for node in &nodes {

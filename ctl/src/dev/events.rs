@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use raftbank_api::{Interest, WatchEvent};
+use raftbank_api::{Interest, WatchEvent, codes};
 use raftbank_client::NodeClient;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -50,7 +50,7 @@ async fn subscribe_to(name: String, socket: PathBuf, messages: bool, out: mpsc::
                     Ok(Some(event)) => _ = out.send(event).await, // aborted once the receiver is gone
                     Ok(None) => break,
                     Err(error) => {
-                        if error.code == "lagging" {
+                        if error.code == codes::LAGGING {
                             note(&format!("{name} produces events faster than they can be printed; some were dropped"));
                         }
                         break;

@@ -7,7 +7,7 @@ mod view;
 
 use std::time::Duration;
 
-use raftbank_api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusReply, WriteOutcome};
+use raftbank_api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusReply, WriteOutcome, codes};
 use raftbank_client::{NodeClient, request};
 use raftbank_ledger::{MemberChange, MemberKey, MemberKeyError, NodeName, Operation};
 use raftbank_proofs::is_key;
@@ -118,19 +118,19 @@ pub async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Res
             // Forcing a key on a running member that lacks it is never the remedy.
             let is_rekey = matches!(change, MemberChange::Rekey { .. });
             let hint = match error.code.as_str() {
-                "no_majority_left" => {
+                codes::NO_MAJORITY_LEFT => {
                     "bring those members back first. --force skips this check, but if they never return, only \
                      raftbankd --refound repairs the cluster"
                 }
-                "member_running" if !is_rekey => "to override this check, rerun with --force",
+                codes::MEMBER_RUNNING if !is_rekey => "to override this check, rerun with --force",
                 _ => return Failure::from(error),
             };
             Failure::from(error).hint(hint)
         })?;
         match written.outcome {
             WriteOutcome::Committed => return Ok(written.height),
-            WriteOutcome::Refused { code, .. } if code == "change_under_way" && Instant::now() < deadline => {}
-            WriteOutcome::Refused { code, message } if code == "change_under_way" => {
+            WriteOutcome::Refused { code, .. } if code == codes::CHANGE_UNDER_WAY && Instant::now() < deadline => {}
+            WriteOutcome::Refused { code, message } if code == codes::CHANGE_UNDER_WAY => {
                 return Err(
                     Failure::new(FailKind::Refused, &code, message).hint("if this persists, run bankctl doctor")
                 );

@@ -2,7 +2,7 @@
 //!
 //! It is the leader's. The local node may lag, or be cut off from a member that the cluster still relies on.
 
-use raftbank_api::{ApiError, StatusReply, UNSUPPORTED};
+use raftbank_api::{ApiError, StatusReply, UNSUPPORTED, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::NodeName;
 
@@ -20,7 +20,7 @@ pub async fn leader_status(node: &NodeClient) -> Result<StatusReply, Failure> {
 
 /// The read is the first step of a change, so it fails with the code that the change would get.
 fn without_leader(error: ApiError) -> Failure {
-    if error.code == "timeout" { ApiError { code: "no_leader".to_owned(), ..error }.into() } else { error.into() }
+    if error.code == codes::TIMEOUT { ApiError { code: "no_leader".to_owned(), ..error }.into() } else { error.into() }
 }
 
 /// Explains why a member was removed before its successor was added.

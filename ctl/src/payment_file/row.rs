@@ -1,5 +1,6 @@
 //! Parses one record as a payment.
 
+use raftbank_api::codes;
 use raftbank_client::{account, money, request_id};
 use raftbank_ledger::{Account, Asset, Day, MEMO_BYTES_MAX, Money, RequestId};
 
@@ -56,7 +57,7 @@ impl<'a> Source<'a> {
             |decimals| Split::of(record, format).map_or(Ok(()), |split| split.check(conventions, decimals));
         // A split amount shifts all cells after it, whose errors would mislead.
         let row = check_split(0).and_then(|()| self.parse()).map_err(|failure| match &*failure.code {
-            "bad_name" => failure,
+            codes::BAD_NAME => failure,
             _ => check_split(2).err().unwrap_or(failure),
         });
         row.map_err(|failure| at_line(record.line, explained(failure, record, &format.layout)))

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftbank_api::FailKind;
+use raftbank_api::{FailKind, codes};
 use raftbank_client::NodeClient;
 use raftbank_frontend::words::counted;
 use raftbank_ledger::merkle;
@@ -43,7 +43,7 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
     if let Some(Err(error)) = keys.as_ref().map(|keys| old.check(keys)) {
         let failure = unproven(&args.old, &error);
         let new = match args.new.as_deref().map(files::checkpoint).transpose() {
-            Ok(new) if failure.code == "wrong_keys" => new,
+            Ok(new) if failure.code == codes::WRONG_KEYS => new,
             _ => return Err(failure),
         };
         return Err(ask_about_identity(&context.node, &old.head, new, keys.as_ref(), failure).await);
@@ -77,7 +77,7 @@ pub async fn newest_after(node: &NodeClient, known: &Head) -> Result<Checkpoint,
         Ok(checkpoint) => return Ok(checkpoint),
         Err(error) => Failure::from(error),
     };
-    if timed_out.kind != FailKind::NotExecuted || timed_out.code == "unreachable" {
+    if timed_out.kind != FailKind::NotExecuted || timed_out.code == codes::UNREACHABLE {
         return Err(timed_out);
     }
     // This node may be behind or waiting for signatures. But a quorum's height can never be below a signed checkpoint.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use raftbank_api::codes;
 use raftbank_client::bodies::ReceiptBody;
 use raftbank_client::{account, request_id};
 use raftbank_proofs::entry_json;
@@ -44,7 +45,9 @@ pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure
     let account = args.account.as_deref().map(account).transpose()?;
     let found = match node.look_up(&id).await {
         // The request may have been acknowledged by another node.
-        Err(error) if error.code == "unknown_request" && node.catch_up().await.is_ok() => node.look_up(&id).await?,
+        Err(error) if error.code == codes::UNKNOWN_REQUEST && node.catch_up().await.is_ok() => {
+            node.look_up(&id).await?
+        }
         found => found?,
     };
     let head = checkpoint::from_file(args.checkpoint.as_deref(), found.block.header.height)?;

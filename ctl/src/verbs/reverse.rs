@@ -1,6 +1,7 @@
 //! `refund` (alias `reverse`): refunds a payment.
 
 use clap::Args;
+use raftbank_api::codes;
 use raftbank_client::bodies::NewStep;
 use raftbank_client::{Form, request_id};
 use raftbank_ledger::Operation;
@@ -53,7 +54,7 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
     let step = NewStep::Reverse { request: args.payment, step: args.step, amount, asset, memo, force: args.force };
     let reversal = submit::build_step(context, &args.write, step, Form::Single).await;
     if let Err(error) = &reversal
-        && error.code == "not_reversible"
+        && error.code == codes::NOT_REVERSIBLE
         && let Ok(found) = context.node.look_up_entry(&payment).await
         && let Operation::Reverse { original, .. } = found.entry.request.operation
     {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, Finding, MemberPart, RelayConnection, StatusReply, StorageReply};
+use raftbank_api::{ApiError, Finding, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
 use raftbank_client::NodeClient;
 use raftbank_client::bodies::{StatusBody, StorageBody};
 use raftbank_frontend::members::{self, Member, NodeView};
@@ -39,7 +39,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
     let responses = context.answer(ask_all(&asked, context)).await;
     let (socket, mut nodes) = match responses {
         Ok(responses) => of_one_cluster(responses, context).await?,
-        Err(error) if error.code == "unreachable" => {
+        Err(error) if error.code == codes::UNREACHABLE => {
             let absence = diagnosis::diagnose(&asked[0], Path::new("/"), left().max(DIAGNOSIS_TIMEOUT_MIN)).await;
             let message = format!("no response from a node at {}: {}", asked[0].display(), absence.message);
             return Err(Failure { next: absence.next, ..Failure::new(error.kind, absence.code, message) });

@@ -1,6 +1,7 @@
 //! Sends or dry-runs a write, and prints its outcome.
 
-use raftbank_api::{ApiError, FailKind, WriteOutcome, Written};
+use raftbank_api::settings::PERIOD_NOT_PAST;
+use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
 use raftbank_client::{
     AccountAfter, Built, Draft, Execution, Form, WriteOptions, WriteReport, request, request_id, with_metadata,
@@ -208,28 +209,33 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         WriteOutcome::Refused { code, message } => (code, message),
     };
     let hint = match code.as_str() {
-        "unknown_account" => Some("bankctl open NAME opens an account; bankctl accounts lists them"),
-        "unknown_pending" => Some("bankctl holds lists the open holds"),
-        "already_posted" | "already_voided" | "pending_expired" | "exceeds_pending" => {
+        codes::UNKNOWN_ACCOUNT => Some("bankctl open NAME opens an account; bankctl accounts lists them"),
+        codes::UNKNOWN_PENDING => Some("bankctl holds lists the open holds"),
+        codes::ALREADY_POSTED | codes::ALREADY_VOIDED | codes::PENDING_EXPIRED | codes::EXCEEDS_PENDING => {
             Some("bankctl show ID shows the hold; bankctl holds lists the open holds")
         }
-        "exceeds_original" => Some("bankctl show ID shows how much was paid, and how much has already been refunded"),
-        "same_author" => Some("a different user must capture it: bankctl capture ID"),
-        "four_eyes_hold" => Some("bankctl void ID releases it; bankctl hold FROM TO AMOUNT --four-eyes places another"),
-        "account_closed" => Some("bankctl open NAME reopens a closed account"),
-        "account_frozen" => Some("bankctl unfreeze NAME lets money leave the account again"),
-        "period_closed" => Some("bankctl period shows the last closed day; use a later --date"),
-        "period_not_past" => Some("only days before today can be closed; bankctl time-zone shows the date"),
-        "hold_id_taken" => Some("give the hold step an id that no request or hold has"),
-        "not_empty" => Some("bankctl balance NAME shows the remaining balance and the amount on hold"),
-        "asset_mismatch" => Some("to exchange one asset for another, see bankctl linked --help"),
+        codes::EXCEEDS_ORIGINAL => {
+            Some("bankctl show ID shows how much was paid, and how much has already been refunded")
+        }
+        codes::SAME_AUTHOR => Some("a different user must capture it: bankctl capture ID"),
+        codes::FOUR_EYES_HOLD => {
+            Some("bankctl void ID releases it; bankctl hold FROM TO AMOUNT --four-eyes places another")
+        }
+        codes::ACCOUNT_CLOSED => Some("bankctl open NAME reopens a closed account"),
+        codes::ACCOUNT_FROZEN => Some("bankctl unfreeze NAME lets money leave the account again"),
+        codes::PERIOD_CLOSED => Some("bankctl period shows the last closed day; use a later --date"),
+        PERIOD_NOT_PAST => Some("only days before today can be closed; bankctl time-zone shows the date"),
+        codes::HOLD_ID_TAKEN => Some("give the hold step an id that no request or hold has"),
+        codes::NOT_EMPTY => Some("bankctl balance NAME shows the remaining balance and the amount on hold"),
+        codes::ASSET_MISMATCH => Some("to exchange one asset for another, see bankctl linked --help"),
         _ => None,
     };
     let failure = Failure::new(FailKind::Refused, &code, message);
     // The outcome of an id is final.
     let again =
         if duplicate { "this id was already refused; use a new id to try again" } else { "use a new id to try again" };
-    let is_final = ["already_posted", "already_voided", "pending_expired", "exceeds_original"].contains(&code.as_str());
+    let is_final = [codes::ALREADY_POSTED, codes::ALREADY_VOIDED, codes::PENDING_EXPIRED, codes::EXCEEDS_ORIGINAL]
+        .contains(&code.as_str());
     // The same request would be refused under any id.
     let again = (!is_final).then_some(again);
     let next = hint.into_iter().chain(again).map(str::to_owned).collect();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftbank_api::FailKind;
+use raftbank_api::{FailKind, codes};
 use raftbank_os::time::now;
 use raftbank_proofs::{Checkpoint, Keys};
 use serde_json::json;
@@ -117,7 +117,7 @@ async fn cosign_latest(
     if new.check(keys).is_err() {
         // The voters may have changed.
         *keys = match (follow(node, keys.clone()).await, &state.newest) {
-            (Err(failure), Some(old)) if failure.code == "other_bank" => {
+            (Err(failure), Some(old)) if failure.code == codes::OTHER_BANK => {
                 let failure = consistency::ask_about_identity(node, &old.head, Some(new.clone()), None, failure).await;
                 return Err(with_evidence(failure, state, Some(&new)));
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::extract::{self, State};
 use axum::response::Response;
-use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult};
+use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult, codes};
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody, null_as_default};
 use raftbank_client::ledger::{Leg, Operation, Request, STEPS_MAX, Step, Transaction};
 use raftbank_client::{ApiError, Culprit, Facts, Form, STALE_FACTS, request_id};
@@ -302,7 +302,7 @@ async fn dry_run(
 }
 
 fn depends_on_balances(problem: &Problem) -> bool {
-    matches!(problem.code.as_str(), "insufficient_funds" | "balance_overflow")
+    matches!(problem.code.as_str(), codes::INSUFFICIENT_FUNDS | codes::BALANCE_OVERFLOW)
 }
 
 impl RowResult {

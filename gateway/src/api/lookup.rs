@@ -2,6 +2,7 @@
 //!
 //! Anyone can guess an id, so nothing is said about a request until the caller is known to have access to it.
 
+use raftbank_client::api::codes;
 use raftbank_client::ledger::{EntryLine, Outcome, Pending, Request, RequestId};
 use raftbank_client::{ApiError, Found, Moved, PaymentDetails, Shown, request_id};
 use raftbank_frontend::payment::Progress;
@@ -118,7 +119,7 @@ fn access(caller: &Caller, found: &Found) -> Access {
 /// The result of a lookup; `None` if the id is unused and the caller may not learn that.
 fn unless_hidden<T>(caller: &Caller, id: &RequestId, found: Result<T, ApiError>) -> Result<Option<T>, Problem> {
     match found {
-        Err(error) if error.code == "unknown_request" && !caller.may_learn_is_unused(id) => Ok(None),
+        Err(error) if error.code == codes::UNKNOWN_REQUEST && !caller.may_learn_is_unused(id) => Ok(None),
         found => found.map(Some).map_err(|error| Problem::from(error).of_lookup()),
     }
 }

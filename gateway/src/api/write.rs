@@ -3,6 +3,7 @@
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use raftbank_client::api::codes;
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody};
 use raftbank_client::ledger::{Asset, Day, Money, Operation, Request, RequestId, STEPS_MAX, WALLET_LEVEL};
 use raftbank_client::{Culprit, Draft, Execution, Facts, Form, Freshness, StepError, WriteOptions, WriteReport};
@@ -202,7 +203,7 @@ fn invalid_step(StepError { step, error }: StepError, steps: &[NewStep], form: F
     let Some(number) = step else { return error.into() };
     let mut problem = Problem::from(error).of_lookup();
     if let NewStep::Transfer { from, to, .. } | NewStep::Hold { from, to, .. } = &steps[number]
-        && problem.code == "unknown_account"
+        && problem.code == codes::UNKNOWN_ACCOUNT
     {
         problem.account = Some(if form == Form::Deposit { to } else { from }.clone());
     }

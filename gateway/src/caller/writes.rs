@@ -4,7 +4,7 @@
 //! refunded or which asset it has, until the caller is known to have access to it.
 
 use axum::http::StatusCode;
-use raftbank_client::api::FactsQuery;
+use raftbank_client::api::{FactsQuery, codes};
 use raftbank_client::bodies::NewStep;
 use raftbank_client::ledger::{Account, AmountLimit, Entry, Operation, Pending, RelatedHold, RequestId, Step};
 use raftbank_client::{Draft, Facts, Form, Freshness, Prepared, RecordedEntry, request_id};
@@ -201,7 +201,7 @@ impl Caller {
 
     fn visible_entry<'a>(&self, id: &RequestId, facts: &'a Facts) -> Result<&'a Entry, Problem> {
         let recorded = facts.entry(id).map_err(|error| match error.code.as_str() {
-            "unknown_request" if !self.may_learn_is_unused(id) => self.deny(Denied::Foreign),
+            codes::UNKNOWN_REQUEST if !self.may_learn_is_unused(id) => self.deny(Denied::Foreign),
             _ => Problem::from(error).of_lookup(),
         })?;
         let entry = &recorded.entry;

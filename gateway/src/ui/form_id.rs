@@ -4,6 +4,7 @@
 //! from the page's URL. A key that the ledger has refused is spent; its successor is derived from it, so that the same URL still
 //! leads to the attempt that went through.
 
+use raftbank_client::api::codes;
 use raftbank_client::ledger::{Hash, Outcome, RequestId};
 use rand::distr::{Alphanumeric, SampleString};
 
@@ -52,7 +53,7 @@ pub fn fresh_id(visitor: &Visitor) -> String {
 /// The key of a form after a failed attempt. A recorded key is spent. Any other is kept, because its request may be in
 /// flight.
 pub fn id_after(visitor: &Visitor, id: &str, problem: &Problem) -> String {
-    if problem.height.is_some() || problem.code == "id_reused" { derived_id(visitor, id) } else { id.to_owned() }
+    if problem.height.is_some() || problem.code == codes::ID_REUSED { derived_id(visitor, id) } else { id.to_owned() }
 }
 
 /// A key that is always the same for this token and `seed`. Nobody else can predict it and use it first.

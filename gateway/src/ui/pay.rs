@@ -7,6 +7,7 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
+use raftbank_client::api::codes;
 use raftbank_client::bodies::NewStep;
 use raftbank_client::{Form, request_id};
 use serde::Deserialize;
@@ -140,7 +141,7 @@ async fn pay(Submitted(visitor, payment): Submitted<PaymentForm>) -> Response {
 
 /// Explains why a confirmed form moved no money.
 pub fn refusal(problem: &Problem) -> Markup {
-    html! { @if problem.code == "id_reused" {
+    html! { @if problem.code == codes::ID_REUSED {
         p.says.bad role="alert" {
             "This form was already submitted with different details: "
             (request(problem.id.as_deref().unwrap_or_default()))

@@ -9,6 +9,7 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{DOCTYPE, Markup, html};
+use raftbank_client::api::codes;
 use raftbank_client::bodies::EntryBody;
 use raftbank_client::ledger::Account;
 use raftbank_client::request_id;
@@ -149,7 +150,7 @@ fn link_page(visitor: &Visitor, id: &str, receipt: &str, url: &str) -> Response 
 
 /// Missing cosignatures get a page of their own, because the ledger is not unavailable. `again` repeats the request.
 fn failure(visitor: &Visitor, problem: Problem, what: &str, again: &str) -> Result<Response, ErrorPage> {
-    if problem.code != "not_witnessed" {
+    if problem.code != codes::NOT_WITNESSED {
         return Err(ErrorPage(problem));
     }
     let body = html! {

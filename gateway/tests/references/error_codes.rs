@@ -20,10 +20,13 @@ const CONSTRUCTORS: [&str; 8] = [
     "ApiError::new(",
 ];
 
+/// The constants by which the programs compare codes. A code that occurs only there is not in use.
+const NAMES: &str = "lib/api/src/codes.rs";
+
 /// Appends the product code below `path`, without tests.
 fn read_sources(path: &Path, all: &mut String) {
     let is_test = |stem| ["tests", "fuzzing", "examples", "benches"].iter().any(|name| stem == *name);
-    if path.file_stem().is_some_and(is_test) {
+    if path.file_stem().is_some_and(is_test) || path.ends_with(NAMES) {
         return;
     }
     if path.is_dir() {
@@ -69,7 +72,9 @@ fn the_reference_lists_exactly_the_codes_in_use() {
         read_sources(&workspace().join(directory), &mut sources);
     }
     let used = CONSTRUCTORS.iter().flat_map(|constructor| sources.split(constructor).skip(1).filter_map(leading_code));
-    let used = BTreeSet::from_iter(used);
+    let mut used = BTreeSet::from_iter(used);
+    let names = fs::read_to_string(workspace().join(NAMES)).unwrap();
+    used.extend(names.split(" = ").skip(1).filter_map(leading_code));
     assert!(used.contains("bad_json") && used.contains("bad_row"), "the scan is broken: {used:?}");
     let missing = Vec::from_iter(used.iter().filter(|code| !http_statuses.contains_key(**code)));
     let unused = Vec::from_iter(http_statuses.keys().filter(|code| !sources.contains(&format!("\"{code}\""))));

@@ -1,20 +1,20 @@
 //! Describes injected network faults, in the same words for `status`, `doctor` and errors.
 
-use crate::{FailKind, Finding, LinkReply, PartitionReply, printable};
+use crate::{FailKind, Finding, LinkReply, PartitionReply, codes, printable};
 
 /// The name of their findings.
 pub const CHECK: &str = "relay.faults";
 
 /// The error codes that a network fault can cause.
 const NETWORK_ERROR_CODES: [&str; 8] = [
-    "no_leader",
-    "timeout",
-    "outcome_unknown",
-    "no_checkpoint",
+    codes::NO_LEADER,
+    codes::TIMEOUT,
+    codes::OUTCOME_UNKNOWN,
+    codes::NO_CHECKPOINT,
     "keys_incomplete",
-    "member_unreachable",
-    "member_behind",
-    "not_taken_over",
+    codes::MEMBER_UNREACHABLE,
+    codes::MEMBER_BEHIND,
+    codes::NOT_TAKEN_OVER,
 ];
 /// The names come from a relay, which is not trusted.
 const MESSAGE_BYTES_MAX: usize = 1_000;

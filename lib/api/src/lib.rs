@@ -7,6 +7,8 @@
 #![forbid(unsafe_code)]
 
 mod account_page;
+#[doc(hidden)]
+pub mod codes;
 pub mod consensus;
 mod diagnosis;
 mod execute;

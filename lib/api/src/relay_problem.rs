@@ -22,7 +22,14 @@ pub fn is_delisted(relays: &[crate::RelayConnection]) -> bool {
     relays.iter().filter_map(|relay| relay.refused.as_deref()).any(|why| why.starts_with(DELISTED))
 }
 
-/// The advice for such a node. A relay admits a removed voter until its removal is signed, but it is not trusted.
+/// Whether a relay refuses a node because it already serves that node, by another route or as a clone.
+#[doc(hidden)]
+pub fn is_second_connection(refusal: &str) -> bool {
+    // Never changes: relays of other versions send these words.
+    refusal.contains("two processes")
+}
+
+/// The advice for a delisted node. A relay admits a removed voter until its removal is signed, but it is not trusted.
 pub const IF_REMOVED: &str = "run bankctl member on a current member. If it shows neither this node nor an unsigned \
                               change, stop this node and its relay with systemctl disable --now and their unit names. \
                               If it lists this node, compare the key with raftbankd --key";

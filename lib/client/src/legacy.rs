@@ -6,7 +6,9 @@ mod reads;
 mod writes;
 
 use raftbank_api::settings::CalendarReply;
-use raftbank_api::{ACCOUNT_METADATA_KEY, AccountReply, ApiError, NodeReply, NodeRequest, SearchQuery, UNSUPPORTED};
+use raftbank_api::{
+    ACCOUNT_METADATA_KEY, AccountReply, ApiError, NodeReply, NodeRequest, SearchQuery, UNSUPPORTED, codes,
+};
 use raftbank_ledger::{Account, Metadata, Request};
 use tokio::time::Instant;
 
@@ -16,7 +18,7 @@ use crate::{NodeClient, account, boxed, request_id, when};
 
 /// A node of 0.3.0 reports a step that it does not know as a malformed request.
 pub(crate) fn explain_rejection(request: &Request, error: ApiError) -> ApiError {
-    if error.code != "bad_request" || request.level() < 3 {
+    if error.code != codes::BAD_REQUEST || request.level() < 3 {
         return error;
     }
     let message = format!(

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use raftbank_api::codes;
 use raftbank_client::NodeClient;
 use raftbank_os::time;
 use raftbank_wire::inquiry::Inquiry;
@@ -114,7 +115,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
 
 fn read(path: &Path) -> Result<Bundle, Failure> {
     Bundle::read(path).map_err(|failure| match failure.code.as_str() {
-        "unreadable" if !path.exists() => {
+        codes::UNREADABLE if !path.exists() => {
             failure.hint("check the path. If the bundle was installed already, it was deleted: see bankctl status")
         }
         _ => failure,

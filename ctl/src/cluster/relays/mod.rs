@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use raftbank_api::MemberPart;
 use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, command, is_loopback, needed};
 use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::{MemberPart, codes};
 use raftbank_client::NodeClient;
 use serde_json::json;
 use tokio::net::lookup_host;
@@ -63,11 +63,11 @@ async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(b
     let (before, packaged) = (Cluster::read(node).await, machine::packaged(node).await);
     let before = match before {
         Ok(cluster) if cluster.has_list => cluster,
-        Err(failure) if failure.code != "unreachable" => return Err(failure),
+        Err(failure) if failure.code != codes::UNREACHABLE => return Err(failure),
         _ => return configure_only(packaged?, relays, force).await.map(|step| (false, vec![step])),
     };
     let file = match packaged {
-        Err(failure) if ["not_installed", "not_root"].contains(&failure.code.as_str()) => None,
+        Err(failure) if [codes::NOT_INSTALLED, codes::NOT_ROOT].contains(&failure.code.as_str()) => None,
         file => Some(file?),
     };
     let own = if file.is_some() { local(relays).await } else { Vec::new() };

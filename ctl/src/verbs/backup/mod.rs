@@ -10,7 +10,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use raftbank_api::FailKind;
+use raftbank_api::{FailKind, codes};
 use raftbank_backup::Error;
 
 use self::rotation::Rotation;
@@ -94,7 +94,7 @@ fn with_ownership_repair(mut failure: Failure, dir: &Path) -> Failure {
         entries.filter(|it| it.file_name().to_str().is_some_and(is_increment)).map(|it| it.path()).chain([dir])
     };
     let parents = || raftbank_backup::backups(dir).unwrap_or_default().into_iter().chain([dir.join("")]);
-    if failure.code == "unwritable"
+    if failure.code == codes::UNWRITABLE
         && dir.metadata().is_ok_and(|metadata| metadata.uid() == user)
         && let Some(found) = parents().flat_map(increments).find(|path| path != dir && is_foreign(path))
     {

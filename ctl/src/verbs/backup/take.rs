@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, FailKind, UNSUPPORTED};
+use raftbank_api::{ApiError, FailKind, UNSUPPORTED, codes};
 use raftbank_backup::{Error, Increment, Tip, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Hash, merkle};
@@ -28,7 +28,7 @@ pub async fn run(context: &Context, dir: &Path, local: bool, rotation: &Rotation
     let (height, checkpoint) = context.answer(target(node, local)).await?;
     let writer = rotation.open(node, dir, Hash(node.status().await?.cluster_id), height).await?;
     let (increment, blocks) = match add(node, writer, height, checkpoint, local).await {
-        Err(failure) if failure.code == "disk" => {
+        Err(failure) if failure.code == codes::DISK => {
             // Pruning may make room for the next run.
             for old in rotation.prune(node, dir, height).await.unwrap_or_default() {
                 note(&deleted(&old));

@@ -1,6 +1,6 @@
 //! Concurrent lookups on a node, with a bound on those in flight.
 
-use raftbank_api::{ApiError, FailKind};
+use raftbank_api::{ApiError, FailKind, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Entry, LocalDate, RequestId};
 use tokio::task::JoinSet;
@@ -54,7 +54,7 @@ pub async fn locate<K: Copy + Send + 'static>(
             }
             match node.find(id).await {
                 Ok((height, index)) => Ok(Some(Located { height, index, key })),
-                Err(error) if error.code == "unknown_request" => Ok(None),
+                Err(error) if error.code == codes::UNKNOWN_REQUEST => Ok(None),
                 Err(error) => Err(error),
             }
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_api::FailKind;
+use raftbank_api::{FailKind, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Metadata, Outcome, Request};
 
@@ -27,7 +27,7 @@ pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure
     }
     // Without a quorum, each row reports that it was not executed. A node that is only behind would pay them unchecked.
     if let Err(error) = node.catch_up().await
-        && error.code == "lagging"
+        && error.code == codes::LAGGING
     {
         return Err(error.into());
     }

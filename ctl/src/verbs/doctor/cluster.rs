@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis};
+use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis, codes};
 
 use super::view::HostView;
 
@@ -27,9 +27,9 @@ fn absent(view: &HostView) -> Finding {
     if view.is_relay_only() {
         return Finding::note(check, "this machine runs a relay but no node");
     }
-    let error = view.diagnosis.as_ref().err().filter(|_| why.code == "silent");
+    let error = view.diagnosis.as_ref().err().filter(|_| why.code == codes::SILENT);
     let message = error.map_or_else(|| why.message.clone(), |error| format!("{}: {error}", why.message));
-    let level = if why.code == "permission_denied" { Level::Note } else { Level::Problem };
+    let level = if why.code == codes::PERMISSION_DENIED { Level::Note } else { Level::Problem };
     Finding { level, ..Finding::problem(check, message, why.next.join("; ")) }
 }
 

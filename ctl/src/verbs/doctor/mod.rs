@@ -26,7 +26,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use raftbank_api::{FailKind, Finding, Level};
+use raftbank_api::{FailKind, Finding, Level, codes};
 use raftbank_client::bodies::FindingBody;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
@@ -103,7 +103,7 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     let backup = Vec::from_iter(backup::check(&view, now_ms()).into_iter().chain(verification));
     let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
     // On a machine that was never set up, all other findings follow from that.
-    let is_blank = view.why.as_ref().is_some_and(|why| why.code == "not_configured");
+    let is_blank = view.why.as_ref().is_some_and(|why| why.code == codes::NOT_CONFIGURED);
     let blank = if is_blank { std::mem::take(&mut cluster) } else { Vec::new() };
     let tokens = tokens.unwrap_or_default();
     [blank, installation, config, scrub, backup, data_dir, disk, clock, relay, cluster, proofs, tokens, units].concat()

@@ -1,8 +1,8 @@
 //! Checks that the relays are reachable, and what the node and the local relay report about each other.
 
-use raftbank_api::Finding;
 use raftbank_api::relay_list::{MOVING, command};
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{RelayProblem, is_second_connection};
+use raftbank_api::{Finding, codes};
 use raftbank_frontend::words::counted;
 
 use super::view::HostView;
@@ -26,7 +26,7 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
 fn remedy(why: &str) -> String {
     if let Some(problem) = RelayProblem::of(why) {
         problem.remedy()
-    } else if why.contains("two processes") {
+    } else if is_second_connection(why) {
         "two processes are running as this node, possibly on different machines; stop one".to_owned()
     } else {
         "compare the members and keys in bankctl member with raftbankd --key on the node's machine".to_owned()
@@ -69,12 +69,12 @@ fn outdated(view: &HostView) -> Option<Finding> {
 fn refused(view: &HostView) -> Vec<Finding> {
     let Ok(diagnosis) = &view.relay_diagnosis else { return Vec::new() };
     let node = |node: &raftbank_api::RefusedNode| {
-        let check = if node.refused.code == "other_cluster" { "cluster.genesis" } else { "relay.refused" };
+        let check = if node.refused.code == codes::OTHER_CLUSTER { "cluster.genesis" } else { "relay.refused" };
         let ago = node.refused.ago_ms / 1_000;
         let message = format!("the relay rejected {} {ago} s ago: {}", node.node, node.refused.message);
         // A removed node keeps reconnecting until it is stopped, and the relay remembers that.
         let members = &diagnosis.status.members;
-        let is_removed = node.refused.code == "not_a_member"
+        let is_removed = node.refused.code == codes::NOT_A_MEMBER
             && RelayProblem::of(&node.refused.message).is_none()
             && members.iter().all(|member| member.id != node.node);
         match is_removed {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use raftbank_api::relay_list::RelayList;
-use raftbank_api::{Diagnosis, Finding, NodeReply, NodeRequest, RelayDiagnosis, StorageReply};
+use raftbank_api::{Diagnosis, Finding, NodeReply, NodeRequest, RelayDiagnosis, StorageReply, codes};
 use raftbank_client::{ApiError, NodeClient, RelayClient};
 
 use super::blinding::Blinded;
@@ -148,7 +148,7 @@ impl HostView {
 
     /// Whether this machine runs a relay, but has no node set up.
     pub fn is_relay_only(&self) -> bool {
-        self.relay_diagnosis.is_ok() && self.why.as_ref().is_some_and(|why| why.code == "not_configured")
+        self.relay_diagnosis.is_ok() && self.why.as_ref().is_some_and(|why| why.code == codes::NOT_CONFIGURED)
     }
 
     /// Ignores the node's sample files on a relay-only machine, where the package installs them too.

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use raftbank_api::{
-    ApiError, FailKind, NodeReply, NodeRequest, RelayReply, RelayRequest, RelayStatusReply, UNSUPPORTED,
+    ApiError, FailKind, NodeReply, NodeRequest, RelayReply, RelayRequest, RelayStatusReply, UNSUPPORTED, codes,
 };
 use raftbank_frontend::words::counted;
 
@@ -67,7 +67,7 @@ async fn deliver(context: &Context, request: &RelayRequest) -> Result<(Via, Rela
 fn undelivered(of_socket: ApiError, of_node: ApiError, has_relay: bool) -> Failure {
     match has_relay {
         // As in 0.4.0, a user for whom there is no way to a relay gets `unreachable`.
-        false if of_node.code == "not_permitted" => Failure::new(of_socket.kind, &of_socket.code, of_node.message),
+        false if of_node.code == codes::NOT_PERMITTED => Failure::new(of_socket.kind, &of_socket.code, of_node.message),
         false => of_node.into(),
         true if of_socket.kind == FailKind::NotExecuted => {
             ApiError { message: format!("{}; {}", of_socket.message, of_node.message), ..of_socket }.into()

@@ -3,6 +3,7 @@
 
 mod account;
 
+use raftbank_api::codes;
 use raftbank_client::text::visible;
 use raftbank_client::when;
 use raftbank_ledger::{
@@ -111,18 +112,18 @@ fn state(outcome: Outcome, proven: &[MovementRecord]) -> String {
 /// A refusal in plain English.
 pub fn reason(outcome: Outcome) -> String {
     let reason = match outcome.code() {
-        "unknown_pending" => "unknown hold",
-        "already_posted" => "the hold was already captured",
-        "already_voided" => "the hold was already voided",
-        "pending_expired" => "the hold had expired",
-        "exceeds_pending" => "more than the amount held",
-        "not_empty" => "the account is not empty",
-        "unknown_request" => "unknown payment",
-        "exceeds_original" => "more than is left to refund",
-        "same_author" => "a second person must approve",
-        "date_ahead" => "the value date is too far ahead",
-        "four_eyes_hold" => "a hold that needs approval cannot be raised or extended",
-        "exceeds_limit" => "more than the request's limit",
+        codes::UNKNOWN_PENDING => "unknown hold",
+        codes::ALREADY_POSTED => "the hold was already captured",
+        codes::ALREADY_VOIDED => "the hold was already voided",
+        codes::PENDING_EXPIRED => "the hold had expired",
+        codes::EXCEEDS_PENDING => "more than the amount held",
+        codes::NOT_EMPTY => "the account is not empty",
+        codes::UNKNOWN_REQUEST => "unknown payment",
+        codes::EXCEEDS_ORIGINAL => "more than is left to refund",
+        codes::SAME_AUTHOR => "a second person must approve",
+        codes::DATE_AHEAD => "the value date is too far ahead",
+        codes::FOUR_EYES_HOLD => "a hold that needs approval cannot be raised or extended",
+        codes::EXCEEDS_LIMIT => "more than the request's limit",
         code => code,
     };
     reason.replace('_', " ")

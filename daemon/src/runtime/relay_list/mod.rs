@@ -9,10 +9,11 @@ use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
 use raftbank_api::relay_list::{LISTED_MAX, PORTABLE_MAX};
+use raftbank_api::relay_problem::is_second_connection;
 use raftbank_api::route::RelayListRequest;
 use raftbank_api::{ApiError, FailKind, Finding, NodeReply, RelayConnection};
 use raftbank_consensus::NodeId;
-use raftbank_node::relay_list::{ALREADY_CONNECTED, Configured, Known, RelayAction, RelayPolicy};
+use raftbank_node::relay_list::{Configured, Known, RelayAction, RelayPolicy};
 use raftbank_node::{LinkChange, Node};
 use raftbank_os::time::millis;
 use raftbank_wire::inquiry::{Inquiry, Verdict};
@@ -181,7 +182,7 @@ impl Relays {
 async fn ask(inquiry: Inquiry, address: String) -> Option<String> {
     match inquiry.ask(&address).await {
         Verdict::Unknown | Verdict::KnownBy(_) => None,
-        Verdict::Refused(why) if why.contains(ALREADY_CONNECTED) => None,
+        Verdict::Refused(why) if is_second_connection(&why) => None,
         Verdict::Refused(why) | Verdict::Unreachable(why) => Some(shortened(&why)),
     }
 }

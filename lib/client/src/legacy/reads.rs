@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{
-    ApiError, DetailsReply, EntriesReply, EntryRow, HeldRow, HoldDetails, NodeReply, NodeRequest, When,
+    ApiError, DetailsReply, EntriesReply, EntryRow, HeldRow, HoldDetails, NodeReply, NodeRequest, When, codes,
 };
 use raftbank_ledger::{Account, RelatedHold, RequestId};
 use raftbank_query::{DetailIds, HOLD_CHANGES_MAX, Position, Posting, RefundList, Report};
@@ -22,7 +22,7 @@ impl NodeClient {
     pub(super) async fn legacy_entries(&self, ids: &[String]) -> Result<NodeReply, ApiError> {
         let mut reply = EntriesReply { height: 0, done: 1, rows: Vec::new() };
         match self.look_up(&request_id(ids.first().map_or("", String::as_str))?).await {
-            Err(error) if error.code == "unknown_request" => reply.height = self.status().await?.height,
+            Err(error) if error.code == codes::UNKNOWN_REQUEST => reply.height = self.status().await?.height,
             found => {
                 let block = found?.block;
                 let ids = BTreeSet::from_iter(ids.iter().map(String::as_str));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{
     ApiError, ExecutedReply, FactsQuery, FailKind, HELD_ROWS_MAX, HeldRow, NodeReply, NodeRequest, RefusalCause,
-    UNSUPPORTED, WriteOutcome,
+    UNSUPPORTED, WriteOutcome, codes,
 };
 use raftbank_ledger::{Entry, LEVEL_KEY, Operation, Outcome, Pending, Request, RequestId, Returned};
 use raftbank_query::{Facts, recorded_cause, warnings};
@@ -48,7 +48,7 @@ impl NodeClient {
         wanted.extend(ids(&query.entries)?.union(&related).cloned());
         while let Some(id) = wanted.pop_first() {
             let found = match self.look_up(&id).await {
-                Err(error) if error.code == "unknown_request" => continue,
+                Err(error) if error.code == codes::UNKNOWN_REQUEST => continue,
                 found => found?,
             };
             let hold = found.entry.request.operation.ended_hold_of_single_verb().cloned();
@@ -175,7 +175,7 @@ impl NodeClient {
         for payment in warnings::possibly_later_payments(request, holds) {
             match self.look_up_entry(payment).await {
                 // A dry run's own hold.
-                Err(error) if error.code == "unknown_request" => {}
+                Err(error) if error.code == codes::UNKNOWN_REQUEST => {}
                 paid => found.extend(warnings::refund_predates(
                     request.date.unwrap_or_else(when::today),
                     payment,

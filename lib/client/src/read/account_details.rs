@@ -1,6 +1,6 @@
 //! An account's balance, freeze and metadata, from one state of one node.
 
-use raftbank_api::{AccountReply, ApiError, FailKind, NodeReply, NodeRequest};
+use raftbank_api::{AccountReply, ApiError, FailKind, NodeReply, NodeRequest, codes};
 use raftbank_ledger::{Account, METADATA_PAIRS_MAX, Metadata, Operation, Request};
 use raftbank_query::annotated;
 
@@ -57,7 +57,7 @@ impl NodeClient {
             return Ok(());
         }
         match self.find(request.id.as_str()).await {
-            Err(error) if error.code == "unknown_request" => {
+            Err(error) if error.code == codes::UNKNOWN_REQUEST => {
                 let message = format!(
                     "account {account} would have more than {METADATA_PAIRS_MAX} metadata pairs; \
                      an empty value removes a key"
@@ -70,7 +70,7 @@ impl NodeClient {
 
     async fn read_metadata(&self, account: &Account, local: bool) -> Result<Metadata, ApiError> {
         match self.ask_or_stand_in(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
-            Err(error) if error.code == "unknown_account" => Ok(Metadata::default()),
+            Err(error) if error.code == codes::UNKNOWN_ACCOUNT => Ok(Metadata::default()),
             reply => answer!(reply?, NodeReply::Account(account) => Metadata::merged(account.metadata)),
         }
     }

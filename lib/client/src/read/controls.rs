@@ -1,6 +1,6 @@
 //! Frozen accounts and the closed period.
 
-use raftbank_api::ApiError;
+use raftbank_api::{ApiError, codes};
 use raftbank_ledger::{Account, Day, FROZEN, PERIOD_KEY, closed_through, frozen_key};
 
 use crate::NodeClient;
@@ -19,7 +19,7 @@ impl NodeClient {
 
     pub(crate) async fn value_or_empty(&self, key: &[u8], local: bool) -> Result<Vec<u8>, ApiError> {
         match self.get(key, local).await {
-            Err(error) if error.code == "unknown_key" => Ok(Vec::new()),
+            Err(error) if error.code == codes::UNKNOWN_KEY => Ok(Vec::new()),
             found => Ok(found?.value),
         }
     }

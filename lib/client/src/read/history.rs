@@ -1,6 +1,6 @@
 //! A page of an account's history, in one round trip.
 
-use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, NodeRequest, UNSUPPORTED, codes};
 use raftbank_ledger::{Account, Asset};
 use raftbank_query::{Posting, wire};
 
@@ -38,7 +38,7 @@ impl NodeClient {
             let query = HistoryQuery { account: account.to_string(), is_reverse, after: cursor, limit };
             let reply = match self.ask(NodeRequest::HistoryPage { query, timeout_ms: 0 }).await {
                 // Only a report can split the rows of one request.
-                Err(error) if error.code == UNSUPPORTED || error.code == "reply_too_long" => {
+                Err(error) if error.code == UNSUPPORTED || error.code == codes::REPLY_TOO_LONG => {
                     return self.history_from_reports(account, is_reverse, after, rows).await;
                 }
                 reply => reply?,

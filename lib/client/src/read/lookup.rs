@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftbank_api::{ApiError, EntryRow, FailKind, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, EntryRow, FailKind, NodeReply, NodeRequest, codes};
 use raftbank_ledger::{Account, Asset, Block, Day, Entry, Header, RequestId};
 use raftbank_query::unknown_request;
 use tokio::time::{Instant, sleep};
@@ -96,7 +96,9 @@ impl NodeClient {
         read: impl Fn() -> F,
     ) -> Result<T, ApiError> {
         match read().await {
-            Err(error) if error.kind == FailKind::Refused || error.code == "unknown_block" => self.catch_up().await?,
+            Err(error) if error.kind == FailKind::Refused || error.code == codes::UNKNOWN_BLOCK => {
+                self.catch_up().await?
+            }
             found => return found,
         }
         read().await

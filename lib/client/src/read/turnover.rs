@@ -1,7 +1,7 @@
 //! The turnover of the accounts under a prefix: money in and out in a span of value dates.
 
 use raftbank_api::{
-    ApiError, NodeReply, NodeRequest, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverSums, When,
+    ApiError, NodeReply, NodeRequest, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverSums, When, codes,
 };
 use raftbank_ledger::{Asset, Balance, Day, Prefix};
 use raftbank_query::wire;
@@ -102,7 +102,7 @@ impl NodeClient {
         let height = query.height;
         let reply = match self.last_at_upgraded(NodeRequest::Turnover(Box::new(query)), height, progress).await {
             // Anyone can forge a cursor, so the message leaves out the node's height.
-            Err(error) if error.code == "lagging" => {
+            Err(error) if error.code == codes::LAGGING => {
                 let message = "this node is behind: it has not reached the block of the report's first page".to_owned();
                 return Err(ApiError { message, ..error });
             }

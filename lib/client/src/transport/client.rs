@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use raftbank_api::settings::SETTING_EXISTS;
-use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED};
+use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED, codes};
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -426,7 +426,7 @@ impl<Q: Question> Endpoints<Q> {
 /// Converts a failure to connect.
 fn unreachable<Q: Question>(error: &ClientError) -> ApiError {
     match error {
-        ClientError::Refused { code, message } if code == "wrong_socket" => {
+        ClientError::Refused { code, message } if code == codes::WRONG_SOCKET => {
             ApiError::new(FailKind::Usage, code, message.clone())
         }
         ClientError::Refused { code, message } if code == OTHER_CLUSTER => {

@@ -1,6 +1,6 @@
 //! Sends or dry-runs a request, for `bankctl` and the gateway alike. The node's one reply has all that is reported.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, codes};
 use raftbank_ledger::{Operation, Request, Step};
 
 use super::report::{Execution, WriteReport};
@@ -38,7 +38,7 @@ impl NodeClient {
             Box::pin(self.check_annotation(request)).await?;
         }
         match self.exchange(request, options).await {
-            Err(error) if options.is_remainder && error.code == "id_reused" => {
+            Err(error) if options.is_remainder && error.code == codes::ID_REUSED => {
                 self.recall_remainder(request, options, error).await
             }
             result => result.map_err(|error| legacy::explain_rejection(request, error)),

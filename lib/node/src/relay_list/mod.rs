@@ -21,7 +21,6 @@ use raftbank_api::relay_list::{LinkState, ListedRelay, RELAYS_CHANGED, RelayList
 use raftbank_api::{ApiError, FailKind, Finding, Level, RelayConnection};
 
 pub use self::known::{Configured, Known, Origin};
-pub use self::view::ALREADY_CONNECTED;
 use self::view::{Member, View};
 use crate::node::Node;
 

@@ -7,14 +7,13 @@ use raftbank_api::relay_list::{
     LISTED_MAX, LinkState, ListedRelay, RelayList, RelayReport, RelayRoute, check_address, command, host, is_loopback,
     needed,
 };
+use raftbank_api::relay_problem::is_second_connection;
 
 use super::known::{Configured, Known, Origin};
 use crate::rules;
 
 /// A host name and a port. It also bounds a member's name.
 const TEXT_BYTES_MAX: usize = 260;
-/// In a relay's refusal of a second connection. Released relays send these words.
-pub const ALREADY_CONNECTED: &str = "two processes";
 
 /// A member of the cluster.
 pub struct Member<'a> {
@@ -108,7 +107,7 @@ impl<'a> View<'a> {
     /// Whether the relay refuses a link because this node has reached it by another route. Between two addresses that
     /// are both meant to work, the same refusal is reported: a clone of this node may be running.
     pub fn is_alias(&self, link: &LinkState) -> bool {
-        let is_second = link.connection.refused.as_ref().is_some_and(|why| why.contains(ALREADY_CONNECTED));
+        let is_second = link.connection.refused.as_deref().is_some_and(is_second_connection);
         match self.is_expected(link.address()) {
             true => is_second && self.spare_routes() > 0,
             false => is_second && self.connected().next().is_some(),

@@ -2,7 +2,7 @@
 
 use raftbank_api::{
     ApiError, ChartRow, FailKind, PAGE_ROWS_MAX, PostingFilter, ReportPart, ReportQuery, ReportReply, ReportRows,
-    RowCursor, StatementFigures, StatementStart, Turnover,
+    RowCursor, StatementFigures, StatementStart, Turnover, codes,
 };
 use raftbank_ledger::{Account, Asset, Balance, Day};
 use raftbank_query::{Posting, Report, wire};
@@ -156,7 +156,7 @@ impl NodeClient {
             Opening { height: after.map(|after| after.height), ..Opening::new(PostingFilter::Movements, start) };
         let mut statement = match self.open_statement(account, span, opening).await {
             // Anyone can forge a cursor, so the message leaves out the node's height.
-            Err(error) if error.code == "lagging" && after.is_some() => {
+            Err(error) if error.code == codes::LAGGING && after.is_some() => {
                 let message = "this node is behind: it has not reached the block of the statement's first page";
                 return Err(ApiError { message: message.to_owned(), ..error });
             }
