@@ -11,6 +11,7 @@
 //!    has stored the list and one current relay serves them all, unless an operator has configured its address.
 //! 4. Only current relays may inject faults.
 
+mod address;
 mod known;
 mod moves;
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use raftbank_api::relay_list::{MOVING, RelayList};
 use raftbank_api::{Finding, Level};
 
+use super::address::Path;
 use super::known::{Known, Origin};
 use super::view::{Member, View, check, route};
 use crate::rules;
@@ -34,13 +35,13 @@ impl<'a> View<'a> {
         let mut known = self.known.clone();
         // It has to be one relay for all: members that each reach another one do not reach each other. That this node
         // has a route of its own to it is only an inference, on which no relay is given up.
-        if self.current().any(|address| self.lagging(address).is_empty() && !self.is_bypassed(address)) {
+        if self.current().any(|address| self.lagging(address).is_empty() && self.path(address) != Path::Bypass) {
             known.former.clear();
-            let unpinned = self.dialled().into_iter().filter(|address| !self.is_pinned(address));
-            known.given_up.extend(unpinned.map(str::to_owned));
+            let expendable = self.dialled().into_iter().filter(|address| self.standing(address).is_expendable());
+            known.given_up.extend(expendable.map(str::to_owned));
         }
         known.given_up.retain(|address| match self.origin(address) {
-            _ if self.is_expected(address) => false,
+            _ if self.standing(address).is_expected() => false,
             Some(origin) => origin != Origin::Operator,
             None => self.listed(address).is_some(),
         });
@@ -53,7 +54,7 @@ impl<'a> View<'a> {
         let mut kept = self.dialled();
         kept.retain(|address| {
             let is_former = self.known.former.iter().any(|former| former == address);
-            is_former || !self.is_expected(address) && !self.is_pinned(address)
+            is_former || self.standing(address).is_expendable()
         });
         if lagging.is_empty() || kept.is_empty() {
             return None;
@@ -67,13 +68,13 @@ impl<'a> View<'a> {
         Some(Finding { level, ..Finding::warning(MOVING, message, remedy) })
     }
 
-    /// Whether an address is dialled whatever the list says.
-    pub fn is_pinned(&self, address: &str) -> bool {
-        self.origin(address).is_some_and(|origin| rules::is_pinned(origin, self.is_retired(address)))
-    }
-
     fn current(&self) -> impl Iterator<Item = &'a str> {
-        self.known.list.relays.iter().map(|relay| relay.address.as_str()).filter(|address| self.is_expected(address))
+        self.known
+            .list
+            .relays
+            .iter()
+            .map(|relay| relay.address.as_str())
+            .filter(|address| self.standing(address).is_expected())
     }
 
     /// The members that are not known to work through this listed relay.
@@ -90,7 +91,7 @@ impl<'a> View<'a> {
         let mut routes = member.report.iter().flat_map(|report| &report.routes);
         let has_own = routes.any(|route| route.is_configured && route.is_up && self.listed(&route.address).is_none());
         let leads_there =
-            |other: &str| other == address || self.is_bypassed(address) && self.is_own_route(other, address);
+            |other: &str| other == address || self.path(address) == Path::Bypass && self.is_own_route(other, address);
         let is_there =
             || self.links.iter().any(|link| link.members.contains(&member.number) && leads_there(link.address()));
         route(member, address).is_some_and(|route| route.is_up) || has_own && is_there()

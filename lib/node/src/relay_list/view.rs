@@ -9,6 +9,7 @@ use raftbank_api::relay_list::{
 };
 use raftbank_api::relay_problem::is_second_connection;
 
+use super::address::Path;
 use super::known::{Configured, Known, Origin};
 use crate::rules;
 
@@ -108,7 +109,7 @@ impl<'a> View<'a> {
     /// are both meant to work, the same refusal is reported: a clone of this node may be running.
     pub fn is_alias(&self, link: &LinkState) -> bool {
         let is_second = link.connection.refused.as_deref().is_some_and(is_second_connection);
-        match self.is_expected(link.address()) {
+        match self.standing(link.address()).is_expected() {
             true => is_second && self.spare_routes() > 0,
             false => is_second && self.connected().next().is_some(),
         }
@@ -118,7 +119,7 @@ impl<'a> View<'a> {
     pub fn shows(&self, link: &LinkState) -> bool {
         let is_configured = self.origin(link.address()).is_some();
         link.connection.connected
-            || self.is_expected(link.address()) && !self.is_bypassed(link.address())
+            || self.standing(link.address()).is_expected() && self.path(link.address()) != Path::Bypass
             || is_configured && (link.connection.refused.is_some() || self.connected().next().is_none())
     }
 
@@ -144,11 +145,10 @@ impl<'a> View<'a> {
             return RelayList { version: self.known.list.version, relays };
         }
         let is_distinct = |address: &&str| {
-            let is_alias = self.aliases.iter().any(|alias| alias.address() == *address);
             self.is_connected(address)
                 || match self.host_of(address) {
                     Some(name) => !self.connected().any(|link| self.host_of(link.address()) == Some(name)),
-                    None => self.is_expected(address) && !is_alias,
+                    None => self.standing(address).is_expected() && self.path(address) != Path::Alias,
                 }
         };
         let mut relays: Vec<ListedRelay> = self.dialled().into_iter().filter(is_distinct).map(entry).collect();
@@ -161,9 +161,7 @@ impl<'a> View<'a> {
 
     /// Whether the relay at this address serves this node, by any route.
     pub fn is_up(&self, address: &str) -> bool {
-        self.connected().any(|link| link.address() == address && link.connection.refused.is_none())
-            || self.aliases.iter().any(|alias| alias.address() == address)
-            || self.is_bypassed(address)
+        self.path(address) != Path::Down
     }
 
     /// Warns unless a working relay outlasts every minority of the machines. The survivors may be any quorum, so a
@@ -185,7 +183,7 @@ impl<'a> View<'a> {
             let absent: Vec<&str> = absent.map(|member| member.name).collect();
             let cause = if !link.connection.connected {
                 "is down".to_owned()
-            } else if self.is_retired(address) {
+            } else if self.standing(address).is_retired() {
                 "is on a former member's machine".to_owned()
             } else if self.is_dropped(address) {
                 "was dropped from the list".to_owned()
@@ -212,7 +210,7 @@ impl<'a> View<'a> {
         );
         let list = self.list();
         let addresses = list.relays.iter().map(|relay| relay.address.as_str());
-        let set = command(addresses.filter(|address| self.is_up(address) && !self.is_retired(address)));
+        let set = command(addresses.filter(|address| self.is_up(address) && !self.standing(address).is_retired()));
         let add = format!("on a member without a relay, run with that machine's address: {set} ADDRESS");
         let remedy = if is_partly_used {
             format!(
@@ -228,7 +226,7 @@ impl<'a> View<'a> {
 
     /// Whether the relay at this address may inject faults: a current one, by any route.
     pub fn trusts(&self, address: &str) -> bool {
-        rules::may_inject_faults(self.is_dropped(address), self.is_retired(address))
+        rules::may_inject_faults(self.is_dropped(address), self.standing(address).is_retired())
     }
 
     pub fn origin(&self, address: &str) -> Option<Origin> {
@@ -239,7 +237,7 @@ impl<'a> View<'a> {
         self.known.list.version > 0
     }
 
-    fn is_member(&self, name: &str) -> bool {
+    pub fn is_member(&self, name: &str) -> bool {
         self.members.iter().any(|member| member.name == name)
     }
 
@@ -247,7 +245,7 @@ impl<'a> View<'a> {
         self.known.list.relays.iter().find(|relay| relay.address == address)
     }
 
-    fn host_of(&self, address: &str) -> Option<&'a str> {
+    pub fn host_of(&self, address: &str) -> Option<&'a str> {
         self.known.hosts.get(address).map(String::as_str).or_else(|| self.listed(address)?.member.as_deref())
     }
 
@@ -256,57 +254,12 @@ impl<'a> View<'a> {
         self.host_of(address).unwrap_or(if is_loopback(address) { address } else { host(address) })
     }
 
-    pub fn is_retired(&self, address: &str) -> bool {
-        self.host_of(address).is_some_and(|name| !self.is_member(name))
-    }
-
-    /// Whether an address is neither listed nor can be another route to a listed relay.
-    fn is_dropped(&self, address: &str) -> bool {
-        let is_rerouted = |relay: &ListedRelay| {
-            self.aliases.iter().any(|alias| alias.address() == relay.address)
-                || self.is_bypassed(&relay.address) && self.is_own_route(address, &relay.address)
-        };
-        self.is_set() && self.listed(address).is_none() && !self.known.list.relays.iter().any(is_rerouted)
-    }
-
-    /// Whether an address is meant to work. The others are merely tried.
-    pub fn is_expected(&self, address: &str) -> bool {
-        match self.is_set() {
-            true => self.listed(address).is_some() && !self.is_retired(address),
-            false => self.origin(address).is_some(),
-        }
-    }
-
-    fn connected(&self) -> impl Iterator<Item = &'a LinkState> + use<'a> {
+    pub fn connected(&self) -> impl Iterator<Item = &'a LinkState> + use<'a> {
         self.links.iter().filter(|link| link.connection.connected)
     }
 
     fn is_connected(&self, address: &str) -> bool {
         self.connected().any(|link| link.address() == address)
-    }
-
-    /// The number of connections that may stand in for an expected address, and do not yet.
-    fn spare_routes(&self) -> usize {
-        let own = self.connected().filter(|link| !self.is_expected(link.address()) && !self.is_retired(link.address()));
-        own.count().saturating_sub(self.aliases.iter().filter(|alias| self.is_expected(alias.address())).count())
-    }
-
-    /// Whether a listed address works for a peer, while this node has a route of its own instead, as behind NAT.
-    pub fn is_bypassed(&self, address: &str) -> bool {
-        let unreachable = self.links.iter().filter(|link| {
-            let is_silent = !link.connection.connected && link.connection.refused.is_none();
-            let has_route = || self.connected().any(|own| self.is_own_route(own.address(), link.address()));
-            is_silent && self.listed(link.address()).is_some() && has_route()
-        });
-        unreachable.take(self.spare_routes()).any(|link| link.address() == address)
-    }
-
-    /// Whether a configured address seems to lead to a listed relay: a peer is there that uses only the listed address.
-    pub fn is_own_route(&self, own: &str, listed: &str) -> bool {
-        let Some(link) = self.connected().find(|link| link.address() == own) else { return false };
-        let uses = |peer: &Member<'_>, address: &str| route(peer, address).is_some_and(|route| route.is_up);
-        let mut peers = self.members.iter().filter(|member| link.members.contains(&member.number));
-        self.is_pinned(own) && self.listed(own).is_none() && peers.any(|peer| uses(peer, listed) && !uses(peer, own))
     }
 }
 
