@@ -1,9 +1,14 @@
 //! The store thread. It writes all queued batches, and makes them durable with one fsync.
 //!
-//! Waking it may preempt the event loop, so batches stay staged until the loop [submits](Disk::submit) them.
+//! An fsync takes far longer than anything else in a commit, and about as long for many records as for one. While it
+//! runs, the event loop goes on and queues further batches, which then share the next one. This *group commit* is why
+//! throughput grows with the number of clients.
 //!
-//! The first write or sync error is final: nothing is written, synced or reported durable after it, and the event loop
-//! ends the process. Groups complete in order, so the loop only needs the number of the last durable one.
+//! Waking the thread may preempt the event loop, so batches stay staged until the loop [submits](Disk::submit) them.
+//!
+//! The first write or sync error is final. After a failed fsync the kernel may have dropped the data, and a second one
+//! would succeed all the same. So nothing is written, synced or reported durable after it, and the event loop ends the
+//! process. Groups complete in order, so the loop only needs the number of the last durable one.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};

@@ -1,5 +1,15 @@
 //! The event loop: waits for input, steps the node, and performs the actions that it returns, in order.
 //!
+//! The node is a state machine that does no I/O. This loop is its only contact with the world, on one thread:
+//!
+//! 1. Perform the actions of the last step: send frames and responses, and pass writes to the store thread.
+//! 2. Wait for a completed fsync, a timer, a peer's frame or a client's request.
+//! 3. Take everything else that is ready too, so that requests that arrive together share a block and an fsync.
+//! 4. Step the node with these events and the current time.
+//!
+//! The loop never waits for the log's fsync. A slow one delays acknowledgements, but not the heartbeats that keep a
+//! leader in office.
+//!
 //! Frames and responses reach their sockets before the store thread is woken, and before the next step. Either could
 //! keep the socket tasks, which share this thread, from running for longer than a round trip takes.
 
@@ -225,6 +235,7 @@ impl EventLoop {
             let Ok(event) = self.runtime.link_events.try_recv() else { break };
             self.on_link_event(event)?;
         }
+        // Earlier requests are still waiting for their time slice, so new ones stay in their bounded queue.
         if self.driver.has_backlog() {
             return Ok(());
         }
@@ -296,6 +307,8 @@ impl EventLoop {
             self.runtime.relays.link_changed(is_lost);
         }
         relays::on_event(&mut self.runtime.paths, &mut self.driver, relay, event, now(self.runtime.started));
+        // This is what a machine sees that was restored with its memory. Its sessions and random numbers may have been
+        // used before.
         if is_lost && !self.runtime.paths.is_linked() {
             self.driver.links_lost(random::seed()?, now(self.runtime.started));
             self.runtime.fencing.links_lost(&self.runtime.paths)?;

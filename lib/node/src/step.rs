@@ -1,4 +1,14 @@
 //! Event dispatch, and the loop that feeds consensus and carries out its output.
+//!
+//! Every change in a node begins here, as an [`Event`]: a request, a peer's message, a tick, a completed fsync.
+//! Consensus orders opaque records and knows nothing of money; the ledger executes blocks and knows nothing of peers.
+//! This file joins the two. After each event it runs consensus until no input is left, and handles each output:
+//!
+//! - *Eager* messages leave at once. A leader's appends are eager, so its own fsync overlaps with the followers'.
+//! - New records are validated by executing them, and only then written.
+//! - *Gated* messages, such as votes and acknowledgements, promise that something is on disk. They leave only when the
+//!   fsync of their writes has completed.
+//! - Committed records are applied, and their clients answered.
 
 use raftbank_consensus::{self as consensus, Input, NodeId, Output, Record, Role, Term};
 use raftbank_ledger::{Violation, header_hash_of};
@@ -64,6 +74,7 @@ impl Node {
 
     fn tick(&mut self) {
         // Consensus goes first, so that peers learn the commit index before they are asked to sign that head.
+        // Without ticks it never campaigns, which a fenced node must not do.
         if self.fence().is_none() {
             self.inputs.push_back(Input::Tick);
         }
@@ -257,6 +268,7 @@ impl Node {
         if self.cx.has_stopped() {
             return None;
         }
+        // The records before it are valid, and are still written.
         self.writer.discard_from(index);
         self.writer.write_log(&mut self.cx);
         Some(Input::Dispute(index))

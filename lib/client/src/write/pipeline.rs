@@ -1,4 +1,13 @@
-//! Sends or dry-runs a request, for `bankctl` and the gateway alike. The node's one reply has all that is reported.
+//! Sends or dry-runs a request, for `bankctl` and the gateway alike.
+//!
+//! A client that hears nothing cannot tell whether its request or the reply was lost. So every write has an id, which
+//! the ledger executes at most once, and the client repeats the same bytes, at any node, until it has an outcome or its
+//! deadline passes. A repetition of a recorded request returns the first outcome, marked as a duplicate.
+//!
+//! A call therefore ends in one of three ways, which callers must keep apart: with an outcome (committed or refused),
+//! as certainly not executed, or as unknown. After the last, only a retry with the same id is safe.
+//!
+//! The node's one reply has all that is reported, so the balances and effects in it come from one state.
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, codes};
 use raftbank_ledger::{Operation, Request, Step};
@@ -48,19 +57,24 @@ impl NodeClient {
     #[boxed(Sync)]
     pub(super) async fn exchange(&self, request: &Request, options: WriteOptions) -> Result<Execution, ApiError> {
         let WriteOptions { is_dry_run, is_remainder, has_generated_id } = options;
-        let (bytes, by, mut retry) = (super::send::encode(request), String::new(), self.retry());
+        let bytes = super::send::encode(request);
+        let by = String::new();
+        let mut retry = self.retry();
+        // A dry run is served by one node alone, which must first have seen every acknowledged write.
         let height_min = if is_dry_run { Box::pin(self.caught_up_height()).await? } else { 0 };
         let message = match is_dry_run {
             true => NodeRequest::ExecuteDryRun { request: bytes, by, height_min, is_remainder },
             false => NodeRequest::Execute { request: bytes, by, timeout_ms: 0, is_remainder },
         };
         let mut reply = match self.ask_until_settled(message, &mut retry).await {
+            // The node is older than this message, as during a rolling upgrade.
             Err(error) if error.code == UNSUPPORTED => {
                 self.legacy_execute(request, options, height_min, &mut retry).await?
             }
             reply => answer!(reply?, NodeReply::Executed(reply) => reply)?,
         };
         let completed = if reply.is_partial { self.complete_partial(request, &mut reply).await } else { Ok(()) };
+        // Nobody else knows a generated id, so its first execution was an earlier attempt of this very call.
         reply.written.duplicate &= !has_generated_id;
         let execution = completed.and_then(|()| Execution::decode(request, *reply, is_dry_run));
         execution.map_err(|error| if is_dry_run { error } else { unreadable(request, &error) })

@@ -1,8 +1,19 @@
 //! Elections (Raft thesis §3.4, §3.6.1): a pre-vote (§9.6), then the vote in a new term.
 //!
-//! A node that has heard from a leader within the minimum election timeout refuses both (§4.2.3), so a partitioned node
-//! cannot depose a healthy leader. The exception is the target of a leadership transfer (§3.10, `transfer.rs`), which
-//! sends its own kind of request.
+//! Time is divided into numbered *terms*, each with at most one leader. A follower that hears from no leader for a
+//! random timeout takes three steps:
+//!
+//! 1. It asks the others whether they *would* vote for it. This pre-vote changes nothing, so a node that is cut off
+//!    does not raise its term again and again.
+//! 2. If a quorum would, it increments its term, votes for itself, syncs both, and asks for votes.
+//! 3. With the votes of a quorum, it is the leader. A voter has one vote in each term, and syncs it before it answers,
+//!    so two candidates cannot both win, even if voters crash in between.
+//!
+//! If the votes are split, the timeouts run out at different moments, and the first node to try again usually wins.
+//!
+//! A node that has heard from a leader within the minimum election timeout refuses both requests (§4.2.3), so a
+//! partitioned node cannot depose a healthy leader. The exception is the target of a leadership transfer (§3.10,
+//! `transfer.rs`), which sends its own kind of request.
 
 use std::collections::BTreeMap;
 
@@ -120,6 +131,7 @@ impl Replica {
 
     pub(super) fn handle_pre_vote_reply(&mut self, from: NodeId, term: Term, asked: Term, granted: bool) {
         let RoleState::PreCandidate(election) = &mut self.state else { return };
+        // A late reply to an earlier pre-vote says nothing about this one.
         if asked != self.hard.term + 1 {
             return;
         }
@@ -163,6 +175,7 @@ impl Replica {
 
     pub(super) fn handle_vote_reply(&mut self, from: NodeId, term: Term, granted: Option<LogEnd>) {
         let RoleState::Candidate(election) = &mut self.state else { return };
+        // No voter can have a record of this term, which has had no leader yet.
         if let Some(end) = granted.filter(|end| term == self.hard.term && end.last_term < term) {
             election.granted.insert(from, end);
             self.count_votes();

@@ -1,4 +1,20 @@
 //! The follower: accepts records from its term's leader, and acknowledges those that are verified and durable.
+//!
+//! Each append names the index and term of the record before it. A leader writes only one record at an index, so if the
+//! follower has that record, its whole log up to there equals the leader's (Raft thesis §3.5). It then adds the new
+//! records, and drops whatever conflicts with them: such a suffix came from a deposed leader and was never committed.
+//!
+//! ```text
+//! index      1  2  3  4  5
+//! leader     1  1  3  3  3    the term of each record
+//! follower   1  1  2  2       refuses an append after (4, term 3); accepts one after (2, term 1), and replaces 3 and 4
+//! ```
+//!
+//! A refusal says where the logs may still match, so the leader need not step back one record at a time. An append
+//! without records is a heartbeat, which keeps the follower from starting an election.
+//!
+//! Unlike in textbook Raft, a follower can *dispute* a record whose block it executes with another result. It then
+//! behaves as if the record had been lost, so a leader with a corrupt state gets no quorum for it.
 
 use super::rules::{self, Merge};
 use super::{NUMBER_MAX, Replica, RoleState};
@@ -50,9 +66,11 @@ impl Replica {
             self.out.events.push(Event::Impossible { from, what });
             return;
         }
+        // A candidate that hears from a leader of its term has lost the election.
         if term > self.hard.term || self.leader() != Some(from) {
             self.become_follower(term, Some(from));
         }
+        // Even an append that does not fit the log shows that the leader is alive.
         self.leader_heard = Some(self.now);
         self.reset_election_timer();
 
@@ -128,6 +146,7 @@ impl Replica {
         if !needs_reply && follower.last_reply.as_ref().is_some_and(repeats) {
             return;
         }
+        assert!(reply.acknowledged <= reply.verified, "only what matches the leader's log is acknowledged");
         follower.last_reply = Some(reply.clone());
         self.send(to, delivery, Body::AppendReply(reply));
     }

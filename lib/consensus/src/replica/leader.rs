@@ -1,4 +1,18 @@
 //! The leader: appends proposals, tracks replication, commits, and steps down when it loses its quorum.
+//!
+//! The leader appends each proposal to its own log, and sends it to the followers (`progress.rs`). Each reports how
+//! much of its log matches the leader's and is on disk. A record is *committed* once a quorum has it. Any later leader
+//! needs the votes of a quorum, and two quorums share a member, so no later leader can be without it.
+//!
+//! With five voters whose logs are durable up to these indexes, the commit index is 7:
+//!
+//! ```text
+//! n1 (leader)  n2  n3  n4  n5
+//! 9            9   7   4   2
+//! ```
+//!
+//! That holds only if record 7 is of the leader's own term (Raft thesis §3.6.2). A new leader therefore begins by
+//! appending a no-op. Once that commits, so has everything before it, and the leader begins to serve.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -122,6 +136,7 @@ impl Replica {
     }
 
     pub(super) fn propose(&mut self, term: Term, last_index: Index, entry: Entry, members: Option<Box<Members>>) {
+        // A block has the hash of its predecessor, so it is valid only at the position for which it was built.
         let stale = term != self.hard.term || last_index != self.log.last_index();
         if !rules::may_propose(self, members.is_some()) || self.is_transferring() || stale {
             self.out.events.push(Event::Refused(entry));
@@ -140,6 +155,7 @@ impl Replica {
     pub(super) fn handle_append_reply(&mut self, from: NodeId, reply: &AppendReply) {
         let last_index = self.log.last_index();
         let RoleState::Leader(leader) = &mut self.state else { return };
+        // No correct follower reports more than it was sent. Believing one could commit a record that no quorum has.
         let is_valid_conflict =
             |conflict: Conflict| conflict.index <= conflict.refused && conflict.refused <= last_index;
         let is_valid = reply.verified <= last_index
@@ -162,6 +178,7 @@ impl Replica {
         // The leader counts its own copy of a record only once that is durable (§10.2.1).
         let on_quorum = self.configs.reached(leader, self.log.synced(), |peer| peer.matched);
         if let Some(index) = rules::leader_commit(&self.log, self.hard.term, on_quorum) {
+            // Otherwise the commit index travels with the next append or tick, which saves a message for each block.
             if !self.piggybacks_commit {
                 leader.append_to_all();
             }

@@ -56,6 +56,7 @@ impl Replica {
         if self.now < until {
             return self.eager(from, Body::Fetch(after));
         }
+        // Any quorum has every committed record, so the other voters will do if they are enough.
         election.granted.remove(&from);
         election.fetching = None;
         self.count_votes();
@@ -66,6 +67,7 @@ impl Replica {
         if term < self.hard.term {
             return self.eager(from, Body::Stale);
         }
+        // Only the vote keeps this log from changing between two chunks.
         if term != self.hard.term || self.hard.vote != Some(from) {
             return;
         }
@@ -127,6 +129,7 @@ impl Replica {
 
     /// Appends the next chunk of the adopted log.
     fn adopt(&mut self, from: NodeId, mut append: Append) {
+        assert!(self.protocol == Protocol::Paxos, "a Raft candidate never takes records from its voters");
         self.drop_disputed(&mut append);
         let Append { prev_index, commit, records, .. } = append;
         if records.is_empty() {

@@ -1,4 +1,16 @@
 //! Executes a batch: decides each request, and collects the block's entries and roots.
+//!
+//! The leader runs this to build a block, and each follower to check it. All must get the same bytes, so the result
+//! depends only on the arguments: there is no clock but the block's time, and no I/O.
+//!
+//! Requests are decided in order, each seeing the effects of those before it:
+//!
+//! - A request whose id is taken adds nothing to the block. It is a duplicate if its content is the same, and an error
+//!   otherwise.
+//! - Any other becomes an entry, whether it commits or is refused. A refusal uses up its id too, so that a delayed
+//!   retry cannot succeed after its client was told no.
+//!
+//! The ledger itself stays unchanged. Effects collect in an [`Overlay`], and are applied only if the block commits.
 
 use std::borrow::{Borrow, Cow};
 
@@ -87,6 +99,8 @@ impl Ledger {
         let mut hashes = Vec::new();
         let mut resolved = Vec::new();
         let local_day = utc_offset_s.map(|offset_s| Day::local(time_ms, offset_s));
+        // In passes, so that ids and accounts are prefetched, and digests computed side by side, while they fit the
+        // cache.
         for submitted in batch.chunks(REQUESTS_PER_PASS) {
             let dated = local_day.map(|day| with_default_date(submitted, day));
             let dated = dated.as_ref().map(|dated| Vec::from_iter(dated.iter().map(Cow::as_ref)));
@@ -117,6 +131,7 @@ impl Ledger {
                 body.reserve_exact((body.len() * (batch.len() / REQUESTS_PER_PASS) * 9 / 8).min(BLOCK_BYTES_MAX));
             }
         }
+        assert_eq!(decisions.len(), batch.len(), "every request gets one decision");
         let Execution { overlay, body, blames, reductions, results, attestation, movements } = execution;
         let body = body.unwrap_or_default();
         let (mut effects, ids) = overlay.finish();
@@ -148,6 +163,7 @@ impl Execution<'_> {
     /// Executes a request and adds it to the block, unless its id is taken. `hash` is that of the id.
     #[inline]
     fn decide(&mut self, request: &Request, hash: ShortHash, digest: &Hash, resolved: Option<Parties>) -> Decision {
+        // This also sees the blocks in flight and the earlier requests of this batch.
         if let Some(record) = self.overlay.record_hashed(hash, &request.id) {
             return self.overlay.ledger.decide_repeat(record, request, *digest);
         }

@@ -1,4 +1,11 @@
 //! Executes transfers, credits, debits and linked transfers.
+//!
+//! This is double entry: every payment takes an amount from one account and adds it to another, so the balances of an
+//! asset always sum to zero. Money enters and leaves through the asset's `world` account, whose negative balance is
+//! what all others hold.
+//!
+//! Each payment is checked in full before anything moves, so a refusal leaves no trace in the balances. The checks are
+//! in `rules/plain.rs`.
 
 use super::{Overlay, Parties, rules};
 use crate::asset::Money;
@@ -32,6 +39,7 @@ impl Overlay<'_> {
     /// Executes a credit or debit, as a transfer from or to the asset's `world` account.
     pub(super) fn cash(&mut self, account: &Account, amount: Money, is_credit: bool) -> Result<(), Refusal> {
         let slot = self.slot(account);
+        // Checked first: an asset that the ledger lacks has no `world`, which would be reported as an unknown account.
         if self.at(slot).is_some_and(|state| state.asset != amount.asset) {
             return Err(Refusal::AssetMismatch);
         }
@@ -49,6 +57,8 @@ impl Overlay<'_> {
         &mut self,
         transfers: impl Iterator<Item = (&'a Account, &'a Account, Money)>,
     ) -> Result<(), Refusal> {
+        // A leg may spend what an earlier one has paid, so the legs cannot be checked in advance. A refusal undoes
+        // them.
         let mut before = Vec::new();
         for (from, to, amount) in transfers {
             let parties = self.parties(from, to);

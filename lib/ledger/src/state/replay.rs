@@ -1,5 +1,11 @@
-//! Rebuilds a state from blocks that were executed before. Outcomes are taken from the blocks, and the state root is
-//! computed and compared only once, at the end.
+//! Rebuilds a state from blocks that were executed before.
+//!
+//! The state is a function of the chain, so a node need not save it with each block. After a restart it loads the last
+//! snapshot and replays the committed blocks that follow. The index does the same to keep up with the log.
+//!
+//! Replay is cheaper than validation, because a quorum has checked these blocks already: outcomes are taken from them,
+//! and the state tree is not updated. It is built once, at the end, and its root must equal the one in the last header.
+//! A snapshot or a replay that is wrong in any account thus stops the node before it serves anything.
 
 use std::sync::Arc;
 
@@ -82,6 +88,7 @@ impl Replay {
     /// The second half of [`Replay::apply`].
     pub fn adopt(&mut self, header: &Header, changes: Arc<Changes>) -> Delta {
         let Self(state) = self;
+        assert_eq!(header.height, state.tip.height + 1, "changes are adopted in the order of their blocks");
         state.ledger.apply(&changes);
         state.tip = Tip::of(header);
         Delta { log: state.log.push(state.tip.hash), tip: state.tip.clone(), changes }

@@ -1,4 +1,14 @@
 //! The follower's side: validating a block by re-executing it.
+//!
+//! Consensus makes all logs equal, but cannot tell whether a block is right. So a follower does not take the leader's
+//! word for it. It checks, from cheap to costly:
+//!
+//! 1. The block alone: its encoding, its proof of work, and that the header commits to these entries.
+//! 2. That it extends this node's chain: height, previous hash, time and term.
+//! 3. That executing its requests gives the same outcomes, effects and state root.
+//!
+//! The state root covers every account, so one flipped bit in a balance that the block touches fails the third check. A
+//! block that fails is neither stored nor acknowledged.
 
 use super::{State, Tip, rules};
 use crate::archive::Fetched;
@@ -152,6 +162,7 @@ pub(super) fn compare(block: &Block, executed: &Executed) -> Result<(), Violatio
                 let found = entry.outcome.code();
                 return Err(Violation::Outcome { index, id: id(), expected, found });
             }
+            // A correct leader leaves such a request out of its block.
             Decision::Duplicate { .. } | Decision::IdReused => return Err(Violation::IdTwice(id())),
         }
     }

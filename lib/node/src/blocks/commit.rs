@@ -1,4 +1,12 @@
 //! Applies committed blocks and responds to their requests.
+//!
+//! Once a quorum has synced a record, it is final. Each node then applies the effects that it computed when it built or
+//! validated the block, so nothing is executed again, and nothing can be refused any more. Only now may a client hear
+//! an outcome, or a read see it.
+//!
+//! The leader's proposals are settled here too. If the record that commits at a proposal's index is of another term, a
+//! later leader has replaced the block. Its requests were never executed, and are routed again; their clients notice
+//! only the delay.
 
 use raftbank_consensus::{Index, Input, NodeId, Record, Term};
 use raftbank_ledger::{Decision, Violation};
@@ -30,6 +38,8 @@ impl Node {
                 self.watchers.committed(&notice, &mut self.cx);
                 self.cx.notice(notice);
             } else {
+                // A record without a block is a leader's no-op. If it is this node's own, all earlier records are now
+                // applied.
                 let has_begun = self.leadership.begin_serving(record.term);
                 if has_begun {
                     self.cx.info(format!("leader in term {}", record.term));
@@ -71,6 +81,7 @@ impl Node {
         let mut responded = 0;
         while let Some(proposal) = self.batcher.pipeline.take_decided(index, term) {
             if proposal.index == index && rules::is_own_proposal(proposal.term, term) {
+                assert_eq!(proposal.height, self.chain.height(), "a block is applied before its clients are answered");
                 responded += self.respond_to_block(proposal.height, &proposal.waiters);
             } else {
                 // The block can never commit, so its requests can safely be retried.

@@ -1,4 +1,13 @@
 //! Emits writes to the store, and remembers what waits for each fsync.
+//!
+//! This is where "sync, then acknowledge" is kept. Consensus hands over its writes together with the messages that
+//! depend on them: a vote with the term and vote, an acknowledgement with its records. They pass three stages:
+//!
+//! 1. *Staged,* while the node validates the records. An invalid one never reaches the disk.
+//! 2. *Written,* as a numbered group. The messages wait here, under that number.
+//! 3. *Synced,* when the store reports the number. Only now are the messages released.
+//!
+//! A crash before the third stage loses nothing that was promised to anyone.
 
 use std::collections::BTreeMap;
 
@@ -38,6 +47,7 @@ pub(crate) struct LogWriter {
 
 impl LogWriter {
     pub fn stage(&mut self, group: Group, writes: Vec<Write>, gated: Vec<(NodeId, Message)>) {
+        assert!(self.staged.last().is_none_or(|last| last.group < group), "groups are written in order");
         self.staged.push(StagedWrites { group, writes, gated });
     }
 

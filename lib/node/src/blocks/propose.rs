@@ -1,4 +1,13 @@
 //! The leader's side: executes the queued requests, finds a nonce and proposes the block.
+//!
+//! A textbook replicated log carries commands, which each node executes after they commit. Here the leader executes
+//! first, and the block carries the requests *with their outcomes* and the root of the resulting state. Followers can
+//! then check the result before they acknowledge it, and a receipt can prove it.
+//!
+//! Execution changes nothing yet. Its effects stay beside the state until the block commits, and are dropped if another
+//! leader's record replaces it. The next block is executed on top of those effects, so several can be in flight.
+//!
+//! A block becomes the entry of one consensus record. Its small proof of work plays no part in consensus.
 
 use std::collections::BTreeMap;
 
@@ -28,6 +37,7 @@ impl Node {
                 return self.mine(built);
             }
         }
+        // No block is due yet, so the wait is used to look up the ids of the next one.
         if self.chain.state().archived().is_some() && self.batcher.should_prefetch(&self.cx) {
             let Draft { requests, places, .. } = self.batcher.draft(&self.tracker, &self.cx);
             let ids = self.chain.state().lookup(requests.into_iter());
@@ -61,6 +71,7 @@ impl Node {
         if expires_ms > Some(time_ms.max(state.tip().time_ms)) && !state.needs_backfill() {
             return;
         }
+        // Ledger time moves only with blocks, so without one the hold would never expire.
         let executed = state.execute(None::<&Request>, time_ms);
         if !executed.is_empty() {
             let built = self.seal(executed, Waiters::default(), false);
@@ -74,6 +85,7 @@ impl Node {
         let Draft { tickets, requests, remainders, is_exclusive, places } = self.batcher.draft(&self.tracker, &self.cx);
         let state = self.chain.state();
         let fetched = self.batcher.take_fetched();
+        // Old ids are on disk only, and an id that was not looked up could be executed a second time.
         if !state.is_covered(&fetched, requests.iter().copied()) {
             let ids = state.lookup(requests.into_iter());
             self.prefetch(ids, places);
@@ -127,6 +139,7 @@ impl Node {
     fn seal(&mut self, executed: Executed, waiters: Waiters, is_exclusive: bool) -> BuiltBlock {
         let state = self.chain.state();
         let proposer = self.cx.config().name.clone();
+        // A block extends the newest one in flight, which need not be committed.
         let previous = self.chain.uncommitted().next_back().map_or(state.tip().hash, |(header, _)| header.hash());
         let header = executed.seal_behind(previous, state, self.leadership.term(), proposer);
         waiters.tickets().for_each(|ticket| self.tracker.mark_in_block(ticket));
@@ -161,9 +174,11 @@ impl Node {
         assert!(self.leadership.is_serving(), "mining is abandoned when leadership is lost");
         let last_index = self.batcher.pipeline.newest().map_or(self.chain.applied(), |parent| parent.index);
         let term = self.leadership.term();
+        assert_eq!(header.term, term, "a block is proposed in the term that built it");
         let height = header.height;
         let entry = Entry::from(executed.block_bytes(&header));
         let members = executed.members().map(|members| Box::new(roster(members)));
+        // The record will come back through consensus like any other. Keeping its result saves executing it twice.
         self.chain.proposed(entry.clone(), header, executed);
         let index = last_index + 1;
         let bytes = entry.len();

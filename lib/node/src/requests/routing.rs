@@ -1,4 +1,16 @@
 //! The entry point for requests: each is answered at once, or tracked and routed to the leader.
+//!
+//! A client may send a write to any node, but only the leader can put it into a block. So a node gives each request a
+//! ticket, and [`Node::route`] decides what happens to it next:
+//!
+//! - If its id is in the chain already, it gets the recorded outcome.
+//! - On the leader, it joins the queue for the next block.
+//! - On a follower, it is forwarded to the leader.
+//! - Without a leader, it waits for one.
+//!
+//! The request is routed again whenever that decision may have changed: with a new leader, after its block was lost, or
+//! when a forwarded copy got no answer. That is always safe, because an id is executed at most once. It ends with a
+//! response, or at its deadline.
 
 use raftbank_api::route::{LeaderRequest, LocalRequest, Route, Routed};
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, STOPPING};
@@ -74,6 +86,7 @@ impl Node {
         if self.tracker.has_origin(&origin) {
             return; // a retry of a request that is still in progress
         }
+        // A forwarded request is never forwarded again, so it cannot circle. Its sender looks for the leader itself.
         if !self.leadership.is_leader() || self.leadership.is_stopping() || self.engine.has_lost_records(peer) {
             return self.cx.respond_to_peer(peer, call, None);
         }
@@ -100,6 +113,8 @@ impl Node {
         {
             return origin.respond(refusal, &mut self.cx);
         }
+        // Even a request that is turned away gets a ticket: an earlier copy of it may be in a block, so it cannot
+        // simply be reported as not executed.
         let ticket = self.tracker.add(parsed, origin, self.chain.height(), &self.cx);
         let (code, message) = match () {
             () if self.fence().is_some() => (FENCED, IS_FENCED),

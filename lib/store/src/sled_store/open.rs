@@ -1,4 +1,16 @@
 //! Opens a data directory. Nothing in it is trusted until it has been checked against the watermark and itself.
+//!
+//! A start after `kill -9` or a power cut is the same as any other:
+//!
+//! 1. Lock the directory, and check that it is this node's.
+//! 2. Open a *copy* of sled's files, because sled's recovery destroys what it cannot read.
+//! 3. Check term, vote and log against the watermark. Less than it records means that acknowledged data is gone, and
+//!    the node refuses to start, since it could break a promise. Unreadable records beyond it are a *torn tail*, an
+//!    interrupted write that nobody was told of, and are cut off.
+//! 4. Derive the state from the index's last snapshot and the committed blocks after it.
+//!
+//! The records after the last one known to be committed are kept but not applied. The node starts as a follower, and
+//! the leader tells it which of them count.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, RwLock};
@@ -29,7 +41,9 @@ pub(super) fn open(
 ) -> Result<(SledStore, SledReader, Opened), StoreError> {
     identify(&layout, expected)?;
     let lock = Arc::new(lock::lock(&layout)?);
+    // Again, now that no other process can change it. The first call keeps a lock file out of a wrong directory.
     let (meta, format) = identify(&layout, expected)?;
+    // An earlier start may have been killed while it worked on its copy.
     active::roll_back(&layout)?;
     layout.check_sled()?;
     let mut notes = Vec::new();
@@ -287,6 +301,7 @@ fn build_store(
     let Derived { indexer, state, mut summary, changes } = derived;
     let tail: Vec<Record> = active.recent.iter().skip(1).cloned().collect();
     tail.iter().for_each(|record| summary.push(record.index, record.term));
+    assert!(summary.applied <= summary.last_index, "the state is derived from the log, and never ahead of it");
     if !recorded.closed {
         notes.push(format!(
             "the node did not shut down cleanly; its log ends at record {}, the durability watermark is at {}, and \

@@ -1,4 +1,11 @@
 //! The write path: appends and truncates the log, persists term and vote, and syncs sled before the watermark.
+//!
+//! Consensus needs three things to survive a crash. Without its *term* a node could follow a deposed leader, without
+//! its *vote* it could vote twice in a term, and without its *log* it could forget a record that it helped to commit.
+//! These are rows in sled. Balances are not: they can be derived from the log, and go to the index, which may lag.
+//!
+//! A write is not durable until the next sync. That flushes sled, and then notes in the watermark how far the log
+//! reaches, so that a later start can tell if sled has lost any of it.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError};
@@ -98,6 +105,7 @@ impl SledStore {
             let note = record.as_ref().and_then(|record| derived::note(&contents.summary, record));
             contents.summary.apply(write)?;
             let Record { index, entry, members, .. } = record.expect("an applied record is in the log");
+            assert_eq!(index, contents.summary.applied, "`recent` begins at the last applied record");
             self.recent.pop_front();
             contents.changes.extend(members.map(|members| (index, *members)));
             blocks.extend(entry.zip(write.delta.clone()).map(|(entry, delta)| (entry, delta, note)));
@@ -147,6 +155,7 @@ impl SledStore {
 
     fn splice(&mut self, from: Index, records: &[Record], summary: &mut LogSummary) -> Result<(), StoreError> {
         summary.check_splice(from, records)?;
+        // A new leader's records replace an uncommitted suffix.
         if from <= summary.last_index {
             self.truncate(from)?;
             summary.truncate(from);
@@ -169,6 +178,7 @@ impl SledStore {
     fn truncate(&mut self, from: Index) -> Result<(), StoreError> {
         let last_index = from - 1;
         let last_digest = log::digest_at(self.sled()?.tree(), from - 1)?;
+        // Otherwise a crash in between would look like the loss of acknowledged records.
         if self.watermark.current().last_index >= from {
             self.watermark.lower(Watermark { last_index, last_digest, ..*self.watermark.current() })?;
         }
@@ -183,6 +193,7 @@ impl SledStore {
         // sled first: the watermark must never cover more than sled holds.
         self.sled()?.sync()?;
         self.watermark.write(self.current_watermark(false))?;
+        // For records alone, a second fsync would double the latency. A watermark that lags is still a lower bound.
         if self.watermark_needs_sync {
             self.watermark.sync()?;
             self.watermark_needs_sync = false;

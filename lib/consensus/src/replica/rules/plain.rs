@@ -1,6 +1,14 @@
 //! The quorum, election, append, commit and read rules as they ship. § refers to Ongaro's thesis.
 //!
-//! All are pure functions, except for the state transition at the end.
+//! These few comparisons are the whole safety argument of consensus:
+//!
+//! - Two quorums share a voter, and a voter has one vote in a term. So a term has at most one leader.
+//! - A committed record is on a quorum, and a candidate needs a log as recent as each of its voters'. So every later
+//!   leader has that record.
+//! - A follower truncates its log only where it conflicts with the leader's. So a committed record is never removed.
+//!
+//! They stand apart from the code that calls them so that `mutants.rs` can break each one, to show that the tests
+//! notice. All are pure functions, except for the state transition at the end.
 
 use std::collections::BTreeMap;
 
