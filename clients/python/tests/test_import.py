@@ -1,0 +1,97 @@
+"""The import example on a real cluster, with the guide's files and with books that are interrupted or wrong."""
+import os
+import random
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from datetime import date
+from decimal import Decimal
+from pathlib import Path
+
+from cluster import ROOT, TIMEOUT_S, Cluster, needs_programs
+from examples import import_ledger
+from raftbank import Refused
+
+GUIDE = (ROOT / "docs/guide/import.md").read_text()
+ACCOUNTS, HISTORY = re.findall(r"```csv\n(.*?)```", GUIDE, re.DOTALL)
+PRINTED = re.search(r"```text\n(.*?)```", GUIDE, re.DOTALL)[1]
+ROLES = re.search(r"token add import --role ([a-z,]+)", GUIDE)[1]
+
+
+class Files(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.accounts = Path(folder.name, "accounts.csv")
+        self.history = Path(folder.name, "history.csv")
+        self.accounts.write_text(ACCOUNTS)
+        self.history.write_text(HISTORY)
+
+
+class Reading(Files):
+    def test_a_bad_row_is_named_before_anything_is_sent(self):
+        for row, cause in [
+            ("1001,2025-03-01,shop,customer:ada,1.00,", "used twice"),
+            ("9,2025-03-01,shop,customer:bo,1.00,", "two accounts"),
+            ("9,2025-03-01,shop,shop,1.00,", "two accounts"),
+            ("9,01/03/2025,shop,customer:ada,1.00,", "YYYY-MM-DD"),
+            ("9,2024-12-31,shop,customer:ada,1.00,", "after 2024-12-31"),
+            ("9,2025-03-01,shop,customer:ada,1.005,", "at most 2 decimals"),
+            ("9,2025-03-01,shop,customer:ada,0.00,", "positive"),
+            ("9,2025-03-01,shop,customer:ada,1,50,", "expected 6 cells"),
+        ]:
+            self.history.write_text(f"{HISTORY}{row}\n")
+            with self.subTest(row), self.assertRaisesRegex(import_ledger.Stop, f"line 5: .*{cause}"):
+                import_ledger.read_books(self.accounts, self.history, "EUR", 2, date(2024, 12, 31))
+
+
+@needs_programs
+@unittest.skipUnless(shutil.which("hledger"), "hledger is not installed")
+class Loading(Files):
+    def command(self, cluster, token):
+        arguments = [cluster.url, self.accounts, self.history, "--asset", "EUR", "--opening-day", "2024-12-31"]
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python"), "RAFTBANK_TOKEN": token}
+        return {"args": [sys.executable, import_ledger.__file__, *arguments], "env": environment, "text": True}
+
+    def run_import(self, cluster, token):
+        result = subprocess.run(**self.command(cluster, token), capture_output=True, timeout=TIMEOUT_S, check=False)
+        self.assertEqual(result.returncode, 1 if result.stderr else 0, result.stderr)
+        return result.stderr or result.stdout
+
+    def test_the_guide_and_its_traps(self):
+        with Cluster("-n", "1", "--asset", "EUR") as cluster:
+            bank = cluster.bank
+            token = cluster.add_token("import", "--role", ROLES)
+            self.assertEqual([self.run_import(cluster, token) for _ in range(2)], [PRINTED] * 2)
+            booked = [(posting.id, posting.balance) for posting in bank.history("customer:ada") if posting.change]
+            self.assertEqual(booked, [("old-balance:customer:ada", 20), ("old:1001", -25), ("old:1002", 75),
+                                      ("old:1003", 80)])
+            self.assertRaises(Refused, bank.transfer, "customer:kim", "shop", "35.01", dry_run=True)
+
+            self.history.write_text(f"{HISTORY}1004,2025-02-11,shop,customer:kim,1.00,\n")
+            bank.freeze("shop")
+            self.assertIn("old:1004 (account_frozen)", self.run_import(cluster, token))
+            bank.unfreeze("shop")
+            self.assertIn("old:1004 (account_frozen)", self.run_import(cluster, token))
+            self.history.write_text(f"{HISTORY}1004b,2025-02-11,shop,customer:kim,1.00,\n")
+            self.assertIn("hledger agrees", self.run_import(cluster, token))
+
+            self.history.write_text(HISTORY)
+            self.assertRegex(self.run_import(cluster, token), "customer:kim at .*: -15.00 in the files, -14.00 booked")
+
+    def test_a_killed_import_and_a_killed_leader_book_nothing_twice(self):
+        rng = random.Random(1)
+        amounts = [Decimal(rng.randrange(1, 10_000)) / 100 for _ in range(3 * import_ledger.BATCH_ROWS)]
+        rows = [f"r{number},2025-{rng.randrange(1, 13):02}-15,customer:kim,shop,{amount},\n"
+                for number, amount in enumerate(amounts)]
+        self.history.write_text(HISTORY + "".join(rows))
+        with Cluster("--asset", "EUR") as cluster:
+            with subprocess.Popen(**self.command(cluster, cluster.token), stdout=subprocess.PIPE) as first:
+                self.assertTrue(any(line.startswith("booked") for line in first.stdout))
+                first.kill()
+            cluster.kill_leader()
+            self.assertIn("hledger agrees", self.run_import(cluster, cluster.token))
+            self.assertEqual(cluster.bank.balance("shop").balance, 40 + sum(amounts))
