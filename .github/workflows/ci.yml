@@ -9,6 +9,10 @@ on:
   schedule:
     - cron: "17 2 * * 0"
   workflow_dispatch:
+    inputs:
+      site:
+        description: Publish the manual on GitHub Pages, instead of running the long checks
+        type: boolean
 
 permissions:
   contents: read
@@ -21,6 +25,7 @@ env:
 
 jobs:
   check:
+    if: ${{ !inputs.site }}
     strategy:
       fail-fast: false
       matrix:
@@ -47,7 +52,7 @@ jobs:
       - run: ${{ env.IN_DEBIAN }} ${{ matrix.command }}
 
   dockerfile:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' && !inputs.site
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
@@ -109,3 +114,29 @@ jobs:
         run: |
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "raftbank ${GITHUB_REF_NAME#v}" \
             --notes "CHANGELOG.md has the changes and the upgrade steps." ./*
+
+  site:
+    if: inputs.site
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment: github-pages
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: site
+          create-args: mdbook=0.5.2
+      - run: micromamba run --name site mdbook build
+        shell: bash -el {0}
+        env:
+          SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: target/site
+      - uses: actions/deploy-pages@v4
