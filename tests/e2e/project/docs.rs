@@ -1,5 +1,6 @@
 //! The documentation: every link resolves, and its lists match the code.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -227,6 +228,39 @@ fn every_key_of_the_configuration_is_described() -> Result<()> {
             }
         }
         ensure!(!section.is_empty(), "{file} has no sections");
+    }
+    Ok(())
+}
+
+#[test]
+fn tour_names_files_and_functions_that_exist() -> Result<()> {
+    let text = page("internals/tour.md")?;
+    let mut visited = BTreeSet::new();
+    for row in text.lines().filter(|line| line.starts_with("| ") && line.as_bytes()[2].is_ascii_digit()) {
+        let cells = Vec::from_iter(row.split(" | "));
+        let file = cells[1].trim_matches('`');
+        let source = fs::read_to_string(workspace().join(file)).with_context(|| file.to_owned())?;
+        for function in cells[2].split(", ").map(|name| name.trim_matches('`')) {
+            let is_defined = ['(', '<'].iter().any(|next| source.contains(&format!("fn {function}{next}")));
+            ensure!(is_defined, "{file} has no function {function}");
+        }
+        visited.insert(file);
+    }
+    ensure!(visited.len() == 20, "the tour promises twenty files, and visits {}", visited.len());
+    for path in text.split('`').skip(1).step_by(2).filter(|code| code.contains('/')) {
+        ensure!(workspace().join(path).exists(), "{path} does not exist");
+    }
+    Ok(())
+}
+
+#[test]
+fn summary_lists_every_page() -> Result<()> {
+    let summary = page("SUMMARY.md")?;
+    let docs = workspace().join("docs");
+    for path in pages()? {
+        let Ok(name) = path.strip_prefix(&docs) else { continue };
+        let is_index = name.parent() == Some(Path::new(""));
+        ensure!(is_index || summary.contains(&format!("({})", name.display())), "SUMMARY.md lacks {}", name.display());
     }
     Ok(())
 }
