@@ -1,15 +1,16 @@
 # shellcheck shell=bash
-# The README's installation, command by command, and the ways in which a member could return with an empty disk.
+# The installation guide's set-up, command by command, and the ways in which a member could return with an empty disk.
 
-# readme_block N [SECTION]: the Nth block of commands in a section of the README, by default "Install".
-readme_block() {
-  awk -v wanted="$1" -v heading="## ${2:-Install}" '/^## / { inside = $0 == heading }
+# commands_block FILE SECTION N: the Nth block of commands in that section of a page.
+commands_block() {
+  awk -v wanted="$3" -v heading="## $2" '/^## / { inside = $0 == heading }
     inside && /^    / { if (!open) count++; open = 1; if (count == wanted) { print substr($0, 5); found = 1 }; next }
     { open = 0 }
-    END { exit !found }' "$REPO/README.md"
+    END { exit !found }' "$REPO/$1"
 }
-# readme_for NAME N: the same, with the name and address of NAME in place of n1's.
-readme_for() { readme_block "$2" | sed "s/n1\.bundle/$1.bundle/; s/@10\.0\.0\.11:/@10.0.0.$(octet "$1"):/"; }
+setup_block() { commands_block docs/guide/installation.md "Set up a cluster" "$1"; }
+# setup_for NAME N: that block, with the name and address of NAME in place of n1's.
+setup_for() { setup_block "$2" | sed "s/n1\.bundle/$1.bundle/; s/@10\.0\.0\.11:/@10.0.0.$(octet "$1"):/"; }
 
 # The hosts have no SSH server, so this stands in for `scp FILE... root@10.0.0.1N:`.
 scp() {
@@ -17,24 +18,24 @@ scp() {
   to=${to#root@10.0.0.1}
   root=$(host root "n${to%:}") && cp -p "${@:1:$#-1}" "$root/root/"
 }
-# at_desk SCRIPT: runs the README's commands on the operator's machine.
+# at_desk SCRIPT: runs the guide's commands on the operator's machine.
 at_desk() (cd "$STAGE/desk" && eval "${1//$'\n'/ \&\& }")
 
-readme_defines_the_cluster() {
+guide_defines_the_cluster() {
   local name desk=$STAGE/desk
   for name in $NODES; do host near "$name" ip address add "10.0.0.$(octet "$name")/24" dev eth0 || return 1; done
   # The real build-deb has already run, so its stand-in only puts the results where it leaves them.
   mkdir -p "$desk"/{packaging,target/{debian,dist}} || return 1
   printf '#!/bin/sh\nln -s ../../../deb/new.deb target/debian/raftbank_1_all.deb && ln -s %s target/dist/\n' \
     "$STAGE/package/usr/bin/bankctl" >"$desk/packaging/build-deb"
-  chmod +x "$desk/packaging/build-deb" && quietly at_desk "$(readme_block 1)" || return 1
+  chmod +x "$desk/packaging/build-deb" && quietly at_desk "$(setup_block 1)" || return 1
   # An operator who ignores the advice to keep no copy.
   cp -r "$desk/bank" "$STAGE/kept"
 }
-readme_installs() { at_desk "$(readme_for "$1" 2)" && quietly as_root "$1" "$(readme_for "$1" 3)"; }
-readme_kills_the_node() {
+guide_installs() { at_desk "$(setup_for "$1" 2)" && quietly as_root "$1" "$(setup_for "$1" 3)"; }
+guide_kills_the_node() {
   local pid; pid=$(property n1 raftbankd MainPID)
-  quietly as_root n1 "$(readme_block 5)" && [ "$(property n1 raftbankd MainPID)" != "$pid" ] && until_true all_serve
+  quietly as_root n1 "$(setup_block 5)" && [ "$(property n1 raftbankd MainPID)" != "$pid" ] && until_true all_serve
 }
 
 units_run() {
@@ -77,10 +78,10 @@ reinstall_package() { quietly on "$1" dpkg --purge raftbank && install_package "
 cluster_suite() {
   local name
   must "three blank hosts boot" blank n1 n2 n3
-  must "README: the cluster is defined" readme_defines_the_cluster
-  must "README: the three machines are installed" in_parallel readme_installs n1 n2 n3
-  check "README: the originals are deleted" at_desk "$(readme_block 4) && [ \"\$(ls bank)\" = keys.txt ]"
-  must "README: systemd repairs a kill -9" readme_kills_the_node
+  must "guide: the cluster is defined" guide_defines_the_cluster
+  must "guide: the three machines are installed" in_parallel guide_installs n1 n2 n3
+  check "guide: the originals are deleted" at_desk "$(setup_block 4) && [ \"\$(ls bank)\" = keys.txt ]"
+  must "guide: systemd repairs a kill -9" guide_kills_the_node
   check "install has deleted the bundle" refused on n1 test -e /root/n1.bundle
   check "the units are enabled and active" units_run
   check "the configuration keeps its comments" configuration_keeps_its_comments

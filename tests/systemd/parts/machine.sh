@@ -5,7 +5,7 @@
 ONE_MACHINE=(n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1)
 
 on_machine() { quietly as_root n1 "$1"; }
-machine_readme() { local commands; commands=$(readme_block "$1" "Try it under systemd") && on_machine "$commands"; }
+machine_readme() { local commands; commands=$(commands_block README.md "Try it under systemd" "$1") && on_machine "$commands"; }
 # machine_guide HEADING: runs the commands below a heading of the installation guide.
 machine_guide() { on_machine "$(sed -n "/^### $1\$/,/^#/s/^    //p" "$REPO/docs/guide/installation.md")"; }
 instance_serves() { ctl n1 --socket "/run/raftbank/$1/raftbankd.sock" accounts >/dev/null; }
