@@ -116,7 +116,7 @@ async fn shell_shows_errors_in_red_and_users_escapes_as_text() {
 #[tokio::test]
 async fn shell_prints_a_late_result_above_the_line_being_typed() {
     let mut cluster = ready(Plan::new(1)).await;
-    let mut shell = terminal(&cluster.ctl(0), &["--timeout", "120s", "shell"]);
+    let mut shell = terminal(&cluster.ctl(0).within("120s"), &["shell"]);
     shell.expect("bank> ").unwrap();
     cluster.pause(0).unwrap();
     // All at once, as a paste arrives. The last key moves the cursor left.
