@@ -4,26 +4,31 @@ Every write has a fixed id, so the program can be interrupted and run again: not
 """
 import argparse
 import csv
+import io
+import itertools
 import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from decimal import Decimal
 from pathlib import Path
 from typing import TypeVar
 
-from raftbank import Bank, BankError, Refused, Transfer
+from raftbank import Bank, BankError, IdReused, Refused, Transfer
 
 T = TypeVar("T")
 
 BATCH_ROWS = 1_000
-# Ids have at most 64 characters, and these leave room for a prefix.
-NAME = re.compile(r"[A-Za-z0-9._:-]{1,52}")
+# The ledger's ids have at most 64 characters. These leave room for a prefix.
+ACCOUNT_CHARS_MAX = 50
+ID_CHARS_MAX = 42
+UNITS_MAX = 2**63 - 1
 MEMO_BYTES_MAX = 256
 
 
@@ -68,11 +73,13 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
     def amount(text: str) -> Decimal:
         if not re.fullmatch(r"-?[0-9]+(\.[0-9]+)?", text) or len(text.partition(".")[2]) > decimals:
             raise ValueError(f"{text!r} is not an amount with a decimal point and at most {decimals} decimals")
+        if abs(Decimal(text)).scaleb(decimals) > UNITS_MAX:
+            raise ValueError(f"{text} is above the ledger's largest amount")
         return Decimal(text)
 
-    def new_name(text: str, used: set[str]) -> str:
-        if not NAME.fullmatch(text):
-            raise ValueError(f"{text!r} must be 1 to 52 characters of a-z A-Z 0-9 . _ : -")
+    def new_name(text: str, used: set[str], chars_max: int) -> str:
+        if not re.fullmatch(r"[A-Za-z0-9._:-]+", text) or len(text) > chars_max:
+            raise ValueError(f"{text!r} must be 1 to {chars_max} characters of a-z A-Z 0-9 . _ : -")
         if text in used:
             raise ValueError(f"{text} is used twice")
         used.add(text)
@@ -87,7 +94,7 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
         name, opening, overdraft = cells(row, 3)
         if overdraft != "unlimited" and amount(overdraft) < 0:
             raise ValueError("an overdraft cannot be negative")
-        return Account(new_name(name, names), amount(opening), overdraft)
+        return Account(new_name(name, names, ACCOUNT_CHARS_MAX), amount(opening), overdraft)
 
     def payment(row: list[str]) -> Transfer:
         id, day, payer, payee, units, memo = cells(row, 6)
@@ -97,7 +104,8 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
             raise ValueError(f"{day!r} must be a date as YYYY-MM-DD, after {opening_day} and not in the future")
         if amount(units) <= 0 or len(memo.encode()) > MEMO_BYTES_MAX:
             raise ValueError(f"the amount must be positive, and the memo at most {MEMO_BYTES_MAX} bytes")
-        return Transfer(payer, payee, amount(units), memo, id=f"old:{new_name(id, ids)}", asset=asset, date=day)
+        key = f"old-{asset}:{new_name(id, ids, ID_CHARS_MAX)}"
+        return Transfer(payer, payee, amount(units), memo, id=key, asset=asset, date=day)
 
     accounts = read_rows(accounts_file, ["account", "opening", "overdraft"], account)
     payments = read_rows(history_file, ["id", "date", "from", "to", "amount", "memo"], payment)
@@ -115,20 +123,46 @@ def opening_balances(books: Books) -> Iterator[Transfer]:
                            asset=books.asset, date=books.opening_day)
 
 
+def numbered(id: str, attempt: int) -> str:
+    """A refusal is final for its id. So the second attempt of `old-EUR:1001` is `old2-EUR:1001`."""
+    return id if attempt == 1 else id.replace("old", f"old{attempt}", 1)
+
+
+def open_account(bank: Bank, name: str, asset: str) -> None:
+    for attempt in itertools.count(1):
+        try:
+            bank.open(name, asset=asset, overdraft="unlimited", id=numbered(f"old-open:{name}", attempt))
+        except Refused as refusal:
+            if not refusal.duplicate:
+                raise Stop(f"cannot open {name} ({refusal.code}). Rename it in the files, or close it") from None
+        else:
+            return
+
+
+def book(bank: Bank, transfers: list[Transfer]) -> None:
+    """Gives each row that an earlier run saw refused one new attempt. At most one attempt of a row ever commits."""
+    for attempt in itertools.count(1):
+        results = bank.transfers([replace(row, id=numbered(str(row.id), attempt)) for row in transfers])
+        refusals = [result for result in results if isinstance(result, Refused)]
+        new = [f"{refusal.id} ({refusal.code})" for refusal in refusals if not refusal.duplicate]
+        if new:
+            raise Stop(f"refused: {', '.join(new)}. Remove the cause, and run this again")
+        transfers = [row for row, result in zip(transfers, results) if isinstance(result, Refused)]
+        if not transfers:
+            return
+
+
 def load(bank: Bank, books: Books) -> Iterator[str]:
     """Books everything, and reports its progress."""
     for count, account in enumerate(books.accounts, 1):
-        bank.open(account.name, asset=books.asset, overdraft="unlimited", id=f"old-open:{account.name}")
+        open_account(bank, account.name, books.asset)
         if count % BATCH_ROWS == 0 or count == len(books.accounts):
             yield f"opened {count} of {len(books.accounts)} accounts"
 
     transfers = [*opening_balances(books), *books.payments]
     for start in range(0, len(transfers), BATCH_ROWS):
         batch = transfers[start:start + BATCH_ROWS]
-        refusals = [result for result in bank.transfers(batch) if isinstance(result, Refused)]
-        if refusals:
-            listed = ", ".join(f"{refusal.id} ({refusal.code})" for refusal in refusals)
-            raise Stop(f"refused: {listed}. Remove the cause, give these rows new ids, and run this again")
+        book(bank, batch)
         yield f"booked {start + len(batch)} of {len(transfers)} payments"
 
     for count, account in enumerate(books.accounts, 1):
@@ -137,19 +171,22 @@ def load(bank: Bank, books: Books) -> Iterator[str]:
             yield f"limited {count} of {len(books.accounts)} accounts"
 
 
-def month_ends(asset: str, *files: Path) -> dict[tuple[str, str], Decimal]:
-    """By account and month, the closing balances that hledger computes. Those of zero are left out."""
-    command = ["hledger", *(f"--file={file}" for file in files), "balance", f"cur:{asset}", "--monthly", "--historical",
-               "--no-total", "--output-format=csv"]
-    report = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
-    header, *rows = csv.reader(report.splitlines())
-    cells = (((row[0], month), cell) for row in rows for month, cell in zip(header[1:], row[1:]))
-    return {key: Decimal(cell.split()[0]) for key, cell in cells if cell != "0"}
+def hledger(report: list[str], asset: str, files: list[Path]) -> list[dict[str, str]]:
+    command = ["hledger", *(f"--file={file}" for file in files), *report, f"cur:{asset}", "--output-format=csv"]
+    output = subprocess.run(command, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout
+    return list(csv.DictReader(io.StringIO(output)))
+
+
+def postings(asset: str, *files: Path) -> Counter[tuple[str, str, Decimal]]:
+    """How often each day, account and amount occurs."""
+    rows = hledger(["register"], asset, list(files))
+    found = Counter((row["date"], row["account"], Decimal(row["amount"].split()[0])) for row in rows)
+    return Counter({posting: count for posting, count in found.items() if posting[2]})
 
 
 def check(bank: Bank, books: Books, accounts_file: Path, history_file: Path) -> str:
-    """Has hledger read the original files and the ledger's export, and compares their balances month by month."""
-    amounts = f"skip 1\ndecimal-mark .\namount %units {books.asset}\n"
+    """Has hledger read the original files, and compares them with the ledger's export and with its balances."""
+    amounts = f'skip 1\ndecimal-mark .\namount %units "{books.asset}"\n'
     rules = {
         accounts_file: f"fields account1, units\ndate {books.opening_day}\naccount2 world:{books.asset}\n{amounts}",
         history_file: f"fields code, date, account2, account1, units\n{amounts}",
@@ -161,12 +198,17 @@ def check(bank: Bank, books: Books, accounts_file: Path, history_file: Path) -> 
             link.with_suffix(".csv.rules").write_text(text)
         export = Path(folder, "export.journal")
         export.write_text(bank.export("hledger"), encoding="utf-8")
-        old = month_ends(books.asset, *originals)
-        new = month_ends(books.asset, export)
-    for key in sorted(old.keys() | new.keys(), key=lambda key: key[::-1]):
-        if old.get(key) != new.get(key):
-            raise Stop(f"{key[0]} at the end of {key[1]}: {old.get(key, 0)} in the files, {new.get(key, 0)} booked")
-    return f"hledger agrees on all {len(old)} month-end balances"
+        old = postings(books.asset, *originals)
+        new = postings(books.asset, export)
+        balances = hledger(["balance", "--no-total"], books.asset, originals)
+    if differences := (old - new) + (new - old):
+        day, account, amount = first = min(differences)
+        raise Stop(f"{amount} for {account} on {day}: {old[first]} in the files, {new[first]} in the ledger")
+    expected = {row["account"]: Decimal(row["balance"].split()[0]) for row in balances}
+    booked = {row.account: row.balance for row in bank.accounts() if row.asset == books.asset and row.balance}
+    if expected != booked:
+        raise Stop(f"these balances differ: {sorted(expected.items() ^ booked.items())}")
+    return f"hledger agrees on all {sum(old.values())} postings and {len(booked)} balances"
 
 
 def main() -> None:
@@ -188,6 +230,10 @@ def main() -> None:
             for line in load(bank, books):
                 print(line, flush=True)
             print(check(bank, books, options.accounts, options.history))
+    except KeyboardInterrupt:
+        sys.exit("interrupted; run the same command again to continue")
+    except IdReused as error:
+        sys.exit(f"error: the row of {error.id} has changed since an earlier run sent it. Undo that edit")
     except BankError as error:
         sys.exit(f"error: {error.id or 'a read'}: {error}")
     except (Stop, OSError, subprocess.CalledProcessError) as error:

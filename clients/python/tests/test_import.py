@@ -40,6 +40,7 @@ class Reading(Files):
             ("9,01/03/2025,shop,customer:ada,1.00,", "YYYY-MM-DD"),
             ("9,2024-12-31,shop,customer:ada,1.00,", "after 2024-12-31"),
             ("9,2025-03-01,shop,customer:ada,1.005,", "at most 2 decimals"),
+            ("9,2025-03-01,shop,customer:ada,92233720368547758.08,", "largest amount"),
             ("9,2025-03-01,shop,customer:ada,0.00,", "positive"),
             ("9,2025-03-01,shop,customer:ada,1,50,", "expected 6 cells"),
         ]:
@@ -51,8 +52,10 @@ class Reading(Files):
 @needs_programs
 @unittest.skipUnless(shutil.which("hledger"), "hledger is not installed")
 class Loading(Files):
+    asset = "EUR"
+
     def command(self, cluster, token):
-        arguments = [cluster.url, self.accounts, self.history, "--asset", "EUR", "--opening-day", "2024-12-31"]
+        arguments = [cluster.url, self.accounts, self.history, "--asset", self.asset, "--opening-day", "2024-12-31"]
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python"), "RAFTBANK_TOKEN": token}
         return {"args": [sys.executable, import_ledger.__file__, *arguments], "env": environment, "text": True}
 
@@ -67,20 +70,38 @@ class Loading(Files):
             token = cluster.add_token("import", "--role", ROLES)
             self.assertEqual([self.run_import(cluster, token) for _ in range(2)], [PRINTED] * 2)
             booked = [(posting.id, posting.balance) for posting in bank.history("customer:ada") if posting.change]
-            self.assertEqual(booked, [("old-balance:customer:ada", 20), ("old:1001", -25), ("old:1002", 75),
-                                      ("old:1003", 80)])
+            self.assertEqual(booked, [("old-balance:customer:ada", 20), ("old-EUR:1001", -25),
+                                      ("old-EUR:1002", 75), ("old-EUR:1003", 80)])
             self.assertRaises(Refused, bank.transfer, "customer:kim", "shop", "35.01", dry_run=True)
 
-            self.history.write_text(f"{HISTORY}1004,2025-02-11,shop,customer:kim,1.00,\n")
+            # Two rows that cancel each other.
+            more = "1004,2025-02-11,shop,customer:kim,1.00,\n1005,2025-02-11,customer:kim,shop,1.00,\n"
+            self.history.write_text(HISTORY + more)
             bank.freeze("shop")
-            self.assertIn("old:1004 (account_frozen)", self.run_import(cluster, token))
+            self.assertIn("old-EUR:1004 (account_frozen)", self.run_import(cluster, token))
+            self.assertIn("old2-EUR:1004 (account_frozen)", self.run_import(cluster, token))
             bank.unfreeze("shop")
-            self.assertIn("old:1004 (account_frozen)", self.run_import(cluster, token))
-            self.history.write_text(f"{HISTORY}1004b,2025-02-11,shop,customer:kim,1.00,\n")
-            self.assertIn("hledger agrees", self.run_import(cluster, token))
+            for _ in range(2):
+                self.assertIn("hledger agrees on all 14", self.run_import(cluster, token))
 
             self.history.write_text(HISTORY)
-            self.assertRegex(self.run_import(cluster, token), "customer:kim at .*: -15.00 in the files, -14.00 booked")
+            self.assertIn("-1.00 for customer:kim on 2025-02-11: 0 in the files, 1 in", self.run_import(cluster, token))
+            self.history.write_text(HISTORY.replace("45.00", "46.00"))
+            self.assertIn("the row of old-EUR:1001 has changed", self.run_import(cluster, token))
+
+    def test_a_second_asset_with_the_same_ids_and_refused_accounts(self):
+        with Cluster("-n", "1", "--asset", "EUR", "--asset", "B2B") as cluster:
+            self.assertEqual(self.run_import(cluster, cluster.token), PRINTED)
+            self.asset = "B2B"
+            self.accounts.write_text("account,opening,overdraft\na,10.00,0\nb,0,0\n")
+            self.history.write_text("id,date,from,to,amount,memo\n1001,2025-01-05,a,b,1.00,\n")
+            cluster.bank.open("b", asset="B2B")
+            self.assertIn("cannot open b (account_exists)", self.run_import(cluster, cluster.token))
+            cluster.bank.close_account("b")
+            cluster.bank.close_period("2024-12-31")
+            self.assertIn("old-balance:a (period_closed)", self.run_import(cluster, cluster.token))
+            cluster.bank.reopen_period("2024-12-01")
+            self.assertIn("hledger agrees on all 4 postings and 3 balances", self.run_import(cluster, cluster.token))
 
     def test_a_killed_import_and_a_killed_leader_book_nothing_twice(self):
         rng = random.Random(1)
