@@ -175,7 +175,7 @@ impl Replica {
 
     pub(super) fn handle_vote_reply(&mut self, from: NodeId, term: Term, granted: Option<LogEnd>) {
         let RoleState::Candidate(election) = &mut self.state else { return };
-        // No voter can have a record of this term, which has had no leader yet.
+        // A voter with a record of this term follows a rival who has won it, so its vote no longer counts.
         if let Some(end) = granted.filter(|end| term == self.hard.term && end.last_term < term) {
             election.granted.insert(from, end);
             self.count_votes();

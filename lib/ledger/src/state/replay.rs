@@ -1,11 +1,12 @@
 //! Rebuilds a state from blocks that were executed before.
 //!
 //! The state is a function of the chain, so a node need not save it with each block. After a restart it loads the last
-//! snapshot and replays the committed blocks that follow. The index does the same to keep up with the log.
+//! snapshot and replays the committed blocks that follow. A rebuild of the index replays them all.
 //!
 //! Replay is cheaper than validation, because a quorum has checked these blocks already: outcomes are taken from them,
 //! and the state tree is not updated. It is built once, at the end, and its root must equal the one in the last header.
-//! A snapshot or a replay that is wrong in any account thus stops the node before it serves anything.
+//! A snapshot or a replay that is wrong in any account is thus noticed before the node serves anything, and the state
+//! is then rebuilt from the log.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Applies committed blocks and responds to their requests.
 //!
-//! Once a quorum has synced a record, it is final. Each node then applies the effects that it computed when it built or
-//! validated the block, so nothing is executed again, and nothing can be refused any more. Only now may a client hear
-//! an outcome, or a read see it.
+//! A record that consensus reports as committed is final. Each node then applies the effects that it computed when it
+//! built or validated the block, so nothing is executed again, and nothing can be refused any more. Only now may a
+//! client hear an outcome, or a read see it.
 //!
 //! The leader's proposals are settled here too. If the record that commits at a proposal's index is of another term, a
 //! later leader has replaced the block. Its requests were never executed, and are routed again; their clients notice

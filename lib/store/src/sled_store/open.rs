@@ -1,12 +1,13 @@
 //! Opens a data directory. Nothing in it is trusted until it has been checked against the watermark and itself.
 //!
-//! A start after `kill -9` or a power cut is the same as any other:
+//! Every start takes these steps, so a start after `kill -9` needs nothing special:
 //!
 //! 1. Lock the directory, and check that it is this node's.
 //! 2. Open a *copy* of sled's files, because sled's recovery destroys what it cannot read.
 //! 3. Check term, vote and log against the watermark. Less than it records means that acknowledged data is gone, and
-//!    the node refuses to start, since it could break a promise. Unreadable records beyond it are a *torn tail*, an
-//!    interrupted write that nobody was told of, and are cut off.
+//!    the node refuses to start, since it could break a promise. An unreadable end beyond it is taken for a *torn
+//!    tail*, an interrupted write, and is cut off. After a power cut the watermark itself may lag, so a second recovery
+//!    must then agree on where the log ends.
 //! 4. Derive the state from the index's last snapshot and the committed blocks after it.
 //!
 //! The records after the last one known to be committed are kept but not applied. The node starts as a follower, and
