@@ -21,6 +21,7 @@ mod payment_file;
 #[cfg(test)]
 mod properties;
 mod report;
+mod screen;
 mod shell;
 mod typed;
 mod verbs;

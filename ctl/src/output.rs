@@ -309,7 +309,7 @@ pub fn escaped_note(text: &str) {
 /// Prints a generated request id on standard error before the request is sent, even if output is captured.
 pub fn new_id(id: &str) {
     try_capture(|| Printed::Id(id.to_owned()));
-    let _ = writeln!(io::stderr(), "id: {id}"); // standard error may be closed
+    crate::screen::print_above(|| _ = writeln!(io::stderr(), "id: {id}")); // standard error may be closed
 }
 
 /// Formats an aligned table. A column whose name starts with `>` is right-aligned.

@@ -4,7 +4,6 @@
 
 mod completion;
 mod input;
-mod screen;
 
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
@@ -19,7 +18,10 @@ use crate::cli::{self, Args, Verb};
 use crate::context::{Context, SPINNER_DELAY};
 use crate::failure::Failure;
 use crate::files;
-use crate::output::{Format, Out, Printed, bounded, capture, line, note, reader_has_gone, visible_lines};
+use crate::output::{
+    Format, Out, Printed, bounded, bytes, capture, escaped_note, line, note, reader_has_gone, visible_lines,
+};
+use crate::screen;
 
 const HELP: &str = "\
 use ACCOUNT       select the account for query, deposit N and withdraw N
@@ -183,7 +185,15 @@ impl Shell {
         if last.is_some_and(|last| *last != b'\n') {
             printed.push(Printed::Data(b"\n".to_vec()));
         }
-        self.input.show(printed);
+        screen::print_above(|| {
+            for printed in printed {
+                match printed {
+                    Printed::Data(data) => bytes(&data),
+                    Printed::Note(text) => escaped_note(&text),
+                    Printed::Id(_) => {}
+                }
+            }
+        });
     }
 
     /// Waits until no command in flight matches the predicate.

@@ -1,7 +1,6 @@
 //! The editor's helper: it completes the first word, and reports what the editor draws.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use rustyline::Helper;
 use rustyline::completion::Completer;
@@ -9,19 +8,17 @@ use rustyline::highlight::{CmdKind, Highlighter};
 use rustyline::hint::Hinter;
 use rustyline::validate::Validator;
 
-use super::screen::Screen;
-use crate::cli;
+use crate::{cli, screen};
 
 const SHELL_COMMANDS: [&str; 5] = ["use", "query", "help", "exit", "quit"];
 
 /// Completes the first word.
 pub struct Completion {
     verbs: Vec<String>,
-    screen: Arc<Screen>,
 }
 
 impl Completion {
-    pub fn new(screen: Arc<Screen>) -> Self {
+    pub fn new() -> Self {
         let mut verbs: Vec<String> = cli::command()
             .get_subcommands()
             .flat_map(clap::Command::get_name_and_visible_aliases)
@@ -31,7 +28,7 @@ impl Completion {
             .collect();
         verbs.sort();
         verbs.dedup();
-        Self { verbs, screen }
+        Self { verbs }
     }
 }
 
@@ -54,17 +51,17 @@ impl Hinter for Completion {
 /// Adds no colours. These are the only calls that tell of every change of the prompt, the line and the cursor.
 impl Highlighter for Completion {
     fn highlight_prompt<'b, 's: 'b, 'p: 'b>(&'s self, prompt: &'p str, _: bool) -> Cow<'b, str> {
-        self.screen.set_prompt(prompt);
+        screen::set_prompt(prompt);
         prompt.into()
     }
 
     fn highlight<'l>(&self, line: &'l str, cursor: usize) -> Cow<'l, str> {
-        self.screen.set_line(line, cursor);
+        screen::set_line(line, cursor);
         line.into()
     }
 
     fn highlight_char(&self, line: &str, cursor: usize, _: CmdKind) -> bool {
-        self.screen.set_line(line, cursor);
+        screen::set_line(line, cursor);
         false
     }
 }
@@ -78,7 +75,7 @@ mod tests {
 
     #[test]
     fn aliases_are_completed() {
-        let verbs = Completion::new(Default::default()).verbs;
+        let verbs = Completion::new().verbs;
         for word in ["hold", "holds", "capture", "deposit", "withdraw", "search", "refund"] {
             assert!(verbs.iter().any(|verb| verb == word), "{word}");
         }

@@ -1,7 +1,7 @@
-//! The shell's input, from a terminal or a pipe, and the printing of results while the user is typing.
+//! The shell's input, from a terminal or a pipe.
 
 use std::io::{BufRead, IsTerminal, Read, stdin, stdout};
-use std::sync::{Arc, mpsc as std_mpsc};
+use std::sync::mpsc as std_mpsc;
 use std::thread;
 
 use rustyline::error::ReadlineError;
@@ -10,9 +10,8 @@ use rustyline::{ColorMode, Config, Editor};
 use tokio::sync::mpsc;
 
 use super::completion::Completion;
-use super::screen::Screen;
 use crate::failure::Failure;
-use crate::output::{Printed, bytes, escaped_note};
+use crate::screen;
 
 /// The longest line; the largest command, with a value of 64 KiB, is much shorter.
 const LINE_BYTES_MAX: u64 = 1 << 20;
@@ -26,7 +25,6 @@ pub struct Input {
     is_interactive: bool,
     /// A line has been requested, but has not arrived yet.
     is_reading: bool,
-    screen: Arc<Screen>,
 }
 
 impl Input {
@@ -34,7 +32,6 @@ impl Input {
         let (prompts, requests) = std_mpsc::channel();
         let (sender, lines) = mpsc::channel(1);
         let is_interactive = stdin().is_terminal();
-        let screen = Arc::<Screen>::default();
         if is_interactive {
             // The helper learns of the line only while colours are on, so NO_COLOR must not turn them off.
             let colors = if stdout().is_terminal() { ColorMode::Forced } else { ColorMode::Disabled };
@@ -42,13 +39,12 @@ impl Input {
             let config = Config::builder().bracketed_paste(false).color_mode(colors).build();
             let mut editor: Editor<Completion, DefaultHistory> = Editor::with_config(config)
                 .map_err(|error| Failure::internal(format!("cannot initialize the terminal: {error}")))?;
-            editor.set_helper(Some(Completion::new(Arc::clone(&screen))));
-            let screen = Arc::clone(&screen);
-            thread::spawn(move || type_lines(&mut editor, &screen, &requests, &sender));
+            editor.set_helper(Some(Completion::new()));
+            thread::spawn(move || type_lines(&mut editor, &requests, &sender));
         } else {
             thread::spawn(move || read_lines(&requests, &sender));
         }
-        Ok(Self { prompts, lines, is_interactive, is_reading: false, screen })
+        Ok(Self { prompts, lines, is_interactive, is_reading: false })
     }
 
     /// Returns true if the input is a terminal.
@@ -66,31 +62,13 @@ impl Input {
         self.is_reading = false;
         line
     }
-
-    /// Prints a command's output, above the line that is being typed.
-    pub fn show(&self, printed: Vec<Printed>) {
-        self.screen.print_above(|| {
-            for printed in printed {
-                match printed {
-                    Printed::Data(data) => bytes(&data),
-                    Printed::Note(text) => escaped_note(&text),
-                    Printed::Id(_) => {}
-                }
-            }
-        });
-    }
 }
 
-fn type_lines(
-    editor: &mut Editor<Completion, DefaultHistory>,
-    screen: &Screen,
-    prompts: &std_mpsc::Receiver<String>,
-    lines: &Lines,
-) {
+fn type_lines(editor: &mut Editor<Completion, DefaultHistory>, prompts: &std_mpsc::Receiver<String>, lines: &Lines) {
     for prompt in prompts {
         let line = loop {
             let typed = editor.readline(&prompt);
-            screen.finish_line();
+            screen::finish_line();
             match typed {
                 Ok(text) => {
                     let _ = editor.add_history_entry(&text); // history is best effort

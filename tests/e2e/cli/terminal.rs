@@ -124,6 +124,7 @@ async fn shell_prints_a_late_result_above_the_line_being_typed() {
     shell.expect("You can keep typing").unwrap();
     shell.expect("balance 1\x1b[D").unwrap();
     cluster.resume(0).unwrap();
+    shell.expect("\r\x1b[Jid: ").unwrap();
     shell.expect("\r\x1b[Jcommitted at height").unwrap();
     shell.expect("bank> balance 1\r\x1b[14C").unwrap();
     shell.press("a\r").unwrap();

@@ -1,21 +1,18 @@
-//! Prints above the line that is being typed.
+//! Prints above the line that is being typed in the shell.
 //!
 //! rustyline has an `ExternalPrinter` for this, but before version 19 it makes the editor stall on pasted text.
 
+use std::io::{Write, stdout};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustix::termios::tcgetwinsize;
 use unicode_width::UnicodeWidthStr;
 
-use crate::output::bytes;
-
 const COLUMNS_DEFAULT: usize = 80;
 
 /// What the editor has drawn last. It is empty while no line is being edited.
-#[derive(Default)]
-pub struct Screen(Mutex<Drawn>);
+static DRAWN: Mutex<Drawn> = Mutex::new(Drawn::NOTHING);
 
-#[derive(Default)]
 struct Drawn {
     prompt: String,
     line: String,
@@ -23,40 +20,46 @@ struct Drawn {
     cursor: usize,
 }
 
-impl Screen {
-    pub fn set_prompt(&self, prompt: &str) {
-        prompt.clone_into(&mut self.drawn().prompt);
-    }
+pub fn set_prompt(prompt: &str) {
+    prompt.clone_into(&mut drawn().prompt);
+}
 
-    pub fn set_line(&self, line: &str, cursor: usize) {
-        let mut drawn = self.drawn();
-        line.clone_into(&mut drawn.line);
-        drawn.cursor = cursor;
-    }
+pub fn set_line(line: &str, cursor: usize) {
+    let mut drawn = drawn();
+    line.clone_into(&mut drawn.line);
+    drawn.cursor = cursor;
+}
 
-    pub fn finish_line(&self) {
-        *self.drawn() = Drawn::default();
-    }
+pub fn finish_line() {
+    *drawn() = Drawn::NOTHING;
+}
 
-    /// Erases the line, runs `print`, and draws the line again. The editor draws nothing new meanwhile.
-    pub fn print_above(&self, print: impl FnOnce()) {
-        let drawn = self.drawn();
-        if drawn.prompt.is_empty() {
-            return print();
-        }
-        let columns = tcgetwinsize(std::io::stdout()).map_or(0, |size| usize::from(size.ws_col));
-        let columns = if columns == 0 { COLUMNS_DEFAULT } else { columns };
-        bytes(drawn.erase(columns).as_bytes());
-        print();
-        bytes(drawn.draw(columns).as_bytes());
+/// Erases the line, runs `print`, and draws the line again. The editor draws nothing new meanwhile.
+pub fn print_above(print: impl FnOnce()) {
+    let drawn = drawn();
+    if drawn.prompt.is_empty() {
+        return print();
     }
+    let columns = tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_col));
+    let columns = if columns == 0 { COLUMNS_DEFAULT } else { columns };
+    write(&drawn.erase(columns));
+    print();
+    write(&drawn.draw(columns));
+}
 
-    fn drawn(&self) -> MutexGuard<'_, Drawn> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn drawn() -> MutexGuard<'static, Drawn> {
+    DRAWN.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn write(codes: &str) {
+    let mut out = stdout().lock();
+    // If the terminal is gone, the editor reports it.
+    let _ = out.write_all(codes.as_bytes()).and_then(|()| out.flush());
 }
 
 impl Drawn {
+    const NOTHING: Self = Self { prompt: String::new(), line: String::new(), cursor: 0 };
+
     fn erase(&self, columns: usize) -> String {
         format!("\r{}\x1b[J", moved(self.cells_before(self.cursor) / columns, 'A'))
     }
