@@ -9,12 +9,18 @@ payer_start() {
   (
     number=1
     while [ ! -e "$STAGE/payer.stop" ] && [ -d "$STAGE" ]; do
-      if pay_balanced "payer-$number" 2>/dev/null; then echo "payer-$((number++))" >>"$STAGE/acknowledged"; fi
+      {
+        flock 8
+        if pay_balanced "payer-$number" 2>/dev/null; then echo "payer-$((number++))" >>"$STAGE/acknowledged"; fi
+      } 8>"$STAGE/payer.lock"
       sleep 0.1
     done
   ) 9>&- &
   payer=$!
 }
+# between_payments SCRIPT: runs it while the payer waits, and once n1 has all that was acknowledged. A payment that only
+# n2 and n3 have is on no disk after they are reverted or lost, and no procedure can bring it back.
+between_payments() { { flock 8 && until_true serves n1 >/dev/null && eval "$1" 8>&-; } 8>"$STAGE/payer.lock"; }
 payer_stop() { touch "$STAGE/payer.stop" && wait "$payer"; }
 has_paid() { [ "$(wc -l <"$STAGE/acknowledged")" -ge "$1" ]; }
 payments_go_on() { until_true has_paid $(($(wc -l <"$STAGE/acknowledged") + 10)); }
@@ -109,7 +115,8 @@ forks_suite() {
   payer_start
 
   must "fork: n2 and n3 are archived" archive_pair
-  must "they are reverted while n1 is down" eval 'on n1 systemctl stop raftbankd && revert_pair && payments_go_on'
+  must "they are reverted while n1 is down" between_payments 'on n1 systemctl stop raftbankd && revert_pair'
+  must "they take payments" payments_go_on
   must "n1 returns" on n1 systemctl start --no-block raftbankd
   must "all three name the fork" until_true all_tell cluster.forked
   check "n1 is not ready, and the others are" eval 'readiness_is 503 n1 && readiness_is 200 n2 n3'
@@ -119,6 +126,7 @@ forks_suite() {
   must "n1 is rebuilt" lone_member_is_rebuilt
   check "the finding lasts" tells n2 cluster.forked
   check "the listed payments are repeated" retired_payments_are_repeated
+  check "nothing is lost" between_payments 'nothing_lost n2'
   check "the runbook clears the finding" fork_is_cleared
 
   must "revocation: a token is revoked without a quorum" revocation_is_local
@@ -128,13 +136,15 @@ forks_suite() {
   check "the metric ends" until_true pending_revocations_are 0
 
   must "fencing: n2 and n3 are archived" archive_pair
-  must "they are reverted while n1 runs" revert_pair
+  must "they are reverted while n1 runs" between_payments revert_pair
   must "both are fenced, and name n1" eval "until_true status_says n2 'not reverted (n1' && until_true status_says n3 'not reverted (n1'"
   must "n1 names the procedure" until_true status_says n1 'new cluster from n1 (runbook.md, Quorum loss)'
   must "it works" eval "each_host 'systemctl stop raftbankd' n2 n3 && refound_on_n1 n1 n2 n3"
   must "the other two are added again" pair_is_added_again
+  check "payments go on" payments_go_on
+  check "nothing is lost" between_payments 'nothing_lost n2'
 
-  must "quorum loss: n2 and n3 lose power" eval 'payments_go_on && host crash n2 && host crash n3'
+  must "quorum loss: n2 and n3 lose power" between_payments 'host crash n2 && host crash n3'
   must "what the last refound kept is moved aside" on n1 mv /var/lib/raftbank/n1.before-refounding /var/tmp
   must "n1 forces a new cluster" refound_on_n1 n1
   must "the old machines boot, and serve the old ledger" eval 'in_parallel boots_again n2 n3 && until_true readiness_is 200 n2 n3'

@@ -58,7 +58,7 @@ shrink() {
 replace_running() {
   local key replacing
   key=$(on n4 raftbankd --key) || return 1
-  on n1 sh -c "umask 077; bankctl member replace n2 n4 '$key' >/root/n4.join" & replacing=$!
+  on n1 sh -c "umask 077; bankctl --timeout 2m member replace n2 n4 '$key' >/root/n4.join" & replacing=$!
   printed() { [ -s "$(host root n1)/root/n4.join" ]; }
   until_true printed >/dev/null && copy n1 n4 /root/n4.join && join n4 && wait "$replacing" || return 1
   leaves n2 && are n1 n1 n3 n4
