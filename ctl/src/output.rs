@@ -302,14 +302,20 @@ pub fn note(text: &str) {
 /// A line on standard error whose only escape codes are this program's own, because the rest was escaped already.
 pub fn escaped_note(text: &str) {
     if !try_capture(|| Printed::Note(text.to_owned())) {
-        let _ = writeln!(io::stderr(), "{text}"); // standard error may be closed
+        write_note(text);
     }
+}
+
+/// Writes the line in one piece. Where both streams go to one log, as from a container, the `ready` of `dev up` could
+/// otherwise land before a note's line break, and whoever waits for that line would miss it.
+fn write_note(text: &str) {
+    let _ = io::stderr().write_all(format!("{text}\n").as_bytes()); // standard error may be closed
 }
 
 /// Prints a generated request id on standard error before the request is sent, even if output is captured.
 pub fn new_id(id: &str) {
     try_capture(|| Printed::Id(id.to_owned()));
-    crate::screen::print_above(|| _ = writeln!(io::stderr(), "id: {id}")); // standard error may be closed
+    crate::screen::print_above(|| write_note(&format!("id: {id}")));
 }
 
 /// Formats an aligned table. A column whose name starts with `>` is right-aligned.

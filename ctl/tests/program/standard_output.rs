@@ -28,3 +28,16 @@ fn closed_pipe_does_not_change_the_exit_code() {
         assert_eq!(output.status.code(), Some(code), "{words:?}: {output:?}");
     }
 }
+
+#[test]
+fn each_line_of_standard_error_is_one_write() {
+    // A datagram socket keeps the writes apart.
+    let (stderr, writes) = std::os::unix::net::UnixDatagram::pair().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_bankctl"));
+    command.args(["--socket", "nobody.sock", "balance", "no such name"]).stderr(std::os::fd::OwnedFd::from(stderr));
+    assert!(!command.status().unwrap().success());
+    let mut buffer = [0; 4_096];
+    let length = writes.recv(&mut buffer).unwrap();
+    let first = String::from_utf8_lossy(&buffer[..length]);
+    assert!(first.starts_with("error: ") && first.ends_with('\n'), "{first:?}");
+}
