@@ -71,8 +71,8 @@ def pay_under_each_leader(cluster, name):
         cluster.bankctl("hold", "ada", "shop", "10", "--id", f"hold-{key}", "--memo", "Grüße 円")
         cluster.bankctl("capture", f"hold-{key}", "--id", f"capture-{key}")
         cluster.bankctl("refund", f"capture-{key}", "--amount", "4", "--id", f"refund-{key}")
-        # Enough for the index to write tables.
-        cluster.bankctl("bench", "--yes", "--duration", "2s")
+        # Large blocks, whose hashes x86-64 computes with vector code.
+        cluster.bankctl("bench", "--yes", "--seconds", "1", "--accounts", "100")
 
 
 def check_agreement(cluster, balance):
