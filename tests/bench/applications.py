@@ -17,7 +17,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
-from bank import PATIENCE, DevCluster, say, spread
+from bank import PATIENCE, DevCluster, processor_time, say, spread
 from peers import Missing
 
 CONNECTIONS = 64
@@ -86,17 +86,29 @@ def applications(
         gateway = Gateway(bank.url, bank.token, folder)
         open_accounts(gateway)
         targets = {"active": [user(number) for number in range(ACTIVE_ACCOUNTS)], "payments": make_payments(gateway)}
+
+        def measure(load: Load, ids: list[str]) -> Figures:
+            before_s = servers_time(bank)
+            figures = gateway.measure(load, ids, seconds)
+            return {**figures, "cpu_us": 1e6 * (servers_time(bank) - before_s) / figures["served"]}
+
         for name, load in LOADS.items():
             if name == "hold" and {"hold", "partial", "capture"} & set(loads):
                 ids = [new_id() for _ in range(HOLDS_PER_SECOND_MAX * seconds)]
-                figures = gateway.measure(load, ids, seconds)
+                figures = measure(load, ids)
                 # wrk only parses its first request, and leaves the last ones unanswered.
                 targets["holds"] = ids[1 : int(figures["served"]) - CONNECTIONS]
             elif name in loads:
                 random.shuffle(targets[load.targets])
-                figures = gateway.measure(load, targets[load.targets], seconds)
+                figures = measure(load, targets[load.targets])
             if name in loads:
                 yield PREFIX + name, figures
+
+
+def servers_time(bank: DevCluster) -> float:
+    """The seconds of CPU time that the nodes, the relays and the gateway have used."""
+    cluster = bank.description()
+    return sum(processor_time(server["pid"]) for server in [*cluster["nodes"], *cluster["relays"], cluster["http"]])
 
 
 def table(rounds: list[dict[str, list[Figures]]], show: Callable[[Figures], str]) -> None:
@@ -115,14 +127,16 @@ def table(rounds: list[dict[str, list[Figures]]], show: Callable[[Figures], str]
     for short, load in LOADS.items():
         name, old = PREFIX + short, f"old-{PREFIX}{short}"
         if rate := cell(name):
-            own = [rate, cell(name, "p99_us"), cell(name, base=PREFIX + "plain"), rejected(name)]
-            rows.append([load.label, *own, cell(old), cell(name, base=old), rejected(old)])
+            own = [rate, cell(name, "p99_us"), cell(name, "cpu_us"), cell(name, base=PREFIX + "plain"), rejected(name)]
+            compared = [cell(old), cell(name, base=old), cell(name, "cpu_us", base=old), rejected(old)]
+            rows.append([load.label, *own, *compared])
     if rows:
-        head = ["Request", "Per second", "p99 (µs)", "Of plain", "429", "Older build", "Of older", "429, older"]
-        width = len(head) if any(row[-1] for row in rows) else 5
+        head = ["Request", "Per second", "p99 (µs)", "Servers' CPU (µs)", "Of plain", "429"]
+        if any(row[-1] for row in rows):
+            head += ["Older build", "Of older", "CPU, of older", "429, older"]
         print()
-        for row in [head, ["---"] * width, *rows]:
-            print(f"| {' | '.join(row[:width])} |")
+        for row in [head, ["---"] * len(head), *rows]:
+            print(f"| {' | '.join(row[: len(head)])} |")
 
 
 @dataclass(frozen=True)
