@@ -2,14 +2,14 @@
 
 use std::ops::Bound;
 use std::sync::mpsc::{self, Receiver};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::thread::{self, JoinHandle};
 
 use raftbank_query::Position;
 
 use crate::memtable::Memtable;
 use crate::progress::{OnProgress, Progress, meter};
-use crate::rows::{KeyValue, ids};
+use crate::rows::{ids, stripes};
 use crate::segment::{Row, SegmentInfo};
 use crate::{Error, Index, Limits, digest, keys, merge, postings, value_dates, view};
 
@@ -26,10 +26,12 @@ pub fn write(
     let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).flat_map(|row| {
         let (whole, buckets) = match row {
             Ok((key, value)) if key[0] == keys::IDS => (None, ids::split(&value)),
+            Ok((key, _)) if stripes::is_stripe(&key) => (None, Vec::new()),
             row => (Some(row.and_then(finish_row)), Vec::new()),
         };
         whole.into_iter().chain(buckets.into_iter().map(Ok))
     });
+    let rows = merge::union(vec![Box::new(rows) as view::Rows<'_>, Box::new(stripes::rows(&memtable))])?;
     let tables = index.view().tables;
     let segment = tables.write(span, None, rows, &mut meter("writing an index segment", on_progress))?;
     drop(memtable);
@@ -42,14 +44,6 @@ pub fn write(
     Ok(())
 }
 
-/// Adds rows to a memtable without keeping its readers waiting.
-pub fn insert_sorted(memtable: &RwLock<Memtable>, mut rows: Vec<KeyValue>) {
-    rows.sort_unstable();
-    for (key, value) in rows {
-        memtable.write().unwrap_or_else(PoisonError::into_inner).insert(key, value);
-    }
-}
-
 /// A flush, and the merges that it makes due, beside the indexing of further blocks. Dropping it waits for them.
 pub struct Background {
     thread: Option<JoinHandle<Result<(), Error>>>,
@@ -57,8 +51,8 @@ pub struct Background {
 }
 
 impl Background {
-    /// Sets the current memtable aside, where readers still find it. The thread adds the `deferred` rows to it.
-    pub fn start(index: &Index, span: SegmentInfo, deferred: Vec<KeyValue>, limits: Limits) -> Result<Self, Error> {
+    /// Sets the current memtable aside, where readers still find it.
+    pub fn start(index: &Index, span: SegmentInfo, limits: Limits) -> Result<Self, Error> {
         let mut current = index.lock();
         let memtable = std::mem::take(&mut current.view.memtable);
         current.view.flushing = Some((span.last, Arc::clone(&memtable)));
@@ -68,7 +62,6 @@ impl Background {
         let thread = thread::Builder::new().name("index-flush".to_owned()).spawn(move || {
             // The indexer passes them on once it waits. By then, the first ones are enough to show progress.
             let mut on_progress = |progress| _ = sender.try_send(progress);
-            insert_sorted(&memtable, deferred);
             write(&index, span, &memtable, &mut on_progress)?;
             drop(memtable);
             while merge::next(&index, limits, &mut on_progress)? {}

@@ -10,7 +10,7 @@ use std::sync::{Arc, PoisonError};
 use raftbank_ledger::{Block, Changes, DecodeError, Delta, Outline, Replay, State};
 
 use crate::progress::{OnProgress, Progress, meter};
-use crate::rows::{KeyValue, OpenRows, metadata};
+use crate::rows::{OpenRows, metadata};
 use crate::segment::SegmentInfo;
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
 use crate::{Error, Index, Limits, View, account_metadata, blocks, flush, keys, merge};
@@ -31,8 +31,6 @@ pub struct Indexer {
     /// False once a [`Worker`](crate::Worker) merges on a thread of its own.
     pub(crate) merges: bool,
     is_rebuilding: bool,
-    /// In a rebuild, the rows that only a search reads. Inserting them in random order would take a tenth of the time.
-    deferred: Vec<KeyValue>,
     flush: Option<flush::Background>,
 }
 
@@ -64,7 +62,6 @@ impl Indexer {
             snapshot_work: 0,
             merges: true,
             is_rebuilding: false,
-            deferred: Vec::new(),
             flush: None,
         };
         if let Some(height) = view.archived() {
@@ -98,7 +95,6 @@ impl Indexer {
         self.is_rebuilding = true;
         let pushed = push_all(self, on_progress)?;
         self.is_rebuilding = false;
-        flush::insert_sorted(&self.index.view().memtable, std::mem::take(&mut self.deferred));
         self.finish_flush(on_progress)?;
         Ok(pushed)
     }
@@ -172,21 +168,19 @@ impl Indexer {
             _ => replay.adopt(&block.header, Arc::clone(&changes)).log,
         };
         // Before the memtable is locked, because this reads it and may read the disk.
-        let mut metadata = metadata::rows(&view, block)?;
+        let (mut metadata, bare) = metadata::rows(&view, block)?;
         let chunks = blocks::compress(block);
         metadata.extend(account_metadata::rows(&view, block)?);
         // A metadata pair of a few bytes becomes two rows, and a capture inherits rows.
-        let metadata_bytes = metadata.iter().map(|(_, value)| 128 + value.len()).sum::<usize>();
+        let metadata_bytes = 128 * bare.len() + metadata.iter().map(|(_, value)| 128 + value.len()).sum::<usize>();
         self.bytes += (block.prefix.len() + block.body.len() + metadata_bytes) as u64;
-        if self.is_rebuilding {
-            self.deferred.extend(metadata.extract_if(.., metadata::is_for_search_only));
-        }
         {
             let mut memtable = view.memtable.write().unwrap_or_else(PoisonError::into_inner);
             self.rows.write(&mut memtable, block, &changes, replay);
             blocks::write_nodes(&mut memtable, &nodes);
             let note = note.map(|note| (keys::with(&[keys::NOTE], height), note));
             chunks.into_iter().chain(metadata).chain(note).for_each(|(key, value)| memtable.insert(key, value));
+            bare.iter().for_each(|key| self.rows.stripes.push(&mut memtable, key));
         }
         // The block may end or refund what it has placed or paid itself.
         view.blocks += 1;
@@ -223,8 +217,7 @@ impl Indexer {
         let Some(replay) = self.replay.as_mut().filter(|_| first < view.blocks) else { return Ok(()) };
         let span = SegmentInfo { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
         if self.is_rebuilding {
-            let deferred = std::mem::take(&mut self.deferred);
-            self.flush = Some(flush::Background::start(&self.index, span, deferred, self.limits)?);
+            self.flush = Some(flush::Background::start(&self.index, span, self.limits)?);
         } else {
             flush::write(&self.index, span, &view.memtable, on_progress)?;
         }

@@ -2,6 +2,7 @@
 
 pub mod ids;
 pub mod metadata;
+pub mod stripes;
 mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,7 @@ pub struct OpenRows {
     ids: ids::Writer,
     accounts: Writers,
     dates: value_dates::Writer,
+    pub stripes: stripes::Writer,
     pub tags: tags::Writer,
 }
 
@@ -32,6 +34,7 @@ impl OpenRows {
             ids: ids::Writer::new(salt),
             accounts: Writers::default(),
             dates: value_dates::Writer::default(),
+            stripes: stripes::Writer::default(),
             tags: tags::Writer::default(),
         }
     }

@@ -8,7 +8,8 @@ use raftbank_ledger::{
 use raftbank_query::{EachAccount, Error as QueryError, Mentions, Position, Seek, Source, TagClause};
 
 use crate::postings::Reading;
-use crate::view::Scan;
+use crate::rows::stripes;
+use crate::view::{self, Part, Scan};
 use crate::{Error, View, keys, tags};
 
 impl From<Error> for QueryError {
@@ -28,10 +29,23 @@ impl View {
         span: RangeInclusive<Position>,
         is_reverse: bool,
     ) -> impl Iterator<Item = Result<Position, Error>> {
-        let (prefix, (first, last)) = (keys::metadata(self.salt, key, value), span.into_inner());
-        let (start, end) = (keys::with(&prefix, first.0), keys::with(&prefix, last.0));
-        let scan = Scan { keys: &start[..]..=&end[..], heights: first.height()..=last.height(), is_reverse };
-        self.rows(&scan).map(|row| Ok(Position(keys::suffix(&row?.0))))
+        let prefix = keys::metadata(self.salt, key, value);
+        let [first, last] = [span.start(), span.end()].map(|position| stripes::key(&prefix, position.0));
+        let scan =
+            Scan { keys: &first[..]..=&last[..], heights: span.start().height()..=span.end().height(), is_reverse };
+        self.parts(&scan).into_iter().flat_map(move |part| {
+            let striped = match part {
+                Part::Memtable(memtable) => stripes::positions(&view::read(memtable), &first, &last),
+                Part::Segment(_) => Ok(Vec::new()),
+            };
+            let mut striped = striped.map_or_else(|error| vec![Err(error)], |all| all.into_iter().map(Ok).collect());
+            if is_reverse {
+                striped.reverse();
+            }
+            // The rows of one pair are either all in a stripe, or all whole.
+            let whole = self.rows_of(part, &first, &last, is_reverse).map(|row| Ok(keys::suffix(&row?.0)));
+            striped.into_iter().chain(whole).map(|position| position.map(Position))
+        })
     }
 }
 

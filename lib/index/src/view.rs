@@ -42,7 +42,7 @@ pub(crate) enum Part<'a> {
     Memtable(&'a RwLock<Memtable>),
 }
 
-type Rows<'a> = Box<dyn Iterator<Item = Result<Row, Error>> + 'a>;
+pub(crate) type Rows<'a> = Box<dyn Iterator<Item = Result<Row, Error>> + 'a>;
 
 /// The rows that a scan reads.
 pub(crate) struct Scan<'a> {

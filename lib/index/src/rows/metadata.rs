@@ -11,13 +11,14 @@ use std::collections::{BTreeSet, HashMap};
 use raftbank_ledger::{Entry, LineKind, Operation, Outcome, Outline, RequestId};
 use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
 
-use super::KeyValue;
+use super::{KeyValue, stripes};
 use crate::keys::MetadataPrefix;
 use crate::{Error, View, keys};
 
-/// The keys and values that a block adds to `view`, which ends just before it.
-pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
+/// The rows that a block adds to `view`, which ends just before it: those of holds, and the keys of those without a value.
+pub fn rows(view: &View, block: &Outline<'_>) -> Result<(Vec<KeyValue>, Vec<stripes::Key>), Error> {
     let mut rows = Vec::new();
+    let mut bare = Vec::new();
     let prefix = |key: &str, value: &str| keys::metadata(view.salt, key, value);
     // A value is also indexed under any key.
     let prefixes_of = |(key, value)| [prefix(key, value), prefix("", value)];
@@ -52,14 +53,9 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<Vec<KeyValue>, Error> {
                 Ok(())
             })?;
         }
-        rows.extend(prefixes.iter().map(|prefix| (keys::with(prefix, position.0), Vec::new())));
+        bare.extend(prefixes.iter().map(|prefix| stripes::key(prefix, position.0)));
     }
-    Ok(rows)
-}
-
-/// Whether the indexer can do without this row: [`rows`] reads only the values of earlier ones.
-pub fn is_for_search_only((key, value): &mut KeyValue) -> bool {
-    key[0] == keys::METADATA && value.is_empty()
+    Ok((rows, bare))
 }
 
 /// The holds to which an entry attaches metadata, by placing them or by their final capture.
