@@ -88,3 +88,21 @@ fn of_several_pairs_the_rarest_supplies_the_candidates() {
         assert_eq!((found, end.examined), (vec!["o7".to_owned()], 1));
     }
 }
+
+#[test]
+fn pairs_are_found_in_order_whether_or_not_their_rows_are_flushed() {
+    for flush_requests in [8, 1 << 16] {
+        let mut chain = chain(flush_requests);
+        for block in 0..5 {
+            let order = |index| {
+                let number = (4 * block + index).to_string();
+                tagged(&format!("o{number}"), open("shop"), &[("channel", "web"), ("order", &number)])
+            };
+            chain.push(2 + block, (0..4).map(order).collect());
+        }
+        let (first, end) = page(&chain, SearchQuery { limit: 6, ..pair("channel", "web") });
+        let (rest, _) = page(&chain, SearchQuery { before: end.next, ..pair("channel", "web") });
+        assert_eq!([first, rest].concat(), Vec::from_iter((0..20).rev().map(|number| format!("o{number}"))));
+        assert_eq!(page(&chain, pair("", "17")).0, ["o17"]);
+    }
+}

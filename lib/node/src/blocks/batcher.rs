@@ -7,6 +7,7 @@ use raftbank_ledger::{Executed, Fetched, Header};
 
 use crate::action::Action;
 use crate::blocks::attestations::AttestationPacer;
+use crate::blocks::group_commit::Commit;
 use crate::blocks::pacing::{InFlight, Pace, Pacer};
 use crate::blocks::pipeline::{Pipeline, Waiters};
 use crate::blocks::queue::{Draft, Queue};
@@ -73,12 +74,15 @@ impl Batcher {
     /// Returns whether to build a block from the queue now, and opens a window if it should wait for one. `is_synced`
     /// tells whether this node's log is durable.
     pub fn is_due(&mut self, is_synced: bool, cx: &mut Context) -> bool {
+        if is_synced {
+            self.pipeline.synced(cx);
+        }
         let is_fetching = self.prefetch.as_ref().is_some_and(|prefetch| prefetch.fetched.is_none());
         if !self.has_next() || is_fetching || self.mining.is_some() || !self.pipeline.has_room(cx) {
             return false;
         }
         let in_flight = self.pipeline.oldest().zip(self.pipeline.newest()).map(|(oldest, newest)| InFlight {
-            is_synced,
+            sync_ms: newest.sync_ms.filter(|_| is_synced),
             oldest_ms: cx.since_ms(oldest.proposed_ms),
             newest_ms: cx.since_ms(newest.proposed_ms),
         });
@@ -162,16 +166,22 @@ impl Batcher {
         tickets
     }
 
-    /// Handles the commit of the last block in flight. Opens a group commit window if the `responded` clients are
-    /// likely to send more.
-    pub fn drained(&mut self, responded: usize, cx: &mut Context) {
+    /// Handles the commit of blocks that were proposed from `proposed_ms` on. If none is in flight any more, opens a group
+    /// commit window for the `responded` clients.
+    pub fn committed(&mut self, proposed_ms: u64, responded: usize, cx: &mut Context) {
         let config = cx.config();
-        let backlog = self.queue.backlog(cx.config());
+        let backlog = self.queue.backlog(config);
+        let commit =
+            Commit { at_ms: cx.now_ms(), latency_ms: cx.since_ms(proposed_ms), responded, waiting: backlog.requests };
+        self.pacer.record(commit);
+        if !self.pipeline.is_empty() {
+            return;
+        }
         let is_decided = backlog.is_full || self.prefetch.is_some() || self.mining.is_some();
         if is_decided || responded + backlog.requests < config.group_commit_requests_min {
             return self.pacer.reset();
         }
-        start_timer(self.pacer.await_clients(responded, backlog.requests, config.batch_requests_max), cx);
+        start_timer(self.pacer.await_clients(commit, config.batch_requests_max), cx);
     }
 
     pub fn window_expired(&mut self, window: u64) {

@@ -20,7 +20,7 @@ use crate::rules;
 impl Node {
     /// Applies committed records in order, and responds to the requests that waited for them.
     pub(crate) fn apply_committed(&mut self, records: &[Record]) {
-        let had_proposals = !self.batcher.pipeline.is_empty();
+        let proposed_ms = self.batcher.pipeline.oldest().map(|oldest| oldest.proposed_ms);
         let mut responded = 0;
         for record in records {
             let version = self.chain.state().members().version();
@@ -58,8 +58,9 @@ impl Node {
             self.tracker.serve_accounts(self.chain.state(), &mut self.cx);
             self.serve_reads();
         }
-        if had_proposals && self.batcher.pipeline.is_empty() {
-            self.batcher.drained(if self.leadership.may_propose() { responded } else { 0 }, &mut self.cx);
+        if let Some(proposed_ms) = proposed_ms {
+            let responded = if self.leadership.may_propose() { responded } else { 0 };
+            self.batcher.committed(proposed_ms, responded, &mut self.cx);
         }
     }
 

@@ -14,6 +14,7 @@ mod attestations;
 pub(crate) mod batcher;
 pub(crate) mod chain;
 mod commit;
+mod group_commit;
 pub(crate) mod log_writer;
 mod member_checks;
 mod pacing;

@@ -4,16 +4,15 @@
 //! **With blocks in flight**, the next one waits until the leader has synced them, and until some time has passed since
 //! the last. Blocks thus grow when the disk or the CPU is slow, and overlap when the network is.
 //!
-//! **With none in flight**, it may wait for the clients that were just served (group commit). Closed-loop clients send
-//! their next request at once, and would otherwise split into alternating groups, in blocks of half the size. Open-loop
-//! clients do not return, so that window closes as soon as all are back, and backs off exponentially after it expires.
+//! **With none in flight**, it may wait for the clients that were just served: see [`GroupCommit`]. While that pays,
+//! blocks overlap only over a slow network, because the clients of two blocks would never form one group.
 
 use std::time::Duration;
 
-/// The length of a group commit window. The runtime's timer rounds it up to a whole millisecond.
-const GROUP_COMMIT_WINDOW: Duration = Duration::from_micros(500);
-/// The most blocks between two group commit windows.
-const BACKOFF_MAX: u32 = 63;
+use super::group_commit::{Commit, GroupCommit};
+
+/// A commit that takes longer than so many of the leader's own syncs is waiting for the network.
+const SYNCS_PER_COMMIT_MAX: u64 = 4;
 /// The shortest time between two blocks in flight that are not full.
 const SPACING_MS_MIN: u64 = 2;
 /// Over a slow network, about this many blocks are spread evenly over a round trip. At the shortest spacing they would
@@ -31,8 +30,8 @@ pub(crate) struct Backlog {
 /// The blocks in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InFlight {
-    /// Whether the leader has synced them all.
-    pub is_synced: bool,
+    /// How long the leader took to sync the newest. `None` until it has synced them all.
+    pub sync_ms: Option<u64>,
     /// The age of the oldest. Under load, this is about the commit latency.
     pub oldest_ms: u64,
     /// The age of the newest.
@@ -54,6 +53,8 @@ enum Window {
     Closed,
     /// Waits until this many requests are queued.
     GroupCommit { enough: usize },
+    /// Waits for the blocks in flight to commit, so that group commit can follow.
+    Drain,
     /// Keeps the next block apart from the last.
     Spacing { is_full: bool },
     /// The next block is due.
@@ -65,10 +66,7 @@ pub(crate) struct Pacer {
     window: Window,
     /// The number of the latest window.
     number: u64,
-    /// Blocks that go without a group commit window before the next one.
-    skip: u32,
-    /// What `skip` becomes if the next such window expires.
-    backoff: u32,
+    group_commit: GroupCommit,
 }
 
 impl Pacer {
@@ -77,10 +75,15 @@ impl Pacer {
         match (self.window, in_flight) {
             (Window::Over, _) => {}
             (Window::GroupCommit { enough }, None) if requests < enough && !is_full => return Pace::Wait,
-            (Window::GroupCommit { .. }, None) => self.backoff /= 2,
+            (Window::GroupCommit { .. }, None) => self.group_commit.gathered(),
             (_, None) => {}
             (Window::Spacing { is_full: was_full }, Some(_)) if was_full || !is_full => return Pace::Wait,
-            (_, Some(InFlight { is_synced: false, .. })) if !is_full => return Pace::Wait,
+            (Window::Drain, Some(_)) | (_, Some(InFlight { sync_ms: None, .. })) if !is_full => return Pace::Wait,
+            (_, Some(InFlight { sync_ms: Some(sync_ms), oldest_ms, .. }))
+                if !is_full && !self.group_commit.is_backing_off() && oldest_ms < SYNCS_PER_COMMIT_MAX * sync_ms =>
+            {
+                return self.open(Window::Drain, Duration::from_millis(SYNCS_PER_COMMIT_MAX * sync_ms - oldest_ms));
+            }
             (_, Some(InFlight { oldest_ms, newest_ms, .. })) => {
                 let spacing_ms = if is_full { 0 } else { SPACING_MS_MIN.max(oldest_ms / BLOCKS_PER_ROUND_TRIP) };
                 // Even an empty window lets the last block's frames and write leave before the next is executed.
@@ -92,16 +95,20 @@ impl Pacer {
         Pace::Build
     }
 
-    /// Handles the commit of the last block in flight, which has served `responded` clients. Opens a group commit
-    /// window, unless those are backing off or the `waiting` requests reach the `max` that can share a block.
-    pub fn await_clients(&mut self, responded: usize, waiting: usize, max: usize) -> Pace {
+    /// Handles any commit of this leader's blocks.
+    pub fn record(&mut self, commit: Commit) {
+        self.group_commit.record(commit);
+    }
+
+    /// Follows the commit of the last block in flight. Opens a group commit window, unless those are backing off or the
+    /// waiting requests reach the `max` that can share a block.
+    pub fn await_clients(&mut self, Commit { responded, waiting, latency_ms, .. }: Commit, max: usize) -> Pace {
         self.reset();
-        if let Some(skip) = self.skip.checked_sub(1) {
-            self.skip = skip;
+        let enough = (waiting + responded).min(max);
+        if self.group_commit.is_backing_off() || enough <= waiting {
             return Pace::Build;
         }
-        let enough = (waiting + responded).min(max);
-        if enough <= waiting { Pace::Build } else { self.open(Window::GroupCommit { enough }, GROUP_COMMIT_WINDOW) }
+        self.open(Window::GroupCommit { enough }, self.group_commit.window(enough, latency_ms))
     }
 
     fn open(&mut self, window: Window, length: Duration) -> Pace {
@@ -112,7 +119,7 @@ impl Pacer {
 
     /// Returns the number of the open window.
     pub fn window(&self) -> Option<u64> {
-        matches!(self.window, Window::GroupCommit { .. } | Window::Spacing { .. }).then_some(self.number)
+        (!matches!(self.window, Window::Closed | Window::Over)).then_some(self.number)
     }
 
     /// Starts afresh, because a block was built, none is in flight any more, or leadership was lost.
@@ -125,14 +132,10 @@ impl Pacer {
         if self.window() != Some(number) {
             return;
         }
-        self.window = match self.window {
-            Window::GroupCommit { .. } => {
-                self.skip = self.backoff;
-                self.backoff = (2 * self.backoff + 1).min(BACKOFF_MAX);
-                Window::Closed
-            }
-            _ => Window::Over,
-        };
+        if matches!(self.window, Window::GroupCommit { .. } | Window::Drain) {
+            self.group_commit.back_off();
+        }
+        self.window = if matches!(self.window, Window::GroupCommit { .. }) { Window::Closed } else { Window::Over };
     }
 }
 
@@ -148,7 +151,11 @@ mod tests {
     }
 
     fn synced(oldest_ms: u64, newest_ms: u64) -> Option<InFlight> {
-        Some(InFlight { is_synced: true, oldest_ms, newest_ms })
+        Some(InFlight { sync_ms: Some(0), oldest_ms, newest_ms })
+    }
+
+    fn served(responded: usize, waiting: usize) -> Commit {
+        Commit { at_ms: 0, latency_ms: 1, responded, waiting }
     }
 
     fn open(number: u64, length_ms: u64) -> Pace {
@@ -158,9 +165,9 @@ mod tests {
     #[test]
     fn window_closes_when_all_clients_return_or_it_expires() {
         let mut pacer = Pacer::default();
-        assert_eq!(pacer.await_clients(10, 3, MAX), Pace::Open(1, GROUP_COMMIT_WINDOW));
+        assert_eq!(pacer.await_clients(served(10, 3), MAX), Pace::Open(1, Duration::from_micros(500)));
         assert_eq!([12, 13].map(|requests| pacer.pace(some(requests), None)), [Pace::Wait, Pace::Build]);
-        assert_eq!(pacer.await_clients(10, 3, MAX), Pace::Open(2, GROUP_COMMIT_WINDOW));
+        assert_eq!(pacer.await_clients(served(10, 3), MAX), Pace::Open(2, Duration::from_micros(500)));
         pacer.expire(1);
         assert_eq!(pacer.pace(some(5), None), Pace::Wait, "that was another window");
         pacer.expire(2);
@@ -170,34 +177,31 @@ mod tests {
     #[test]
     fn full_block_does_not_wait() {
         let mut pacer = Pacer::default();
-        pacer.await_clients(10, 95, 100);
+        pacer.await_clients(served(10, 95), 100);
         assert_eq!([99, 100].map(|requests| pacer.pace(some(requests), None)), [Pace::Wait, Pace::Build]);
-        assert_eq!(pacer.await_clients(10, 100, 100), Pace::Build);
+        assert_eq!(pacer.await_clients(served(10, 100), 100), Pace::Build);
     }
 
     #[test]
-    fn open_loop_backs_off_and_closed_loop_recovers() {
+    fn blocks_overlap_only_over_a_slow_network_or_while_group_commit_backs_off() {
+        let in_flight = |oldest_ms| Some(InFlight { sync_ms: Some(3), oldest_ms, newest_ms: 3 });
+        assert_eq!(Pacer::default().pace(some(5), in_flight(12)), open(1, 0), "the commit waits for the network");
+        assert_eq!(Pacer::default().pace(FULL, in_flight(3)), open(1, 0));
         let mut pacer = Pacer::default();
-        let mut windows = |blocks: usize, come_back: bool| {
-            let opens = |_: &usize| {
-                let Pace::Open(number, _) = pacer.await_clients(10, 10, MAX) else { return false };
-                if !come_back {
-                    pacer.expire(number);
-                }
-                assert_eq!(pacer.pace(some(if come_back { 20 } else { 10 }), None), Pace::Build);
-                true
-            };
-            Vec::from_iter((0..blocks).filter(opens))
-        };
-        assert_eq!(windows(256, false), [0, 1, 3, 7, 15, 31, 63, 127, 191, 255]);
-        assert_eq!(windows(70, true), Vec::from_iter(63..70));
-        assert_eq!(windows(2, false), [0, 1], "one late round is forgiven");
+        for number in 1..=2 {
+            assert_eq!(pacer.pace(some(5), in_flight(3)), open(number, 9));
+            assert_eq!(pacer.pace(some(6), in_flight(4)), Pace::Wait);
+            pacer.expire(number);
+            assert_eq!(pacer.pace(some(6), in_flight(12)), Pace::Build);
+            pacer.reset();
+        }
+        assert_eq!(pacer.pace(some(5), in_flight(3)), open(3, 0), "two waits were in vain");
     }
 
     #[test]
     fn block_waits_for_the_sync_and_the_spacing_unless_it_is_full() {
         let mut pacer = Pacer::default();
-        let unsynced = Some(InFlight { is_synced: false, oldest_ms: 50, newest_ms: 50 });
+        let unsynced = Some(InFlight { sync_ms: None, oldest_ms: 50, newest_ms: 50 });
         assert_eq!(pacer.pace(some(5), unsynced), Pace::Wait);
         assert_eq!(pacer.pace(some(5), synced(0, 0)), open(1, SPACING_MS_MIN));
         assert_eq!(pacer.pace(some(6), synced(1, 1)), Pace::Wait);

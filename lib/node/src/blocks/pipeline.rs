@@ -43,6 +43,8 @@ pub(crate) struct Proposal {
     /// The size of the encoded block.
     pub bytes: usize,
     pub proposed_ms: u64,
+    /// How long this node took to sync it, if it was the newest then.
+    pub sync_ms: Option<u64>,
     /// Whether no block may follow before this one commits.
     pub is_exclusive: bool,
     pub waiters: Waiters,
@@ -68,6 +70,13 @@ impl Pipeline {
 
     pub fn newest(&self) -> Option<&Proposal> {
         self.0.back()
+    }
+
+    /// Notes that this node's log is durable.
+    pub fn synced(&mut self, cx: &Context) {
+        if let Some(newest) = self.0.back_mut() {
+            newest.sync_ms.get_or_insert(cx.since_ms(newest.proposed_ms));
+        }
     }
 
     /// Returns whether another block may be proposed now.
