@@ -8,7 +8,8 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{AssetsBody, BlockBody, RequestBody, StatusBody};
-use raftbank_client::{NodeClient, check_height};
+use raftbank_client::ledger::{Entry, Outcome};
+use raftbank_client::{ApiError, Calendar, NodeClient, check_height};
 use raftbank_frontend::payment::{PaymentSummaryBody, RequestWithPayment, Summary, retain_lines_of};
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::{Ref, RefOr, Schema};
@@ -126,7 +127,8 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Response, Problem> {
     let (shown, progress) = shown(&caller, &id).await?;
     let client = caller.client();
-    let (row, calendar) = tokio::try_join!(Box::pin(client.resolved(&shown.found)), client.calendar())?;
+    let (row, calendar) =
+        tokio::try_join!(Box::pin(client.resolved(&shown.found)), calendar_for(&client, &shown.found.entry))?;
     let mut lines = visible_lines(&caller, &row);
     retain_lines_of(&id, &row.entry.request.id, &mut lines);
     let summary = Summary::of(&row.entry, &lines, &progress, calendar.today());
@@ -135,6 +137,17 @@ async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Res
     let lines = if is_refused { row.lines() } else { Vec::new() };
     caller.token.rights.redact_request(&mut body.request, caller.wrote(&shown.found), &lines);
     Ok(json(&body, None))
+}
+
+/// Spares most lookups a round trip: a payment's day is in the chain, and no zone makes yesterday a future day.
+async fn calendar_for(client: &NodeClient, entry: &Entry) -> Result<Calendar, ApiError> {
+    let utc = Calendar::default();
+    let is_payment = entry.outcome == Outcome::Committed && entry.request.operation.moves_money();
+    if is_payment && entry.request.date.is_none_or(|date| date < utc.today()) {
+        Ok(utc)
+    } else {
+        client.calendar().await
+    }
 }
 
 /// Describes [`RequestWithPayment`] as the released schema with one more field, so that generated types keep their names.
