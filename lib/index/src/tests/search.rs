@@ -94,8 +94,8 @@ fn pairs_are_found_in_order_whether_or_not_their_rows_are_flushed() {
     for flush_requests in [8, 1 << 16] {
         let mut chain = chain(flush_requests);
         for block in 0..5 {
-            let order = |index| {
-                let number = (4 * block + index).to_string();
+            let order = |index: u64| {
+                let number = format!("{}", 4 * block + index);
                 tagged(&format!("o{number}"), open("shop"), &[("channel", "web"), ("order", &number)])
             };
             chain.push(2 + block, (0..4).map(order).collect());
