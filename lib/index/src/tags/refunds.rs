@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_ledger::{Changes, Entry, Operation, Original, Pending, RefundBalance, RequestId, Returned, State};
+use raftbank_ledger::{Changes, Entry, Original, Pending, RefundBalance, RequestId, Returned, State};
 use raftbank_query::{Position, Tags, is_refunded_in_full};
 
 use super::{Words, find};
@@ -15,21 +15,14 @@ const HOLDS_MAX: usize = 4;
 pub(super) fn tag(view: &View, changes: &Changes, state: &State, words: &mut Words) -> Result<(), Error> {
     let (ledger, mut done) = (Lookups { view, state }, BTreeSet::new());
     for (id, total) in changes.refunds().filter(|(_, total)| total.is_refunded()) {
-        let mut tag_request = |id: &RequestId| -> Result<Option<Entry>, Error> {
-            if done.contains(id) {
-                return Ok(None);
-            }
-            let (position, entry) = find(view, id)?;
-            words.set(position, ledger.tags(&entry, position.height())?.bits());
-            done.extend(entry.ids().cloned());
-            Ok(Some(entry))
-        };
-        let may_be_hold = tag_request(id)?.is_none_or(|entry| {
-            entry.request.id != *id || matches!(entry.request.operation, Operation::Pending { .. })
-        });
         // The refunds of a hold also show on its final capture.
-        if may_be_hold && let Some(capture) = ledger.hold(id)?.and_then(|hold| hold.ended_by) {
-            tag_request(&capture)?;
+        let capture = ledger.hold(id)?.and_then(|hold| hold.ended_by);
+        for id in [id].into_iter().chain(&capture) {
+            if !done.contains(id) {
+                let (position, entry) = find(view, id)?;
+                words.set(position, ledger.tags(&entry, position.height())?.bits());
+                done.extend(entry.ids().cloned());
+            }
         }
         if let Some(covered) = &total.covered {
             let before = view.refund_total(id, 0..=view.height().saturating_sub(1))?.and_then(|total| total.covered);

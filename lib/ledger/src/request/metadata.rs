@@ -4,8 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use smol_str::SmolStr;
-
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8, utf8};
 
 /// Maximum number of pairs.
@@ -17,10 +15,7 @@ pub const METADATA_VALUE_BYTES_MAX: usize = 512;
 
 /// Pairs of text, sorted by key. One word in size, so that requests without any stay small.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Metadata(Option<Arc<Vec<Pair>>>);
-
-/// Each node decodes a request several times, and most keys and values are short enough to need no allocation.
-type Pair = (SmolStr, SmolStr);
+pub struct Metadata(Option<Arc<BTreeMap<String, String>>>);
 
 impl Metadata {
     /// Checks and sorts the pairs. A key has no control character, and no `=` or `:`, which end it in a search.
@@ -28,15 +23,32 @@ impl Metadata {
     /// # Errors
     /// Too many pairs, a key that is invalid or repeated, or a value that is too long.
     pub fn new<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Result<Self, DecodeError> {
-        let mut all = Vec::new();
+        let invalid = |why: String| Err(DecodeError::field("metadata", why));
+        let mut all = BTreeMap::new();
         for (key, value) in pairs {
-            insert(&mut all, &key.into(), &value.into())?;
+            let key: String = key.into();
+            let value: String = value.into();
+            if all.len() == METADATA_PAIRS_MAX {
+                return invalid(format!("at most {METADATA_PAIRS_MAX} pairs are allowed"));
+            }
+            if !(1..=METADATA_KEY_BYTES_MAX).contains(&key.len()) {
+                return invalid(format!("a key has {} bytes; 1 to {METADATA_KEY_BYTES_MAX} are allowed", key.len()));
+            }
+            if key.contains(|c: char| c.is_control() || c == '=' || c == ':') {
+                return invalid(format!("the key {key:?} contains '=', ':' or a control character"));
+            }
+            if value.len() > METADATA_VALUE_BYTES_MAX {
+                let found = value.len();
+                return invalid(format!(
+                    "the value of {key:?} has {found} bytes; at most {METADATA_VALUE_BYTES_MAX} are allowed"
+                ));
+            }
+            if all.contains_key(&key) {
+                return invalid(format!("the key {key:?} is given twice"));
+            }
+            all.insert(key, value);
         }
-        Ok(Self::of_sorted(all))
-    }
-
-    fn of_sorted(all: Vec<Pair>) -> Self {
-        Self((!all.is_empty()).then(|| Arc::new(all)))
+        Ok(Self((!all.is_empty()).then(|| Arc::new(all))))
     }
 
     /// True if there is no pair.
@@ -52,13 +64,13 @@ impl Metadata {
     /// The pairs that a report shows for a line: its request's and the inherited ones. They are not checked and may
     /// exceed the limits of one request.
     pub fn merged<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Self {
-        let all: BTreeMap<String, String> = pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
-        Self::of_sorted(all.into_iter().map(|(key, value)| (key.into(), value.into())).collect())
+        let all = BTreeMap::from_iter(pairs.into_iter().map(|(key, value)| (key.into(), value.into())));
+        Self((!all.is_empty()).then(|| Arc::new(all)))
     }
 
     /// The value of a key.
     pub fn get(&self, key: &str) -> Option<&str> {
-        self.iter().find(|(other, _)| *other == key).map(|(_, value)| value)
+        self.0.as_ref()?.get(key).map(String::as_str)
     }
 
     /// Canonical bytes; empty if there are no pairs.
@@ -74,43 +86,14 @@ impl Metadata {
 
     /// Reads at least one pair.
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let count = reader.u8("metadata")?;
-        let mut all = Vec::with_capacity(count.into());
-        let mut is_sorted = true;
-        for _ in 0..count {
+        let mut pairs = Vec::new();
+        for _ in 0..reader.u8("metadata")? {
             let key = reader.text8("metadata key")?;
-            let value = utf8(reader.bytes16(METADATA_VALUE_BYTES_MAX, "metadata value")?, "metadata value")?;
-            is_sorted &= all.last().is_none_or(|(last, _): &Pair| last.as_str() < key);
-            insert(&mut all, key, value)?;
+            pairs.push((key, utf8(reader.bytes16(METADATA_VALUE_BYTES_MAX, "metadata value")?, "metadata value")?));
         }
-        if all.is_empty() || !is_sorted {
+        if pairs.is_empty() || !pairs.is_sorted_by_key(|(key, _)| *key) {
             return Err(DecodeError::field("metadata", "the pairs are missing or not sorted by key"));
         }
-        Ok(Self::of_sorted(all))
+        Self::new(pairs)
     }
-}
-
-/// Checks a pair, and puts it in its place among the sorted ones.
-fn insert(all: &mut Vec<Pair>, key: &str, value: &str) -> Result<(), DecodeError> {
-    let invalid = |why: String| Err(DecodeError::field("metadata", why));
-    if all.len() == METADATA_PAIRS_MAX {
-        return invalid(format!("at most {METADATA_PAIRS_MAX} pairs are allowed"));
-    }
-    if !(1..=METADATA_KEY_BYTES_MAX).contains(&key.len()) {
-        return invalid(format!("a key has {} bytes; 1 to {METADATA_KEY_BYTES_MAX} are allowed", key.len()));
-    }
-    if key.contains(|c: char| c.is_control() || c == '=' || c == ':') {
-        return invalid(format!("the key {key:?} contains '=', ':' or a control character"));
-    }
-    if value.len() > METADATA_VALUE_BYTES_MAX {
-        let found = value.len();
-        return invalid(format!(
-            "the value of {key:?} has {found} bytes; at most {METADATA_VALUE_BYTES_MAX} are allowed"
-        ));
-    }
-    let Err(at) = all.binary_search_by(|(other, _)| other.as_str().cmp(key)) else {
-        return invalid(format!("the key {key:?} is given twice"));
-    };
-    all.insert(at, (key.into(), value.into()));
-    Ok(())
 }
