@@ -47,7 +47,7 @@ impl Tour {
             Operation::Credit { account: account("alice"), amount: amount(100), memo: String::new() },
         )
         .await?;
-        self.say("opened alice and bob, credited alice with 100");
+        self.say("opened alice and bob, deposited 100 for alice");
         let other = nodes.iter().find(|node| *node != leader).cloned().unwrap_or_default();
         let first = self.committed(&other, "rent", transfer(30)).await?;
         self.say(&format!("alice -> bob 30, sent to {other}, committed at height {}, index {}", first.0, first.1));

@@ -76,8 +76,8 @@ pub struct SearchResults {
 /// A request that a search has found.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct SearchHit {
-    /// The request. Its `date` is its value date or, if it moved no money, its block's day. If some of its steps or legs concern only other tokens' accounts, a `spend`
-    /// token gets its own, and other tokens get none.
+    /// The request. Its `date` is its value date or, if it moved no money, its block's day. If some of its steps or
+    /// legs concern only other tokens' accounts, a `spend` token gets its own, and other tokens get none.
     #[serde(flatten)]
     pub entry: EntryBody,
     /// Height of its block.

@@ -38,10 +38,6 @@ impl Endpoint {
         let path = format!("{}/add-checkpoint", prefix.strip_suffix("/add-checkpoint").unwrap_or(prefix));
         Ok(Self { is_https, host, port, authority: authority.to_string(), path })
     }
-
-    pub(crate) fn is_https(&self) -> bool {
-        self.is_https
-    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Capturing and voiding a hold. A capture or an approval is reviewed first, and moves exactly the amount that the review showed.
+//! Capturing and voiding a hold. A capture or an approval is reviewed first, and moves exactly the amount that the
+//! review showed.
 
 use std::sync::Arc;
 

@@ -72,7 +72,7 @@ impl Setup {
             return Err(invalid(SUBMISSION_KEY, &config.submission_key, why));
         }
         let submission_key = read_submission_key(&config.submission_key, &keys)?;
-        let authorities = witnesses.iter().any(|witness| witness.endpoint.is_https()).then_some(&*config.ca_file);
+        let authorities = witnesses.iter().any(|witness| witness.endpoint.is_https).then_some(&*config.ca_file);
         let tls = client_config(authorities).map_err(|error| invalid("witness.ca_file", &config.ca_file, error))?;
         let (interval, timeout) = (Duration::from_millis(config.interval_ms), Duration::from_millis(config.timeout_ms));
         let pause = Duration::from_millis(config.pause_ms());

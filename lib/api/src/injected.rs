@@ -6,12 +6,11 @@ use crate::{FailKind, Finding, LinkReply, PartitionReply, codes, printable};
 pub const CHECK: &str = "relay.faults";
 
 /// The error codes that a network fault can cause.
-const NETWORK_ERROR_CODES: [&str; 8] = [
+const NETWORK_ERROR_CODES: [&str; 7] = [
     codes::NO_LEADER,
     codes::TIMEOUT,
     codes::OUTCOME_UNKNOWN,
     codes::NO_CHECKPOINT,
-    "keys_incomplete",
     codes::MEMBER_UNREACHABLE,
     codes::MEMBER_BEHIND,
     codes::NOT_TAKEN_OVER,

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::group_commit::{Commit, GroupCommit};
 
-/// A commit that takes longer than so many of the leader's own syncs is waiting for the network.
+/// A commit that takes longer than this many of the leader's own syncs is network-bound.
 const SYNCS_PER_COMMIT_MAX: u64 = 4;
 /// The shortest time between two blocks in flight that are not full.
 const SPACING_MS_MIN: u64 = 2;
