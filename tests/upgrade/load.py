@@ -67,6 +67,15 @@ class Load:
             self.cluster.wait_until_serving(node)
         self.progress()
 
+    def roll(self, programs: Path) -> None:
+        """Restarts every process with this build. Both versions lead, and each one's relay serves the other's nodes."""
+        for name in [*self.cluster.nodes, "relay", GATEWAY]:
+            self.restart(name, programs)
+            for leader in ("n1", "n3") if name == "n2" else ():
+                # Leadership transfer fails while the target lags, which under load it may.
+                wait_for(f"{leader} to lead", lambda node=leader: self.cluster.bankctl("lead", node).returncode == 0)
+                self.progress()
+
     def finish(self) -> int:
         """Stops the clients and checks that each transfer was executed exactly once. Returns their number."""
         self.stopping.set()

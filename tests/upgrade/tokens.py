@@ -22,16 +22,6 @@ accounts = [{{ name = "source", balance = 1000000 }}, {{ name = "sink" }}]
 """
 
 
-def roll(cluster: Cluster, load: Load, programs: Path, order: list[str]) -> None:
-    """Restarts each process with this build. While the nodes are mixed, both versions lead."""
-    for name in order:
-        load.restart(name, programs)
-        for leader in ("n1", "n3") if name == "n2" else ():
-            # Leadership transfer fails while the target lags, which under load it may.
-            wait_for(f"{leader} to lead", lambda leader=leader: cluster.bankctl("lead", leader).returncode == 0)
-            load.progress()
-
-
 def status(cluster: Cluster, token: str) -> int:
     """The new gateway's answer to a read with this token."""
     connection = cluster.connect()
@@ -72,7 +62,7 @@ def import_tokens(cluster: Cluster, load: Load, old: Path, new: Path, token: str
 
 
 def main(old: Path, new: Path) -> None:
-    """The order makes each version's relay serve the other's nodes."""
+    """Runs it on both engines."""
     for engine in ("raft", "paxos"):
         with tempfile.TemporaryDirectory(prefix="rb") as directory, Cluster(Path(directory), old) as cluster:
             cluster.create(GENESIS.format(engine=engine))
@@ -81,7 +71,7 @@ def main(old: Path, new: Path) -> None:
             cluster.start(GATEWAY)
             load = Load(cluster, old, token, pause_s=0.1)
             for programs in (new, old, new):
-                roll(cluster, load, programs, [*cluster.nodes, "relay", GATEWAY])
+                load.roll(programs)
             import_tokens(cluster, load, old, new, token)
             transfers = load.finish()
             expect(len({cluster.ctl("verify", at=node)["head"] for node in cluster.nodes}), 1, "different heads")

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # A cluster that the older package (--old, from 0.5.0 on) has set up from bundles is upgraded under load with nobody to
-# answer dpkg. One host goes back on its own data, and forward again.
+# answer dpkg. Every host goes back on its own data, and forward again.
 
 old_cluster_is_installed() {
   local name
@@ -23,9 +23,13 @@ keeps_configuration() {
 # dpkg asks only about conffiles.
 has_no_conffiles() { refused dpkg-deb -I "$STAGE/deb/new.deb" conffiles 2>/dev/null; }
 rolls_back_in_place() {
-  apt_install n2 --allow-downgrades /mnt/deb/old.deb && until_true all_serve &&
-    on n2 test "/proc/$(property n2 raftbankd MainPID)/exe" -ef /usr/bin/raftbankd
+  local name
+  for name in $NODES; do
+    apt_install "$name" --allow-downgrades /mnt/deb/old.deb && until_true all_serve &&
+      on "$name" test "/proc/$(property "$name" raftbankd MainPID)/exe" -ef /usr/bin/raftbankd || return 1
+  done
 }
+others_go_forward_again() { upgrade_one n1 && until_true all_serve && upgrade_one n3 && until_true all_serve; }
 doctor_finds_an_unfinished_upgrade() {
   local unit
   quietly on n2 dpkg --unpack /mnt/deb/new.deb || return 1
@@ -53,7 +57,8 @@ unattended_suite() {
   must "its gateway serves" released_gateway_starts
   must "a rolling upgrade under load changes no file" keeps_configuration with_http_load unattended rolling_upgrade
   check "the gateway was upgraded with its host" gateway_runs_the_new_program
-  must "nor does a rollback" keeps_configuration under_load rolls_back_in_place
+  must "nor does a rollback" keeps_configuration with_http_load back under_load rolls_back_in_place
+  must "two hosts go forward again" under_load others_go_forward_again
   check "doctor finds the programs that an unfinished upgrade leaves running" doctor_finds_an_unfinished_upgrade
   must "its remedy finishes the upgrade" keeps_configuration quietly on n2 dpkg --configure -a </dev/null
   check "doctor is content" until_true doctor_is_content
