@@ -179,7 +179,7 @@ def real_ledgers(bench: Bench) -> None:
 
 
 def real_ledger(bench: Bench, payments: int) -> None:
-    """Both builds get the same directory, which the new one then upgrades."""
+    """Both builds get the same directory, which each raises to its highest feature level."""
     options = bench.options
     clusters = {"new": bench.cluster("new", fresh=True)}
     shape = ["--payments", payments, "--accounts", options.accounts, "--hot", "--level", real.OLD_LEVEL]
@@ -192,7 +192,7 @@ def real_ledger(bench: Bench, payments: int) -> None:
         stack.enter_context(patch.dict(os.environ, RAFTBANKD_STORAGE__SCRUB_MIB_PER_S="1000"))
         for cluster in clusters.values():
             stack.enter_context(cluster)
-        real.settle(clusters["new"])
+            real.settle(cluster)
         figures = {name: real.sizes(cluster, payments) for name, cluster in clusters.items()}
         bench.note(payments, figures | {"payments": payments, "turnover_s": real.turnovers(clusters["new"])})
         for key, measure in real.MEASURES.items():

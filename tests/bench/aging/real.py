@@ -14,7 +14,7 @@ from .queries import SUBJECT
 from .reports import GROUPS
 
 # The newest feature level that the last release can open.
-OLD_LEVEL = 4
+OLD_LEVEL = 5
 
 
 def settle(cluster: Cluster) -> None:
