@@ -56,8 +56,8 @@ impl Totals {
         if block.header.height != expected && self.broken.is_none() {
             self.broken = Some(format!("found block {} where block {expected} was expected", block.header.height));
         }
+        self.books.apply(block);
         if committed {
-            self.books.apply(block);
             self.blocks += 1;
         } else {
             self.uncommitted += 1;
@@ -91,7 +91,7 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
             let Some(item) = item else { continue };
             side_totals[at].add(&item.block, item.committed);
             if has_branches {
-                branches[at].push(&item).map_err(one_sided::no_room)?;
+                branches[at].push(&item, &side_totals[at].books).map_err(one_sided::no_room)?;
             }
         }
         let compared = side_totals[0].blocks.max(side_totals[1].blocks);
@@ -175,7 +175,8 @@ impl DiffReport<'_> {
         } else {
             output.text += &format!("{}\n", self.text());
         }
-        one_sided::list(output, is_json, self.names, branches).await?;
+        let books = self.side_totals.each_ref().map(|totals| &totals.books);
+        one_sided::list(output, is_json, self.names, books, branches).await?;
         if is_json {
             output.end_object(self.json());
         }

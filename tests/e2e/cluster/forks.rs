@@ -16,8 +16,14 @@ fn pay(cluster: &Cluster, id: &str, amount: &str) {
     cluster.ctl(0).text(&["transfer", "a0", "a1", amount, "--id", id]).unwrap();
 }
 
-/// Forks n1 and n2 from n3, and returns the height of the last common block.
-async fn fork(cluster: &mut Cluster, new_payments: &[(&str, &str)]) -> u64 {
+fn pay_three(cluster: &Cluster) {
+    for (id, amount) in [("lost", "10"), ("both", "20"), ("reused", "30")] {
+        pay(cluster, id, amount);
+    }
+}
+
+/// Forks n1 and n2 from n3, which alone keeps what `forgotten` writes. Returns the height of the last common block.
+async fn fork(cluster: &mut Cluster, forgotten: impl FnOnce(&Cluster), new_payments: &[(&str, &str)]) -> u64 {
     pay(cluster, "common", "1");
     let common = cluster.converged().await.unwrap().height;
     for (node, image) in IMAGES.into_iter().enumerate() {
@@ -26,9 +32,7 @@ async fn fork(cluster: &mut Cluster, new_payments: &[(&str, &str)]) -> u64 {
         cluster.start_node(node).unwrap();
         cluster.converged().await.unwrap();
     }
-    for (id, amount) in [("lost", "10"), ("both", "20"), ("reused", "30")] {
-        pay(cluster, id, amount);
-    }
+    forgotten(cluster);
     cluster.converged().await.unwrap();
     cluster.stop_node(2).await.unwrap();
     (0..2).for_each(|node| cluster.kill_node(node).unwrap());
@@ -48,7 +52,7 @@ async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     let gateway = Gateway::start_beside(&cluster, 2, false).await.unwrap();
     let token = gateway.token(&["add", "app", "--role", "read"]).unwrap();
-    let common = fork(&mut cluster, &[("both", "20"), ("reused", "31"), ("new", "40")]).await;
+    let common = fork(&mut cluster, pay_three, &[("both", "20"), ("reused", "31"), ("new", "40")]).await;
     cluster.start_node(2).unwrap();
     for node in 0..3 {
         let message = finding(&cluster.node(node), "cluster.forked").await.message;
@@ -117,11 +121,37 @@ async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
 #[ignore = "slow"]
 async fn diff_lists_the_lost_payments_before_the_reverted_quorum_has_paid() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
-    fork(&mut cluster, &[]).await;
+    fork(&mut cluster, pay_three, &[]).await;
     cluster.start_node(2).unwrap();
     finding(&cluster.node(2), "cluster.forked").await;
     let sides = [cluster.socket(0), cluster.socket(2)].map(|side| side.display().to_string());
     let (exit_code, diff) = cluster.ctl(0).object(&["diff", &sides[0], &sides[1]]).unwrap();
     let ids = Vec::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]));
     assert_eq!((exit_code, json!(ids)), (6, json!(["lost", "both", "reused"])));
+}
+
+#[tokio::test]
+async fn diff_lists_equal_requests_that_moved_different_amounts() {
+    let write = |cluster: &Cluster, amount: u64| {
+        let script = format!(
+            "open shop --id shop\nhold a0 shop {amount} --id hold\ncapture hold --id capture\nsweep shop a1 --id sweep\n\
+             refund sweep --id refund\nhold a0 a1 3 --id same\ncapture same --id same-capture"
+        );
+        for line in script.lines() {
+            cluster.ctl(0).text(&Vec::from_iter(line.split(' '))).unwrap();
+        }
+    };
+    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    fork(&mut cluster, |cluster| write(cluster, 40), &[]).await;
+    write(&cluster, 10);
+
+    let sides = [cluster.socket(0), cluster.data(2)].map(|side| side.display().to_string());
+    let command = ["diff", &sides[0], &sides[1]];
+    let (_, diff) = cluster.ctl(0).object(&command).unwrap();
+    let ids = Vec::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]));
+    assert_eq!(ids, ["hold", "capture", "sweep", "refund"].repeat(2));
+    let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
+    for row in ["all of hold; a0 -> shop  40  id capture", "shop -> a1  40  id sweep", "shop -> a1  10  id sweep"] {
+        assert!(text.contains(row), "{text}");
+    }
 }

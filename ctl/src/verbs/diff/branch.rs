@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 
-use raftbank_ledger::{Block, Entry, Hash, Outcome};
+use raftbank_ledger::{Block, Books, Entry, Hash, Movement, Operation, Outcome, movements};
 use tempfile::SpooledTempFile;
 
 use super::side::SideBlock;
@@ -23,17 +23,18 @@ pub struct Requests(HashMap<Fingerprint, Option<Fingerprint>>);
 pub enum Counterpart {
     /// Nothing, so the request can be sent again as it is.
     Missing,
-    /// The same request, committed.
+    /// The same request, which has moved the same money.
     Same,
-    /// Another request, or a refusal. Either has used up the id.
+    /// Another request, other amounts, or a refusal. Each has used up the id.
     Different,
 }
 
 impl Requests {
-    pub fn counterpart(&self, entry: &Entry) -> Counterpart {
+    /// `books` are those of the entry's own side.
+    pub fn counterpart(&self, entry: &Entry, books: &Books) -> Counterpart {
         match self.0.get(&id_of(entry)) {
             None => Counterpart::Missing,
-            Some(content) if *content == content_of(entry) => Counterpart::Same,
+            Some(content) if *content == content_of(entry, books) => Counterpart::Same,
             Some(_) => Counterpart::Different,
         }
     }
@@ -47,8 +48,21 @@ fn id_of(entry: &Entry) -> Fingerprint {
     fingerprint(entry.request.id.as_str().as_bytes())
 }
 
-fn content_of(entry: &Entry) -> Option<Fingerprint> {
-    (entry.outcome == Outcome::Committed).then(|| fingerprint(entry.request.digest().0.as_slice()))
+/// The digest alone would not do: a draw, or a capture or refund without an amount, moves what its side has.
+fn content_of(Entry { request, outcome }: &Entry, books: &Books) -> Option<Fingerprint> {
+    let content = || [request.digest().0.as_slice(), money_moved(&request.operation, books).as_bytes()].concat();
+    (*outcome == Outcome::Committed).then(|| fingerprint(&content()))
+}
+
+/// Describes the movements of a committed operation. `books` must include its block.
+pub fn money_moved(operation: &Operation, books: &Books) -> String {
+    let hold = match operation {
+        Operation::Post { pending, .. } => books.pendings().get(pending),
+        _ => None,
+    };
+    let mut lines = Vec::new();
+    movements(operation, hold, |Movement { from, to, amount, .. }| lines.push(format!("{from} -> {to}  {amount}")));
+    lines.join("; ")
 }
 
 /// Collects a branch.
@@ -64,8 +78,8 @@ impl Branch {
         Self { spool: BufWriter::new(spool), blocks: 0, requests: Requests::default() }
     }
 
-    pub fn push(&mut self, SideBlock { block, committed }: &SideBlock) -> io::Result<()> {
-        self.requests.0.extend(block.entries.iter().map(|entry| (id_of(entry), content_of(entry))));
+    pub fn push(&mut self, SideBlock { block, committed }: &SideBlock, books: &Books) -> io::Result<()> {
+        self.requests.0.extend(block.entries.iter().map(|entry| (id_of(entry), content_of(entry, books))));
         self.blocks += 1;
         let bytes = block.encode();
         self.spool.write_all(&[u8::from(*committed)])?;

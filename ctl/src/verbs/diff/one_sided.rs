@@ -2,13 +2,14 @@
 
 use std::io;
 
+use raftbank_api::settings::REVOKED_PREFIX;
 use raftbank_client::when;
 use raftbank_frontend::words::counted;
-use raftbank_ledger::{Entry, Outcome};
+use raftbank_ledger::{Books, Entry, Operation, Outcome};
 use raftbank_proofs::entry_json;
 use serde_json::{Value, json};
 
-use super::branch::{Branch, Counterpart};
+use super::branch::{Branch, Counterpart, money_moved};
 use super::side::SideBlock;
 use crate::describe;
 use crate::failure::Failure;
@@ -19,6 +20,7 @@ pub async fn list(
     output: &mut ReportOutput,
     is_json: bool,
     names: [&str; 2],
+    books: [&Books; 2],
     branches: [Branch; 2],
 ) -> Result<(), Failure> {
     let [left, right] = branches;
@@ -34,7 +36,7 @@ pub async fn list(
         for block in blocks {
             let block = block.map_err(no_room)?;
             for entry in block.block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
-                let is_id_used = match other.counterpart(entry) {
+                let is_id_used = match other.counterpart(entry, books[side]) {
                     Counterpart::Same => continue,
                     Counterpart::Missing => false,
                     Counterpart::Different => true,
@@ -43,7 +45,7 @@ pub async fn list(
                 if is_json {
                     output.item(row_json(side, &block, entry, is_id_used));
                 } else {
-                    output.text += &row_text(&block, entry, is_id_used);
+                    output.text += &row_text(&block, entry, books[side], is_id_used);
                 }
             }
             if !output.advance((0, 0)).await {
@@ -64,13 +66,18 @@ fn row_json(side: usize, SideBlock { block, committed }: &SideBlock, entry: &Ent
     })
 }
 
-fn row_text(SideBlock { block, committed }: &SideBlock, Entry { request, .. }: &Entry, is_id_used: bool) -> String {
+fn row_text(
+    SideBlock { block, committed }: &SideBlock,
+    Entry { request, .. }: &Entry,
+    books: &Books,
+    is_id_used: bool,
+) -> String {
     let mut text = format!(
         "  block {}  {}  {}  {}  id {}",
         block.header.height,
         when::local(block.header.time_ms),
         command(request.verb()),
-        describe::about(&request.operation).join("; "),
+        arguments(&request.operation, books),
         request.id
     );
     if is_id_used {
@@ -80,6 +87,18 @@ fn row_text(SideBlock { block, committed }: &SideBlock, Entry { request, .. }: &
         text += "  (not known to be committed)";
     }
     text + "\n"
+}
+
+/// The retired side answers no lookup, so a row must have all that is needed to repeat it.
+fn arguments(operation: &Operation, books: &Books) -> String {
+    let about = describe::about(operation).join("; ");
+    match operation {
+        Operation::Post { .. } => format!("{about}; {}", money_moved(operation, books)),
+        Operation::Put { key, value } if key.starts_with(REVOKED_PREFIX.as_bytes()) => {
+            format!("revokes a secret of the token {:?}", String::from_utf8_lossy(value))
+        }
+        _ => about,
+    }
 }
 
 /// The command that repeats a request. The ledger records the released names.
