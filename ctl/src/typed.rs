@@ -32,7 +32,26 @@ impl Moment {
     pub fn on(&self, calendar: &Calendar) -> When {
         match self.in_utc {
             When::Day(_) => calendar.when(&self.text).unwrap_or(self.in_utc),
-            other => other,
+            When::Time(time_ms) => {
+                self.warn_of_other_zone(time_ms, calendar);
+                self.in_utc
+            }
+            When::Height(_) => self.in_utc,
+        }
+    }
+
+    /// A time without a zone is this machine's, whereas dates and the web UI's times are the ledger's.
+    fn warn_of_other_zone(&self, time_ms: u64, calendar: &Calendar) {
+        let Some(zone) = calendar.time_zone() else { return };
+        // This does not parse if the time is relative, or names another zone.
+        let in_zone = format!("{} {zone}", self.text);
+        if when::when(&in_zone).is_ok_and(|there| there != self.in_utc) {
+            note(&format!(
+                "warning: {:?} is read in this machine's zone, and so is {} in the ledger's; for the ledger's clock, \
+                 write {in_zone:?}",
+                self.text,
+                calendar.time(time_ms)
+            ));
         }
     }
 }
