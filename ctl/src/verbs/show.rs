@@ -66,8 +66,9 @@ fn text_of(shown: &Shown, summary: &Summary, day: Day, inherited: &[String]) -> 
     if let Some(Returned { amount, parts, .. }) = returned {
         lines.push(format!("refunds  {}", refund_sentence(summary, |money| money.to_string())));
         // With several steps, a refund's total also has the fees, which the payers did not get.
-        let of_all = if refundable.len() > 1 && request.operation.has_steps() { " over all steps" } else { "" };
-        lines.extend(parts.iter().map(|(id, amount)| format!("         {amount}{of_all} by {id}")));
+        let has_several = refundable.len() > 1 && request.operation.has_steps();
+        let of_all = |amount: &str| if has_several && amount != "all" { " over all steps" } else { "" };
+        lines.extend(parts.iter().map(|(id, amount)| format!("         {amount}{} by {id}", of_all(amount))));
         // A linked transfer that was refunded in full needs no details.
         if amount != "all" && request.operation.has_steps() {
             lines.extend(refundable.iter().map(|RefundablePart { step, from, to, amount, refunded, .. }| {

@@ -27,6 +27,12 @@ async fn refunded_sale_has_one_amount_in_every_interface() {
     let token = market.token("fees", "--role read --account fees");
     let narrow = market.gateway.ask(&token, "GET /v1/requests/capture-17", &[], None).unwrap().json;
     assert_eq!(narrow["payment"]["amounts"], json!([{ "asset": "EUR", "amount": "120.00", "refunded": "120.00" }]));
+
+    std::fs::write(ctl.file("legs.csv"), "world:EUR,fees,1.00\nworld:EUR,fees,2.00\n").unwrap();
+    ctl.text(&["linked", "legs.csv", "--id", "legs"]).unwrap();
+    ctl.text(&["refund", "legs", "--id", "legs-back"]).unwrap();
+    let shown = ctl.text(&["show", "legs"]).unwrap();
+    assert!(shown.contains(" all by legs-back"), "{shown}");
 }
 
 #[tokio::test]
