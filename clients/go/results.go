@@ -63,7 +63,7 @@ type Account struct {
 // Balance is the current state of an account.
 type Balance struct {
 	Account
-	// Available is what it can pay now.
+	// Available is what it can pay now, unless it is Frozen.
 	Available Amount `json:"available"`
 	// Held is what holds reserve of it.
 	Held     Amount            `json:"held"`

@@ -89,7 +89,7 @@ class Account(_AccountFields):
 @dataclass(frozen=True)
 class _BalanceFields(_AccountFields):
     held: Decimal = Decimal(0)  # reserved by open holds
-    available: Decimal = Decimal(0)  # the amount that can be spent
+    available: Decimal = Decimal(0)  # the amount that can be spent, unless the account is `frozen`
     frozen: bool = False
     metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
 

@@ -32,7 +32,7 @@ bodies! {
         account: AccountBody,
         /// The part of the balance reserved by holds.
         held: String,
-        /// The amount that can be spent, including the overdraft.
+        /// The balance less holds, plus the overdraft. It can be spent unless the account is `frozen`.
         available: String,
         /// Net effect of the writes in flight at the responding node.
         pending: String,

@@ -6,7 +6,7 @@ import java.util.Map;
 /**
  * The current state of an account.
  *
- * @param available what it can pay now
+ * @param available what it can pay now, unless it is {@code frozen}
  * @param held what holds reserve of it
  * @param overdraft null if it has none
  */
