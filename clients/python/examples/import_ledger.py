@@ -64,7 +64,8 @@ def read_rows(file: Path, columns: list[str], parse: Callable[[list[str]], T]) -
             raise Stop(f"{file}, line {rows.line_num}: {error}") from None
 
 
-def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: int, opening_day: date) -> Books:
+def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: int, opening_day: date,
+               today: date) -> Books:
     """Checks every row before anything is sent, because a refusal would use up its id."""
     world = f"world:{asset}"
     names = {world}
@@ -100,8 +101,9 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
         id, day, payer, payee, units, memo = cells(row, 6)
         if not {payer, payee} <= names or payer == payee:
             raise ValueError(f"{payer!r} and {payee!r} must be two accounts of {accounts_file}, or {world}")
-        if not re.fullmatch(r"\d{4}-\d\d-\d\d", day) or not opening_day < date.fromisoformat(day) <= date.today():
-            raise ValueError(f"{day!r} must be a date as YYYY-MM-DD, after {opening_day} and not in the future")
+        if not re.fullmatch(r"\d{4}-\d\d-\d\d", day) or not opening_day < date.fromisoformat(day) <= today:
+            raise ValueError(f"{day!r} must be a date as YYYY-MM-DD, after {opening_day} and no later than {today}, "
+                             "which is today in the ledger's time zone")
         if amount(units) <= 0 or len(memo.encode()) > MEMO_BYTES_MAX:
             raise ValueError(f"the amount must be positive, and the memo at most {MEMO_BYTES_MAX} bytes")
         key = f"old-{asset}:{new_name(id, ids, ID_CHARS_MAX)}"
@@ -226,9 +228,14 @@ def main() -> None:
             decimals = bank.assets().get(options.asset)
             if decimals is None:
                 raise Stop(f"the ledger has no asset {options.asset}")
-            books = read_books(options.accounts, options.history, options.asset, decimals, options.opening_day)
+            today = bank.today()
+            if today is None:
+                raise Stop("the gateway does not tell the ledger's date; upgrade it")
+            books = read_books(options.accounts, options.history, options.asset, decimals, options.opening_day,
+                               date.fromisoformat(today))
             for line in load(bank, books):
                 print(line, flush=True)
+            print("checking with hledger", flush=True)
             print(check(bank, books, options.accounts, options.history))
     except KeyboardInterrupt:
         sys.exit("interrupted; run the same command again to continue")

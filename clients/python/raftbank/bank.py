@@ -99,6 +99,7 @@ class Bank:
     search_page = blocking(AsyncBank.search_page)
     export = blocking(AsyncBank.export)
     period = blocking(AsyncBank.period)
+    today = blocking(AsyncBank.today)
     request = blocking(AsyncBank.request)
     receipt = blocking(AsyncBank.receipt)
     receipt_link = blocking(AsyncBank.receipt_link)

@@ -167,6 +167,11 @@ class Reports(Client):
         day: Optional[str] = (await self._ask("period"))["closed_through"]
         return day
 
+    async def today(self) -> Optional[str]:
+        """Returns the date in the ledger's time zone, such as "2026-11-30". A gateway before 0.7.0 gives None."""
+        day: Optional[str] = (await self._ask("period")).get("today")
+        return day
+
     # The chain
 
     async def request(self, id: str) -> Request:

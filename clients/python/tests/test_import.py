@@ -7,9 +7,10 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from datetime import date
+from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
+from unittest import mock
 
 from cluster import ROOT, TIMEOUT_S, Cluster, needs_programs
 from examples import import_ledger
@@ -39,6 +40,7 @@ class Reading(Files):
             ("9,2025-03-01,shop,shop,1.00,", "two accounts"),
             ("9,01/03/2025,shop,customer:ada,1.00,", "YYYY-MM-DD"),
             ("9,2024-12-31,shop,customer:ada,1.00,", "after 2024-12-31"),
+            ("9,2025-03-02,shop,customer:ada,1.00,", "no later than 2025-03-01"),
             ("9,2025-03-01,shop,customer:ada,1.005,", "at most 2 decimals"),
             ("9,2025-03-01,shop,customer:ada,92233720368547758.08,", "largest amount"),
             ("9,2025-03-01,shop,customer:ada,0.00,", "positive"),
@@ -46,7 +48,7 @@ class Reading(Files):
         ]:
             self.history.write_text(f"{HISTORY}{row}\n")
             with self.subTest(row), self.assertRaisesRegex(import_ledger.Stop, f"line 5: .*{cause}"):
-                import_ledger.read_books(self.accounts, self.history, "EUR", 2, date(2024, 12, 31))
+                import_ledger.read_books(self.accounts, self.history, "EUR", 2, date(2024, 12, 31), date(2025, 3, 1))
 
 
 @needs_programs
@@ -88,6 +90,14 @@ class Loading(Files):
             self.assertIn("-1.00 for customer:kim on 2025-02-11: 0 in the files, 1 in", self.run_import(cluster, token))
             self.history.write_text(HISTORY.replace("45.00", "46.00"))
             self.assertIn("the row of old-EUR:1001 has changed", self.run_import(cluster, token))
+
+    def test_today_is_the_ledgers_day(self):
+        # The machine is 26 hours behind the ledger, so it is never on the same day.
+        with Cluster("-n", "1", "--asset", "EUR", "--time-zone", "Pacific/Kiritimati") as cluster:
+            today = datetime.now(timezone(timedelta(hours=14))).date()
+            self.history.write_text(f"{HISTORY}1004,{today},shop,customer:kim,1.00,\n")
+            with mock.patch.dict(os.environ, TZ="WEST+12"):
+                self.assertIn("hledger agrees on all 12", self.run_import(cluster, cluster.token))
 
     def test_a_second_asset_with_the_same_ids_and_refused_accounts(self):
         with Cluster("-n", "1", "--asset", "EUR", "--asset", "B2B") as cluster:

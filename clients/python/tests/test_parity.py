@@ -55,6 +55,7 @@ ABILITIES = [
     ("holds", "GET /holds", "holds", ACCOUNT),
     ("show", "GET /holds/{id}", "get_hold", "- id id"),
     ("period", "GET /period", "period", ""),
+    ("period", "GET /period", "today", ""),
     ("period close", "POST /period/close", "close_period", f"{WRITE}, - day day"),
     ("period reopen", "POST /period/reopen", "reopen_period", f"{WRITE}, - day day"),
     ("balance", "GET /accounts/{account}", "balance", f"{ACCOUNT}, at at at"),
