@@ -236,7 +236,9 @@ impl<'a> Model<'a> {
                 .requests
                 .iter()
                 .any(|booked| self.block_day(&booked.moved).number() <= day && booked.opens(account));
-            (balance != 0 || was_opened || account.is_world())
+            // Backdated payments can precede it, and can cancel each other.
+            let has_payment = until().any(|booked| booked.changes.contains_key(account));
+            (has_payment || was_opened || account.is_world())
                 .then(|| (account.to_string(), state.with_overdraft(0).with_balance(balance).encode()))
         });
         (height, rows.collect())
