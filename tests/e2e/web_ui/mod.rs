@@ -267,9 +267,12 @@ async fn an_account_shows_declined_and_future_payments_and_can_be_frozen() {
     market.get("/pay/review?id=p&from=seller&to=buyer&amount=1").has(&["frozen"]).lacks(&["Confirm"]);
     market.confirm(&market.admin, &page, "/freeze", "frozen=false").has(&["Unfrozen", "New transfer"]);
 
-    // The page ends today in UTC. Without `--to`, bankctl ends on the local date if that is later.
-    let line = format!("-o csv --excel statement seller --from 2020-01-01 --to {}", when::today());
-    let cli = market.cluster.ctl(0).text(&Vec::from_iter(line.split(' '))).unwrap();
+    // A download has the ledger's zone, which is UTC here, and bankctl has the machine's.
+    let line = "-o csv --excel statement seller --from 2020-01-01";
+    let mut command = market.cluster.ctl(0).command(&Vec::from_iter(line.split(' '))).unwrap();
+    let output = command.env("TZ", "UTC").output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let cli = String::from_utf8(output.stdout).unwrap();
     assert_eq!(market.get(&page.link("Download CSV").unwrap()).html.trim_end(), cli.trim_end());
     for range in ["from=2020-02-01&to=2020-01-01", "from=yesterday", "month=2020-13"] {
         assert_eq!(market.get(&format!("/account?name=seller&{range}")).status, 400, "{range}");
