@@ -41,9 +41,8 @@ fn runs_with_archives_are_deterministic() {
 
 #[test]
 fn regression_seeds_pass() {
-    for seed in
-        SEEDS_WITHOUT_ARCHIVE.into_iter().chain([9_912_793, 61_400_569, 61_402_838, 73_100_001, 92_000_130, 92_001_197])
-    {
+    let failed_once = [9_912_793, 61_400_569, 61_402_838, 73_100_001, 92_000_130, 92_001_197, 301_523_871, 301_524_670];
+    for seed in SEEDS_WITHOUT_ARCHIVE.into_iter().chain(failed_once) {
         run_seed::<World>(Engine::Raft, seed, false).unwrap_or_else(|failure| panic!("{failure}"));
     }
 }

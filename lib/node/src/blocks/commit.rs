@@ -4,11 +4,10 @@
 //! built or validated the block, so nothing is executed again, and nothing can be refused any more. Only now may a
 //! client hear an outcome, or a read see it.
 //!
-//! The leader's proposals are settled here too. If the record that commits at a proposal's index is of another term, a
-//! later leader has replaced the block. Its requests were never executed, and are routed again; their clients notice
-//! only the delay.
+//! The leader's proposals are settled here too. If another record commits at a proposal's index, a later leader has
+//! replaced the block. Its requests were never executed, and are routed again; their clients notice only the delay.
 
-use raftbank_consensus::{Index, Input, NodeId, Record, Term};
+use raftbank_consensus::{Index, Input, NodeId, Record};
 use raftbank_ledger::{Decision, Violation};
 
 use crate::blocks::pipeline::Waiters;
@@ -53,7 +52,7 @@ impl Node {
             if self.chain.state().members().version() != version {
                 self.members_changed();
             }
-            responded += self.resolve_proposals(record.index, record.term);
+            responded += self.resolve_proposals(record);
             self.tracker.confirm_decided(self.chain.state(), &mut self.cx);
             self.tracker.serve_accounts(self.chain.state(), &mut self.cx);
             self.serve_reads();
@@ -78,10 +77,10 @@ impl Node {
 
     /// Settles the proposals and the requests that a newly committed record decides. Returns how many of this node's
     /// own clients have got their outcome.
-    fn resolve_proposals(&mut self, index: Index, term: Term) -> usize {
+    fn resolve_proposals(&mut self, record: &Record) -> usize {
         let mut responded = 0;
-        while let Some(proposal) = self.batcher.pipeline.take_decided(index, term) {
-            if proposal.index == index && rules::is_own_proposal(proposal.term, term) {
+        while let Some(proposal) = self.batcher.pipeline.take_decided(record.index, record.term) {
+            if proposal.index == record.index && rules::is_own_proposal(&proposal.entry, record) {
                 assert_eq!(proposal.height, self.chain.height(), "a block is applied before its clients are answered");
                 responded += self.respond_to_block(proposal.height, &proposal.waiters);
             } else {
@@ -89,7 +88,7 @@ impl Node {
                 self.route_again(&proposal.waiters);
             }
         }
-        while let Some(ticket) = self.batcher.unpark(index) {
+        while let Some(ticket) = self.batcher.unpark(record.index) {
             self.route(ticket);
         }
         responded

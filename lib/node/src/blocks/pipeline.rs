@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use raftbank_consensus::{Index, Term};
+use raftbank_consensus::{Entry, Index, Term};
 use raftbank_ledger::Decision;
 
 use crate::context::Context;
@@ -40,8 +40,8 @@ pub(crate) struct Proposal {
     pub index: Index,
     pub term: Term,
     pub height: u64,
-    /// The size of the encoded block.
-    pub bytes: usize,
+    /// The encoded block, shared with the log.
+    pub entry: Entry,
     pub proposed_ms: u64,
     /// How long this node took to sync it, if it was the newest then.
     pub sync_ms: Option<u64>,
@@ -85,7 +85,7 @@ impl Pipeline {
         rules::pipelines_at(cx.level())
             && !newest.is_exclusive
             && self.len() < cx.config().blocks_in_flight_max
-            && self.0.iter().map(|proposal| proposal.bytes).sum::<usize>() < cx.config().bytes_in_flight_max
+            && self.0.iter().map(|proposal| proposal.entry.len()).sum::<usize>() < cx.config().bytes_in_flight_max
     }
 
     pub fn push(&mut self, proposal: Proposal) {

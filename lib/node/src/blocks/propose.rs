@@ -181,9 +181,9 @@ impl Node {
         // The record will come back through consensus like any other. Keeping its result saves executing it twice.
         self.chain.proposed(entry.clone(), header, executed);
         let index = last_index + 1;
-        let bytes = entry.len();
         let proposed_ms = self.cx.now_ms();
-        let proposal = Proposal { index, term, height, bytes, proposed_ms, sync_ms: None, is_exclusive, waiters };
+        let proposal =
+            Proposal { index, term, height, entry: entry.clone(), proposed_ms, sync_ms: None, is_exclusive, waiters };
         self.tracker.announce_proposal(&proposal, &self.peers, &mut self.cx);
         self.batcher.pipeline.push(proposal);
         self.inputs.push_back(Input::Propose { term, last_index, entry, members });

@@ -2,7 +2,7 @@
 
 use raftbank_api::MemberVersion;
 use raftbank_api::relay_list::RelayList;
-use raftbank_consensus::{Index, Term};
+use raftbank_consensus::{Entry, Index, Record, Term};
 use raftbank_ledger::{Hash, Header, Members};
 use raftbank_mutants::mutant;
 
@@ -17,7 +17,7 @@ pub fn is_not_executed(may_commit: bool, has_copy: bool) -> bool {
     plain::is_not_executed(may_commit && !mutant!(NotExecutedLie), has_copy)
 }
 
-pub fn is_own_proposal(proposed: Term, committed: Term) -> bool {
+pub fn is_own_proposal(proposed: &Entry, committed: &Record) -> bool {
     plain::is_own_proposal(proposed, committed) || mutant!(AnyCommitAnswers)
 }
 

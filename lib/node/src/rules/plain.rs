@@ -2,7 +2,7 @@
 
 use raftbank_api::MemberVersion;
 use raftbank_api::relay_list::RelayList;
-use raftbank_consensus::{Index, Term};
+use raftbank_consensus::{Entry, Index, Record, Term};
 use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, LEVEL_SETTINGS, Members};
 
 use crate::message::CallId;
@@ -16,9 +16,10 @@ pub fn is_not_executed(may_commit: bool, has_copy: bool) -> bool {
     !may_commit && !has_copy
 }
 
-/// A proposal has committed if the record committed at its index has its term (Log Matching, Raft thesis §3.5).
-pub fn is_own_proposal(proposed: Term, committed: Term) -> bool {
-    proposed == committed
+/// A proposal has committed if the record committed at its index holds its block. Among honest members, comparing the
+/// terms would do (Log Matching, Raft thesis §3.5), but a faulty leader can put that term on another record.
+pub fn is_own_proposal(proposed: &Entry, committed: &Record) -> bool {
+    committed.entry.as_ref() == Some(proposed)
 }
 
 // Forwarding.

@@ -10,9 +10,14 @@ use crate::message::CallId;
 /// Returns an append of one entry.
 fn append(term: Term, (prev_index, prev_term): (Index, Term), commit: Index, entry: Vec<u8>) -> Message {
     let record = Record { index: prev_index + 1, term, entry: Some(Entry::from(entry)), members: None };
+    append_record(term, prev_term, commit, record)
+}
+
+/// Returns an append of one record, which may be of an earlier term.
+fn append_record(term: Term, prev_term: Term, commit: Index, record: Record) -> Message {
     let kind = 4_u32;
     let round = 1_u64;
-    let bytes = raftbank_codec::encode(&(term, kind, prev_index, prev_term, commit, round, vec![record]));
+    let bytes = raftbank_codec::encode(&(term, kind, record.index - 1, prev_term, commit, round, vec![record]));
     raftbank_codec::decode(&bytes, FRAME_BYTES_MAX).unwrap()
 }
 
@@ -126,6 +131,25 @@ fn leader_that_sends_invalid_records_is_replaced() {
     assert_eq!(cluster.exits, [None, None, None]);
     let new = (0..3).find(|id| cluster.node(*id).role().0 == Role::Leader);
     assert!(new.is_some_and(|new| new != old), "n{} must be replaced, and the leader is {new:?}", old + 1);
+}
+
+#[test]
+fn forged_record_with_the_term_of_a_proposal_confirms_no_payment() {
+    for has_block in [true, false] {
+        let (mut cluster, leader, _, liar) = setup();
+        let (_, _, term) = cluster.node(leader).role();
+        let applied = cluster.node(leader).applied();
+        cluster.isolate(leader);
+        let token = cluster.write_within(60_000, leader, "b", credit("alice", 5));
+        // Only a record of another term replaces the proposal's.
+        let replacement = block(&cluster, leader, term + 1, |_| {});
+        inject(&mut cluster, liar, leader, append(term + 1, (applied, term), applied, replacement));
+        let entry = has_block.then(|| Entry::from(block(&cluster, leader, term, |_| {})));
+        let forged = Record { index: applied + 1, term, entry, members: None };
+        inject(&mut cluster, liar, leader, append_record(term + 2, term, applied + 1, forged));
+        assert_eq!(cluster.node(leader).applied(), applied + 1);
+        assert_eq!(cluster.replies[leader].get(&token), None);
+    }
 }
 
 /// A client learns of a commit only once its own node has applied the block.

@@ -16,6 +16,8 @@ use crate::{Event, LinkChange, Node, NodeConfig, Notice, Now};
 
 /// The true wall time at the start of a test, in Unix milliseconds.
 const START_MS: u64 = 1_700_000_000_000;
+/// The most messages in one instant. Delivery takes no time, so an endless exchange would hang the test.
+const DELIVERIES_MAX: usize = 100_000;
 
 pub struct Cluster {
     pub genesis: Block,
@@ -270,11 +272,13 @@ impl Cluster {
     }
 
     pub fn deliver(&mut self) {
-        while let Some((from, to, payload)) = self.wire.pop_front() {
+        for _ in 0..DELIVERIES_MAX {
+            let Some((from, to, payload)) = self.wire.pop_front() else { return };
             if !self.blocked.contains(&(from, to)) && to < self.hosts.len() {
                 self.event(to, Event::Frame { from: NodeId::at(from), payload });
             }
         }
+        panic!("the nodes exchange messages without end");
     }
 
     pub fn run_ms(&mut self, ms: u64) {
