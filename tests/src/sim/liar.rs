@@ -110,13 +110,15 @@ impl World {
                 Ok(Some(report)) if report.problem.is_none() => {}
                 other => violated!("the ledger of {:?} is wrong: {other:?}", machine.id),
             }
+            let mut chain = Vec::new();
             for height in 0..=process.node.state().tip().height {
                 let Ok(Some(bytes)) = process.reader.block(height) else {
                     violated!("{:?} has no block {height}", machine.id)
                 };
                 let Ok(block) = Block::decode(&bytes) else { violated!("{:?} cannot read {height}", machine.id) };
-                self.only_what_was_asked(&block)?;
+                chain.push(block);
             }
+            self.only_what_was_asked(&chain)?;
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use raftbankd::verify;
 use super::counts::Counts;
 use super::event::Event;
 use super::level3;
+use super::time_zones::offset_set_by;
 use super::world::World;
 use crate::history::check_chain;
 use crate::kernel::{Kernel, Rng, Simulation};
@@ -213,8 +214,8 @@ pub(super) fn check_final_state(world: &mut World) -> Result<(), Violation> {
     world.counts.owing += model.accounts_at(u64::MAX).into_iter().filter(owes).count() as u64;
     let blocks: Result<Vec<Block>, _> = longest.iter().map(|bytes| Block::decode(bytes)).collect();
     let blocks = blocks.map_err(|error| Violation(error.to_string()))?;
+    world.only_what_was_asked(&blocks)?;
     for block in &blocks {
-        world.only_what_was_asked(block)?;
         world.count_outcomes(block);
     }
     world.counts.movements_proven += super::movements::check(&blocks, &world.blocks.effects)?;
@@ -225,15 +226,16 @@ pub(super) fn check_final_state(world: &mut World) -> Result<(), Violation> {
 }
 
 impl World {
-    /// Checks that each client request in a block was sent by a client, with that author.
-    pub(super) fn only_what_was_asked(&self, block: &Block) -> Result<(), Violation> {
-        let of_clients = block.entries.iter().filter(|entry| entry.request.id.as_str().starts_with('c'));
-        for entry in of_clients {
-            let may_have_got_date = !self.blocks.zones.is_empty();
-            let is_asked =
-                self.was_asked(entry, entry.request.date) || may_have_got_date && self.was_asked(entry, None);
-            if !is_asked {
-                violated!("block {} has a request that nobody made: {:?}", block.header.height, entry.request);
+    /// Checks that each client request in a chain was sent by a client, with that author.
+    pub(super) fn only_what_was_asked(&self, chain: &[Block]) -> Result<(), Violation> {
+        // Taken from this chain, because a traitor can set a zone in blocks that the observer has not followed.
+        let has_zone = chain.iter().flat_map(|block| &block.entries).any(|entry| offset_set_by(entry).is_some());
+        for block in chain {
+            for entry in block.entries.iter().filter(|entry| entry.request.id.as_str().starts_with('c')) {
+                let is_asked = self.was_asked(entry, entry.request.date) || has_zone && self.was_asked(entry, None);
+                if !is_asked {
+                    violated!("block {} has a request that nobody made: {:?}", block.header.height, entry.request);
+                }
             }
         }
         Ok(())
