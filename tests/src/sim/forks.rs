@@ -40,7 +40,7 @@ impl World {
     fn revert_quorum(&mut self, voters: &[NodeId], setup: &mut Rng) -> Result<(), Violation> {
         let (quorum, intact) = voters.split_at(voters.len() / 2 + 1);
         let snapshots = self.snapshots(quorum);
-        self.commit_blocks(voters, setup.range(2, 12))?;
+        self.diverge(voters, setup)?;
         // A member that stays up remembers what the others had, and one that restarts does not.
         let stays_up = setup.chance(500);
         for node in intact {
@@ -80,7 +80,7 @@ impl World {
         let (cloned, others) = voters.split_at(1);
         let images = self.snapshots(voters);
         let production = self.boot_from(voters, images)?;
-        self.commit_blocks(voters, setup.range(2, 12))?;
+        self.diverge(voters, setup)?;
         let mut clones = self.boot_from(voters, production)?;
         self.commit_blocks(voters, setup.range(2, 12))?;
         // Until every peer has had a beacon with the member's tip.
@@ -108,6 +108,14 @@ impl World {
         }
         self.counts.clones_with_history += 1;
         self.check_not_fenced(voters)
+    }
+
+    /// Commits a history that these nodes still know as committed after a kill. The blocks of the last second may look
+    /// uncommitted then, and a node that has no other blocks of its own cannot be told from one that lags.
+    fn diverge(&mut self, nodes: &[NodeId], setup: &mut Rng) -> Result<(), Violation> {
+        self.commit_blocks(nodes, 2)?;
+        self.run_for(1_100_000)?;
+        self.commit_blocks(nodes, setup.range(0, 10))
     }
 
     fn node(&self, id: NodeId) -> &Node {
