@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use clap::Args;
 use raftbank_client::bodies::Amount;
-use raftbank_client::{Calendar, Span, money, when};
+use raftbank_client::{Calendar, Span, when};
 use raftbank_ledger::{Day, TIMEOUT_MS_MAX};
 
-use crate::failure::Failure;
 use crate::typed::Moment;
 
 /// The `--id` flag of a write.
@@ -73,15 +72,9 @@ pub struct AmountArg {
 }
 
 impl AmountArg {
-    /// The amount, in whichever form it was given. The ledger's advice for a negative one is to swap the accounts, and
-    /// these commands name none.
-    pub fn get(self) -> Result<Option<Amount>, Failure> {
-        match self.amount.or(self.amount_flag) {
-            Some(text) if text.strip_prefix('-').is_some_and(|rest| money::check(rest).is_ok()) => {
-                Err(Failure::usage("bad_amount", format!("the amount must be positive, not {text}")))
-            }
-            amount => Ok(amount.map(Amount)),
-        }
+    /// The amount, in whichever form it was given.
+    pub fn get(self) -> Option<Amount> {
+        self.amount.or(self.amount_flag).map(Amount)
     }
 }
 

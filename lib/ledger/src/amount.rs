@@ -26,7 +26,7 @@ pub enum AmountError {
     #[error("the amount must be positive, not 0")]
     Zero,
     /// Below zero.
-    #[error("the amount must be positive, not {0}; swap the accounts to move money the other way")]
+    #[error("the amount must be positive, not {0}")]
     Negative(String),
     /// A fraction in a ledger of whole units, or of an asset without decimals.
     #[error("the amount must be a whole number, not {0}")]
@@ -156,6 +156,8 @@ mod tests {
         }
         assert_eq!(eur.amount("0.00"), Err(AmountError::Zero));
         assert_eq!(eur.amount("12.505").unwrap_err().to_string(), "12.505 has too many decimals: EUR has 2");
+        let negative = eur.amount("-5").unwrap_err().to_string();
+        assert_eq!(negative, "the amount must be positive, not -5", "no one advice suits a transfer and a refund");
         let large = eur.amount("92233720368547758.08").unwrap_err().to_string();
         assert_eq!(large, "92233720368547758.08 is too large; the largest amount is 92233720368547758.07 EUR");
     }
