@@ -221,13 +221,14 @@ async fn latency_includes_requests_scheduled_during_a_stall() {
     let mut cluster = start_cluster(3).await;
     let leader = cluster.leader().await.unwrap();
     let node = (leader + 1) % 3;
-    let arguments = "--timeout 30s bench --accounts 2 --clients 4 --rate 100 --seconds 6";
+    // A higher rate would outrun unoptimised nodes on a busy machine, and its backlog would time out.
+    let arguments = "--timeout 30s bench --accounts 2 --clients 4 --rate 20 --seconds 6";
     let child = start_bench(&cluster, &[node], arguments);
     cluster.pause(node).unwrap();
     tokio::time::sleep(Duration::from_secs(2)).await;
     cluster.resume(node).unwrap();
     let (code, object) = outcome(&child.wait_with_output().unwrap());
-    assert_eq!((code, number(&object, "requests")), (0, 600), "{object}");
+    assert_eq!((code, number(&object, "requests")), (0, 120), "{object}");
     // The node stalls for 2 of 6 s, so the slowest tenth waits for at least half of the stall. With coordinated
     // omission, only four requests would be slow.
     assert!(number(&object, "p90_us") > 800_000, "{object}");

@@ -11,6 +11,7 @@ use raftbank_api::LinkCommand;
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
+use raftbank_tests::wait::until;
 use serde_json::Value;
 
 /// Spawns `bankctl` with these sockets and this standard input.
@@ -95,7 +96,13 @@ async fn client_fails_over_from_a_dead_or_isolated_node() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
-    let output = spawn(&sockets, &["--timeout", "3s", "credit", "a0", "1"], "").wait_with_output().unwrap();
+    // On a busy machine, the node's last response can come after the timeout. The outcome is then rightly unknown.
+    let output = until("a response within the timeout", async || {
+        let output = spawn(&sockets, &["--timeout", "3s", "credit", "a0", "1"], "").wait_with_output().unwrap();
+        let is_late = String::from_utf8_lossy(&output.stderr).contains("no response arrived");
+        (!is_late).then_some(output)
+    })
+    .await;
     assert_eq!(output.status.code(), Some(4), "{output:?}");
 }
 

@@ -120,14 +120,24 @@ async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn diff_lists_the_lost_payments_before_the_reverted_quorum_has_paid() {
-    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
-    fork(&mut cluster, pay_three, &[]).await;
+    let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
+    cluster.converged().await.unwrap();
+    // With no election while the images are taken, the first record that they lack is a block. A no-op could equal the
+    // reverted quorum's, and n3's longer log would then simply win.
+    cluster.ctl(0).text(&["lead", "n3"]).unwrap();
+    let forgotten = |cluster: &Cluster| {
+        pay(cluster, "lost", "10");
+        // As the leader, n3 would stop with its successor's no-op uncommitted. `diff` then asks for its data directory.
+        cluster.ctl(0).text(&["lead", "n1"]).unwrap();
+        pay(cluster, "also-lost", "20");
+    };
+    fork(&mut cluster, forgotten, &[]).await;
     cluster.start_node(2).unwrap();
     finding(&cluster.node(2), "cluster.forked").await;
     let sides = [cluster.socket(0), cluster.socket(2)].map(|side| side.display().to_string());
     let (exit_code, diff) = cluster.ctl(0).object(&["diff", &sides[0], &sides[1]]).unwrap();
     let ids = Vec::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]));
-    assert_eq!((exit_code, json!(ids)), (6, json!(["lost", "both", "reused"])));
+    assert_eq!((exit_code, json!(ids)), (6, json!(["lost", "also-lost"])));
 }
 
 #[tokio::test]
