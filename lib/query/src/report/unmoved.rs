@@ -39,17 +39,22 @@ impl<'a, S: Source> Unmoved<'a, S> {
         Ok(key.position.max(day_start).min(day_end).max(start).min(end))
     }
 
-    /// The number of lines, or of those before a key. It reads only sums.
-    pub fn count(&self, before: Option<SortKey>) -> Result<u64, Error> {
-        let end = before.map_or(Ok(self.positions.end), |key| self.position_of(key))?;
+    /// Returns a function that counts the lines before a key. Its keys must ascend: each call reads only the sums since
+    /// the previous one.
+    pub fn counter(&self) -> impl FnMut(SortKey) -> Result<u64, Error> {
+        let mut start = self.positions.start;
         let mut lines = 0;
-        if self.positions.start < end {
-            visit(self.source.summed_mentions(self.account, self.positions.start..=Position(end.0 - 1))?, |sum| {
-                lines += u64::from(sum.lines - sum.movements);
-                Ok(true)
-            })?;
+        move |key| {
+            let end = self.position_of(key)?;
+            if start < end {
+                visit(self.source.summed_mentions(self.account, start..=Position(end.0 - 1))?, |sum| {
+                    lines += u64::from(sum.lines - sum.movements);
+                    Ok(true)
+                })?;
+                start = end;
+            }
+            Ok(lines)
         }
-        Ok(lines)
     }
 
     /// The requests from a key on, each reduced to these lines and under its local day. Every batch ends with the

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use raftbank_api::PostingsPage;
+
 use super::*;
 
 #[test]
@@ -44,4 +46,35 @@ fn days_of_a_busy_account_are_not_read_twice_to_find_its_holds() {
     let all = reads(PostingFilter::All);
     let movements = reads(PostingFilter::Movements);
     assert!(all < movements * 3 / 2, "{all} reads, and {movements} for the movements alone");
+}
+
+#[test]
+fn any_page_of_a_busy_account_with_declines_takes_two_passes() {
+    const REQUESTS: u64 = 4_000;
+    // Nothing is flushed, so every request is a sum of its own.
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 10_000, merge_segments: 2 });
+    for block in 0..4 {
+        let operation = |index| match index % 7 {
+            3 => Operation::Debit { account: account("alice"), amount: money(REQUESTS), memo: "declined".into() },
+            _ => credit("alice", 1),
+        };
+        let requests = (0..REQUESTS / 4).map(|index| request(&format!("{block}-{index}"), operation(index)));
+        // The blocks fall on both sides of midnight in UTC, and of the zone's.
+        chain.push(NOON + block * DAY / 3, requests.collect());
+    }
+    let source = Counting(chain.view().in_zone(Some(Arc::new(|_| -8 * 3_600))), Cell::new(0));
+    let reader = reader(&source, days(NOON - DAY, NOON + DAY));
+    let all = reader.statement("alice", PostingFilter::All, FIRST, PAGE_ROWS_MAX).1;
+    assert_eq!(all.len() as u64, REQUESTS);
+    for until in (20..=REQUESTS).rev().step_by(333) {
+        source.1.set(0);
+        let start = StatementStart::Window { until: Some(until), rows: 20 };
+        let part =
+            ReportPart::Statement { account: "alice".into(), filter: PostingFilter::All, start, with_chart: false };
+        let Some(ReportPart::Postings(first)) = reader.page(part).next else { panic!("not a statement") };
+        assert!(source.1.get() < 3 * REQUESTS, "{} reads for the rows up to {until}", source.1.get());
+        let page = reader.page(ReportPart::Postings(PostingsPage { limit: 20, ..first }));
+        let ReportRows::Postings { rows, .. } = page.rows else { panic!("{page:?}") };
+        assert_eq!(rows, all[until as usize - 20..until as usize], "the rows up to {until}");
+    }
 }
