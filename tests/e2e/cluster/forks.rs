@@ -165,3 +165,36 @@ async fn diff_lists_equal_requests_that_moved_different_amounts() {
         assert!(text.contains(row), "{text}");
     }
 }
+
+#[tokio::test]
+async fn diff_marks_what_acts_on_an_id_that_the_other_side_has_reused() {
+    let run = |cluster: &Cluster, line: &str| cluster.ctl(0).text(&Vec::from_iter(line.split(' '))).unwrap();
+    let hold_in_transaction = |cluster: &Cluster, id: &str, amount: &str| {
+        let step =
+            json!({"op": "hold", "id": "held", "from": "a0", "to": "a1", "amount": amount, "expires_in_s": 3_600});
+        let file = cluster.file("steps.json");
+        fs::write(&file, json!({"steps": [step]}).to_string()).unwrap();
+        cluster.ctl(0).text(&["transaction", file.to_str().unwrap(), "--id", id]).unwrap();
+    };
+    let forgotten = |cluster: &Cluster| {
+        pay_three(cluster);
+        for payment in ["common", "lost", "both", "reused"] {
+            run(cluster, &format!("refund {payment} 1 --id refund-{payment}"));
+        }
+        hold_in_transaction(cluster, "order-1", "5");
+        run(cluster, "void held --id void");
+    };
+    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    fork(&mut cluster, forgotten, &[("both", "20"), ("reused", "31")]).await;
+    hold_in_transaction(&cluster, "order-2", "6");
+
+    let sides = [cluster.socket(0), cluster.data(2)].map(|side| side.display().to_string());
+    let command = ["diff", &sides[0], &sides[1]];
+    let (_, diff) = cluster.ctl(0).object(&command).unwrap();
+    let marked =
+        diff["only_on_one_side"].as_array().unwrap().iter().filter(|row| row["ambiguous_targets"] != json!([]));
+    let marked = Value::from_iter(marked.map(|row| json!([row["request"]["id"], row["ambiguous_targets"]])));
+    assert_eq!(marked, json!([["refund-reused", ["reused"]], ["void", ["held"]]]));
+    let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
+    assert!(text.contains("id refund-reused  (reused is another request on the other side)\n"), "{text}");
+}

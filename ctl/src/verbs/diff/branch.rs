@@ -1,9 +1,9 @@
 //! The blocks of one side from the first difference on, and which of their requests the other side lacks.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 
-use raftbank_ledger::{Block, Books, Entry, Hash, Movement, Operation, Outcome, movements};
+use raftbank_ledger::{Block, Books, Entry, Hash, LineKind, Movement, Operation, Outcome, RequestId, movements};
 use tempfile::SpooledTempFile;
 
 use super::side::SideBlock;
@@ -14,7 +14,7 @@ const MEMORY_BYTES_MAX: usize = 4 << 20;
 /// The start of a hash. Millions of them fit into memory, and the requests themselves would not.
 type Fingerprint = [u8; 12];
 
-/// The requests of a branch by their id: `None` for one that was refused.
+/// The requests of a branch by their id and by those of the holds that they place: `None` for one that was refused.
 #[derive(Default)]
 pub struct Requests(HashMap<Fingerprint, Option<Fingerprint>>);
 
@@ -32,10 +32,33 @@ pub enum Counterpart {
 impl Requests {
     /// `books` are those of the entry's own side.
     pub fn counterpart(&self, entry: &Entry, books: &Books) -> Counterpart {
-        match self.0.get(&id_of(entry)) {
+        match self.0.get(&key_of(&entry.request.id)) {
             None => Counterpart::Missing,
             Some(content) if *content == content_of(entry, books) => Counterpart::Same,
             Some(_) => Counterpart::Different,
+        }
+    }
+
+    /// The payments and holds that an entry of this branch acts on, and whose ids mean something else in the other.
+    /// Repeated there as it is, the entry would refund or capture the wrong one.
+    pub fn ambiguous_targets<'a>(&self, other: &Self, entry: &'a Entry) -> BTreeSet<&'a RequestId> {
+        let mut targets = entry.related_holds();
+        entry.for_each_line(|_| None, |line| targets.extend(line.refunds));
+        targets.retain(|id| {
+            let key = key_of(id);
+            self.0.get(&key).zip(other.0.get(&key)).is_some_and(|(own, theirs)| own != theirs)
+        });
+        targets
+    }
+
+    fn add(&mut self, entry: &Entry, books: &Books) {
+        let content = content_of(entry, books);
+        let mut ids = vec![&entry.request.id];
+        if content.is_some() {
+            entry.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind == LineKind::Hold)));
+        }
+        for id in ids {
+            self.0.entry(key_of(id)).or_insert(content);
         }
     }
 }
@@ -44,8 +67,8 @@ fn fingerprint(bytes: &[u8]) -> Fingerprint {
     *Hash::of(&[bytes]).0.first_chunk().expect("a hash is longer")
 }
 
-fn id_of(entry: &Entry) -> Fingerprint {
-    fingerprint(entry.request.id.as_str().as_bytes())
+fn key_of(id: &RequestId) -> Fingerprint {
+    fingerprint(id.as_str().as_bytes())
 }
 
 /// The digest alone would not do: a draw, or a capture or refund without an amount, moves what its side has.
@@ -79,7 +102,7 @@ impl Branch {
     }
 
     pub fn push(&mut self, SideBlock { block, committed }: &SideBlock, books: &Books) -> io::Result<()> {
-        self.requests.0.extend(block.entries.iter().map(|entry| (id_of(entry), content_of(entry, books))));
+        block.entries.iter().for_each(|entry| self.requests.add(entry, books));
         self.blocks += 1;
         let bytes = block.encode();
         self.spool.write_all(&[u8::from(*committed)])?;

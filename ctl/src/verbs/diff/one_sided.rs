@@ -1,11 +1,12 @@
 //! Lists the requests that took effect on only one side of a fork.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use raftbank_api::settings::REVOKED_PREFIX;
 use raftbank_client::when;
 use raftbank_frontend::words::counted;
-use raftbank_ledger::{Books, Entry, Operation, Outcome};
+use raftbank_ledger::{Books, Entry, Operation, Outcome, RequestId};
 use raftbank_proofs::entry_json;
 use serde_json::{Value, json};
 
@@ -14,6 +15,12 @@ use super::side::SideBlock;
 use crate::describe;
 use crate::failure::Failure;
 use crate::report::ReportOutput;
+
+/// What keeps a request from being repeated on the other side as it is.
+struct Conflicts<'a> {
+    is_id_used: bool,
+    ambiguous_targets: BTreeSet<&'a RequestId>,
+}
 
 /// Appends the requests of both sides: as the items of a JSON list, or as text.
 pub async fn list(
@@ -26,9 +33,8 @@ pub async fn list(
     let [left, right] = branches;
     let (left_requests, left_blocks) = left.finish().map_err(no_room)?;
     let (right_requests, right_blocks) = right.finish().map_err(no_room)?;
-    for (side, (blocks, other)) in
-        [(left_blocks, right_requests), (right_blocks, left_requests)].into_iter().enumerate()
-    {
+    let sides = [(left_blocks, &left_requests, &right_requests), (right_blocks, &right_requests, &left_requests)];
+    for (side, (blocks, own, other)) in sides.into_iter().enumerate() {
         if !is_json {
             output.text += &format!("\nonly in {}:\n", names[side]);
         }
@@ -41,11 +47,12 @@ pub async fn list(
                     Counterpart::Missing => false,
                     Counterpart::Different => true,
                 };
+                let conflicts = Conflicts { is_id_used, ambiguous_targets: own.ambiguous_targets(other, entry) };
                 count += 1;
                 if is_json {
-                    output.item(row_json(side, &block, entry, is_id_used));
+                    output.item(row_json(side, &block, entry, &conflicts));
                 } else {
-                    output.text += &row_text(&block, entry, books[side], is_id_used);
+                    output.text += &row_text(&block, entry, books[side], &conflicts);
                 }
             }
             if !output.advance((0, 0)).await {
@@ -59,10 +66,17 @@ pub async fn list(
     Ok(())
 }
 
-fn row_json(side: usize, SideBlock { block, committed }: &SideBlock, entry: &Entry, is_id_used: bool) -> Value {
+fn row_json(
+    side: usize,
+    SideBlock { block, committed }: &SideBlock,
+    entry: &Entry,
+    conflicts: &Conflicts<'_>,
+) -> Value {
+    let ambiguous_targets = Vec::from_iter(conflicts.ambiguous_targets.iter().map(|id| id.as_str()));
     json!({
         "side": side, "height": block.header.height, "time_ms": block.header.time_ms, "committed": committed,
-        "id_used_on_other_side": is_id_used, "request": entry_json(entry),
+        "id_used_on_other_side": conflicts.is_id_used, "ambiguous_targets": ambiguous_targets,
+        "request": entry_json(entry),
     })
 }
 
@@ -70,7 +84,7 @@ fn row_text(
     SideBlock { block, committed }: &SideBlock,
     Entry { request, .. }: &Entry,
     books: &Books,
-    is_id_used: bool,
+    conflicts: &Conflicts<'_>,
 ) -> String {
     let mut text = format!(
         "  block {}  {}  {}  {}  id {}",
@@ -80,8 +94,11 @@ fn row_text(
         arguments(&request.operation, books),
         request.id
     );
-    if is_id_used {
+    if conflicts.is_id_used {
         text += "  (the other side has used this id differently)";
+    }
+    for id in &conflicts.ambiguous_targets {
+        text += &format!("  ({id} is another request on the other side)");
     }
     if !committed {
         text += "  (not known to be committed)";
