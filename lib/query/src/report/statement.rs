@@ -9,6 +9,7 @@ use raftbank_ledger::Balance;
 use super::Page;
 use super::chart::Chart;
 use super::postings::Scope;
+use super::unmoved::{Tally, Unmoved};
 use super::walk::{Candidates, SortKey, Walk};
 use crate::balances::{SpanBalances, balance_before, booked};
 use crate::sink::check_connected;
@@ -42,8 +43,10 @@ struct FirstRow {
 struct SpanScan {
     turnover: Turnover,
     rows: u64,
+    /// The lines of [`Scope::unmoved`].
+    unmoved: Tally,
     chart: Chart,
-    /// They let a second walk reach any row quickly. The first precedes all rows.
+    /// They let a second walk reach any row quickly. The first precedes all rows. They do not count [`Scope::unmoved`].
     waypoints: Vec<Waypoint>,
 }
 
@@ -76,7 +79,11 @@ pub fn figures<S: Source>(
             if with_chart && scan.turnover.lines <= DETAILED_CHART_LINES_MAX {
                 scan.chart = scan_span(scope, Candidates::Account(account), opening, true, sink)?.chart;
             }
-            add_unmoved(scope, &mut scan)?;
+            scan.unmoved = scope.unmoved.as_ref().map(Unmoved::tally).transpose()?.unwrap_or_default();
+            scan.turnover.lines += scan.unmoved.lines;
+            if scope.unmoved_rows().is_some() {
+                scan.rows += scan.unmoved.lines;
+            }
             let start = match start {
                 StatementStart::At(cursor) => seek_cursor(scope, &scan, cursor)?,
                 StatementStart::Window { until: Some(until), rows } => {
@@ -132,22 +139,7 @@ fn scan_span<'a, S: Source>(
         Ok(true)
     })?;
     turnover.money_out = opening + turnover.money_in - balance;
-    Ok(SpanScan { turnover, rows, chart, waypoints })
-}
-
-/// Adds the lines of [`Scope::unmoved`]. They need a pass of their own, because one sum can hold both kinds of lines,
-/// and they are listed under different days.
-fn add_unmoved<S: Source>(scope: &Scope<'_, S>, scan: &mut SpanScan) -> Result<(), Error> {
-    let Some(unmoved) = &scope.unmoved else { return Ok(()) };
-    let mut lines_before = unmoved.counter();
-    if scope.unmoved_rows().is_some() {
-        for waypoint in &mut scan.waypoints {
-            waypoint.rows += lines_before(waypoint.key)?;
-        }
-        scan.rows += lines_before(SortKey::END)?;
-    }
-    scan.turnover.lines += lines_before(SortKey::END)?;
-    Ok(())
+    Ok(SpanScan { turnover, rows, unmoved: Tally::default(), chart, waypoints })
 }
 
 /// Walks from the last waypoint that `precedes` the target to the first request with rows that `is_target` accepts.
@@ -158,7 +150,20 @@ fn seek<S: Source>(
     precedes: impl Fn(&Waypoint) -> bool,
     is_target: impl Fn(&Waypoint, u32) -> bool,
 ) -> Result<(Waypoint, u32), Error> {
-    let mut point = scan.waypoints[scan.waypoints.partition_point(precedes).saturating_sub(1)];
+    // Sums of the two kinds of lines overlap in the chain, so each probe of this binary search counts the unmoved ones.
+    let mut point = scan.waypoints[0];
+    let mut candidates = &scan.waypoints[1..];
+    while let Some(mut middle) = candidates.get(candidates.len() / 2).copied() {
+        if let Some(unmoved) = scope.unmoved_rows().filter(|_| scan.unmoved.lines > 0) {
+            middle.rows += unmoved.count_before(middle.key, &scan.unmoved)?;
+        }
+        if precedes(&middle) {
+            point = middle;
+            candidates = &candidates[candidates.len() / 2 + 1..];
+        } else {
+            candidates = &candidates[..candidates.len() / 2];
+        }
+    }
     let mut found = None;
     scope.run(point.key, |key, mention: Option<&Mention>| {
         let Some(mention) = mention else { return Ok(true) };
@@ -172,7 +177,8 @@ fn seek<S: Source>(
         point.balance += mention.change;
         Ok(true)
     })?;
-    Ok(found.unwrap_or((Waypoint { key: SortKey::END, ..point }, 0)))
+    let end = SortKey { day: u32::MAX, position: Position(u64::MAX) };
+    Ok(found.unwrap_or((Waypoint { key: end, ..point }, 0)))
 }
 
 fn seek_row<S: Source>(scope: &Scope<'_, S>, scan: &SpanScan, row: u64) -> Result<FirstRow, Error> {

@@ -3,6 +3,7 @@
 //! They belong to their block's day in the ledger's zone, and the index knows only days in UTC. But block times never
 //! decrease, so a local day is a range of blocks, and these lines are in order in the chain.
 
+use std::cmp::Ordering;
 use std::ops::{Range, RangeInclusive};
 
 use raftbank_ledger::{Account, Day};
@@ -12,6 +13,17 @@ use crate::day::{block_day, blocks_before_local, local_heights};
 use crate::source::visit;
 use crate::span::Bounds;
 use crate::{Error, Mention, Mentions, Position, Source};
+
+/// The sums between two marks of a [`Tally`].
+const MARK_EVERY: u64 = 256;
+
+/// The number of lines in a span.
+#[derive(Default)]
+pub struct Tally {
+    pub lines: u64,
+    /// The lines before some positions, in order. Counting up to a key resumes at the nearest.
+    marks: Vec<(Position, u64)>,
+}
 
 /// Those of one account and span.
 pub struct Unmoved<'a, S> {
@@ -34,27 +46,49 @@ impl<'a, S: Source> Unmoved<'a, S> {
         if key.day == 0 {
             return Ok(start);
         }
-        let day_start = Position::new(blocks_before_local(self.source, self.head, key.day)?, 0);
-        let day_end = Position::new(blocks_before_local(self.source, self.head, key.day.saturating_add(1))?, 0);
-        Ok(key.position.max(day_start).min(day_end).max(start).min(end))
+        // A search for a day's first block reads many headers, and most keys are of their block's day.
+        let day_start = |day| Ok::<_, Error>(Position::new(blocks_before_local(self.source, self.head, day)?, 0));
+        let header = self.source.header(key.position.height().min(self.head))?;
+        let position = match block_day(self.source, header.time_ms).number().cmp(&key.day) {
+            Ordering::Less => day_start(key.day)?,
+            Ordering::Equal => key.position,
+            Ordering::Greater => day_start(key.day + 1)?,
+        };
+        Ok(position.max(start).min(end))
     }
 
-    /// Returns a function that counts the lines before a key. Its keys must ascend: each call reads only the sums since
-    /// the previous one.
-    pub fn counter(&self) -> impl FnMut(SortKey) -> Result<u64, Error> {
-        let mut start = self.positions.start;
-        let mut lines = 0;
-        move |key| {
-            let end = self.position_of(key)?;
-            if start < end {
-                visit(self.source.summed_mentions(self.account, start..=Position(end.0 - 1))?, |sum| {
-                    lines += u64::from(sum.lines - sum.movements);
-                    Ok(true)
-                })?;
-                start = end;
+    /// Counts the lines in one pass over the sums.
+    pub fn tally(&self) -> Result<Tally, Error> {
+        let mut tally = Tally::default();
+        let mut sums = 0_u64;
+        self.visit_sums(self.positions.clone(), |position, lines| {
+            if sums.is_multiple_of(MARK_EVERY) {
+                tally.marks.push((position, tally.lines));
             }
-            Ok(lines)
+            sums += 1;
+            tally.lines += lines;
+        })?;
+        Ok(tally)
+    }
+
+    /// The number of lines before a key.
+    pub fn count_before(&self, key: SortKey, Tally { marks, .. }: &Tally) -> Result<u64, Error> {
+        let end = self.position_of(key)?;
+        let earlier = &marks[..marks.partition_point(|(position, _)| *position < end)];
+        let Some(&(start, mut count)) = earlier.last() else { return Ok(0) };
+        self.visit_sums(start..end, |_, lines| count += lines)?;
+        Ok(count)
+    }
+
+    /// Calls `each` with the position of every sum, and its number of these lines.
+    fn visit_sums(&self, span: Range<Position>, mut each: impl FnMut(Position, u64)) -> Result<(), Error> {
+        if span.is_empty() {
+            return Ok(());
         }
+        visit(self.source.summed_mentions(self.account, span.start..=Position(span.end.0 - 1))?, |sum| {
+            each(sum.position, u64::from(sum.lines - sum.movements));
+            Ok(true)
+        })
     }
 
     /// The requests from a key on, each reduced to these lines and under its local day. Every batch ends with the

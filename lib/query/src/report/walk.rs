@@ -22,9 +22,6 @@ pub struct SortKey {
 }
 
 impl SortKey {
-    /// It follows every request.
-    pub const END: Self = Self { day: u32::MAX, position: Position(u64::MAX) };
-
     pub fn of(cursor: RowCursor) -> Self {
         Self { day: cursor.day, position: Position(cursor.position) }
     }
