@@ -79,9 +79,15 @@ impl Gateway {
 
     /// Kills it, and starts it again. Its node need not be ready.
     pub async fn restart(&mut self) -> Result<()> {
+        self.restart_with(&[]).await
+    }
+
+    /// Like [`Self::restart`], with these environment variables.
+    pub async fn restart_with(&mut self, variables: &[(&str, &str)]) -> Result<()> {
         self.process.signal(libc::SIGKILL)?;
         poll("the gateway to exit", async || Ok(self.process.exit_status())).await?;
-        self.process = Process::spawn_logged(&mut daemon("raftbank-httpd", &self.config)?, &self.log)?;
+        let mut command = daemon("raftbank-httpd", &self.config)?;
+        self.process = Process::spawn_logged(command.envs(variables.iter().copied()), &self.log)?;
         self.wait_for("GET /healthz").await
     }
 

@@ -166,23 +166,39 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
 /// What is in no statement up to `today`: payments with a later value date.
 async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) -> Result<Markup, ApiError> {
     // The ledger accepts value dates up to 366 days ahead.
-    let range = Range { first: Some(day_at(ordinal(today) + 1)), last: day_at(ordinal(today) + 367) };
-    let (client, account) = (visitor.caller.client(), current.account.clone());
-    let AccountSummary { header, mut postings, .. } =
-        client.account_summary(account, range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
-    visitor.caller.token.rights.redact_postings(&mut postings);
-    let [from, to] = [range.first.unwrap_or(today), range.last].map(|day| day.to_string());
-    let all = url("/account", &[("name", current.account.as_str()), ("from", &from), ("to", &to)]);
-    let more = html! { @if header.turnover.lines > ROWS_MAX { " " a href=(all) { "Show all" } } };
+    let last = day_at(ordinal(today) + 367);
+    let mut tables = Vec::new();
+    let mut listed_until = today;
+    // Without a ledger zone, tomorrow may have begun on this machine. A statement from then on ends with that day.
+    while listed_until < last {
+        let range = Range { first: Some(day_at(ordinal(listed_until) + 1)), last };
+        tables.extend(oldest_rows(visitor, &current.account, range).await?);
+        listed_until = range.end(&visitor.calendar);
+    }
     Ok(html! {
-        @if !postings.is_empty() { section.card {
+        @if !tables.is_empty() { section.card {
             h2 { "Future-dated" }
-            p.faint {
-                "The balance above includes " (balance(header.asset, current.later)) " with a value date after today." (more)
-            }
-            (rows(visitor, header.asset, &postings).await?)
+            p.faint { "The balance above includes " (balance(current.asset, current.later)) " with a value date after today." }
+            @for table in tables.iter().rev() { (table) }
         } }
     })
+}
+
+/// The first page of postings in a range, if it has any, with a link to all if they are more.
+async fn oldest_rows(visitor: &Visitor, account: &Account, range: Range) -> Result<Option<Markup>, ApiError> {
+    let client = visitor.caller.client();
+    let AccountSummary { header, mut postings, .. } =
+        client.account_summary(account.clone(), range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
+    if postings.is_empty() {
+        return Ok(None);
+    }
+    visitor.caller.token.rights.redact_postings(&mut postings);
+    let from = range.first.map(|first| first.to_string()).unwrap_or_default();
+    let all = url("/account", &[("name", account.as_str()), ("from", &from), ("to", &range.last.to_string())]);
+    Ok(Some(html! {
+        @if header.turnover.lines > ROWS_MAX { p { a href=(all) { "Show all" } } }
+        (rows(visitor, header.asset, &postings).await?)
+    }))
 }
 
 /// A table of postings, the last one first.

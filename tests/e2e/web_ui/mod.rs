@@ -11,6 +11,7 @@ mod wallets;
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::time::UNIX_EPOCH;
 
 use raftbank_client::ledger::Day;
 use raftbank_client::when;
@@ -277,6 +278,23 @@ async fn an_account_shows_declined_and_future_payments_and_can_be_frozen() {
     for range in ["from=2020-02-01&to=2020-01-01", "from=yesterday", "month=2020-13"] {
         assert_eq!(market.get(&format!("/account?name=seller&{range}")).status, 400, "{range}");
     }
+}
+
+#[tokio::test]
+async fn future_payments_are_listed_when_tomorrow_has_begun_at_the_gateway() {
+    let mut market = Market::start().await;
+    // A whole day east of UTC, so that the hour of the test does not matter.
+    market.gateway.restart_with(&[("TZ", "EAST-24")]).await.unwrap();
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_secs() * 1_000;
+    let pay = |id: &str, amount: &str, days: u64| {
+        let date = Day::of(now_ms + days * 86_400_000).to_string();
+        market.write("transfers", id, json!({ "from": "seller", "to": "fees", "amount": amount, "date": date }));
+    };
+    let until_today = format!("/account?name=seller&from=2020-01-01&to={}", when::today());
+    pay("rent", "30", 40);
+    market.get(&until_today).has(&["includes -30.00 EUR", "rent -30.00 1,050.00"]);
+    pay("lunch", "7", 1);
+    market.get(&until_today).has(&["includes -37.00 EUR", "rent -30.00 1,043.00", "lunch -7.00 1,073.00"]);
 }
 
 #[tokio::test]
