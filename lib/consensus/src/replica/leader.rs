@@ -189,12 +189,10 @@ impl Replica {
     /// Reports a record that a quorum disputes, which means that this leader has diverged.
     fn count_disputes(&mut self) {
         let RoleState::Leader(leader) = &mut self.state else { return };
-        let disputed: Vec<Index> = leader.peers.values().filter_map(|peer| peer.disputed).collect();
-        for index in &disputed {
-            let count = disputed.iter().filter(|other| *other == index).count();
-            if count >= self.configs.quorum() && !leader.contradicted.contains(index) {
-                leader.contradicted.insert(*index);
-                self.out.events.push(Event::Contradicted(*index));
+        for index in leader.peers.values().filter_map(|peer| peer.disputed) {
+            let disputing = leader.peers.iter().filter(|(_, peer)| peer.disputed == Some(index)).map(|(id, _)| id);
+            if self.configs.is_quorum(disputing, false) && leader.contradicted.insert(index) {
+                self.out.events.push(Event::Contradicted(index));
             }
         }
     }

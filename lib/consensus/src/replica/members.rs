@@ -95,10 +95,6 @@ impl Configurations {
         others + usize::from(own && self.votes()) >= self.quorum
     }
 
-    pub fn quorum(&self) -> usize {
-        self.quorum
-    }
-
     /// The highest value that a quorum has reached, where this node is at `own`.
     pub fn reached(&self, leader: &Leader, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
         let value = |id: &NodeId| if *id == self.id { own } else { leader.peers.get(id).map_or(0, &of) };

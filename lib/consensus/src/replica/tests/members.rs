@@ -45,6 +45,23 @@ fn learner_replicates_but_does_not_count_for_quorum() {
 }
 
 #[test]
+fn disputes_of_learners_do_not_stop_the_leader() {
+    for (voters, disputing) in [(&[0][..], &[3][..]), (&[0, 1, 2], &[1, 3])] {
+        let mut net = net(4, &list(voters, &[3]));
+        net.elect(0);
+        net.hang_disk(0); // so that the record arrives before it is committed
+        net.rejects.extend(disputing.iter().map(|node| (*node, 2)));
+        net.propose(0);
+        net.deliver();
+        assert_eq!(net.nodes[3].status().disputes, Some(2));
+        net.free_disk(0);
+        net.tick_all(10);
+        assert!(!net.events[0].contains(&Event::Contradicted(2)), "voters {voters:?}");
+        assert_eq!(net.committed(0), 2);
+    }
+}
+
+#[test]
 fn promoted_learner_counts_for_quorum() {
     let mut net = net(4, &list(&[0, 1, 2], &[3]));
     net.elect(0);
