@@ -5,7 +5,7 @@
 //! lacks, or equivocates as leader can fork the chain. So there are two kinds:
 //! - A **boaster** makes false claims but breaks no promise. Every invariant must hold as if it were silent, and the
 //!   cluster must serve everyone once it stops.
-//! - A **traitor** sends anything. [`World::survived`] has what must still hold: no healthy process exits, terms stay
+//! - A **traitor** sends anything. [`World::survived`] has what must still hold: no other member exits, terms stay
 //!   bounded, every chain executes, and no client's request was altered. Liveness is not required, because members may
 //!   have committed different records.
 
@@ -81,6 +81,7 @@ impl World {
             return;
         }
         self.betrayed |= is_traitor;
+        self.traitor = is_traitor.then_some(from);
         self.counts.lies += 1;
         self.kernel.line(format_args!("LIE {from:?} -> {to:?} {:?}", envelope.body));
         // It has the keys of its honest process.

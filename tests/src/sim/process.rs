@@ -67,8 +67,9 @@ impl World {
                 let delay_us = self.kernel.rng.range(1_000, 500_000);
                 self.later(delay_us, Event::Start(node));
             }
-            6 if flipped => {
-                self.counts.flips_found += 1;
+            // A quorum rightly disputes the records that were forged under a leader's name.
+            6 if flipped || self.traitor == Some(node) => {
+                self.counts.flips_found += u64::from(flipped);
                 self.process_gone(node);
                 self.refuse(node);
             }

@@ -7,6 +7,7 @@ use raftbankd::verify;
 use super::counts::Counts;
 use super::event::Event;
 use super::level3;
+use super::machine::Machine;
 use super::time_zones::offset_set_by;
 use super::world::World;
 use crate::history::check_chain;
@@ -107,7 +108,9 @@ fn recover(world: &mut World) -> Result<(), Violation> {
         }
         let applied = world.member_machines().map(|machine| machine.process.as_ref().map_or(0, |p| p.node.applied()));
         let slowest = applied.min().unwrap_or(0);
-        let settled = world.is_settled() && world.member_machines().all(|machine| machine.process.is_some());
+        // A graceful shutdown that began before the healing is a restart still to come.
+        let stays_up = |machine: &Machine| machine.process.as_ref().is_some_and(|process| !process.stopping);
+        let settled = world.is_settled() && world.member_machines().all(stays_up);
         let signed = target.is_some_and(|(_, size)| world.all_have_checkpoint(size));
         if target.is_some_and(|(target, _)| slowest >= target) && settled && signed {
             if !world.betrayed {

@@ -54,6 +54,8 @@ pub struct World {
     pub(super) liar: Option<Liar>,
     /// Whether it has broken a promise.
     pub(super) betrayed: bool,
+    /// The member that has, which stays known after its lies have ended.
+    pub(super) traitor: Option<NodeId>,
     /// Every request that a client has sent.
     pub(super) asked: BTreeSet<Vec<u8>>,
     /// Whether clients have stopped issuing commands.
@@ -133,6 +135,7 @@ impl World {
             answered: Vec::new(),
             liar: None,
             betrayed: false,
+            traitor: None,
             asked: BTreeSet::new(),
             resting: false,
             is_operator_away: false,
