@@ -198,3 +198,50 @@ async fn diff_marks_what_acts_on_an_id_that_the_other_side_has_reused() {
     let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
     assert!(text.contains("id refund-reused  (reused is another request on the other side)\n"), "{text}");
 }
+
+#[tokio::test]
+async fn diff_marks_captures_and_refunds_that_may_be_retries() {
+    let run = |cluster: &Cluster, script: &str| {
+        for line in script.lines() {
+            cluster.ctl(0).text(&Vec::from_iter(line.split_whitespace())).unwrap();
+        }
+    };
+    let common = "hold a0 a1 50 --id stay
+        hold a0 a1 50 --id order
+        capture order 20 --partial --id shipped";
+    // Neither the capture that both sides have, nor a refund of the same hold, makes `second` a retry.
+    let retired = "capture stay 10 --partial --id night
+        capture order 1 --partial --id first
+        capture order 1 --partial --id second
+        refund shipped 5 --id return
+        refund common --id undo";
+    let kept = "capture stay 10 --id night-again
+        capture order 1 --partial --id first
+        refund order 5 --id return-again
+        refund common --id undo-again";
+    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    run(&cluster, common);
+    fork(&mut cluster, |cluster| run(cluster, retired), &[]).await;
+    run(&cluster, kept);
+    let (_, refusal) = cluster.ctl(0).object(&["capture", "order", "99", "--id", "too-much"]).unwrap();
+    assert!(refusal.to_string().contains("exceeds"), "{refusal}");
+
+    let sides = [cluster.socket(0), cluster.data(2)].map(|side| side.display().to_string());
+    let command = ["diff", &sides[0], &sides[1]];
+    let (_, diff) = cluster.ctl(0).object(&command).unwrap();
+    let rows = diff["only_on_one_side"].as_array().unwrap().iter();
+    let marks = rows.map(|row| json!([row["request"]["id"], row["also_captured"], row["also_refunded"]]));
+    let expected = json!([
+        ["night-again", ["stay"], []],
+        ["return-again", [], ["order"]],
+        ["undo-again", [], ["common"]],
+        ["night", ["stay"], []],
+        ["second", [], []],
+        ["return", [], ["order"]],
+        ["undo", [], ["common"]],
+    ]);
+    assert_eq!(Value::from_iter(marks), expected);
+    let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
+    assert!(text.contains("id night  (the other side has also captured stay)\n"), "{text}");
+    assert!(text.contains("id undo  (the other side has also refunded common)\n"), "{text}");
+}

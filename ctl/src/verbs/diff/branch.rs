@@ -1,6 +1,6 @@
 //! The blocks of one side from the first difference on, and which of their requests the other side lacks.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 
 use raftbank_ledger::{Block, Books, Entry, Hash, LineKind, Movement, Operation, Outcome, RequestId, movements};
@@ -14,9 +14,34 @@ const MEMORY_BYTES_MAX: usize = 4 << 20;
 /// The start of a hash. Millions of them fit into memory, and the requests themselves would not.
 type Fingerprint = [u8; 12];
 
-/// The requests of a branch by their id and by those of the holds that they place: `None` for one that was refused.
+/// The requests of a branch.
 #[derive(Default)]
-pub struct Requests(HashMap<Fingerprint, Option<Fingerprint>>);
+pub struct Requests {
+    /// By their id and by those of the holds that they place: `None` for one that was refused.
+    contents: HashMap<Fingerprint, Option<Fingerprint>>,
+    /// The id of each capture and refund, and that of its target.
+    targets: Vec<(Fingerprint, Action, Fingerprint)>,
+}
+
+/// What a request does to an earlier hold or payment, its target.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Action {
+    Capture,
+    Refund,
+}
+
+/// What a branch has captured or refunded with requests that the other branch lacks.
+pub struct Targets(HashSet<(Action, Fingerprint)>);
+
+impl Targets {
+    /// Those that an entry of the other branch acts on in the same way. One of the two requests may be a retry under a
+    /// new id, which no dry run reveals while enough is left.
+    pub fn shared_with<'a>(&self, entry: &'a Entry, action: Action) -> BTreeSet<&'a RequestId> {
+        let mut targets = targets_of(entry, action);
+        targets.retain(|id| self.0.contains(&(action, key_of(id))));
+        targets
+    }
+}
 
 /// What a branch has under the id of another branch's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +57,7 @@ pub enum Counterpart {
 impl Requests {
     /// `books` are those of the entry's own side.
     pub fn counterpart(&self, entry: &Entry, books: &Books) -> Counterpart {
-        match self.0.get(&key_of(&entry.request.id)) {
+        match self.contents.get(&key_of(&entry.request.id)) {
             None => Counterpart::Missing,
             Some(content) if *content == content_of(entry, books) => Counterpart::Same,
             Some(_) => Counterpart::Different,
@@ -46,9 +71,14 @@ impl Requests {
         entry.for_each_line(|_| None, |line| targets.extend(line.refunds));
         targets.retain(|id| {
             let key = key_of(id);
-            self.0.get(&key).zip(other.0.get(&key)).is_some_and(|(own, theirs)| own != theirs)
+            self.contents.get(&key).zip(other.contents.get(&key)).is_some_and(|(own, theirs)| own != theirs)
         });
         targets
+    }
+
+    pub fn one_sided_targets(&self, other: &Self) -> Targets {
+        let one_sided = self.targets.iter().filter(|(id, ..)| self.contents.get(id) != other.contents.get(id));
+        Targets(one_sided.map(|(_, action, target)| (*action, *target)).collect())
     }
 
     fn add(&mut self, entry: &Entry, books: &Books) {
@@ -56,11 +86,30 @@ impl Requests {
         let mut ids = vec![&entry.request.id];
         if content.is_some() {
             entry.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind == LineKind::Hold)));
+            for action in [Action::Capture, Action::Refund] {
+                for target in targets_of(entry, action) {
+                    self.targets.push((key_of(&entry.request.id), action, key_of(target)));
+                }
+            }
         }
         for id in ids {
-            self.0.entry(key_of(id)).or_insert(content);
+            self.contents.entry(key_of(id)).or_insert(content);
         }
     }
+}
+
+/// A capture can be refunded by its own id or by its hold's, so such a refund has both as targets.
+fn targets_of(entry: &Entry, action: Action) -> BTreeSet<&RequestId> {
+    // Without its hold, a single capture has no line.
+    if let (Action::Capture, Operation::Post { pending, .. }) = (action, &entry.request.operation) {
+        return BTreeSet::from([pending]);
+    }
+    let kinds: &[LineKind] = match action {
+        Action::Capture => &[LineKind::Capture, LineKind::PartialCapture],
+        Action::Refund => &[LineKind::Refund],
+    };
+    let lines = entry.lines(&[]).into_iter().filter(|line| kinds.contains(&line.kind));
+    lines.flat_map(|line| [line.refunds, line.hold]).flatten().collect()
 }
 
 fn fingerprint(bytes: &[u8]) -> Fingerprint {

@@ -10,7 +10,7 @@ use raftbank_ledger::{Books, Entry, Operation, Outcome, RequestId};
 use raftbank_proofs::entry_json;
 use serde_json::{Value, json};
 
-use super::branch::{Branch, Counterpart, money_moved};
+use super::branch::{Action, Branch, Counterpart, money_moved};
 use super::side::SideBlock;
 use crate::describe;
 use crate::failure::Failure;
@@ -20,6 +20,8 @@ use crate::report::ReportOutput;
 struct Conflicts<'a> {
     is_id_used: bool,
     ambiguous_targets: BTreeSet<&'a RequestId>,
+    also_captured: BTreeSet<&'a RequestId>,
+    also_refunded: BTreeSet<&'a RequestId>,
 }
 
 /// Appends the requests of both sides: as the items of a JSON list, or as text.
@@ -38,6 +40,7 @@ pub async fn list(
         if !is_json {
             output.text += &format!("\nonly in {}:\n", names[side]);
         }
+        let other_targets = other.one_sided_targets(own);
         let mut count = 0_u64;
         for block in blocks {
             let block = block.map_err(no_room)?;
@@ -47,7 +50,12 @@ pub async fn list(
                     Counterpart::Missing => false,
                     Counterpart::Different => true,
                 };
-                let conflicts = Conflicts { is_id_used, ambiguous_targets: own.ambiguous_targets(other, entry) };
+                let conflicts = Conflicts {
+                    is_id_used,
+                    ambiguous_targets: own.ambiguous_targets(other, entry),
+                    also_captured: other_targets.shared_with(entry, Action::Capture),
+                    also_refunded: other_targets.shared_with(entry, Action::Refund),
+                };
                 count += 1;
                 if is_json {
                     output.item(row_json(side, &block, entry, &conflicts));
@@ -72,10 +80,11 @@ fn row_json(
     entry: &Entry,
     conflicts: &Conflicts<'_>,
 ) -> Value {
-    let ambiguous_targets = Vec::from_iter(conflicts.ambiguous_targets.iter().map(|id| id.as_str()));
+    let list = |ids: &BTreeSet<&RequestId>| Value::from_iter(ids.iter().map(|id| id.as_str()));
     json!({
         "side": side, "height": block.header.height, "time_ms": block.header.time_ms, "committed": committed,
-        "id_used_on_other_side": conflicts.is_id_used, "ambiguous_targets": ambiguous_targets,
+        "id_used_on_other_side": conflicts.is_id_used, "ambiguous_targets": list(&conflicts.ambiguous_targets),
+        "also_captured": list(&conflicts.also_captured), "also_refunded": list(&conflicts.also_refunded),
         "request": entry_json(entry),
     })
 }
@@ -99,6 +108,11 @@ fn row_text(
     }
     for id in &conflicts.ambiguous_targets {
         text += &format!("  ({id} is another request on the other side)");
+    }
+    for (done, ids) in [("captured", &conflicts.also_captured), ("refunded", &conflicts.also_refunded)] {
+        for id in ids {
+            text += &format!("  (the other side has also {done} {id})");
+        }
     }
     if !committed {
         text += "  (not known to be committed)";
