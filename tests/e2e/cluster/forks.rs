@@ -200,7 +200,7 @@ async fn diff_marks_what_acts_on_an_id_that_the_other_side_has_reused() {
 }
 
 #[tokio::test]
-async fn diff_marks_captures_and_refunds_that_may_be_retries() {
+async fn diff_marks_requests_that_may_be_retries() {
     let run = |cluster: &Cluster, script: &str| {
         for line in script.lines() {
             cluster.ctl(0).text(&Vec::from_iter(line.split_whitespace())).unwrap();
@@ -214,11 +214,14 @@ async fn diff_marks_captures_and_refunds_that_may_be_retries() {
         capture order 1 --partial --id first
         capture order 1 --partial --id second
         refund shipped 5 --id return
-        refund common --id undo";
+        refund common --id undo
+        transfer a0 a1 7 --meta order=1 --id paid
+        transfer a0 a1 7 --meta order=2 --id another";
     let kept = "capture stay 10 --id night-again
         capture order 1 --partial --id first
         refund order 5 --id return-again
-        refund common --id undo-again";
+        refund common --id undo-again
+        transfer a0 a1 7 --meta order=1 --id paid-again";
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     run(&cluster, common);
     fork(&mut cluster, |cluster| run(cluster, retired), &[]).await;
@@ -230,18 +233,24 @@ async fn diff_marks_captures_and_refunds_that_may_be_retries() {
     let command = ["diff", &sides[0], &sides[1]];
     let (_, diff) = cluster.ctl(0).object(&command).unwrap();
     let rows = diff["only_on_one_side"].as_array().unwrap().iter();
-    let marks = rows.map(|row| json!([row["request"]["id"], row["also_captured"], row["also_refunded"]]));
+    let marks = rows.map(|row| {
+        json!([row["request"]["id"], row["also_captured"], row["also_refunded"], row["equal_on_other_side"]])
+    });
     let expected = json!([
-        ["night-again", ["stay"], []],
-        ["return-again", [], ["order"]],
-        ["undo-again", [], ["common"]],
-        ["night", ["stay"], []],
-        ["second", [], []],
-        ["return", [], ["order"]],
-        ["undo", [], ["common"]],
+        ["night-again", ["stay"], [], false],
+        ["return-again", [], ["order"], false],
+        ["undo-again", [], ["common"], true],
+        ["paid-again", [], [], true],
+        ["night", ["stay"], [], false],
+        ["second", [], [], false],
+        ["return", [], ["order"], false],
+        ["undo", [], ["common"], true],
+        ["paid", [], [], true],
+        ["another", [], [], false],
     ]);
     assert_eq!(Value::from_iter(marks), expected);
     let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
     assert!(text.contains("id night  (the other side has also captured stay)\n"), "{text}");
-    assert!(text.contains("id undo  (the other side has also refunded common)\n"), "{text}");
+    assert!(text.contains("id return  (the other side has also refunded order)\n"), "{text}");
+    assert!(text.contains("id paid  (the other side has the same under another id)\n"), "{text}");
 }

@@ -30,15 +30,23 @@ pub enum Action {
     Refund,
 }
 
-/// What a branch has captured or refunded with requests that the other branch lacks.
-pub struct Targets(HashSet<(Action, Fingerprint)>);
+/// The requests that only one branch has. Any may be the retry, under a new id, of an entry of the other branch. No dry
+/// run reveals that while enough money is left.
+pub struct Unmatched {
+    contents: HashSet<Fingerprint>,
+    targets: HashSet<(Action, Fingerprint)>,
+}
 
-impl Targets {
-    /// Those that an entry of the other branch acts on in the same way. One of the two requests may be a retry under a
-    /// new id, which no dry run reveals while enough is left.
-    pub fn shared_with<'a>(&self, entry: &'a Entry, action: Action) -> BTreeSet<&'a RequestId> {
+impl Unmatched {
+    /// Whether one differs from the entry only in its id. `books` are those of the entry's own side.
+    pub fn has_equal(&self, entry: &Entry, books: &Books) -> bool {
+        content_of(entry, books).is_some_and(|content| self.contents.contains(&content))
+    }
+
+    /// The entry's targets that one of them acts on in the same way.
+    pub fn shared_targets<'a>(&self, entry: &'a Entry, action: Action) -> BTreeSet<&'a RequestId> {
         let mut targets = targets_of(entry, action);
-        targets.retain(|id| self.0.contains(&(action, key_of(id))));
+        targets.retain(|id| self.targets.contains(&(action, key_of(id))));
         targets
     }
 }
@@ -76,9 +84,14 @@ impl Requests {
         targets
     }
 
-    pub fn one_sided_targets(&self, other: &Self) -> Targets {
-        let one_sided = self.targets.iter().filter(|(id, ..)| self.contents.get(id) != other.contents.get(id));
-        Targets(one_sided.map(|(_, action, target)| (*action, *target)).collect())
+    pub fn unmatched_in(&self, other: &Self) -> Unmatched {
+        let is_unmatched = |id: &Fingerprint| self.contents.get(id) != other.contents.get(id);
+        let contents = self.contents.iter().filter(|(id, _)| is_unmatched(id));
+        let targets = self.targets.iter().filter(|(id, ..)| is_unmatched(id));
+        Unmatched {
+            contents: contents.filter_map(|(_, content)| *content).collect(),
+            targets: targets.map(|(_, action, target)| (*action, *target)).collect(),
+        }
     }
 
     fn add(&mut self, entry: &Entry, books: &Books) {

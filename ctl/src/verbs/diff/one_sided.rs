@@ -19,6 +19,7 @@ use crate::report::ReportOutput;
 /// What keeps a request from being repeated on the other side as it is.
 struct Conflicts<'a> {
     is_id_used: bool,
+    has_equal: bool,
     ambiguous_targets: BTreeSet<&'a RequestId>,
     also_captured: BTreeSet<&'a RequestId>,
     also_refunded: BTreeSet<&'a RequestId>,
@@ -40,7 +41,7 @@ pub async fn list(
         if !is_json {
             output.text += &format!("\nonly in {}:\n", names[side]);
         }
-        let other_targets = other.one_sided_targets(own);
+        let unmatched = other.unmatched_in(own);
         let mut count = 0_u64;
         for block in blocks {
             let block = block.map_err(no_room)?;
@@ -52,9 +53,10 @@ pub async fn list(
                 };
                 let conflicts = Conflicts {
                     is_id_used,
+                    has_equal: unmatched.has_equal(entry, books[side]),
                     ambiguous_targets: own.ambiguous_targets(other, entry),
-                    also_captured: other_targets.shared_with(entry, Action::Capture),
-                    also_refunded: other_targets.shared_with(entry, Action::Refund),
+                    also_captured: unmatched.shared_targets(entry, Action::Capture),
+                    also_refunded: unmatched.shared_targets(entry, Action::Refund),
                 };
                 count += 1;
                 if is_json {
@@ -85,7 +87,7 @@ fn row_json(
         "side": side, "height": block.header.height, "time_ms": block.header.time_ms, "committed": committed,
         "id_used_on_other_side": conflicts.is_id_used, "ambiguous_targets": list(&conflicts.ambiguous_targets),
         "also_captured": list(&conflicts.also_captured), "also_refunded": list(&conflicts.also_refunded),
-        "request": entry_json(entry),
+        "equal_on_other_side": conflicts.has_equal, "request": entry_json(entry),
     })
 }
 
@@ -105,6 +107,9 @@ fn row_text(
     );
     if conflicts.is_id_used {
         text += "  (the other side has used this id differently)";
+    }
+    if conflicts.has_equal {
+        text += "  (the other side has the same under another id)";
     }
     for id in &conflicts.ambiguous_targets {
         text += &format!("  ({id} is another request on the other side)");
