@@ -13,7 +13,7 @@ use crate::progress::{OnProgress, Progress, meter};
 use crate::rows::{OpenRows, metadata};
 use crate::segment::SegmentInfo;
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
-use crate::{Error, Index, Limits, View, account_metadata, blocks, flush, keys, merge};
+use crate::{Error, Index, Limits, View, account_metadata, blocks, flush, keys, merge, tags};
 
 /// The writing side of an index.
 pub struct Indexer {
@@ -22,6 +22,7 @@ pub struct Indexer {
     /// `None` before block 0.
     pub(crate) replay: Option<Replay>,
     rows: OpenRows,
+    tags: tags::Writer,
     /// The size of the memtable.
     requests: u64,
     bytes: u64,
@@ -56,6 +57,7 @@ impl Indexer {
             limits,
             replay: None,
             rows,
+            tags: tags::Writer::default(),
             requests: 0,
             bytes: 0,
             work: 0,
@@ -184,7 +186,7 @@ impl Indexer {
         }
         // The block may end or refund what it has placed or paid itself.
         view.blocks += 1;
-        self.rows.tags.write(&view, block, &changes, replay.state())?;
+        self.tags.write(&view, block, &changes, replay.state())?;
         self.requests += block.entries.len() as u64;
         self.work += work_of(&block.header, &changes);
         let mut current = self.index.lock();
@@ -222,6 +224,7 @@ impl Indexer {
             flush::write(&self.index, span, &view.memtable, on_progress)?;
         }
         (self.rows, self.requests, self.bytes) = (OpenRows::new(view.salt), 0, 0);
+        self.tags.after_flush();
         replay.evict();
         // A snapshot writes the whole ledger, so it waits until replaying would cost as much.
         if self.work - self.snapshot_work >= replay.leaves() {

@@ -14,7 +14,7 @@ use raftbank_query::{Mention, Position, lineless_steps, opened_accounts};
 
 use self::writers::Writers;
 use crate::memtable::Memtable;
-use crate::{hold_steps, keys, mention, tags, value_dates};
+use crate::{hold_steps, keys, mention, value_dates};
 
 /// A row that is ready for the memtable.
 pub type KeyValue = (Vec<u8>, Vec<u8>);
@@ -25,7 +25,6 @@ pub struct OpenRows {
     accounts: Writers,
     dates: value_dates::Writer,
     pub stripes: stripes::Writer,
-    pub tags: tags::Writer,
 }
 
 impl OpenRows {
@@ -35,7 +34,6 @@ impl OpenRows {
             accounts: Writers::default(),
             dates: value_dates::Writer::default(),
             stripes: stripes::Writer::default(),
-            tags: tags::Writer::default(),
         }
     }
 

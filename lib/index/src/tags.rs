@@ -38,6 +38,12 @@ pub struct Writer {
 }
 
 impl Writer {
+    /// Turns to the next memtable.
+    pub fn after_flush(&mut self) {
+        self.rows = HashMap::new();
+        self.placements.trim();
+    }
+
     /// Tags the requests of a block, and the earlier ones that it affects. `view` and `state` include the block.
     pub fn write(&mut self, view: &View, block: &Outline<'_>, changes: &Changes, state: &State) -> Result<(), Error> {
         let (height, day, mut words) = (block.header.height, Day::of(block.header.time_ms), Words::default());

@@ -9,7 +9,10 @@ use raftbank_query::{Position, Tags};
 use super::{Words, find};
 use crate::{Error, View};
 
-/// Where open holds were placed, by id. A cache for one memtable: an older hold costs a lookup.
+/// The most placements that outlast a flush. They take about 10 MB.
+const KEPT_MAX: usize = 100_000;
+
+/// Where open holds were placed, by id. A hold that this cache lacks, as after a start, costs two disk reads.
 #[derive(Default)]
 pub struct Placements(HashMap<Box<[u8]>, Placement>);
 
@@ -21,6 +24,14 @@ struct Placement {
 }
 
 impl Placements {
+    /// Bounds the cache's memory, at a flush.
+    pub fn trim(&mut self) {
+        if self.0.len() > KEPT_MAX {
+            self.0.clear();
+        }
+        self.0.shrink_to_fit();
+    }
+
     /// Remembers the holds that a request of the current block has placed.
     pub fn note(&mut self, position: Position, outline: &EntryOutline<'_>, entry: Option<&Entry>) {
         if outline.verb == Verb::Pending && outline.outcome == Outcome::Committed {
@@ -73,5 +84,18 @@ impl Placements {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Arc, KEPT_MAX, Placement, Placements, Position};
+
+    #[test]
+    fn flush_frees_a_cache_that_is_too_large() {
+        let placement = Placement { position: Position(0), siblings: Arc::default() };
+        let mut cache = Placements((0..=KEPT_MAX).map(|id| (id.to_be_bytes().into(), placement.clone())).collect());
+        cache.trim();
+        assert_eq!(cache.0.capacity(), 0);
     }
 }

@@ -6,7 +6,7 @@ use raftbank_api::{LineSearch, NodeReply, NodeRequest, SearchQuery, TagClause, T
 use raftbank_ledger::{Entry, LineKind, Operation, Original, Outcome, PendingStatus, RefundBalance, State};
 
 use crate::keys;
-use crate::tests::chain::{IndexedChain, SMALL};
+use crate::tests::chain::{IndexedChain, SMALL, scratch};
 use crate::tests::random::Random;
 use crate::tests::{account, cases, credit, id, money, open, request};
 
@@ -82,6 +82,42 @@ fn old_requests_are_found_across_windows_and_plain_transfers_have_no_rows() {
     assert!(found(&chain, Tags::REFUSED.without(Tags::NONE), &["shoe*"]).is_empty());
 }
 
+#[test]
+fn capture_reads_its_flushed_holds_entry_only_after_a_restart() {
+    let hold = Operation::Pending {
+        from: account("alice"),
+        to: account("shop:1"),
+        amount: money(1),
+        timeout_ms: 9_000,
+        memo: String::new(),
+        four_eyes: false,
+    };
+    let capture = Operation::Post { pending: id("hold"), amount: None, memo: String::new() };
+    for restarts in [false, true] {
+        let mut chain = super::chain(1_024);
+        chain.push(2, vec![request("o", open("shop:1")), request("in", credit("alice", 1))]);
+        chain.push(2, vec![request("hold", hold.clone())]);
+        chain.indexer().flush().unwrap();
+        if restarts {
+            chain.reopen();
+        }
+        chain.push(2, vec![request("capture", capture.clone())]);
+        let view = chain.view();
+        let was_read = view.tables.recent_finds.get(view.hash(&id("hold")), &id("hold")).is_some();
+        assert_eq!(was_read, restarts);
+        assert_eq!(found(&chain, (Tags::HOLD_CAPTURED | Tags::HOLDS_ENDED).without(Tags::NONE), &[]), ["hold"]);
+    }
+}
+
+/// Indexes a chain anew, with a restart after each block, so that no cache knows the holds in its segments.
+fn reindex_with_restarts(chain: &mut IndexedChain) {
+    chain.dir = scratch();
+    for block in std::mem::take(&mut chain.blocks) {
+        chain.blocks.push(block);
+        chain.reopen();
+    }
+}
+
 fn expected(entry: &Entry, state: &State) -> Tags {
     if entry.outcome != Outcome::Committed {
         return Tags::REFUSED;
@@ -103,7 +139,10 @@ fn expected(entry: &Entry, state: &State) -> Tags {
 #[test]
 fn tags_follow_the_ledger_in_random_histories() {
     for seed in 3..3 + cases(3, 60) {
-        let (chain, _) = Random::chain(seed, 30, SMALL);
+        let (mut chain, _) = Random::chain(seed, 30, SMALL);
+        if seed % 2 == 1 {
+            reindex_with_restarts(&mut chain);
+        }
         let entries = chain.blocks.iter().flat_map(|block| &block.entries);
         let all = Vec::from_iter(entries.map(|entry| (entry.request.id.to_string(), expected(entry, chain.state()))));
         let unsure = BTreeSet::from_iter(found(&chain, (Tags::AMBIGUOUS | Tags::REFUNDED).without(Tags::NONE), &[]));
