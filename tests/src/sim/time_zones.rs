@@ -20,6 +20,8 @@ use crate::kernel::Simulation;
 use crate::rules::{Violation, violated};
 
 const DAY_S: u64 = 86_400;
+const WESTERNMOST_S: i64 = -12 * 3_600;
+const EASTERNMOST_S: i64 = 14 * 3_600;
 
 /// The time zones of one run.
 #[derive(Debug, Default)]
@@ -52,10 +54,17 @@ pub fn offset_set_by(Entry { request, outcome }: &Entry) -> Option<i32> {
 
 /// Independent of the ledger's own arithmetic for zones.
 pub fn local_day(time_ms: u64, offset_s: i32) -> Day {
-    Day::of(time_ms.saturating_add_signed(i64::from(offset_s) * 1_000))
+    // A Byzantine member can set an offset that no zone on earth has. The ledger then takes the nearest real one.
+    let offset_s = i64::from(offset_s).clamp(WESTERNMOST_S, EASTERNMOST_S);
+    Day::of(time_ms.saturating_add_signed(offset_s * 1_000))
 }
 
 impl World {
+    /// Whether clients must expect a zone: the administrator's, or one that a Byzantine member has set.
+    pub(super) fn may_have_time_zone(&self) -> bool {
+        self.time_zones.is_some() || !self.blocks.zones.is_empty()
+    }
+
     /// Sends a new zone to any node.
     pub(super) fn change_time_zone(&mut self) {
         let nodes = self.ids();
@@ -63,7 +72,7 @@ impl World {
         let until_midnight_s = DAY_S - (START_MS / 1_000 + self.kernel.now_us / 1_000_000) % DAY_S;
         let rng = &mut self.kernel.rng;
         let offset_s = match rng.below(4) {
-            0 => rng.pick(&[-12 * 3_600, 14 * 3_600]),
+            0 => rng.pick(&[WESTERNMOST_S, EASTERNMOST_S]),
             _ => until_midnight_s as i64 - rng.range(1, 2) as i64,
         };
         zones.changes += 1;

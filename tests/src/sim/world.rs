@@ -42,7 +42,7 @@ pub struct World {
     pub(super) upgrade: Upgrade,
     /// `None`: no secret is revoked.
     pub(super) revocations: Option<Revocations>,
-    /// `None`: the ledger has no time zone.
+    /// `None`: no administrator sets a time zone.
     pub(super) time_zones: Option<TimeZones>,
     pub(super) faults: Option<Faults>,
     /// `None`: nothing is ever evicted.

@@ -33,7 +33,7 @@ impl World {
                 return Ok(());
             }
             Some(NodeReply::Failed(error))
-                if self.time_zones.is_some()
+                if self.may_have_time_zone()
                     && error.code == PERIOD_NOT_PAST
                     && matches!(command.task, Task::Write(_)) =>
             {
