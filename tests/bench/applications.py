@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
+from http import HTTPStatus
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,7 @@ from bank import PATIENCE, DevCluster, processor_time, say, spread
 from peers import Missing
 
 CONNECTIONS = 64
+ATTEMPTS_MAX = 10
 ACCOUNTS = 100_000
 ASSETS = ("EUR", "USD")
 # Histories are read of these accounts. Their payments are more than one flush of the index, so most are on disk.
@@ -153,10 +155,15 @@ class Gateway:
 
     def send(self, path: str, body: str = "") -> str:
         """The body of a response that must be a success."""
-        with closing(HTTPConnection(self.url.removeprefix("http://"), timeout=PATIENCE)) as connection:
-            connection.request("POST" if body else "GET", path, body or None, self.headers(new_id() if body else None))
-            response = connection.getresponse()
-            text = response.read().decode()
+        headers = self.headers(new_id() if body else None)
+        # A stalled disk must not fail the set-up, on which `packaging/release` depends.
+        for _ in range(ATTEMPTS_MAX):
+            with closing(HTTPConnection(self.url.removeprefix("http://"), timeout=PATIENCE)) as connection:
+                connection.request("POST" if body else "GET", path, body or None, headers)
+                response = connection.getresponse()
+                text = response.read().decode()
+            if response.status != HTTPStatus.GATEWAY_TIMEOUT:
+                break
         if response.status not in (200, 201):
             raise RuntimeError(f"{path}: {response.status} {text}")
         return text
