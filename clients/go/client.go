@@ -118,6 +118,9 @@ func (c *Client) Call(ctx context.Context, call Call, result any) error {
 		return nil
 	}
 	if err := json.Unmarshal(done.body, result); err != nil {
+		if c.isDryRun {
+			return invalid("bad_argument", "the dry run's response does not fit the result: %v", err).of(call.ID)
+		}
 		// The only kind that does not say that the write had no effect.
 		message := "the write succeeded, but its response does not fit the result: " + err.Error()
 		return &Error{Kind: Unknown, Code: "malformed", ID: call.ID, Message: message, cause: err}

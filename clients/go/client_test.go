@@ -60,6 +60,7 @@ func TestZeroValuesSendNothing(t *testing.T) {
 		second(bank.Hold(ctx, "a", raftbank.Hold{From: "a", To: "b", Amount: "1", ExpiresIn: 600})),
 		second(bank.Transfer(ctx, "a", raftbank.Transfer{From: "a", To: "b", Amount: "1", Memo: "€"[:2]})),
 		second(bank.Transaction(ctx, "a", []raftbank.Step{nil})),
+		second(bank.Transfer(ctx, "a", pay("1"), *new(raftbank.WriteOption))),
 		second(bank.Balance(ctx, "")),
 		second(bank.RefundAll(ctx, "a", raftbank.RefundAll{Payment: "p", Step: raftbank.StepNumber(-1)})),
 		bank.Call(ctx, raftbank.Call{Path: "/v1/credits", ID: "a"}, raftbank.Committed{}),
@@ -67,6 +68,9 @@ func TestZeroValuesSendNothing(t *testing.T) {
 		second(raftbank.New(raftbank.Options{URLs: []string{"http://bank.example"}, Token: "t"})),
 	} {
 		failure(t, err, raftbank.WrongUsage, "bad_argument")
+	}
+	for _, err := range bank.Events(ctx, raftbank.EventOptions{After: "\n", UntilCaughtUp: true}) {
+		failure(t, err, raftbank.WrongUsage, "bad_cursor")
 	}
 	equal(t, strings.Contains(fmt.Sprintf("%+v %#v", bank, *bank), "s3cret"), false)
 }

@@ -72,13 +72,19 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[Eve
 		options.Silence = defaultSilence
 	}
 	return func(yield func(Event, error) bool) {
+		cursor := strings.TrimSpace(options.After)
+		// As from a truncated file. Starting over would deliver every event again.
+		if cursor == "" && options.After != "" {
+			yield(Event{}, invalid("bad_cursor", "After has only white space; leave it empty to start at From"))
+			return
+		}
 		running, stop := context.WithCancel(ctx)
 		defer stop()
 		defer context.AfterFunc(clientOpen, stop)()
 		if clientOpen.Err() != nil {
 			stop()
 		}
-		stream := &stream{client: c, options: options, cursor: strings.TrimSpace(options.After), yield: yield}
+		stream := &stream{client: c, options: options, cursor: cursor, yield: yield}
 		err := stream.run(running)
 		isClosed := err != nil && err.Code == "aborted" && ctx.Err() == nil
 		// A regular end of a finite stream would say that the caller has seen everything.

@@ -71,7 +71,7 @@ func TestPayments(t *testing.T) {
 	tags := raftbank.WithMetadata(map[string]string{"order": "a&b c"})
 	equal(t, must(bank.Transfer(ctx, "..", pay("10"), tags, raftbank.WithMetadata(map[string]string{"x": "y"}))).Balances["ada"], "90.00")
 	equal(t, must(bank.Refund(ctx, "r1", raftbank.Refund{Payment: "..", Amount: "4"})).Balances["ada"], "94.00")
-	equal(t, *must(bank.Request(ctx, "..")).Payment, "{partly_refunded [{EUR 10.00 4.00}]}")
+	equal(t, *must(bank.Request(ctx, "..")).Payment, "{partly_refunded [{EUR 10.00  4.00}]}")
 	equal(t, must(bank.RefundAll(ctx, "r2", raftbank.RefundAll{Payment: ".."})).Balances["ada"], "100.00")
 	found := all(bank.Search(ctx, raftbank.Search{Metadata: map[string]string{"order": "a&b c"}, Amount: "10"}))
 	equal(t, found[len(found)-1].Movements, "[{ada shop 10.00 EUR  false}]")
@@ -102,6 +102,7 @@ func TestHoldsAndSteps(t *testing.T) {
 	must(bank.Capture(ctx, "part", raftbank.Capture{Hold: "h1", Amount: "5", KeepOpen: true}))
 	open := must(bank.GetHold(ctx, "h1"))
 	equal(t, []any{open.Status, open.Held, open.Captured}, []any{raftbank.HoldOpen, "15.00", "5.00"})
+	equal(t, *must(bank.Request(ctx, "h1")).Payment, "{partly_captured [{EUR 20.00 15.00 0.00}]}")
 	equal(t, open.Expires-must(bank.Request(ctx, "more")).Time, 2*3_600_000)
 	equal(t, all(bank.Holds(ctx, "ada")), []raftbank.HoldState{*open})
 	equal(t, must(bank.Balance(ctx, "ada")).Held, "15.00")
@@ -161,6 +162,7 @@ func TestControls(t *testing.T) {
 	credit := raftbank.Call{Path: "/v1/credits", ID: "raw", Body: map[string]any{"account": "shop", "amount": 3}}
 	must(0, bank.Call(ctx, credit, &written))
 	equal(t, []any{written.Balances["shop"], len(written.Warnings)}, "[3.00 1]")
+	failure(t, bank.DryRun().Call(ctx, credit, new(int)), raftbank.WrongUsage, "bad_argument")
 	var journal string
 	must(0, bank.Call(ctx, raftbank.Call{Path: "/v1/export", Query: url.Values{"format": {"hledger"}}}, &journal))
 	equal(t, strings.Contains(journal, "raw") && !strings.Contains(journal, "raftbank end"), true)

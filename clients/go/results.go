@@ -198,10 +198,14 @@ type Payment struct {
 	Amounts []PaymentAmount `json:"amounts"`
 }
 
-// PaymentAmount is what was paid in one asset, and how much of it the payers got back.
+// PaymentAmount has a payment's figures in one asset.
 type PaymentAmount struct {
-	Asset    string `json:"asset"`
-	Amount   Amount `json:"amount"`
+	Asset string `json:"asset"`
+	// Amount is what the payment is for, whether or not that has moved.
+	Amount Amount `json:"amount"`
+	// Unpaid is how much of Amount is still on hold, or never moved. It is empty if all has moved.
+	Unpaid Amount `json:"unpaid"`
+	// Refunded is what the payers got back.
 	Refunded Amount `json:"refunded"`
 }
 

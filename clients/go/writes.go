@@ -6,16 +6,16 @@ import (
 )
 
 // WriteOption adds to a whole request.
-type WriteOption func(*fields)
+type WriteOption struct{ apply func(*fields) }
 
 // WithMetadata records up to 16 pairs of text with a request. Those of [Client.Open] become the account's.
 func WithMetadata(pairs map[string]string) WriteOption {
-	return func(body *fields) { body.metadata(pairs) }
+	return WriteOption{func(body *fields) { body.metadata(pairs) }}
 }
 
 // WithDate sets the value date of a payment, such as "2026-11-30". Default: the ledger's day at execution.
 func WithDate(day string) WriteOption {
-	return func(body *fields) { body.required("date", day) }
+	return WriteOption{func(body *fields) { body.required("date", day) }}
 }
 
 // Cash enters or leaves the ledger through an account.
@@ -183,7 +183,10 @@ func (c *Client) control(
 
 func (c *Client) write(ctx context.Context, id, path string, body *fields, options []WriteOption) (*Committed, error) {
 	for _, option := range options {
-		option(body)
+		if option.apply == nil {
+			return nil, invalid("bad_argument", "an option must come from WithMetadata or WithDate").of(id)
+		}
+		option.apply(body)
 	}
 	done, err := c.post(ctx, id, path, nil, c.guarded(body))
 	if err != nil {

@@ -71,6 +71,12 @@ public record Request(
     }
   }
 
-  /** What was paid in one asset, and how much of it the payers got back. */
-  public record PaymentAmount(String asset, BigDecimal amount, BigDecimal refunded) {}
+  /**
+   * A payment's figures in one asset.
+   *
+   * @param amount what the payment is for, whether or not that has moved
+   * @param unpaid how much of the amount is still on hold, or never moved; null if all has moved
+   * @param refunded what the payers got back
+   */
+  public record PaymentAmount(String asset, BigDecimal amount, BigDecimal unpaid, BigDecimal refunded) {}
 }

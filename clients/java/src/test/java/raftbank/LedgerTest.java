@@ -96,6 +96,8 @@ class LedgerTest {
     bank.capture("part", Capture.of("h1", eur("5")).withKeepOpen());
     HoldState open = bank.getHold("h1");
     assertValues(HoldState.OPEN + ", 15.00, 5.00", open.status(), open.held(), open.captured());
+    Request.PaymentAmount figures = bank.request("h1").payment().amounts().get(0);
+    assertValues("20.00, 15.00", figures.amount(), figures.unpaid());
     assertEquals(Duration.ofHours(2), Duration.between(bank.request("more").time(), open.expires()));
     assertEquals(List.of(open), bank.holds("ada").toList());
     assertValues("15.00", bank.balance("ada").held());
