@@ -50,6 +50,10 @@ def book(bank: Bank, steps: list[Step], id: str) -> None:
     for attempt in attempts(id):
         try:
             bank.transaction(steps, id=attempt)
+        except IdReused:
+            # An attempt with other steps stands in the way only if it took effect.
+            if bank.request(attempt).outcome == "committed":
+                raise
         except Refused as refusal:
             if not refusal.duplicate:
                 raise

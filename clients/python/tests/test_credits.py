@@ -38,6 +38,7 @@ class Credits(unittest.TestCase):
                                                   timeout=TIMEOUT_S)
                 self.assertEqual(printed, re.search(r"```text\n(.*?)```", GUIDE, re.DOTALL)[1])
             self.check_a_reservation_across_midnight(cluster.bank)
+            self.check_that_a_refused_day_starts_with_another_cap(cluster.bank)
             self.check_that_an_expiry_during_a_call_spares_paid_credit(cluster.bank)
 
     def check_that_an_expiry_during_a_call_spares_paid_credit(self, bank: Bank) -> None:
@@ -51,6 +52,15 @@ class Credits(unittest.TestCase):
         credits.settle(bank, call, Decimal(7))
         self.assertTrue(credits.collect(bank, "eve"))
         self.assertEqual([bank.balance(account(kind, "eve")).balance for kind in ("paid", "total")], [10, 10])
+
+    def check_that_a_refused_day_starts_with_another_cap(self, bank: Bank) -> None:
+        bank.freeze(credits.POOL, id="freeze-pool")
+        with self.assertRaises(Refused):
+            credits.start_day(bank, "kim", DAY, Decimal(5))
+        bank.unfreeze(credits.POOL, id="unfreeze-pool")
+        for cap in (7, 5, 9):
+            credits.start_day(bank, "kim", DAY, Decimal(cap))
+            self.assertEqual(bank.balance(credits.cap_account("kim", DAY)).available, 7)
 
     def check_a_reservation_across_midnight(self, bank: Bank) -> None:
         tomorrow = DAY + timedelta(1)
