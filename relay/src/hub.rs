@@ -388,11 +388,6 @@ impl Hub {
         self.lock().router.log_messages = on;
     }
 
-    /// Runs [`Hub::run`] without a watchdog or status reports.
-    pub async fn run_timer(&self) {
-        self.run(Watchdog::default(), |_| ()).await;
-    }
-
     /// The timer loop: forwards delayed messages, expires faults, reports status changes and feeds the watchdog. Never
     /// returns. It shares its thread and lock with all connections, so a hang in any of them starves the watchdog too.
     ///

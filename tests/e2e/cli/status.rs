@@ -1,6 +1,7 @@
 //! Seeing consensus and the chain from the command line: `status`, `blocks` and `dev messages`.
 
 use std::io::{BufRead, BufReader};
+use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use raftbank_tests::binaries::program;
@@ -12,7 +13,8 @@ use serde_json::{Value, json};
 /// `bankctl` in the directory where `dev up` runs, without a socket.
 fn command(up: &DevUp, line: &str) -> Command {
     let mut command = Command::new(program("bankctl").unwrap());
-    command.args(line.split(' ')).env_remove("BANKCTL_SOCKET").current_dir(up.dir.parent().unwrap());
+    command.args(line.split(' ')).current_dir(up.dir.parent().unwrap());
+    command.env_remove("BANKCTL_SOCKET").env_remove("BANKCTL_RELAY_SOCKET");
     command
 }
 
@@ -34,6 +36,11 @@ fn column(status: &Value, field: &str) -> Value {
 
 #[test]
 fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
+    // `bankctl` would partition the installed cluster, and pay on it.
+    if Path::new("/run/raftbank").exists() {
+        raftbank_os::skipped("this machine has a /run/raftbank");
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let arguments = ["--no-http", "--engine", "paxos", "--accounts", "alice:9,bob:0"];
     let up = DevUp::start(&dir.path().join("raftbank-dev"), &arguments).unwrap();

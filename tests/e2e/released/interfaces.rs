@@ -60,7 +60,8 @@ fn precise(document: Value) -> Result<Value> {
     schemas["Amount"]["oneOf"] = json!([schemas["Amount"], { "type": "integer", "minimum": 1 }]);
     schemas["Sources"]["oneOf"] = json!([schemas["Sources"], { "type": "string" }]);
     schemas["RowResult"]["oneOf"] = json!([named("WrittenBody"), named("Problem")]);
-    schemas["BalanceBody"]["allOf"][1]["required"] = json!(["height", "available", "held", "local", "pending"]);
+    let required = schemas["BalanceBody"]["allOf"][1]["required"].as_array_mut().context("a balance's fields")?;
+    required.extend(["available", "held", "local", "pending"].map(Value::from));
     Ok(document)
 }
 

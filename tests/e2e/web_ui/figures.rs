@@ -1,4 +1,4 @@
-//! Figures that once differed between the interfaces, or that misled on a page.
+//! Every interface shows the same figures, and no page misleads about them.
 
 use serde_json::json;
 

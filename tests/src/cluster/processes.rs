@@ -79,11 +79,6 @@ impl Cluster {
         self.nodes[node].as_ref().map(|process| process.id())
     }
 
-    /// The process id of the first relay, if it is running.
-    pub fn relay_pid(&self) -> Option<u32> {
-        self.relays[0].process.as_ref().map(|process| process.id())
-    }
-
     /// Whether the first relay is running.
     pub fn has_relay(&self) -> bool {
         self.relays[0].process.is_some()

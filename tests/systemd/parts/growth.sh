@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Bundles beyond the README: host names and IPv6, refused and killed installations, and adding and replacing members.
+# More on bundles: host names and IPv6, refused and killed installations, and adding and replacing members.
 
 name_the_hosts() {
   local name
