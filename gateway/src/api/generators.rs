@@ -37,6 +37,8 @@ fn merge_row_result(schemas: &mut Value) {
     for name in ["id", "outcome", "warnings"] {
         properties[name] = schemas["WrittenBody"]["properties"][name].clone();
     }
+    properties["duplicate"]["description"] = json!("Whether an earlier attempt already got this outcome.");
+    properties["height"]["description"] = json!("The block that records the transfer or its refusal.");
     let description = schemas["RowResult"]["description"].take();
     schemas["RowResult"] =
         json!({ "type": "object", "description": description, "required": ["id"], "properties": properties });
