@@ -2172,6 +2172,9 @@ def utc(time: int) -> str:
 def movement(source: str, target: str, amount: Money) -> str:
     return f"{amount} from {source} to {target}"
 
+def release(source: str, target: str, amount: Money) -> str:
+    return f"{amount} that {source} had on hold for {target}"
+
 def action_of(operation: Operation) -> str:
     """What a request or a step asks for, without its legs or steps."""
     verb, arguments, fields = operation.verb, operation.arguments, operation.json
@@ -2222,7 +2225,7 @@ def effect_fact(step: Operation, effect: dict) -> tuple[str, str]:
     if step.verb == "reverse":
         return "refunded", f"{text} (part {effect['part']} of {step.arguments[0]})"
     if step.verb == "void":
-        return "released", f"{amount_of(effect)} that {effect['from']} had on hold for {effect['to']}"
+        return "released", release(effect["from"], effect["to"], amount_of(effect))
     if "final" in step.json:
         text += " (nothing is left: the hold has ended)" if effect["part"] else " (the hold stays open)"
     return {"draw": "drawn", "adjust": "now held"}.get(step.verb, "captured"), text
@@ -2336,7 +2339,8 @@ def account_facts(account: str, request: dict, movements: list[Movement], time: 
         facts += [("value date", value_date(request.get("date"), time))]
     facts += [("account", f"{account}: these are all of its movements in the request")]
     for each in movements:
-        text = "FORCED " * each.force + movement(each.source, each.target, each.amount)
+        words = release if each.kind == "void" else movement
+        text = "FORCED " * each.force + words(each.source, each.target, each.amount)
         text += f" for {each.refunds}" if each.refunds else ""
         text += f" (hold {each.hold}{' stays open' * (each.kind == 'partial_capture')})" if each.hold else ""
         facts += action_facts(MOVEMENT_LABELS[each.kind], text, {"memo": each.memo}, time)

@@ -10,9 +10,15 @@ use raftbank_ledger::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a line did to its amount. The ledger's released word for a capture is "posted".
-pub fn participle(kind: LineKind) -> &'static str {
-    if kind.captures() { "captured" } else { kind.participle() }
+/// What a line did to an amount between two accounts.
+pub fn effect(kind: LineKind, amount: &str, from: &Account, to: &Account) -> String {
+    match kind {
+        // With an arrow, it would seem to have been released to the payee.
+        LineKind::Void => format!("released {amount} that {from} had on hold for {to}"),
+        // The ledger's word for it is "posted".
+        _ if kind.captures() => format!("captured {amount}: {from} -> {to}"),
+        _ => format!("{} {amount}: {from} -> {to}", kind.participle()),
+    }
 }
 
 /// Formats a size in binary units.
@@ -134,7 +140,7 @@ pub fn effects(entry: &Entry) -> Vec<String> {
         }
         let payment = refunds.map(|id| format!(" of {id}")).unwrap_or_default();
         let part = refunded_step.map(|step| format!(", step {step}")).unwrap_or_default();
-        format!("{} {amount}{payment}{part}: {from} -> {to}{}", participle(*kind), forced(*is_forced))
+        effect(*kind, &format!("{amount}{payment}{part}"), from, to) + forced(*is_forced)
     };
     let (lines, mut texts) = (entry.lines(&[]), Vec::new());
     for (number, step) in transaction.steps.iter().enumerate().filter(|(_, step)| step.leg().is_none()) {

@@ -54,6 +54,7 @@ export const utcDay = time => isoTime(time).slice(0, 10);
 export const utcTime = time => time > TIME_MAX ? `${time} ms after 1970`
   : new Date(Number(time)).toISOString().replace("T", " ").replace("Z", " UTC");
 const movement = (amount, from, to) => `${money(amount)} from ${from} to ${to}`;
+const release = (amount, from, to) => `${money(amount)} that ${from} had on hold for ${to}`;
 const account = of => of.asset ? `account ${of.account} in ${of.asset}` : `account ${of.account}`;
 
 const MEMBER_ACTIONS = {
@@ -117,7 +118,7 @@ function actionRows(label, of, { prefix, time }) {
 function effectRow(step, effect) {
   const text = movement(effect, effect.from, effect.to);
   if (step.op === "reverse") return ["refunded", `${text} (part ${effect.part} of ${step.request})`];
-  if (step.op === "void") return ["released", `${money(effect)} that ${effect.from} had on hold for ${effect.to}`];
+  if (step.op === "void") return ["released", release(effect, effect.from, effect.to)];
   if (step.final === false) {
     return ["captured", `${text} (${effect.part ? "nothing is left: the hold has ended" : "the hold stays open"})`];
   }
@@ -220,7 +221,8 @@ function entryFacts({ request, movements, header: { time } }) {
 }
 
 function movementRows(of) {
-  const text = (of.force ? "FORCED " : "") + movement(of, of.from, of.to) + (of.refunds ? ` for ${of.refunds}` : "")
+  const words = of.kind === "void" ? release : movement;
+  const text = (of.force ? "FORCED " : "") + words(of, of.from, of.to) + (of.refunds ? ` for ${of.refunds}` : "")
     + (of.hold ? ` (hold ${of.hold}${of.kind === "partial_capture" ? " stays open" : ""})` : "");
   return [[MOVEMENT_LABELS[of.kind], text], ...of.memo ? [["memo", quoted(of.memo)]] : []];
 }

@@ -68,6 +68,7 @@ class Summary(Case):
 
     def test_rows(self) -> None:
         self.assertIn("state      committed: a hold, not yet a payment", printed(read("movement-receipt-book-alice")))
+        self.assertIn("that alice had on hold for shop", "\n".join(printed(read("movement-receipt-void-alice"))))
         self.assertIn("captured   0.01 EUR from alice to shop", printed(read("movement-receipt-capture")))
         self.assertIn("refunded   0.01 EUR from shop to alice for capture (hold bike)",
                       printed(read("movement-receipt-back-capture-alice")))

@@ -64,7 +64,12 @@ fn text_of(shown: &Shown, summary: &Summary, day: Day, inherited: &[String]) -> 
     lines.extend(describe::pairs(&request.metadata).iter().map(|pair| format!("meta     {pair}")));
     lines.extend(inherited.iter().map(|line| format!("related  {line}")));
     if let Some(Returned { amount, parts, .. }) = returned {
-        lines.push(format!("refunds  {}", refund_sentence(summary, |money| money.to_string())));
+        // A void or a declined capture has paid nothing, and comes with the refunds of its hold.
+        let sentence = match summary.paid.is_empty() {
+            true => "of its hold's captures, and not of this request:".to_owned(),
+            false => refund_sentence(summary, |money| money.to_string()),
+        };
+        lines.push(format!("refunds  {sentence}"));
         // With several steps, a refund's total also has the fees, which the payers did not get.
         let has_several = refundable.len() > 1 && request.operation.has_steps();
         let of_all = |amount: &str| if has_several && amount != "all" { " over all steps" } else { "" };

@@ -42,7 +42,7 @@ pub async fn build_step(context: &Context, write: &WriteArgs, step: NewStep, for
     let (id, steps) = (write.id.id.as_deref().map(request_id).transpose()?, [step]);
     let mut draft = Draft::new(&steps, form);
     (draft.id, draft.needs_holds) = (id.as_ref(), false);
-    let built = context.answer(context.node.build(draft)).await.map_err(|failed| failed.error)?;
+    let built = context.answer(context.node.build(draft)).await.map_err(|failed| not_built(failed.error))?;
     let typed = match &steps[0] {
         NewStep::Transfer { amount, .. } | NewStep::Hold { amount, .. } => Some(amount),
         NewStep::Post { amount, .. }
@@ -54,6 +54,16 @@ pub async fn build_step(context: &Context, write: &WriteArgs, step: NewStep, for
     };
     typed.zip(built.asset).map_or(Ok(()), |(Amount(typed), asset)| check_amount(typed, asset))?;
     Ok(built)
+}
+
+/// The failure of a write that was never sent.
+pub fn not_built(error: ApiError) -> Failure {
+    let mut failure = Failure::from(error);
+    // Unlike a lookup, this has waited for the node to catch up.
+    if failure.code == codes::UNKNOWN_REQUEST {
+        failure.next = vec!["nothing was refunded; bankctl find TEXT searches for the payment".to_owned()];
+    }
+    failure
 }
 
 /// Sends the result of [`build_step`]. If that is a transaction, the step's number appears only in JSON.
@@ -126,8 +136,11 @@ fn print(context: &Context, text: String, execution: Execution) {
 
 /// What a single capture, void or refund has moved or released.
 fn single_effects(operation: &Operation, effects: &[Effect]) -> Vec<String> {
-    let verb = operation.single_step().map_or("", |step| describe::participle(step.kind));
-    effects.iter().map(|Effect { from, to, amount, .. }| format!("{verb} {amount}: {from} -> {to}")).collect()
+    let Some(step) = operation.single_step() else { return Vec::new() };
+    effects
+        .iter()
+        .map(|Effect { from, to, amount, .. }| describe::effect(step.kind, &amount.to_string(), from, to))
+        .collect()
 }
 
 /// Adds the leg or step and the account to a refusal. The text output also says how much money there was.

@@ -54,7 +54,7 @@ pub async fn run(context: &mut Context, mut args: TransactionArgs) -> Result<(),
     args.write.meta.meta.extend(metadata.0);
     let prepared = context.answer(context.node.transaction(&steps)).await.map_err(|failed| {
         let step = failed.step;
-        let mut failure = Failure::from(ApiError::from(failed));
+        let mut failure = submit::not_built(ApiError::from(failed));
         failure.culprit.step = step;
         failure
     })?;

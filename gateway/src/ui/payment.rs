@@ -67,13 +67,15 @@ async fn payment(
     let histories =
         Vec::from_iter(holds.iter().take(EXPLAINED_MAX).map(|(id, hold)| HoldHistory::of(&payment, id, hold)));
     let rights = &visitor.caller.token.rights;
-    let mut parts = payment.refundable.clone();
-    parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
     let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
     let summary = Summary::of(entry, &lines, &progress, visitor.calendar.today());
     let detail = detail(&summary, entry, &lines, rights);
     let Summary { amounts, state, memo, .. } = summary;
     let is_committed = entry.outcome == Outcome::Committed;
+    // A void or a declined capture comes with the refunds of its hold, which are not its own.
+    let can_pay = is_committed && lines.iter().any(|line| line.moved || line.kind == LineKind::Hold);
+    let mut parts = payment.refundable.clone();
+    parts.retain(|part| can_pay && lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
     let mut actions = html! {};
     if is_committed && let [(id, hold)] = &holds[..] {
         let mut requests = payment.related.iter().chain([moved]);
@@ -97,7 +99,7 @@ async fn payment(
                 @if !amounts.is_empty() { p.kind { (kind) } }
                 p.badge.(tone(state)) #state { (state.name()) }
                 @if is_forced(entry, &lines, rights) { (forced()) }
-                @if is_committed { (refund::button(&visitor, id, &payment)) }
+                @if can_pay { (refund::button(&visitor, id, &payment)) }
             }
             @if !detail.is_empty() { p.sentence { (detail) } }
             @if is_committed { (explanation(&own.operation, &lines, id, &histories)) }

@@ -84,9 +84,15 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
 /// What the receipt of an account discloses.
 fn shows(lines: &[EntryLine<'_>], account: &Account) -> String {
     let own = Vec::from_iter(lines.iter().filter(|line| line.accounts().contains(&account)));
-    let describe = |line: &&EntryLine<'_>| match *line.from == *account {
-        true => format!("{} to {}", money(line.amount), line.to),
-        false => format!("{} from {}", money(line.amount), line.from),
+    let describe = |line: &&EntryLine<'_>| {
+        let amount = money(line.amount);
+        let held = if line.kind == LineKind::Void { "no longer held" } else { "held" };
+        match (line.moved, *line.from == *account) {
+            (true, true) => format!("{amount} to {}", line.to),
+            (true, false) => format!("{amount} from {}", line.from),
+            (false, true) => format!("{amount} {held} for {}", line.to),
+            (false, false) => format!("{amount} {held} from {}", line.from),
+        }
     };
     match own.len() {
         0 => String::new(),

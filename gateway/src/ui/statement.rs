@@ -228,7 +228,10 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
                     s.faint { (number(amount.asset, amount.into())) }
                 } @else if let Some(placed) = posting.holds {
                     @let held = hold.filter(|hold| hold.is_open()).map(|hold| hold.amount);
-                    span.faint { (number(asset, placed.into())) @if held == Some(placed) { " held" } }
+                    span.faint { (number(asset, placed.into())) @if held == Some(placed) { " held" } @else { " held at first" } }
+                    @if let Some(hold) = hold.filter(|hold| hold.posted > 0) {
+                        span.faint { (number(asset, hold.posted.into())) " captured" }
+                    }
                     @if let Some(held) = held.filter(|held| *held != placed) {
                         span.faint { (number(asset, held.into())) " held now" }
                     }

@@ -236,7 +236,7 @@ impl fmt::Display for Refusal {
             Self::UnknownPending => "no hold has this id",
             Self::AlreadyPosted => "the hold was already posted",
             Self::AlreadyVoided => "the hold was already voided",
-            Self::PendingExpired => "the hold has expired and its funds were released",
+            Self::PendingExpired => "the hold has expired, and what it still held was released",
             Self::ExceedsPending => "the amount exceeds the hold",
             Self::UnknownMember => "no such member",
             Self::KeyInUse => "another member already uses this key",

@@ -48,6 +48,27 @@ async fn hold_is_found_once_and_its_refund_is_a_share_of_what_was_captured() {
 }
 
 #[tokio::test]
+async fn void_after_a_partial_capture_is_no_payment() {
+    let market = Market::start().await;
+    market.hold("stay", "500", false);
+    market.write("holds/stay/post", "night-1", json!({ "amount": "100", "final": false }));
+    market.write("requests/stay/reverse", "back", json!({ "amount": "40" }));
+    let ctl = market.cluster.ctl(0);
+    let voided = ctl.text(&["void", "stay", "--id", "left"]).unwrap();
+    assert!(voided.contains("released 400.00 EUR that buyer had on hold for seller"), "{voided}");
+    assert!(ctl.text(&["show", "left"]).unwrap().contains("refunds  of its hold's captures"));
+    ctl.fails(3, &["capture", "stay", "--id", "late"]).unwrap();
+
+    for id in ["left", "late"] {
+        let page = market.get(&format!("/request?id={id}"));
+        page.lacks(&["40.00 EUR refunded"]);
+        assert!(!page.html.contains("/refund?"), "{id}");
+    }
+    market.get("/request?id=left").has(&["shows 400.00 EUR no longer held for seller"]);
+    market.get("/account?name=buyer").has(&["500.00 held at first", "100.00 captured"]);
+}
+
+#[tokio::test]
 async fn month_end_starts_with_the_trial_balance_and_sums_by_prefix() {
     let market = Market::start().await;
     for name in ["sales:north", "sales:south", "seller2"] {

@@ -273,7 +273,7 @@ fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fac
     let text = movement(*amount, from, to);
     match step {
         Step::Refund { request, .. } => fact("refunded", format!("{text} (part {part} of {request})")),
-        Step::Void { .. } => fact("released", format!("{amount} that {from} had on hold for {to}")),
+        Step::Void { .. } => fact("released", release(*amount, from, to)),
         Step::Draw { .. } => fact("drawn", text),
         Step::Adjust { .. } => fact("now held", text),
         Step::PartialPost { .. } if *part == 0 => fact("captured", format!("{text} (the hold stays open)")),
@@ -369,6 +369,10 @@ fn member_action(change: &MemberChange) -> String {
 
 fn movement(amount: Money, from: &Account, to: &Account) -> String {
     format!("{amount} from {from} to {to}")
+}
+
+fn release(amount: Money, from: &Account, to: &Account) -> String {
+    format!("{amount} that {from} had on hold for {to}")
 }
 
 fn readable_time(time_ms: u64) -> String {

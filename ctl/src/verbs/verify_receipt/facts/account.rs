@@ -2,7 +2,7 @@
 
 use raftbank_ledger::{Account, LineKind, MovementLeaf, MovementRecord, Outcome};
 
-use super::{Fact, LATER_CHANGES, LATER_REFUNDS, Rows, fact, movement, readable_time, state, value_date};
+use super::{Fact, LATER_CHANGES, LATER_REFUNDS, Rows, fact, movement, readable_time, release, state, value_date};
 
 /// The facts of an account's leaf in a block of this time. The state comes first.
 pub fn of_account(account: &Account, leaf: &MovementLeaf, time_ms: u64) -> Vec<Fact> {
@@ -44,5 +44,6 @@ fn of_movement(MovementRecord { kind, is_forced, leg, hold, refunds, .. }: &Move
     let open = if *kind == LineKind::PartialCapture { " stays open" } else { "" };
     let refunds = refunds.as_ref().map(|id| format!(" for {id}")).unwrap_or_default();
     let hold = hold.as_ref().map(|id| format!(" (hold {id}{open})")).unwrap_or_default();
-    fact(label, format!("{forced}{}{refunds}{hold}", movement(leg.amount, &leg.from, &leg.to)))
+    let words = if *kind == LineKind::Void { release } else { movement };
+    fact(label, format!("{forced}{}{refunds}{hold}", words(leg.amount, &leg.from, &leg.to)))
 }
