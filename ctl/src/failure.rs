@@ -105,6 +105,7 @@ impl From<ApiError> for Failure {
             codes::UNKNOWN_REQUEST => {
                 "this node may be behind; to learn the outcome of a write, retry it with the same --id"
             }
+            codes::ID_REUSED => "bankctl show ID shows the earlier request, and whether it was paid",
             codes::UNKNOWN_BLOCK => "bankctl status shows this node's height",
             codes::UNKNOWN_MEMBER | codes::NO_VOTE => "bankctl member lists all members",
             codes::MEMBER_UNREACHABLE => "check that it is running: run bankctl doctor on its machine",

@@ -79,9 +79,7 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
     let write = WriteArgs::new(args.id, args.meta, false);
     if args.reading.dry_run {
         let request = submit::build(&write, DateArg { date }, operation)?;
-        rows.iter().for_each(|(row, amount)| payment_file::print_row(context.out, row, *amount, false));
-        payment_file::print_totals(context.out, &priced);
-        return warn_of_refusals(context, &rows, &request).await;
+        return preview(context, &priced, &rows, &request).await;
     }
     submit::send(context, write, DateArg { date }, operation).await.map_err(|mut failure| {
         if let Some((row, _)) = failure.culprit.leg.and_then(|leg| rows.get(leg)) {
@@ -91,9 +89,13 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
     })
 }
 
-/// A linked request reports only its first refusal, so each row is also dry-run alone.
-async fn warn_of_refusals(context: &Context, rows: &[(Row, Money)], whole: &Request) -> Result<(), Failure> {
+/// Prints the rows and totals, and warns unless the request would be paid now.
+async fn preview(context: &Context, priced: &Priced, rows: &[(Row, Money)], whole: &Request) -> Result<(), Failure> {
     let dry_run = context.node.dry_run(whole).await;
+    let is_recorded = dry_run.as_ref().is_ok_and(|run| run.written.duplicate);
+    rows.iter().for_each(|(row, amount)| payment_file::print_row(context.out, row, *amount, is_recorded));
+    payment_file::print_totals(context.out, priced);
+    // A linked request reports only its first refusal, so each row is also dry-run alone.
     if !dry_run.as_ref().is_ok_and(|run| run.written.outcome == WriteOutcome::Committed) {
         let mut alone = Vec::new();
         for (row, amount) in rows {
@@ -104,18 +106,20 @@ async fn warn_of_refusals(context: &Context, rows: &[(Row, Money)], whole: &Requ
         let predictions = Forecast::new(&context.node).await.of(&alone).await?;
         rows.iter().zip(predictions).for_each(|((row, _), prediction)| prediction.warn(row.line));
     }
-    let (code, cause) = match dry_run {
+    let refused = |code: &str, cause: &str| format!("this would be refused now ({code}): {cause}");
+    let warning = match dry_run {
         Ok(run) => match run.written.outcome {
-            WriteOutcome::Refused { code, message } => (code, run.culprit.describe(&message)),
+            WriteOutcome::Refused { code, message } => refused(&code, &run.culprit.describe(&message)),
+            WriteOutcome::Committed if is_recorded => format!("{} is paid already, and would not be again", whole.id),
             WriteOutcome::Committed => return Ok(()),
         },
         Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
-            (error.code, error.message)
+            refused(&error.code, &error.message)
         }
         // The preview is about the file, so it also works where the node cannot try the request.
-        Err(_) => return Ok(()),
+        Err(error) => format!("its id and the balances were not checked: {}", error.message),
     };
-    note(&format!("warning: this would be refused now ({code}): {cause}"));
+    note(&format!("warning: {warning}"));
     Ok(())
 }
 

@@ -286,3 +286,25 @@ fn bench_runs_on_a_ledger_with_assets() -> Result<()> {
     ensure!(ledger.balance("world:EUR")? == "-20100002.00");
     Ok(())
 }
+
+#[test]
+fn a_rerun_says_what_is_paid_already() -> Result<()> {
+    let ledger = Ledger::start()?;
+    let file = "from,to,amount,id,memo\nalice,bob,1,a,tpyo\nshop,bob,90,b,\n";
+    let linked = "alice,bob,3\nalice,shop,4\n";
+    let edited = file.replace("tpyo", "typo");
+    for (command, input, exit_code, phrases) in [
+        ("transfer --batch - --dry-run", file, 0, &["balances were not checked"][..]),
+        ("transfer --batch -", file, 3, &["paid so far: 1.00 EUR, of 91.00 EUR"]),
+        ("transfer --batch - --dry-run", &edited, 0, &["may be paid already"]),
+        ("transfer --batch -", &edited, 3, &["a new id could pay twice", "may be paid already"]),
+        ("transfer alice bob 1 --id a", "", 3, &["a new id could pay twice", "bankctl show"]),
+        ("linked - --id both", linked, 0, &["committed"]),
+        ("linked - --id both --dry-run", linked, 0, &["(already recorded", "both is paid already"]),
+        ("refund absent --dry-run", "", 3, &["nothing was refunded"]),
+    ] {
+        let printed = ledger.run(command, input, exit_code)?;
+        ensure!(phrases.iter().all(|phrase| printed.contains(phrase)), "{command}: {printed}");
+    }
+    Ok(())
+}

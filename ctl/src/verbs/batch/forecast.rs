@@ -3,7 +3,7 @@
 //! The node dry-runs each row on its own, so the ledger's own rules apply. Earlier rows may change balances, so
 //! refusals that depend on them are left out.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, WriteOutcome, Written};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, WriteOutcome, Written, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Account, Refusal, Request};
 
@@ -92,6 +92,10 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
         match node.ask(NodeRequest::DryRun { request: request.clone(), by: String::new(), height_min }).await {
             Ok(NodeReply::DryRun { written, .. }) => written,
             Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
+            Err(error) if error.code == codes::ID_REUSED => {
+                let cause = "its id was used with other content, which may be paid already".to_owned();
+                return Ok(Prediction { is_recorded: false, refusal: Some((error.code, cause)) });
+            }
             Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
                 return Ok(Prediction { is_recorded: false, refusal: Some((error.code, error.message)) });
             }

@@ -56,6 +56,9 @@ pub async fn run(
     };
     if args.dry_run {
         preview(context, &mut priced, &recorded, metadata).await?;
+        if !context.out.is_json() && priced.transfers > 0 {
+            note("balances were not checked");
+        }
     } else if !context.out.is_json() && priced.transfers > 0 {
         note(&format!("{} totalling {}", counted(priced.transfers, "transfer"), priced.totals_text()));
     }

@@ -121,8 +121,10 @@ impl<'a> Claims<'a> {
         let next = vec![
             format!(
                 "add an id column: keep the original id ({prefix}:LINE, with the original line number) for rows \
-                 that were paid, and give new, changed or refused rows new ids"
+                 that were paid, and give new or refused rows new ids"
             ),
+            "undo any change to a paid row: under a new id it is paid again; to correct it, use bankctl refund"
+                .to_owned(),
             "if this is a different file and none of its rows has been paid, use a new --id-prefix".to_owned(),
         ];
         Err(at_line(line, Failure { next, ..Failure::new(FailKind::Refused, "id_reused", message) }))

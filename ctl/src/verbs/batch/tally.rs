@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::FailKind;
+use raftbank_api::{FailKind, codes};
 use raftbank_client::bodies::WrittenBody;
 use raftbank_frontend::words::counted;
 use raftbank_ledger::{Asset, Balance, Money};
@@ -30,6 +30,8 @@ pub struct Tally {
     repeats: Vec<u64>,
     /// What this run and earlier ones have paid of that total.
     paid: BTreeMap<Asset, Balance>,
+    /// A refused row may have been paid before it was edited.
+    has_reused_id: bool,
     committed: usize,
     /// Committed by an earlier run or row.
     duplicates: usize,
@@ -64,6 +66,7 @@ impl Tally {
                 context.out.result(object, || format!("{number:>6}  {id}  {text}"));
             }
             Err(failure) => {
+                self.has_reused_id |= failure.code == codes::ID_REUSED;
                 match failure.kind {
                     FailKind::Refused => self.refused += 1,
                     FailKind::NotExecuted => self.not_executed += 1,
@@ -115,9 +118,15 @@ impl Tally {
         if *unsent > 0 {
             text += &format!("\ninterrupted with {} not sent", counted(unsent, "row"));
         }
-        if self.is_incomplete() {
+        if self.is_incomplete() || refused + failed > 0 {
             let paid = Vec::from_iter(self.paid.iter().map(|(asset, sum)| asset.tell(*sum))).join(" and ");
             text += &format!("\nconfirmed as paid so far: {paid}, of {}", self.total);
+        }
+        if self.has_reused_id {
+            text += "\na row with id_reused may be paid already: check it with bankctl show ID";
+        }
+        if self.is_incomplete() {
+            text += "\nrows without an outcome may have been paid by an earlier run";
             text += "\nto resume, rerun the same file with the same ids; no row is executed twice";
         }
         text

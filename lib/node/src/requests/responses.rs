@@ -41,8 +41,11 @@ fn write_result(request: &Request, height: u64, decision: &Decision) -> WriteRes
         Decision::Duplicate { height, index, outcome } => (*height, *index, outcome, true),
         Decision::IdReused => {
             let id = &request.id;
-            let message =
-                format!("the request id {id} was already used for a different request; a new request needs a new id");
+            // It does not tell that request's outcome, which this caller may not be allowed to see.
+            let message = format!(
+                "the request id {id} was already used for a different request, if only in its memo or date; look that \
+                 one up first, because a new id could pay twice"
+            );
             return Err(ApiError::new(FailKind::Refused, "id_reused", message));
         }
     };

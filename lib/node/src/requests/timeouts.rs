@@ -147,7 +147,7 @@ fn without_outcome(tracked: &TrackedRequest, has_copy: bool, leader: &str) -> No
     }
     let (code, why) = declined.unwrap_or(("outcome_unknown", leader));
     let advice = match &tracked.kind {
-        RequestKind::Write { request, .. } => format!("retry with --id {}", request.id),
+        RequestKind::Write { request, .. } => format!("retry with the same id, {}", request.id),
         _ => "retry with the same ids".to_owned(),
     };
     let message = format!("the outcome of the {what} is not known yet ({why}); it may still commit: {advice}");
