@@ -115,6 +115,10 @@ turnover s --from 2020-02-01 --to 2100-01-01
 turnover cash: --to 2100-01-01 --group counterpart
 turnover shop --to 2100-01-01 --group month -o csv
 verify-receipt receipt-order-1.txt --keys keys-history.txt
+turnover --account shop --to 2100-01-01
+blocks --to 7 --limit 2
+~block latest
+~version
 ~keys --history
 ~upgrade
 ~checkpoint
@@ -160,6 +164,10 @@ GET /v1/search?q=order:20+15.00 admin
 GET /v1/turnover?prefix=s&to=2100-01-01&limit=1 admin
 GET /v1/turnover?prefix=s&to=2100-01-01&limit=1&after=NEXT admin
 GET /v1/turnover?prefix=cash:&to=2100-01-01&group=day customer
+GET /v1/turnover?account=shop&to=2100-01-01 admin
+GET /v1/holds/stay admin
+GET /v1/holds/hold-voided admin
+GET /v1/holds/hold-voided customer
 GET /v1/accounts/alice local
 GET /v1/checkpoint?witnessed=true admin
 GET /v1/export?format=chain admin
@@ -249,6 +257,11 @@ POST /v1/transactions admin new-52 {"steps":[{"op":"open","account":"cash:cy","a
 POST /v1/transfers customer new-53 {"from":"cash:ada","to":"shop","amount":"20"}
 POST /v1/transfers customer new-54 {"from":"cash:ada","to":"shop","amount":"20.01"}
 POST /v1/holds/stay/void customer new-55 {}
+POST /v1/transfers admin new-56 {"from":"alice","to":"shop","amount":1}
+deposit alice 2 --id new-57
+withdraw alice 1 --id new-58
+capture stay 1 --partial --id new-59
+refund new-56 --amount 0.50 --id new-60
 ~backup backups --rotate never --keep 1 --state backups.state
 ~cluster new bank n1=127.0.0.1 n2=localhost n3=[::1]:7500 --asset EUR --expires-in 1s
 ~cluster add n5=127.0.0.5 --expires-in 1s
