@@ -24,7 +24,9 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
         cluster.start_gateway()?;
 
         let mut released: Value = fs::read_to_string(release.join("openapi.json"))?.parse()?;
-        let today = &precise(cluster.get("/openapi.json")?["body"].take())?;
+        let today = cluster.get("/openapi.json")?["body"].take();
+        let is_simplified = released.pointer("/components/schemas/NewStep/discriminator").is_some();
+        let today = &if is_simplified { today } else { precise(today)? };
         released["info"]["version"] = today["info"]["version"].clone();
         for (pointer, corrected) in corrections().into_iter().filter(|_| release.ends_with("0.2.0")) {
             *released.pointer_mut(pointer).context(pointer)? = corrected;
