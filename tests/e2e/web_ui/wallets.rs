@@ -31,7 +31,8 @@ fn captures_in_parts(market: &Market) {
         .has(&["60.00 EUR was captured, and 90.00 EUR is still held"])
         .lacks(&["released"]);
     market.get("/holds").has(&["90.00 EUR 60.00 EUR captured"]);
-    market.get("/account?name=buyer").has(&["Partial capture", "Hold adjustment", "100.00 90.00 held now"]);
+    let amounts = "100.00 held at first 60.00 captured 90.00 held now";
+    market.get("/account?name=buyer").has(&["Partial capture", "Hold adjustment", amounts]);
     market.get("/refund?payment=stay").has(&["Refund of night-1", "Commission Up to 6.00 EUR"]);
 
     market.write("holds/stay/post", "night-2", json!({ "amount": "70" }));
