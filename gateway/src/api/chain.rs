@@ -127,8 +127,7 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Response, Problem> {
     let (shown, progress) = shown(&caller, &id).await?;
     let client = caller.client();
-    let (row, calendar) =
-        tokio::try_join!(Box::pin(client.resolved(&shown.found)), calendar_for(&client, &shown.found.entry))?;
+    let (row, calendar) = tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
     let mut lines = visible_lines(&caller, &row);
     retain_lines_of(&id, &row.entry.request.id, &mut lines);
     let summary = Summary::of(&row.entry, &lines, &progress, calendar.today());

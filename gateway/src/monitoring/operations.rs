@@ -3,6 +3,7 @@
 //! Axum reveals the matched route only to middleware inside its router, which costs each request several allocations.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
 use axum::http::Method;
@@ -36,8 +37,13 @@ impl OperationIds {
     }
 
     fn route(&self, path: &str) -> Option<(&String, &Verbs)> {
-        // As in the router, a literal segment beats a parameter: letters sort before `{`.
-        self.0.get_key_value(path).or_else(|| self.0.iter().find(|(template, _)| matches(template, path)))
+        self.0.get_key_value(path).or_else(|| {
+            // No template has a parameter in its first two segments.
+            let (end, _) = path.match_indices('/').nth(2)?;
+            let mut candidates = self.0.range::<str, _>((Included(&path[..end]), Unbounded));
+            // As in the router, a literal segment beats a parameter: letters sort before `{`.
+            candidates.find(|(template, _)| matches(template, path))
+        })
     }
 }
 
@@ -48,4 +54,20 @@ fn matches(mut template: &str, mut path: &str) -> bool {
         template = parameter.trim_start_matches(|c| c != '/');
     }
     template == path
+}
+
+#[cfg(test)]
+mod tests {
+    use super::OperationIds;
+    use crate::api;
+
+    #[test]
+    fn every_route_is_found_by_a_path() {
+        let description = api::routes().into_openapi();
+        let operations = OperationIds::of(&description);
+        for template in description.paths.paths.keys() {
+            assert_eq!(operations.template(&template.replace(['{', '}'], "~")), Some(template.as_str()));
+        }
+        assert_eq!(operations.template("/v1/accounts/a/b/c"), None);
+    }
 }

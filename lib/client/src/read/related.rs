@@ -19,7 +19,9 @@ impl NodeClient {
         let (Header { height, time_ms, .. }, entry) = (&found.block.header, found.entry.clone());
         let (hold, related) = (None, Vec::new());
         let mut row = Moved { height: *height, index: found.index, time_ms: *time_ms, entry, hold, related };
-        self.resolve_holds(std::slice::from_mut(&mut row)).await?;
+        if !row.entry.related_holds().is_empty() {
+            Box::pin(self.resolve_holds(std::slice::from_mut(&mut row))).await?;
+        }
         Ok(row)
     }
 

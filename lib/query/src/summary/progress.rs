@@ -20,8 +20,8 @@ pub struct Progress {
 impl Progress {
     /// That of a single request, which must not be redacted.
     pub fn of(entry: &Entry, holds: BTreeMap<RequestId, Pending>, totals: BTreeMap<RequestId, Returned>) -> Self {
-        let recorded = BTreeMap::from([(entry.request.id.clone(), Original::of(&entry.request))]);
-        Self { holds, totals, recorded }
+        let recorded = (!totals.is_empty()).then(|| (entry.request.id.clone(), Original::of(&entry.request)));
+        Self { holds, totals, recorded: BTreeMap::from_iter(recorded) }
     }
 
     /// Whether the refunds of these lines of a redacted request cannot be told without its hidden parts.

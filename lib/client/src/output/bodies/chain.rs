@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_ledger::{Block, Entry, EntryLine};
-use raftbank_proofs::{block_json, entry_json};
+use raftbank_proofs::{block_json, request_json};
 
 use super::TotalBody;
 
@@ -242,7 +242,13 @@ bodies! {
 // `raftbank_proofs` defines the JSON of everything that is hashed; these conversions reuse it.
 impl From<&Entry> for EntryBody {
     fn from(entry: &Entry) -> Self {
-        serde_json::from_value(entry_json(entry)).expect("it has these fields")
+        // Deserializing the whole body would buffer every field of the flattened operation.
+        Self {
+            id: entry.request.id.to_string(),
+            by: entry.request.by.as_ref().map(ToString::to_string).unwrap_or_default(),
+            outcome: entry.outcome.code().to_owned(),
+            operation: serde_json::from_value(request_json(&entry.request)).expect("it has these fields"),
+        }
     }
 }
 
