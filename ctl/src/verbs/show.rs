@@ -2,7 +2,9 @@
 
 use clap::Args;
 use raftbank_client::{Culprit, Hold, HoldChange, RefundablePart, Returned, Shown, request_id, when};
-use raftbank_frontend::payment::{RequestWithPayment, Summary, listed_day, refund_sentence, retain_lines_of};
+use raftbank_frontend::payment::{
+    RequestWithPayment, Summary, amount_caveats, listed_day, refund_sentence, retain_lines_of,
+};
 use raftbank_ledger::{Day, LineKind, Money, Pending, PendingStatus};
 
 use crate::context::Context;
@@ -34,11 +36,12 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     // Its list would become the rows of the file.
     body.payment.take_if(|_| context.out.format == Format::Csv);
     let day = listed_day(&resolved.entry, resolved.time_ms, calendar.day_of(resolved.time_ms));
-    context.out.result(body, || text_of(&shown, &summary, day, &describe::inherited(&resolved)));
+    let caveats = amount_caveats(&resolved.entry, &lines);
+    context.out.result(body, || text_of(&shown, &summary, &caveats, day, &describe::inherited(&resolved)));
     Ok(())
 }
 
-fn text_of(shown: &Shown, summary: &Summary, day: Day, inherited: &[String]) -> String {
+fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherited: &[String]) -> String {
     let Shown { found, hold, returned, refundable, .. } = shown;
     let header = &found.block.header;
     let request = &found.entry.request;
@@ -57,6 +60,7 @@ fn text_of(shown: &Shown, summary: &Summary, day: Day, inherited: &[String]) -> 
     if !summary.amounts.is_empty() {
         let amounts = Vec::from_iter(summary.amounts.iter().map(Money::to_string)).join(" and ");
         lines.push(format!("payment  {amounts}, {}", summary.state.name().to_lowercase()));
+        lines.extend(caveats.iter().map(|sentence| format!("         {sentence}")));
     }
     if let Some(by) = &request.by {
         lines.push(format!("by       {by}"));

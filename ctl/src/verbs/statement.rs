@@ -110,6 +110,13 @@ impl Frame {
                 PostingWriter::table()
             }
             Format::Csv => {
+                // The file has no row for it.
+                if let Some(sum) = self.header.dated_ahead().filter(|_| is_first) {
+                    note(&format!(
+                        "the statement ends today; {} with a later value date is not in it",
+                        asset.tell(sum)
+                    ));
+                }
                 let writer = PostingWriter::csv(report, has_metadata);
                 if is_first && let PostingWriter::Csv(csv) = &writer {
                     csv.opening(&mut report.text, self.span, asset, opening);

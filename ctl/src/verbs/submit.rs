@@ -156,7 +156,8 @@ fn refused(context: &Context, execution: Execution, mut failure: Failure) -> Fai
             execution.detail
         }
         Format::Table if failure.code == Refusal::InsufficientFunds.code() => {
-            funds.map(|payer| format!("{} has {} available", payer.name, payer.state.asset.tell(payer.available())))
+            let has = if written.duplicate { "then had" } else { "has" };
+            funds.map(|payer| format!("{} {has} {} available", payer.name, payer.state.asset.tell(payer.available())))
         }
         Format::Table if culprit.leg.is_none() && culprit.step.is_none() => execution.detail,
         _ => None,

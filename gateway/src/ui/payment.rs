@@ -11,7 +11,7 @@ use maud::{Markup, html};
 use raftbank_client::PaymentDetails;
 use raftbank_client::ledger::{EntryLine, LineKind, Metadata, Operation, Outcome, Pending, RequestId};
 use raftbank_client::text::visible;
-use raftbank_frontend::payment::{Progress, Summary, retain_lines_of};
+use raftbank_frontend::payment::{Progress, Summary, amount_caveats, retain_lines_of};
 use serde::Deserialize;
 
 use super::activity::{self, kind};
@@ -72,10 +72,8 @@ async fn payment(
     let detail = detail(&summary, entry, &lines, rights);
     let Summary { amounts, state, memo, .. } = summary;
     let is_committed = entry.outcome == Outcome::Committed;
-    // A void or a declined capture comes with the refunds of its hold, which are not its own.
-    let can_pay = is_committed && lines.iter().any(|line| line.moved || line.kind == LineKind::Hold);
-    let mut parts = payment.refundable.clone();
-    parts.retain(|part| can_pay && lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
+    let mut parts = refund::own_parts(entry, &payment.refundable).to_vec();
+    parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
     let mut actions = html! {};
     if is_committed && let [(id, hold)] = &holds[..] {
         let mut requests = payment.related.iter().chain([moved]);
@@ -99,9 +97,10 @@ async fn payment(
                 @if !amounts.is_empty() { p.kind { (kind) } }
                 p.badge.(tone(state)) #state { (state.name()) }
                 @if is_forced(entry, &lines, rights) { (forced()) }
-                @if can_pay { (refund::button(&visitor, id, &payment)) }
+                (refund::button(&visitor, id, &payment))
             }
             @if !detail.is_empty() { p.sentence { (detail) } }
+            @for sentence in amount_caveats(entry, &lines) { p.sentence { (sentence) } }
             @if is_committed { (explanation(&own.operation, &lines, id, &histories)) }
             (actions)
         }

@@ -17,6 +17,7 @@ use raftbank_client::{Hold, PaymentDetails, request_id};
 
 use self::form::{RefundForm, reviewed_amounts};
 use self::remainder::Remainder;
+pub use self::remainder::own_parts;
 use super::activity::parties;
 use super::amounts::balance;
 use super::error_page::{ErrorPage, problem_alert};

@@ -1,7 +1,7 @@
 //! A payment's amount and state, as [`Summary`] defines them: in JSON and in a sentence.
 
 use raftbank_client::bodies::RequestBody;
-use raftbank_client::ledger::{Asset, EntryLine, LineKind, Money, RequestId};
+use raftbank_client::ledger::{Asset, Entry, EntryLine, LineKind, Money, Operation, Outcome, RequestId, Step};
 use raftbank_client::{Calendar, Shown};
 pub use raftbank_query::listed_day;
 pub use raftbank_query::summary::{Progress, State, Summary, main_step};
@@ -82,6 +82,30 @@ pub fn retain_lines_of(id: &str, request: &RequestId, lines: &mut Vec<EntryLine<
     if request.as_str() != id {
         lines.retain(|line| line.kind == LineKind::Hold && line.hold.is_some_and(|hold| hold.as_str() == id));
     }
+}
+
+/// Sentences on what the amounts of these lines stand for, if their request was declined. The ledger then records neither
+/// how much was left of a hold or payment, nor how a refund would have been divided.
+pub fn amount_caveats(entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<&'static str> {
+    let is_unstated = |line: &&EntryLine<'_>| match &entry.request.operation {
+        Operation::Transaction(transaction) => matches!(
+            transaction.steps.get(line.step),
+            Some(Step::Post { amount: None, .. } | Step::Refund { amount: None, .. } | Step::Void { .. })
+        ),
+        single => matches!(single, Operation::Post { amount: None, .. } | Operation::Void { .. }),
+    };
+    let line = lines.iter().find(is_unstated).filter(|_| entry.outcome != Outcome::Committed);
+    let unstated = line.map(|line| match line.kind {
+        LineKind::Refund if line.hold.is_some() => {
+            "It asked for whatever was left to refund. The amount shown can be more than its hold has paid."
+        }
+        LineKind::Refund => "It asked for whatever was left to refund, and is shown with the original amount.",
+        _ => "It asked for whatever was still held, and is shown with the hold's original amount.",
+    });
+    let is_undivided = lines.iter().any(|line| entry.is_undivided_refund(line));
+    let undivided =
+        is_undivided.then_some("The payment was drawn from several accounts; the amount is for all of them.");
+    unstated.into_iter().chain(undivided).collect()
 }
 
 /// What was refunded, such as `5.00 EUR of 50.00 EUR was refunded, and nothing of 53.71 USD.` Empty without refunds.

@@ -63,9 +63,57 @@ async fn void_after_a_partial_capture_is_no_payment() {
         let page = market.get(&format!("/request?id={id}"));
         page.lacks(&["40.00 EUR refunded"]);
         assert!(!page.html.contains("/refund?"), "{id}");
+        market.get(&format!("/refund?id=form&payment={id}")).has(&["Nothing is left"]);
     }
     market.get("/request?id=left").has(&["shows 400.00 EUR no longer held for seller"]);
     market.get("/account?name=buyer").has(&["500.00 held at first", "100.00 captured"]);
+}
+
+#[tokio::test]
+async fn declined_request_without_an_amount_says_whose_amount_it_shows() {
+    const CAVEAT: &str = "is shown with the hold's original amount";
+    let market = Market::start().await;
+    market.hold("stay", "500", false);
+    market.write("holds/stay/post", "night-1", json!({ "amount": "100", "final": false }));
+    market.write("holds/stay/post", "rest", json!({}));
+    let ctl = market.cluster.ctl(0);
+    ctl.fails(3, &["capture", "stay", "--id", "again"]).unwrap();
+    ctl.fails(3, &["capture", "stay", "7", "--id", "stated"]).unwrap();
+
+    let has_caveat = |id: &str| {
+        let page = market.get(&format!("/request?id={id}"));
+        [page.html.contains(CAVEAT), ctl.text(&["show", id]).unwrap().contains(CAVEAT)]
+    };
+    assert_eq!(["again", "stated", "rest"].map(has_caveat), [[true; 2], [false; 2], [false; 2]]);
+}
+
+#[tokio::test]
+async fn declined_refund_of_a_hold_or_a_draw_explains_its_amount() {
+    let market = Market::start().await;
+    market.hold("stay", "500", false);
+    market.write("holds/stay/post", "night-1", json!({ "amount": "100", "final": false }));
+    let ctl = market.cluster.ctl(0);
+    ctl.text(&["draw", "fees,buyer", "seller", "130", "--id", "drawn"]).unwrap();
+    ctl.text(&["freeze", "seller"]).unwrap();
+    ctl.fails(3, &["refund", "stay", "--id", "of-hold"]).unwrap();
+    ctl.fails(3, &["refund", "drawn", "--id", "of-draw"]).unwrap();
+
+    market.get("/request?id=of-hold").has(&["can be more than its hold has paid"]);
+    market.get("/request?id=of-draw").has(&["with the original amount", "the amount is for all of them"]);
+    let narrow = market.gateway.token(&["add", "narrow", "--role", "read", "--account", "seller"]).unwrap();
+    market.get_as(&narrow, "/request?id=of-draw").has(&["130.00 EUR"]).lacks(&["several accounts"]);
+}
+
+#[tokio::test]
+async fn repeated_refusal_does_not_give_the_old_balance_as_the_current_one() {
+    let market = Market::start().await;
+    let ctl = market.cluster.ctl(0);
+    let pay =
+        || String::from_utf8(ctl.run(&["transfer", "fees", "buyer", "150", "--id", "p"]).unwrap().stderr).unwrap();
+    assert!(pay().contains("fees has 120.00 EUR available"));
+    ctl.text(&["deposit", "fees", "50"]).unwrap();
+    let repeated = pay();
+    assert!(repeated.contains("fees then had 120.00 EUR available"), "{repeated}");
 }
 
 #[tokio::test]

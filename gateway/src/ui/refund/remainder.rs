@@ -1,7 +1,7 @@
 //! What is left to refund of a payment, as far as the visitor may see it.
 
 use raftbank_client::RefundablePart;
-use raftbank_client::ledger::{Account, Asset, Balance, Entry, LineKind, RequestId};
+use raftbank_client::ledger::{Account, Asset, Balance, Entry, LineKind, Operation, Outcome, RequestId};
 
 use crate::rights::Rights;
 
@@ -32,9 +32,16 @@ pub struct RefundableStep {
     pub may_refund: bool,
 }
 
+/// A void or a declined capture is looked up with the movements of its hold, which are not its own to refund.
+pub fn own_parts<'a>(entry: &Entry, refundable: &'a [RefundablePart]) -> &'a [RefundablePart] {
+    let is_void = matches!(entry.request.operation, Operation::Void { .. });
+    if is_void || entry.outcome != Outcome::Committed { &[] } else { refundable }
+}
+
 impl Remainder {
     /// `payment` is the id under which `entry` was looked up.
     pub fn of(payment: &str, entry: &Entry, refundable: &[RefundablePart], rights: &Rights) -> Self {
+        let refundable = own_parts(entry, refundable);
         let lines = entry.lines(&[]);
         let is_numbered = entry.request.operation.has_steps() && entry.request.id.as_str() == payment;
         let may_refund = |part: &RefundablePart| rights.may_refund(&part.from, &part.to);
