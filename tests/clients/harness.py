@@ -90,13 +90,16 @@ class Harness:
         return forwarder
 
     def without_a_response(self, *command: object) -> Any:
-        """On a busy machine, the timeout can expire before anything is sent. Then it tries again."""
+        """On a busy machine, the timeout can expire before the body is sent. Then it tries again.
+
+        Headers alone execute nothing, and the Java client knows when it has sent no more than those.
+        """
 
         def attempt() -> Any:
             silent = self.forwarder(None)
             self.connect(silent.url, timeout_s=0.3)
             reply = self.call(*command)
-            return reply if silent.used else None
+            return reply if silent.has_received_body else None
 
         return wait_for("a request", attempt)
 
