@@ -18,13 +18,16 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::cluster::Restored;
+use super::cluster::{NODES, Restored};
 use super::corrections::corrected_reply;
 use super::fixtures::{bytes, each_release, json_lines, list, text};
 
 /// A socket frame after the handshake: an 8-byte id and a flag, then a message that starts with its 4-byte variant.
 const HEAD_BYTES: usize = 9;
 const LIMIT_BYTES: u64 = 1 << 20;
+/// Each election adds up to 200 bytes to the active log range. The smallest sealed range of a fixture is larger than
+/// this, so a range that is not counted still shows.
+const ELECTIONS_BYTES_MAX: u64 = 8_000;
 
 #[test]
 fn every_variant_decodes_and_encodes_as_released() -> Result<()> {
@@ -104,6 +107,10 @@ fn a_node_answers_the_bytes_of_a_released_bankctl() -> Result<()> {
     each_release(|release| {
         let mut cluster = Restored::unpack(&release.join("raft"))?;
         cluster.start()?;
+        // A busy machine has more elections than the recording had, and no comparison may depend on their number.
+        for node in NODES {
+            cluster.wait_for(&format!("{node} to lead"), |cluster| cluster.ctl("n1").json(&["lead", node]).ok())?;
+        }
         for conversation in json_lines(&release.join("socket.jsonl"))? {
             replay(release, &cluster, &conversation).with_context(|| format!("bankctl {}", conversation["command"]))?;
         }
@@ -137,6 +144,8 @@ fn replay(release: &Path, cluster: &Restored, conversation: &Value) -> Result<()
             // The size of the index depends on its layout, which may change. A rebuild also takes new snapshots.
             ensure!(today.snapshot_height.is_some() || then.snapshot_height.is_none(), "{today:?} has no snapshot");
             (today.index_bytes, today.snapshot_height) = (then.index_bytes, then.snapshot_height);
+            ensure!(today.log_bytes.abs_diff(then.log_bytes) <= ELECTIONS_BYTES_MAX, "{today:?} was {then:?}");
+            today.log_bytes = then.log_bytes;
             // A node scrubs at startup once its last scrub is a day old, so these depend on the fixture's age.
             let finished_ms = |storage: &StorageReply| storage.last_scrub.as_ref().map(|scrub| scrub.finished_ms);
             ensure!(finished_ms(&today) >= finished_ms(&then), "{today:?} has lost the scrub of {then:?}");
