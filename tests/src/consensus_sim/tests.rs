@@ -9,7 +9,7 @@ use crate::kernel::{assert_repeats, assert_seeds_hold, run_seed};
 #[test]
 fn seeds_hold_every_rule_and_see_every_fault() {
     // Only about one seed in a thousand has a leader that a quorum contradicts.
-    assert_seeds_hold::<World>(300, &["leaders contradicted"], |_| false);
+    assert_seeds_hold::<World>(300, &["leaders contradicted"], |_| false, &[]);
 }
 
 #[test]

@@ -157,8 +157,14 @@ const SEEDS_PER_TURN: u64 = 20;
 
 /// Asserts that the first `count` seeds pass and, with each engine, cover every event but the `rare` ones. That is the
 /// long form. By default a sixth of the seeds run, and more until both engines together cover the required events.
+/// That search begins with `likely_seeds`, and prints each seed that it tries.
 #[cfg(test)]
-pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str], is_required: impl Fn(&str) -> bool) {
+pub(crate) fn assert_seeds_hold<S: Simulation>(
+    count: u64,
+    rare: &[&str],
+    is_required: impl Fn(&str) -> bool,
+    likely_seeds: &[u64],
+) {
     let run = |engine, first, count| {
         let summary = run_seeds::<S>(engine, first, count, |_| {});
         let failures = Vec::from_iter(summary.failures.iter().map(Failure::to_string));
@@ -182,8 +188,9 @@ pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str], is_req
         total += counts;
     }
     // Any new message shifts every schedule, and with it the first seed that reaches a rare event.
-    for seed in count / 6..count {
-        if total.missing().into_iter().any(&is_required) {
+    for seed in likely_seeds.iter().copied().chain(count / 6..count) {
+        if let Some(event) = total.missing().into_iter().find(|name| is_required(name)) {
+            println!("trying seed {seed} for {event}");
             ENGINES.into_iter().for_each(|engine| total += run(engine, seed, 1));
         }
     }
