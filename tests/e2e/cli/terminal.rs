@@ -171,7 +171,8 @@ async fn interrupted_batch_says_what_it_paid_and_resumes() {
     batch.expect("^C").unwrap();
     cluster.resume(0).unwrap();
     let (code, shown) = batch.finish().unwrap();
-    let summary = &shown[shown.len() - 400..];
+    // The cut may fall inside a character of the progress bar.
+    let summary = String::from_utf8_lossy(&shown.as_bytes()[shown.len() - 400..]);
     let paid = ctl.json(&["balance", "payee"]).unwrap()["balance"].as_str().unwrap().parse::<u64>().unwrap();
     assert_eq!(code, Some(130), "{summary}");
     assert!(summary.contains(&format!("confirmed as paid so far: {paid}, of {}", 2 * ROWS)), "{summary}");
