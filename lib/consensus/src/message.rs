@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Index, Record, Term};
+use crate::{Index, Protocol, Record, Term};
 
 /// A message between two members. Serializable with any serde format; both sides must use the same one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +68,43 @@ impl Message {
     /// The sender's term; for a pre-vote, the term it would campaign in.
     pub fn term(&self) -> Term {
         self.term
+    }
+
+    /// Describes the message for traces, in the vocabulary of this protocol.
+    pub fn describe(&self, protocol: Protocol) -> String {
+        match protocol {
+            Protocol::Raft => self.to_string(),
+            Protocol::Paxos => self.in_paxos_terms(),
+        }
+    }
+
+    fn in_paxos_terms(&self) -> String {
+        let ballot = self.term;
+        let position = |end: &LogEnd| format!("index {} of ballot {}", end.last_index, end.last_term);
+        match &self.body {
+            Body::PreVote(_) => format!("asks whether ballot {ballot} could win"),
+            Body::PreVoteReply { asked, granted: true } => format!("would promise ballot {asked}"),
+            Body::PreVoteReply { asked, granted: false } => format!("would not promise ballot {asked}"),
+            Body::Vote(_) => format!("prepare: ballot {ballot}"),
+            Body::TransferVote(_) => format!("prepare: ballot {ballot}, at the leader's request"),
+            Body::VoteReply(Some(end)) => format!("promise: ballot {ballot}, has accepted up to {}", position(end)),
+            Body::VoteReply(None) => format!("refuses to promise, and is at ballot {ballot}"),
+            Body::Fetch(after) => format!("prepare: ballot {ballot}, needs the records after {}", position(after)),
+            Body::Fetched(_) => format!("promise: ballot {ballot}, {self}"),
+            Body::Append(Append { records, commit, .. }) => match &records[..] {
+                [] => format!("leads with ballot {ballot}, commit index {commit}"),
+                [one] => format!("accept: ballot {ballot}, index {}, commit index {commit}", one.index),
+                [first, .., last] => {
+                    format!("accept: ballot {ballot}, indexes {}..{}, commit index {commit}", first.index, last.index)
+                }
+            },
+            Body::AppendReply(AppendReply { acknowledged, conflict: None, disputed: None, .. }) => {
+                format!("accepted: ballot {ballot}, up to index {acknowledged}")
+            }
+            Body::AppendReply(_) => self.to_string(),
+            Body::Stale => format!("has already seen ballot {ballot}"),
+            Body::TimeoutNow(_) => format!("asks it to take over from ballot {ballot}"),
+        }
     }
 }
 

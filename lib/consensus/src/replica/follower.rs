@@ -19,7 +19,7 @@
 use super::rules::{self, Merge};
 use super::{NUMBER_MAX, Replica, RoleState};
 use crate::message::{Append, AppendReply, Body, Conflict};
-use crate::{Event, Index, NodeId, Term, Write};
+use crate::{Event, Index, NodeId, Record, Term, Write};
 
 #[derive(Debug, Default)]
 pub(super) struct Follower {
@@ -33,10 +33,10 @@ pub(super) struct Follower {
 
 /// A record for which this node's result differs from the leader's. It was truncated and never acknowledged, as if lost
 /// in transit, so this node may vote and campaign without it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Disputed {
-    index: Index,
-    term: Term,
+    /// Index and term would not identify the record: a malicious leader can send each follower different bytes.
+    record: Record,
     /// The term whose leader is notified of the dispute.
     reported_in: Term,
 }
@@ -153,13 +153,14 @@ impl Replica {
 
     /// The record that is reported as disputed to this term's leader.
     pub(super) fn disputes(&self) -> Option<Index> {
-        self.disputed.filter(|disputed| disputed.reported_in == self.hard.term).map(|disputed| disputed.index)
+        let reported = self.disputed.as_ref().filter(|disputed| disputed.reported_in == self.hard.term);
+        reported.map(|disputed| disputed.record.index)
     }
 
     /// True if the log contains an uncommitted record that this node disputes.
     pub(super) fn holds_disputed(&self) -> bool {
-        let holds = |Disputed { index, term, .. }| index > self.log.commit() && self.log.term_at(index) == Some(term);
-        self.disputed.is_some_and(holds)
+        let Some(Disputed { record, .. }) = &self.disputed else { return false };
+        record.index > self.log.commit() && self.log.term_at(record.index) == Some(record.term)
     }
 
     /// Handles [`Input::Dispute`](crate::Input::Dispute).
@@ -167,19 +168,20 @@ impl Replica {
         if index <= self.log.commit() || index > self.log.last_index() {
             return; // already committed, which the driver will notice, or truncated meanwhile
         }
-        let Some(term) = self.log.term_at(index) else { return };
+        let record = self.log.cached().rfind(|record| record.index == index);
+        let record = record.expect("uncommitted records stay in memory").clone();
         if !matches!(self.state, RoleState::Follower(_)) {
             self.become_follower(self.hard.term, None); // it cannot lead with that record
         }
         if index <= self.log.synced() {
             // It may have been acknowledged, so it must stay. Applying it will show which node is wrong.
-            self.disputed = Some(Disputed { index, term, reported_in: 0 });
+            self.disputed = Some(Disputed { record, reported_in: 0 });
             return;
         }
         let RoleState::Follower(follower) = &mut self.state else { return };
         follower.verified = follower.verified.min(index - 1);
         let leader = follower.leader;
-        self.disputed = Some(Disputed { index, term, reported_in: self.hard.term });
+        self.disputed = Some(Disputed { record, reported_in: self.hard.term });
         self.cut(index);
         self.out.writes.push(Write::Splice { from: index, records: Vec::new() });
         if let Some(leader) = leader {
@@ -190,10 +192,15 @@ impl Replica {
     /// Drops a disputed record and its successors from an append, unless it is committed. Then this node is the one
     /// that diverged, and applying it will show that.
     pub(super) fn drop_disputed(&mut self, append: &mut Append) {
+        let is_in_log = self.holds_disputed();
         let Some(disputed) = &mut self.disputed else { return };
-        let Some(position) = append.records.iter().position(|record| record.index == disputed.index) else { return };
-        if append.records[position].term != disputed.term || append.commit >= disputed.index {
-            self.disputed = None; // replaced by another record, or committed
+        let index = disputed.record.index;
+        let Some(position) = append.records.iter().position(|record| record.index == index) else { return };
+        let offered = &append.records[position];
+        // Only a record of another term can replace one that is still in the log.
+        let is_replaced = if is_in_log { offered.term != disputed.record.term } else { *offered != disputed.record };
+        if is_replaced || append.commit >= index {
+            self.disputed = None;
         } else {
             disputed.reported_in = self.hard.term;
             append.records.truncate(position);

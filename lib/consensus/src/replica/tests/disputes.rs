@@ -78,3 +78,35 @@ fn dispute_never_truncates_a_durable_record() {
     net.step(1, Input::Dispute(2));
     assert_eq!(net.last(1), 2);
 }
+
+/// The first leader sends an invalid record to one follower, and a valid one with the same index and term to the other.
+fn next_leader_commits_despite_an_equivocation(protocol: Protocol) {
+    let mut net = Net::on(vec![Durable::default(); 3], |config| config.protocol = protocol);
+    net.elect(0);
+    net.propose(0);
+    for (_, to, message) in &mut net.in_flight {
+        if let crate::message::Body::Append(append) = &mut message.body
+            && *to == id(1)
+        {
+            append.records[0].entry = Some(Entry::from(b"invalid".to_vec()));
+        }
+    }
+    net.rejects.push((1, 2));
+    net.deliver_if(|from, _, _| from == id(0));
+    assert_eq!([net.last(1), net.last(2)], [1, 2]);
+    net.isolate(0);
+    net.elect_next(2);
+    net.tick(2, 5);
+    assert_eq!(net.nodes[1].status().disputes, None, "the first leader could join this dispute, and stop the next");
+    assert_eq!([net.committed(1), net.committed(2)], [3, 3]);
+}
+
+#[test]
+fn dispute_does_not_extend_to_other_bytes_under_raft() {
+    next_leader_commits_despite_an_equivocation(Protocol::Raft);
+}
+
+#[test]
+fn dispute_does_not_extend_to_other_bytes_under_paxos() {
+    next_leader_commits_despite_an_equivocation(Protocol::Paxos);
+}
