@@ -101,6 +101,18 @@ impl Channels {
         self.set_peers(keys, now_ms);
     }
 
+    /// Like [`Channels::restart`], but without interrupting traffic. Each session moves to unused nonces at once, and
+    /// stays in use until a handshake with new keys has replaced it.
+    pub fn reseed(&mut self, seed: [u8; 32]) {
+        self.random = ChaCha20Rng::from_seed(seed);
+        for peer in self.peers.values_mut() {
+            peer.has_suspect_initiations = !peer.initiated.is_empty();
+            for session in peer.open.iter_mut().chain(&mut peer.unconfirmed) {
+                session.skip_ahead(&mut self.random);
+            }
+        }
+    }
+
     /// The lower-numbered node initiates first, so that a pair usually needs only one handshake.
     fn first_initiation_ms(&self, id: u16, now_ms: u64) -> u64 {
         if self.own.id < id { now_ms } else { now_ms + self.backoff_ms }
@@ -180,7 +192,11 @@ impl Channels {
                 // An invalid response leaves the handshake state unchanged.
                 peer.initiated[position].1.read_message(rest, &mut [0; HANDSHAKE_BYTES]).map_err(|_| Damaged)?;
                 let (_, handshake) = peer.initiated.remove(position).ok_or(Damaged)?;
-                peer.establish(Session::new(session, handshake, now_ms).ok_or(Damaged)?, *backoff_ms, now_ms);
+                let mut session = Session::new(session, handshake, now_ms).ok_or(Damaged)?;
+                if peer.has_suspect_initiations {
+                    session.skip_ahead(random);
+                }
+                peer.establish(session, *backoff_ms, now_ms);
                 Ok(Arrival { is_new: true, ..Arrival::default() })
             }
             DATA => {

@@ -13,6 +13,9 @@ const OPEN_MAX: usize = 3;
 const MISMATCHES_MAX: usize = 8;
 /// Age at which a session is replaced.
 const RENEW_MS: u64 = 3_600_000;
+/// The same for a suspect session, in initial backoffs. Each new session causes retransmissions, so a flapping relay
+/// must not set the pace.
+const RENEW_SUSPECT_BACKOFFS: u64 = 8;
 
 #[derive(Debug)]
 pub(crate) struct Peer {
@@ -24,6 +27,8 @@ pub(crate) struct Peer {
     pub unconfirmed: VecDeque<Session>,
     /// Handshakes that this node has initiated, awaiting a response.
     pub initiated: VecDeque<(u32, HandshakeState)>,
+    /// Whether some of those handshakes began before the last reseeding.
+    pub has_suspect_initiations: bool,
     pub responses: usize,
     /// The session ids of the initiations that failed since the peer last authenticated itself.
     pub mismatches: Vec<u32>,
@@ -45,6 +50,7 @@ impl Peer {
             open,
             unconfirmed,
             initiated,
+            has_suspect_initiations: false,
             responses,
             mismatches,
             initiations,
@@ -70,7 +76,9 @@ impl Peer {
     /// Whether there is no session, the newest is too old, or the peer is silent and may have lost it.
     pub fn needs_session(&self, now_ms: u64, backoff_ms: u64) -> bool {
         let is_silent = now_ms.saturating_sub(self.last_received_ms) > 8 * backoff_ms;
-        is_silent || self.open.back().is_none_or(|newest| now_ms.saturating_sub(newest.since_ms) > RENEW_MS)
+        let Some(newest) = self.open.back() else { return true };
+        let age_max_ms = if newest.is_suspect { RENEW_SUSPECT_BACKOFFS * backoff_ms } else { RENEW_MS };
+        is_silent || now_ms.saturating_sub(newest.since_ms) > age_max_ms
     }
 
     pub fn knows(&self, session: u32) -> bool {
@@ -82,6 +90,7 @@ impl Peer {
         push(&mut self.open, session, OPEN_MAX);
         // Earlier initiations are obsolete.
         self.initiated.clear();
+        self.has_suspect_initiations = false;
         self.initiations = 0;
         self.mismatches.clear();
         (self.next_ms, self.backoff_ms, self.last_received_ms) = (now_ms + backoff_ms, backoff_ms, now_ms);

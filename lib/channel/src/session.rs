@@ -1,5 +1,6 @@
 //! One session: encrypts and decrypts data frames.
 
+use rand::Rng;
 use snow::{HandshakeState, StatelessTransportState};
 
 use crate::error::Rejected::{self, Damaged};
@@ -18,12 +19,17 @@ pub(crate) const CHUNK_BYTES: usize = SEALED_CHUNK_BYTES - TAG_BYTES;
 pub(crate) const CHUNKS_MAX: usize = 256;
 /// Limit on frames per session and direction, set by the nonce space.
 const NUMBERS: u64 = 1 << 56;
+/// A skip passes more sequence numbers than a session uses in its hour, plus a random amount below the spread.
+const SKIP_MIN: u64 = 1 << 32;
+const SKIP_SPREAD: u64 = 1 << 46;
 
 #[derive(Debug)]
 pub(crate) struct Session {
     pub id: u32,
     keys: StatelessTransportState,
     pub since_ms: u64,
+    /// Whether another copy of this process may hold the same keys.
+    pub is_suspect: bool,
     /// Sequence number of the next outgoing frame.
     next: u64,
     window: ReplayWindow,
@@ -32,12 +38,18 @@ pub(crate) struct Session {
 impl Session {
     pub fn new(id: u32, handshake: HandshakeState, since_ms: u64) -> Option<Self> {
         let keys = handshake.into_stateless_transport_mode().ok()?;
-        Some(Self { id, keys, since_ms, next: 0, window: ReplayWindow::default() })
+        Some(Self { id, keys, since_ms, is_suspect: false, next: 0, window: ReplayWindow::default() })
+    }
+
+    /// Continues at a random sequence number, far from those that another copy of this session would use as nonces.
+    pub fn skip_ahead(&mut self, random: &mut impl Rng) {
+        self.is_suspect = true;
+        self.next = self.next.saturating_add(SKIP_MIN + random.next_u64() % SKIP_SPREAD);
     }
 
     pub fn seal(&mut self, content: &[u8]) -> Option<Vec<u8>> {
         let chunks = content.len() / CHUNK_BYTES + 1;
-        if chunks > CHUNKS_MAX {
+        if chunks > CHUNKS_MAX || self.next >= NUMBERS {
             return None;
         }
         let number = self.next;

@@ -78,6 +78,45 @@ fn copies_of_one_memory_share_no_nonce_or_ephemeral_key_after_a_restart() {
 }
 
 #[test]
+fn copies_of_one_memory_share_no_nonce_in_a_handshake_that_was_under_way() {
+    let frames = [1, 2].map(|seed| {
+        let mut pair = pair();
+        let (_, initiation) = pair[0].tick(0).remove(0);
+        pair[0].reseed([seed; 32]);
+        deliver(&mut pair, vec![(1, initiation)], 0);
+        pair[1].reseed([seed + 2; 32]);
+        let hello = pair[0].seal(2, b"hello").unwrap();
+        assert_eq!(pair[1].open(1, &hello, 0).unwrap().payload.unwrap(), b"hello");
+        [hello, pair[1].seal(1, b"hello").unwrap()]
+    });
+    assert!(frames[0][0] != frames[1][0] && frames[0][1] != frames[1][1]);
+}
+
+#[test]
+fn constant_reseeding_loses_no_frame_and_causes_few_handshakes() {
+    let mut pair = connected();
+    let mut wire: Vec<(usize, Vec<u8>)> = Vec::new();
+    let mut handshakes = 0;
+    let mut received = 0;
+    for step in 0..200 {
+        let now_ms = 50 * u64::from(step);
+        for (to, frame) in std::mem::take(&mut wire) {
+            let arrival = pair[to].open(2 - to as u16, &frame, now_ms).unwrap();
+            received += usize::from(arrival.payload.is_some());
+            handshakes += usize::from(arrival.reply.is_some());
+            wire.extend(arrival.reply.map(|reply| (1 - to, reply)));
+        }
+        for (at, node) in pair.iter_mut().enumerate() {
+            node.reseed(std::array::from_fn(|byte| if byte == 0 { at as u8 } else { step }));
+            wire.extend(node.tick(now_ms).into_iter().map(|(_, frame)| (1 - at, frame)));
+            wire.push((1 - at, node.seal(2 - at as u16, b"heartbeat").unwrap()));
+        }
+    }
+    assert_eq!(received, 2 * 199);
+    assert!((4..=10).contains(&handshakes), "{handshakes}");
+}
+
+#[test]
 fn oversized_payload_is_dropped_and_the_session_continues() {
     let [mut one, mut two] = connected();
     assert_eq!(one.seal(2, &vec![7; CHUNKS_MAX * CHUNK_BYTES]), None);
