@@ -58,6 +58,11 @@ impl Terminal {
         Ok(())
     }
 
+    /// All that the program has shown so far.
+    pub fn shown(&self) -> String {
+        shown(&self.output)
+    }
+
     /// Waits for the program to end. Returns its exit code, or 128 plus its signal, and all that it has shown.
     pub fn finish(mut self) -> Result<(Option<i32>, String)> {
         let ended = poll_blocking("the program's end", || Ok(self.script.try_wait()?));

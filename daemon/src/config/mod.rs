@@ -215,7 +215,7 @@ impl Default for Checkpoints {
 impl Timers {
     /// Returns how long a response may take: time to detect a failed leader, elect a new one, and retry the request.
     pub fn patience(&self) -> Duration {
-        Duration::from_millis(self.election_max_ms.saturating_mul(3))
+        Duration::from_millis(self.election_max_ms.saturating_mul(raftbank_wire::hello::PATIENCE_ELECTIONS))
     }
 
     /// The consensus timers in ticks, rounded up.

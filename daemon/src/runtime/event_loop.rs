@@ -145,6 +145,10 @@ impl EventLoop {
             self.runtime.node.set_verbose(notices::logs_details());
             self.driver.step(&mut self.runtime.node, || now(started));
             self.runtime.fencing.update(&self.runtime.node, &self.runtime.paths)?;
+            let knows_leader = self.runtime.node.serves_under_leader();
+            if knows_leader != *self.runtime.knows_leader.borrow() {
+                self.runtime.knows_leader.send_replace(knows_leader);
+            }
             if self.members_version != self.runtime.node.members_version() {
                 self.members_version = self.runtime.node.members_version();
                 self.runtime.paths.set_members(roster(self.runtime.node.members()));
@@ -309,9 +313,9 @@ impl EventLoop {
         relays::on_event(&mut self.runtime.paths, &mut self.driver, relay, event, now(self.runtime.started));
         // This is what a machine sees that was restored with its memory. Its sessions and random numbers may have been
         // used before.
-        if is_lost && !self.runtime.paths.is_linked() {
-            self.driver.links_lost(random::seed()?, now(self.runtime.started));
-            self.runtime.fencing.links_lost(&self.runtime.paths)?;
+        if is_lost {
+            self.driver.link_lost(random::seed()?, self.runtime.paths.is_linked(), now(self.runtime.started));
+            self.runtime.fencing.link_lost(&self.runtime.paths)?;
         }
         Ok(())
     }

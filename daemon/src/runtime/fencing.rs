@@ -1,5 +1,6 @@
 //! Performs the node's decisions about copies and forks: stores them, and keeps the relays informed.
 
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -14,6 +15,8 @@ use crate::random;
 
 /// How long a relay may take the last frames of a lost connection for a sign of life.
 const LAST_FRAMES: Duration = Duration::from_secs(2);
+/// While one relay flaps, a half-open connection to another can outlive many process numbers.
+const FORMER_NUMBERS_MAX: usize = 256;
 
 /// What the data directory and the relays have been told.
 pub struct Fencing {
@@ -27,22 +30,23 @@ pub struct Fencing {
 /// The random number that distinguishes this process from a duplicate.
 struct ProcessNumber {
     current: u64,
-    /// The number before all links were last lost, and when a relay first named it after that.
-    former: Option<(u64, Option<Instant>)>,
+    /// The earlier numbers, newest first, each with the time at which a relay first named it afterwards.
+    former: VecDeque<(u64, Option<Instant>)>,
 }
 
 impl ProcessNumber {
     /// Returns whether the process that a relay names is another one.
     fn is_other(&mut self, named: u64, now: Instant) -> bool {
-        match &mut self.former {
+        match self.former.iter_mut().find(|(former, _)| *former == named) {
             // Either this process's own half-open connection, or the original whose memory this one has.
-            Some((former, named_at)) if *former == named => now >= *named_at.get_or_insert(now) + LAST_FRAMES,
-            _ => named != self.current,
+            Some((_, named_at)) => now >= *named_at.get_or_insert(now) + LAST_FRAMES,
+            None => named != self.current,
         }
     }
 
     fn replace(&mut self, number: u64) {
-        self.former = Some((self.current, None));
+        self.former.push_front((self.current, None));
+        self.former.truncate(FORMER_NUMBERS_MAX);
         self.current = number;
     }
 }
@@ -58,7 +62,7 @@ impl Fencing {
         if let Some(fork) = &fork {
             node.set_fork(fork.clone());
         }
-        let process = ProcessNumber { current: random::number()?, former: None };
+        let process = ProcessNumber { current: random::number()?, former: VecDeque::new() };
         let is_fenced = node.fence().is_some();
         Ok(Self { data_dir: data_dir.to_owned(), process, is_incumbent: false, is_fenced, fork })
     }
@@ -83,11 +87,11 @@ impl Fencing {
         Ok(())
     }
 
-    /// Draws a new number, because a clone that includes memory has the original's, and begins by losing its links.
-    pub fn links_lost(&mut self, paths: &Paths) -> Result<(), Failure> {
+    /// Draws a new number, because a clone that includes memory has the original's, and begins by losing a link.
+    pub fn link_lost(&mut self, paths: &Paths) -> Result<(), Failure> {
         self.process.replace(random::number()?);
-        self.is_incumbent = false;
-        paths.set_incumbent(None);
+        self.is_incumbent &= paths.is_linked();
+        paths.set_incumbent(self.is_incumbent.then_some(self.process.current));
         Ok(())
     }
 
@@ -111,13 +115,14 @@ impl Fencing {
 
 #[cfg(test)]
 mod tests {
-    use super::{Instant, LAST_FRAMES, ProcessNumber};
+    use super::{Instant, LAST_FRAMES, ProcessNumber, VecDeque};
 
     #[test]
     fn former_number_is_another_process_only_if_it_stays_alive() {
         let start = Instant::now();
-        let mut process = ProcessNumber { current: 1, former: None };
+        let mut process = ProcessNumber { current: 1, former: VecDeque::new() };
         assert!(!process.is_other(1, start) && process.is_other(9, start));
+        process.replace(3);
         process.replace(2);
         let much_later = start + 100 * LAST_FRAMES;
         assert!(!process.is_other(1, much_later), "the last frames of its own connection may arrive at any time");

@@ -13,7 +13,7 @@ use raftbank_store::{Batch, SledReader, StoreError};
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::Paths;
 use raftbank_wire::server::Incoming;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::clients::Clients;
 use super::diagnosis::HostProbe;
@@ -61,6 +61,8 @@ pub struct Runtime {
     pub incoming: mpsc::Receiver<Incoming<NodeRequest>>,
     /// The clients that wait for a response.
     pub clients: Clients,
+    /// Tells all connected clients whether the node knows a leader.
+    pub knows_leader: watch::Sender<bool>,
     /// The node's notices that are not logged yet.
     pub notices: Notices,
     /// Events from the worker threads.

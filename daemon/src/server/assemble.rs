@@ -21,7 +21,7 @@ use raftbank_wire::link::LinkConfig;
 use raftbank_wire::paths::Paths;
 use raftbank_wire::server::{self as socket, BindError, ServerConfig};
 use raftbank_wire::user_names::UserNames;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::config::Config;
 use crate::failure::of_store;
@@ -102,8 +102,14 @@ pub async fn run_node(
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);
     let user_names = Some(UserNames::new(rights::name_of));
     let cluster = Some(node.cluster().0);
-    let server_config =
-        ServerConfig { patience: config.timers.patience(), user_names, cluster, ..ServerConfig::new(SOFTWARE) };
+    let knows_leader = watch::Sender::new(node.serves_under_leader());
+    let server_config = ServerConfig {
+        patience: config.timers.patience(),
+        user_names,
+        cluster,
+        knows_leader: Some(knows_leader.subscribe()),
+        ..ServerConfig::new(SOFTWARE)
+    };
     let server = socket::spawn(bound, server_config, requests);
     let (join, rights) = (JoinSettings { secret, genesis }, Rights::new(config.node.gateways));
     let lookups =
@@ -126,6 +132,7 @@ pub async fn run_node(
         link_events,
         incoming,
         clients,
+        knows_leader,
         reader,
         notices: Notices::default(),
         worker_events,

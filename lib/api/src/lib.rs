@@ -134,6 +134,12 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
         None
     }
 
+    /// A cheap read that succeeds only if the daemon reaches a leader with a quorum.
+    #[doc(hidden)]
+    fn quorum_probe() -> Option<Self> {
+        None
+    }
+
     /// Sets the author, if the request has one.
     fn set_author(&mut self, _: &str) {}
 

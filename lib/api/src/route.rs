@@ -171,6 +171,7 @@ impl Route {
                     | L::Refunded(_)
                     | L::RefundTotals(_)
                     | L::DryRun { .. }
+                    | L::Watch(Interest::Blocks | Interest::Balances)
             ),
         }
     }

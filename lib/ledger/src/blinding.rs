@@ -18,6 +18,7 @@ pub const LEVEL_BLINDED: u32 = 3;
 
 const BLINDING_DOMAIN: &[u8] = b"raftbank/blinding/1\n";
 const SEED_DOMAIN: &[u8] = b"raftbank/seed/1\n";
+const TABLES_DOMAIN: &[u8] = b"raftbank/tables/1\n";
 // These are short so that each message fits one SHA-256 block.
 const ENTRY_TAG: &[u8] = b"entry";
 const STATE_TAG: &[u8] = b"state";
@@ -47,6 +48,12 @@ impl Seed {
     /// Derives the seed of the block after `previous` from the proposer's secret.
     pub(crate) fn of_block_after(self, previous: &Hash) -> Self {
         Self(halves(Hash::of(&[SEED_DOMAIN, &self.0, &previous.0]))[0])
+    }
+
+    /// Derives the salt for [`State::salt_tables`](crate::State::salt_tables) from a node's secret.
+    #[doc(hidden)]
+    pub fn table_salt(self) -> u64 {
+        u64::from_be_bytes(Hash::of(&[TABLES_DOMAIN, &self.0]).0.as_chunks().0[0])
     }
 
     /// The seed of the block's movement tree. With the block's own, an entry's salt would unblind a leaf of that tree.

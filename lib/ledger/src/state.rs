@@ -288,6 +288,12 @@ impl State {
         Ok(Delta { log, tip, changes })
     }
 
+    /// The salt of the hash tables.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn table_salt_for_tests(&self) -> u64 {
+        self.ledger.ids.hasher().0
+    }
+
     /// Corrupts a balance without updating the tree, as a bit flip in memory would.
     #[cfg(any(test, feature = "testing"))]
     pub fn corrupt_balance_for_tests(&mut self, account: &Account, balance: Balance) {

@@ -329,6 +329,16 @@ mutants! {
         "The intact member takes a reverted quorum for clones, and reports no fork."
     CloneRaisesFork "clone-raises-fork"
         "A clone of a member that is known to be on this chain is reported as a fork."
+    IsolatedForkServes "isolated-fork-serves"
+        "A forked node confirms its own payments again once it no longer hears the other side."
+
+    // Malicious members, malicious clients and memory snapshots.
+    DisputeIgnoresBytes "dispute-ignores-bytes"
+        "A follower disputes a valid record because an invalid one had the same index and term."
+    TableSaltPublished "table-salt-published"
+        "The hash tables are salted with a number that appears in the chain."
+    ReseedsOnlyWithoutLinks "reseeds-only-without-links"
+        "A reverted machine reuses its nonces, because the link to its own relay has survived."
 
     // Conditional writes.
     ConditionIgnored "condition-ignored"

@@ -29,9 +29,10 @@ pub struct NodeConfig {
     pub name: NodeName,
     /// The member list received on joining. The node uses it until its own chain has caught up with it.
     pub joined: Option<Members>,
-    /// Random at each start. It seeds the election timeouts and identifies this process in forwarded requests.
+    /// Random at each start, and public. It seeds the election timeouts, and identifies this process in request ids.
     pub seed: u64,
-    /// Random at each start, and never disclosed: the seeds that blind this node's blocks derive from it.
+    /// Random at each start, and never disclosed: the seeds that blind this node's blocks derive from it, and so does
+    /// the salt of its hash tables.
     pub secret: Seed,
     /// The length of one [`Event::Tick`](crate::Event::Tick).
     pub tick_ms: u64,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_api::consensus::Standing;
 use raftbank_api::software::Software;
 use raftbank_api::{ApiError, FailKind, NodeReply, PEER_BYTES_MAX, WatchEvent};
-use raftbank_consensus::{Message, NodeId};
+use raftbank_consensus::{Message, NodeId, Protocol};
 use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberKey, MemberRole, Members, level_raised_by};
 use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 
@@ -57,13 +57,22 @@ pub(crate) struct Context {
     peer_responses: Vec<Action>,
     /// Whether a client is watching this node's outgoing messages.
     is_tracing: bool,
+    /// Selects the vocabulary of the trace.
+    protocol: Protocol,
     /// The messages sent in this step, while tracing.
     trace: Vec<WatchEvent>,
 }
 
 impl Context {
     /// See [`Context::set_members`].
-    pub fn new(config: NodeConfig, genesis: Hash, members: &Members, uncommitted: Option<&Members>, now: Now) -> Self {
+    pub fn new(
+        config: NodeConfig,
+        protocol: Protocol,
+        genesis: Hash,
+        members: &Members,
+        uncommitted: Option<&Members>,
+        now: Now,
+    ) -> Self {
         let mut cx = Self {
             config,
             genesis,
@@ -81,6 +90,7 @@ impl Context {
             actions: Vec::new(),
             peer_responses: Vec::new(),
             is_tracing: false,
+            protocol,
             trace: Vec::new(),
         };
         cx.set_members(members, uncommitted);
@@ -245,7 +255,7 @@ impl Context {
                 to: self.name(*to).to_owned(),
                 time_ms: self.now.wall_ms,
                 kind: body.kind().to_owned(),
-                says: body.to_string(),
+                says: body.describe(self.protocol),
             });
         }
         let incarnation = self.config.incarnation;

@@ -159,11 +159,17 @@ impl Driver {
         }
     }
 
-    /// Reports that the last connection to a relay was lost, which is all that a machine notices of being reverted or
-    /// cloned together with its memory. It must not reuse nonces or ephemeral keys, so it gets a new random `seed`.
-    pub fn links_lost(&mut self, seed: [u8; 32], now: Now) {
-        self.handshakes.clear();
-        self.channels.restart(seed, now.mono_ms);
+    /// Reports that a connection to a relay was lost, which is all that a machine notices of being reverted or cloned
+    /// together with its memory. It must not reuse nonces or ephemeral keys, so it gets a new random `seed`.
+    ///
+    /// That holds even if the node `is_still_linked`: a snapshot restores both ends of a link to a local relay.
+    pub fn link_lost(&mut self, seed: [u8; 32], is_still_linked: bool, now: Now) {
+        if is_still_linked {
+            self.channels.reseed(seed);
+        } else {
+            self.handshakes.clear();
+            self.channels.restart(seed, now.mono_ms);
+        }
     }
 
     /// Queues an event.
@@ -368,6 +374,29 @@ fn unpack(mut packed: Vec<u8>) -> Option<Vec<Vec<u8>>> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::tests::cluster::Cluster;
+
+    #[test]
+    fn copies_of_one_memory_share_no_nonce_or_key_after_losing_one_of_their_links() {
+        let cluster = Cluster::new(2);
+        let now = cluster.now(0);
+        let [original, copy] = [7, 8].map(|seed| {
+            let [mut one, mut two] = [0, 1].map(|at| Driver::new(cluster.node(at), Vec::new(), [at as u8; 32], now));
+            one.tick(now);
+            two.frame(NodeId::at(0), &one.handshakes.remove(0).1, now);
+            one.frame(NodeId::at(1), &two.handshakes.remove(0).1, now);
+
+            one.link_lost([seed; 32], true, now);
+            let frame = one.seal(NodeId::at(1), b"heartbeat").unwrap();
+            assert!(two.frame(NodeId::at(0), &frame, now), "traffic continues");
+            let later = Now { mono_ms: now.mono_ms + 60_000, ..now };
+            one.frame(NodeId::at(1), &two.seal(NodeId::at(0), b"reply").unwrap(), later);
+            one.tick(later);
+            (frame, one.handshakes.pop())
+        });
+        assert_ne!(original.0, copy.0, "the nonce");
+        assert_ne!(original.1, copy.1, "the next session's key");
+    }
 
     #[test]
     fn packed_messages_round_trip() {

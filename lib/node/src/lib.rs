@@ -24,6 +24,7 @@
 //! | `peers` | accepting peer messages; liveness, clocks and divergence |
 //! | `fencing` | keeping old copies and duplicates of a member out |
 //! | `forks` | comparing chains with peers, and keeping two ledgers apart |
+//! | `service` | whether the node is serving, forked or fenced |
 //! | [`relay_list`] | which relays the node dials and trusts |
 //! | `leadership` | role and term, leadership transfer, graceful shutdown |
 //! | `membership` | membership changes, key rotation, rolling upgrades |
@@ -60,6 +61,7 @@ mod reads;
 pub mod relay_list;
 mod requests;
 mod rules;
+mod service;
 mod step;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]

@@ -3,12 +3,10 @@
 //! The [driver](crate::driver) encrypts and authenticates them: a message that reaches the node is from the member it
 //! names, and is not a replay.
 
-use std::fmt;
-
 use raftbank_api::relay_list::RelayReport;
 use raftbank_api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use raftbank_codec::{CodecError, decode, encode};
-use raftbank_consensus::{Message, Promise};
+use raftbank_consensus::{Message, Promise, Protocol};
 use raftbank_ledger::Header;
 use serde::{Deserialize, Serialize};
 
@@ -240,50 +238,49 @@ impl Body {
             Self::Proposed { .. } => "proposed",
         }
     }
-}
 
-/// A summary for message traces. It shows only sizes and names, never a request's content.
-impl fmt::Display for Body {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Returns a summary for message traces. It shows only sizes and names, never a request's content.
+    pub fn describe(&self, protocol: Protocol) -> String {
         match self {
             Self::Consensus(message) | Self::ConsensusAt { message, .. } => {
+                let summary = message.describe(protocol);
                 let entries = message.records().iter().filter_map(|record| record.entry.as_ref());
                 let mut heights = entries.filter_map(|entry| Some(Header::of_block(entry).ok()?.height));
                 match (heights.next(), heights.next_back()) {
-                    (Some(first), Some(last)) => write!(f, "{message}: blocks {first}..{last}"),
-                    (Some(height), None) => write!(f, "{message}: block {height}"),
-                    (None, _) if message.records().is_empty() => message.fmt(f),
-                    (None, _) => write!(f, "{message}: no-op"),
+                    (Some(first), Some(last)) => format!("{summary}: blocks {first}..{last}"),
+                    (Some(height), None) => format!("{summary}: block {height}"),
+                    (None, _) if message.records().is_empty() => summary,
+                    (None, _) => format!("{summary}: no-op"),
                 }
             }
             Self::Forward { request, .. } => {
                 let writes = if request.writes() { "write" } else { "read" };
-                write!(f, "forwards a client's {writes}")
+                format!("forwards a client's {writes}")
             }
             Self::Answer { reply: Some(reply), .. } => match reply.error() {
-                None => write!(f, "responds to a forwarded request"),
-                Some(error) => write!(f, "responds to a forwarded request: {}", error.code),
+                None => "responds to a forwarded request".to_owned(),
+                Some(error) => format!("responds to a forwarded request: {}", error.code),
             },
-            Self::Answer { reply: None, .. } => write!(f, "returns a forwarded request: not the leader"),
-            Self::Beacon { height, .. } => write!(f, "is alive, at block {height}"),
-            Self::Relays(_) => write!(f, "reports its relays"),
-            Self::Promises { yours, .. } => write!(f, "remembers that it has stored index {}", yours.index),
+            Self::Answer { reply: None, .. } => "returns a forwarded request: not the leader".to_owned(),
+            Self::Beacon { height, .. } => format!("is alive, at block {height}"),
+            Self::Relays(_) => "reports its relays".to_owned(),
+            Self::Promises { yours, .. } => format!("remembers that it has stored index {}", yours.index),
             Self::Chain(ChainReport { root: (size, _), .. }) => {
-                write!(f, "shows the root of its chain up to block {}", size.saturating_sub(1))
+                format!("shows the root of its chain up to block {}", size.saturating_sub(1))
             }
-            Self::Members { .. } => write!(f, "sends the latest member list"),
+            Self::Members { .. } => "sends the latest member list".to_owned(),
             Self::SignHead { size, .. } => {
-                write!(f, "requests a signature for the chain up to block {}", size.saturating_sub(1))
+                format!("requests a signature for the chain up to block {}", size.saturating_sub(1))
             }
-            Self::HeadSigned { size, .. } => write!(f, "signs the chain up to block {}", size.saturating_sub(1)),
-            Self::Head { .. } => write!(f, "sends a checkpoint signed by a quorum"),
-            Self::Refused { why, .. } => write!(f, "rejects its messages: {}", why.reason()),
+            Self::HeadSigned { size, .. } => format!("signs the chain up to block {}", size.saturating_sub(1)),
+            Self::Head { .. } => "sends a checkpoint signed by a quorum".to_owned(),
+            Self::Refused { why, .. } => format!("rejects its messages: {}", why.reason()),
             Self::HaveHead { size, .. } => {
-                write!(f, "requests a comparison of its chain up to block {}", size.saturating_sub(1))
+                format!("requests a comparison of its chain up to block {}", size.saturating_sub(1))
             }
-            Self::Survey { .. } => write!(f, "queries the supported feature level"),
-            Self::Surveyed { level, .. } => write!(f, "supports feature level {level}"),
-            Self::Proposed { index, .. } => write!(f, "has put forwarded requests into the record at index {index}"),
+            Self::Survey { .. } => "queries the supported feature level".to_owned(),
+            Self::Surveyed { level, .. } => format!("supports feature level {level}"),
+            Self::Proposed { index, .. } => format!("has put forwarded requests into the record at index {index}"),
         }
     }
 }

@@ -89,17 +89,18 @@ impl Node {
         now: Now,
     ) -> (Self, Vec<Action>) {
         assert_eq!(durable.committed, applied, "the engine hands out exactly the records that are not applied yet");
-        state.salt_tables(config.seed);
+        state.salt_tables(config.secret.table_salt());
         state.set_secret(config.secret);
         durable.members = roster(state.members());
         let genesis = state.cluster_id();
         let unapplied = durable.tail.clone();
         let chain = Chain::new(state, applied, unapplied);
-        let mut cx = Context::new(config, genesis, chain.state().members(), chain.members_ahead(), now);
+        let protocol = protocol(chain.state().engine());
+        let mut cx = Context::new(config, protocol, genesis, chain.state().members(), chain.members_ahead(), now);
         cx.set_level(chain.state().level());
         let config = cx.config();
         let engine_config = consensus::Config {
-            protocol: protocol(chain.state().engine()),
+            protocol,
             id: config.id,
             seed: config.seed,
             timers: config.timers,

@@ -83,6 +83,7 @@ impl Node {
             return;
         }
         self.build_empty_block();
+        self.review_service();
         self.expire_requests();
         self.retry_requests();
         let has_sent = self.peers.beacon(self.standing(), &mut self.cx);
@@ -109,9 +110,6 @@ impl Node {
         self.transfer_if_disk_stalled();
         self.check_health();
         if let Some(index) = self.divergence.disputed_index() {
-            if index <= self.chain.applied() {
-                self.divergence.resolve();
-            }
             self.divergence.query_peers(self.leader_that_committed(index), &mut self.cx);
         }
     }
@@ -155,7 +153,10 @@ impl Node {
         // New log records are validated first, one at a time. A committed record is thus applied as soon as it passes,
         // and the next block executes on the applied state instead of on a stack of uncommitted blocks.
         match self.chain.validate_next(&self.cx) {
-            Some(Validation::Passed(index)) => return Some(Input::Checked(index)),
+            Some(Validation::Passed(index)) => {
+                self.divergence.record_passed(index);
+                return Some(Input::Checked(index));
+            }
             Some(Validation::Failed(record, violation)) => return self.dispute(&record, &violation),
             Some(Validation::NeedsLookup(ids)) => {
                 self.look_up(LookupPurpose::Validate, ids);

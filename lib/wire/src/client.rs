@@ -15,12 +15,13 @@ use raftbank_codec::{decode, encode};
 use thiserror::Error;
 use tokio::io::{AsyncRead, BufReader};
 use tokio::net::UnixStream;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_REQUEST, KIND_STREAM};
 use crate::frame::{Frame, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, ReadTimeouts, Ticket, next_frame};
 use crate::hello::{ClientHello, ServerHello, greet};
+use crate::leader_notice::{LEADERLESS, NOTICE_ID, SUBSCRIBE, has_word};
 use crate::queue::Queue;
 use crate::split_socket;
 use raftbank_api::software::{LEVEL_MAX, Software, announced_cluster};
@@ -99,6 +100,7 @@ struct Inner<Q: Question> {
 struct Shared<R> {
     queue: Arc<Queue>,
     waiting: Mutex<Waiting<R>>,
+    knows_leader: watch::Sender<bool>,
 }
 
 #[derive(Debug)]
@@ -125,18 +127,22 @@ impl<Q: Question> Connection<Q> {
         let deadline = Instant::now() + limit;
         let unreachable = |what: String| ClientError::Unreachable { path: path.to_owned(), what };
         let mut stream = open(path, deadline).await.map_err(|error| unreachable(explain(&error)))?;
-        let hello = ClientHello { software: Software::announce(SOFTWARE, LEVEL_MAX), daemon: Q::DAEMON };
+        let software = format!("{} {SUBSCRIBE}", Software::announce(SOFTWARE, LEVEL_MAX));
+        let hello = ClientHello { software, daemon: Q::DAEMON };
         let left = deadline.saturating_duration_since(Instant::now());
         let greeting = timeout_at(deadline, greet(&mut stream, &hello, left)).await;
-        let (server, cluster, in_flight_max, patience_ms) = match greeting {
+        let (announcement, in_flight_max, patience_ms) = match greeting {
             Ok(Ok(ServerHello::Welcome { software, in_flight_max, patience_ms })) => {
-                (Software::parse(&software), announced_cluster(&software), in_flight_max, patience_ms)
+                (software, in_flight_max, patience_ms)
             }
             Ok(Ok(ServerHello::Refuse { code, message })) => return Err(ClientError::Refused { code, message }),
             Ok(Err(error)) => return Err(unreachable(format!("handshake: {error}"))),
             Err(_) => return Err(unreachable(format!("no response within {limit:?}; is the process stopped?"))),
         };
+        let server = Software::parse(&announcement);
+        let cluster = announced_cluster(&announcement);
         let shared = Arc::new(Shared {
+            knows_leader: watch::Sender::new(!has_word(&announcement, LEADERLESS)),
             queue: Queue::new(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX),
             waiting: Mutex::new(Waiting { next_id: CONNECTION_ID + 1, waiters: HashMap::new(), closed_reason: None }),
         });
@@ -178,6 +184,17 @@ impl<Q: Question> Connection<Q> {
     /// The response timeout that the server recommends.
     pub fn patience(&self) -> Duration {
         self.inner.patience
+    }
+
+    /// False while the server reports that it knows no leader, or is forked or fenced.
+    pub fn knows_leader(&self) -> bool {
+        *self.inner.shared.knows_leader.borrow()
+    }
+
+    /// Waits until [`Connection::knows_leader`] is false.
+    pub async fn leader_lost(&self) {
+        let mut state = self.inner.shared.knows_leader.subscribe();
+        state.wait_for(|knows_leader| !knows_leader).await.expect("this connection keeps the sender");
     }
 
     /// Whether `other` is a clone of this connection.
@@ -409,6 +426,10 @@ async fn read<R: Reply>(reader: &mut BufReader<impl AsyncRead + Unpin>, shared: 
         let limit = u64::from(REPLY_BYTES_MAX);
         if id == CONNECTION_ID {
             return decode(body, limit).map_or_else(|error| error.to_string(), |error: ApiError| error.message);
+        }
+        if id == NOTICE_ID {
+            shared.knows_leader.send_replace(body.first() != Some(&0));
+            continue;
         }
         match decode(body, limit) {
             Ok(reply) => deliver(shared, id, last, reply).await,

@@ -16,6 +16,8 @@ use tokio::time::timeout;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, ReadTimeouts, read_frame};
 use raftbank_api::Daemon;
 
+/// The patience that a node announces is this many of its longest election timeouts.
+pub const PATIENCE_ELECTIONS: u64 = 3;
 /// The version of the handshake, and of the relay's `members` file. It never changes, because released programs refuse
 /// any other. Capabilities are announced through [`raftbank_api::software`].
 const VERSION: u16 = 1;

@@ -23,6 +23,7 @@ pub mod frame;
 pub mod fuzzing;
 pub mod hello;
 pub mod inquiry;
+mod leader_notice;
 pub mod link;
 pub mod old_clients;
 pub mod paths;

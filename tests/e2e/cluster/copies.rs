@@ -121,3 +121,24 @@ async fn members_that_are_reverted_together_go_on() {
     (0..3).for_each(|node| pay(&cluster, node));
     assert_eq!(cluster.ctl(2).json(&["balance", "a1"]).unwrap()["balance"], "1000004");
 }
+
+/// Each lost link makes the nodes suspect that they are copies, and renew their sessions and process numbers.
+#[tokio::test]
+#[ignore = "slow"]
+async fn flapping_relay_causes_no_election_and_fences_nobody() {
+    let mut cluster = Cluster::start(Plan { relays: 2, ..Plan::stable(3) }).await.unwrap();
+    let term = cluster.converged().await.unwrap().term;
+    for flap in 0..30 {
+        for node in 0..3 {
+            until("both relays", async || {
+                cluster.status(node).await?.relays.iter().all(|at| at.connected).then_some(())
+            })
+            .await;
+        }
+        cluster.kill_relay_at(1).unwrap();
+        pay(&cluster, flap % 3);
+        cluster.start_relay_at(1).await.unwrap();
+    }
+    assert_eq!(cluster.converged().await.unwrap().term, term);
+    assert!(!cluster.logs().contains(".copy"), "{}", cluster.logs());
+}

@@ -65,6 +65,10 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
             vec![Named("node", "tests::forks"), ClusterSim]
         }
         Mutant::ForeignPromisesCount | Mutant::QuorumTakenForClones => vec![Named("node", "tests::forks")],
+        Mutant::IsolatedForkServes => vec![Named("node", "forked_node_confirms_no_retry_once_it_is_isolated")],
+        Mutant::DisputeIgnoresBytes => vec![Named("consensus", "dispute_does_not_extend_to_other_bytes")],
+        Mutant::TableSaltPublished => vec![Named("node", "table_salt_depends_on_the_secret")],
+        Mutant::ReseedsOnlyWithoutLinks => vec![Named("node", "copies_of_one_memory_share_no_nonce")],
         Mutant::ReplacedBlockKept => vec![Named("node", "lost_blocks_are_retried_although_the_new_log_is_shorter")],
         Mutant::RepeatInBlockTwice | Mutant::LinkedKeepsFirstLeg => {
             vec![Named("ledger", "refusal_names_its_leg_and_account_as_the_block_had_left_them")]

@@ -73,7 +73,7 @@ impl World {
     pub(super) fn check_sent_by_copy(&self, node: NodeId, body: &Body) -> Result<(), Violation> {
         let takes_part = matches!(body, Body::Consensus(_) | Body::ConsensusAt { .. } | Body::Forward { .. });
         if self.machine(node).is_copy && takes_part && body.kind() != "pre-vote" {
-            violated!("the old copy of {node:?} {body}");
+            violated!("the old copy of {node:?} sends {}", body.kind());
         }
         Ok(())
     }

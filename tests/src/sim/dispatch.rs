@@ -205,9 +205,10 @@ impl World {
             Event::WindowExpired { window, .. } => process.driver.push(node::Event::WindowExpired { window }),
             Event::Link { change, .. } => {
                 if let node::LinkChange::Relays(relays) = &change {
-                    let is_linked = relays.iter().any(|relay| relay.connected);
-                    if std::mem::replace(&mut process.knows_link, is_linked) && !is_linked {
-                        process.driver.links_lost(Hash::of(&[&self.kernel.rng.any().to_be_bytes()]).0, now);
+                    let links = relays.iter().filter(|relay| relay.connected).count();
+                    let links_before = std::mem::replace(&mut process.known_links, links);
+                    if links < links_before {
+                        process.driver.link_lost(Hash::of(&[&self.kernel.rng.any().to_be_bytes()]).0, links > 0, now);
                     }
                 }
                 process.driver.link(change, now);

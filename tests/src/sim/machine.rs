@@ -83,8 +83,8 @@ pub struct Process {
     pub held_ticks: u32,
     /// Whether it is connected to each relay.
     pub linked: Vec<bool>,
-    /// Whether its node was last told that it has a connection.
-    pub knows_link: bool,
+    /// How many connections its node was last told that it has.
+    pub known_links: usize,
     /// The client behind each outstanding token, and its writes.
     pub tokens: BTreeMap<u64, (usize, Writes)>,
     /// The outstanding queries by id, by token, with the height at their arrival.
@@ -285,7 +285,7 @@ impl Machine {
             paused: None,
             held_ticks: 0,
             linked: vec![false; relays],
-            knows_link: false,
+            known_links: 0,
             tokens: BTreeMap::new(),
             queries: BTreeMap::new(),
             watcher: None,

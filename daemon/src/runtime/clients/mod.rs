@@ -85,7 +85,7 @@ impl Clients {
         }
         let (request, state, workers) = (Routed::from(request), node.state(), &self.workers);
         let head = state.tip().height;
-        let refusal = request.route.is_lookup().then(|| node.refusal_of_lookups()).flatten();
+        let refusal = request.route.is_lookup().then(|| node.refusal()).flatten();
         if let Some(error) = refusal.or_else(|| ApiError::unless_reached(head, request.height_min).err()) {
             responder.finish(&error.into());
             return None;

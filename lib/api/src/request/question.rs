@@ -12,6 +12,11 @@ impl Question for NodeRequest {
         Some(Self::Status)
     }
 
+    fn quorum_probe() -> Option<Self> {
+        // Nodes of every release serve this listing, and it succeeds although no key matches.
+        Some(Self::Keys { prefix: b"raftbank/quorum-probe".to_vec(), after: None, local: false, timeout_ms: 0 })
+    }
+
     fn writes(&self) -> bool {
         self.level_and_effect().1 == Effect::Write
     }

@@ -3,7 +3,7 @@
 use raftbank_api::fencing::{FenceCause, Incumbent};
 use raftbank_consensus::{Input, NodeId, Promise};
 
-use crate::fencing::state::{FENCED, Fence, HAD_SEEN, IS_FENCED};
+use crate::fencing::state::{Fence, HAD_SEEN};
 use crate::message::Body;
 use crate::node::Node;
 use crate::rules;
@@ -20,9 +20,7 @@ impl Node {
         self.fencing.fence.get_or_insert(fence);
         self.peers.is_suspended = true;
         self.inputs.push_back(Input::Eligible(false));
-        for ticket in self.tracker.misrouted(&self.leadership) {
-            self.tracker.decline(ticket, FENCED, IS_FENCED, &mut self.cx);
-        }
+        self.review_service();
     }
 
     /// Returns whether relays should tell another process of this member that it is a duplicate.

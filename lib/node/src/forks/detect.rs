@@ -1,13 +1,12 @@
 //! The exchange in which two nodes compare their chains, and what follows from a difference.
 
 use raftbank_api::fencing::FenceCause;
-use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 
 use crate::action::Action;
-use crate::fencing::state::{FENCED, Fence, HAD_SEEN, IS_FENCED};
-use crate::forks::state::{FORKED, Fork, IS_FORKED, Outcome};
+use crate::fencing::state::{Fence, HAD_SEEN};
+use crate::forks::state::{Fork, Outcome};
 use crate::message::{Body, ChainReport, Verdict};
 use crate::node::Node;
 use crate::rules;
@@ -26,22 +25,6 @@ impl Node {
     /// Restores a stored fork.
     pub fn set_fork(&mut self, fork: Fork) {
         self.fork = Some(fork);
-    }
-
-    /// Returns whether peers have another chain, and those with this one are no quorum.
-    pub(crate) fn is_cut_off_by_fork(&self) -> bool {
-        !self.has_leader() && self.peers.conflicting(&self.cx).next().is_some() && !self.peers.has_quorum(&self.cx)
-    }
-
-    /// Returns why this node must not report on payments, even from its own blocks: they may be another ledger's.
-    pub fn refusal_of_lookups(&self) -> Option<ApiError> {
-        let is_alone = self.fork.is_some() && !self.has_leader() && !self.peers.has_quorum(&self.cx);
-        let (code, message) = match () {
-            () if self.fence().is_some() => (FENCED, IS_FENCED),
-            () if is_alone || self.is_cut_off_by_fork() => (FORKED, IS_FORKED),
-            () => return None,
-        };
-        Some(ApiError::new(FailKind::NotExecuted, code, message))
     }
 
     /// Sends this node's tip to a peer, with its next question.
@@ -179,10 +162,6 @@ impl Node {
             fork.last_common = fork.last_common.into_iter().chain([common - 1]).min();
             fork.others.insert(name);
         }
-        if self.is_cut_off_by_fork() {
-            for ticket in self.tracker.misrouted(&self.leadership) {
-                self.tracker.decline(ticket, FORKED, IS_FORKED, &mut self.cx);
-            }
-        }
+        self.review_service();
     }
 }

@@ -5,6 +5,7 @@ use raftbank_api::Finding;
 use crate::forks::state::CHECK_FORKED;
 use crate::health::checks::join;
 use crate::node::Node;
+use crate::service::ServiceState;
 
 const REMEDY: &str = "keep every data directory, because each side may have acknowledged payments that the other \
                       lacks. List them with bankctl diff, and choose a side (runbook.md, Forked ledger)";
@@ -21,7 +22,7 @@ impl Node {
             ),
             None => "there are two ledgers, according to the file `forked` in this node's data directory".to_owned(),
         };
-        if self.is_cut_off_by_fork() {
+        if self.service_state() == ServiceState::Forked {
             message += ". This side has no quorum, and confirms nothing";
         }
         Some(Finding::problem(CHECK_FORKED, message, REMEDY))

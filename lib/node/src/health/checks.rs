@@ -10,6 +10,7 @@ use crate::node::Node;
 use crate::peers::table::Peer;
 use crate::requests::tracked::Stage;
 use crate::rules;
+use crate::service::ServiceState;
 
 /// The shortest grace period before a finding is reported, however short the election timeout is.
 const GRACE_MS_MIN: u64 = 1_000;
@@ -46,7 +47,8 @@ impl Node {
             return;
         }
         // All other findings would be mere consequences, and their advice would do harm.
-        if self.fence().is_some() || self.fork().is_some() && self.is_cut_off_by_fork() {
+        let is_explained = self.fence().is_some() || self.fork().is_some();
+        if is_explained && self.service_state() != ServiceState::Serving {
             let found = self.forked().into_iter().chain(self.fenced()).collect();
             return self.health.report(found, 0, &mut self.cx);
         }

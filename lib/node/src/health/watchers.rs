@@ -38,6 +38,16 @@ impl Watchers {
         cx.set_tracing(self.has(Interest::Messages));
     }
 
+    /// Ends the streams that report blocks with this error. Those about the node itself continue.
+    pub fn end_block_streams(&mut self, code: &str, message: &str, cx: &mut Context) {
+        for (token, interest) in self.tokens.clone() {
+            if matches!(interest, Interest::Blocks | Interest::Balances) {
+                self.tokens.remove(&token);
+                cx.fail(token, FailKind::NotExecuted, code, message);
+            }
+        }
+    }
+
     fn has(&self, interest: Interest) -> bool {
         self.tokens.values().any(|wanted| *wanted == interest)
     }

@@ -97,9 +97,9 @@ impl Divergence {
         self.dispute.as_ref().is_some_and(|dispute| dispute.committed_by.is_some())
     }
 
-    /// Ends the dispute, because another record was applied at its index.
-    pub fn resolve(&mut self) {
-        self.dispute = None;
+    /// Ends the dispute if a valid record has taken the place of the disputed one.
+    pub fn record_passed(&mut self, index: Index) {
+        self.dispute.take_if(|dispute| dispute.index == index);
     }
 
     /// Asks the other voters about the disputed block once per heartbeat, after a leader has reported it as committed.

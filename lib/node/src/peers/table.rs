@@ -178,7 +178,16 @@ impl Peers {
 
     /// Returns whether a quorum is reachable that includes at least one other voter.
     pub fn has_quorum(&self, cx: &Context) -> bool {
-        let others = self.reachable(cx).filter(|(id, _)| cx.is_voter(*id)).count();
+        self.has_quorum_of(|_| true, cx)
+    }
+
+    /// Like [`Peers::has_quorum`], but a peer counts only once its chain has been compared with this node's.
+    pub fn has_quorum_on_this_chain(&self, cx: &Context) -> bool {
+        self.has_quorum_of(|peer| peer.comparison.is_trusted(), cx)
+    }
+
+    fn has_quorum_of(&self, counts: impl Fn(&Peer) -> bool, cx: &Context) -> bool {
+        let others = self.reachable(cx).filter(|(id, peer)| cx.is_voter(*id) && counts(peer)).count();
         others > 0 && others + usize::from(cx.is_voter(cx.id())) >= cx.quorum()
     }
 

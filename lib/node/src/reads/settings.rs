@@ -14,7 +14,9 @@ impl Node {
         let mut reply = SettingsReply::default();
         reply.level = state.level();
         reply.version = self.chain.settings_version();
-        reply.is_current = self.has_leader() && leader.is_none_or(|leader| leader.height <= self.chain.height());
+        reply.is_current = self.has_leader()
+            && self.refusal().is_none()
+            && leader.is_none_or(|leader| leader.height <= self.chain.height());
         if after.is_none() {
             return NodeReply::Settings(reply);
         }

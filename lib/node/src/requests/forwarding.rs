@@ -31,6 +31,11 @@ impl RequestTracker {
         })
     }
 
+    /// Returns the requests that wait for a leader or for its response.
+    pub fn awaiting_leader(&self) -> Vec<Ticket> {
+        self.select(|tracked| matches!(tracked.stage, Stage::Waiting | Stage::Forwarded { .. }))
+    }
+
     /// Returns the requests that are waiting, or whose frame may have been lost. Checks once per heartbeat.
     pub fn due_for_retry(&mut self, cx: &Context) -> Vec<Ticket> {
         if cx.since_ms(self.retried_ms) < cx.heartbeat_ms() {

@@ -20,8 +20,6 @@ use raftbank_ledger::{Executed, RequestId};
 use crate::archive::lookups::IdQuery;
 use crate::calendar::depends_on_calendar;
 use crate::context::{IS_STOPPING, failed};
-use crate::fencing::state::{FENCED, IS_FENCED};
-use crate::forks::state::{FORKED, IS_FORKED};
 use crate::membership::survey::Requester;
 use crate::message::CallId;
 use crate::node::Node;
@@ -29,6 +27,7 @@ use crate::requests::kind::{LevelCheck, Read, RequestKind};
 use crate::requests::parse::ParsedRequest;
 use crate::requests::tracked::{Origin, Stage, Ticket};
 use crate::requests::tracker::NextStep;
+use crate::service::ServiceState;
 
 const IS_OVERLOADED: &str = "too many requests are in flight on this node; retry shortly";
 
@@ -116,12 +115,11 @@ impl Node {
         // Even a request that is turned away gets a ticket: an earlier copy of it may be in a block, so it cannot
         // simply be reported as not executed.
         let ticket = self.tracker.add(parsed, origin, self.chain.height(), &self.cx);
-        let (code, message) = match () {
-            () if self.fence().is_some() => (FENCED, IS_FENCED),
-            () if self.is_cut_off_by_fork() => (FORKED, IS_FORKED),
-            () if self.tracker.is_overloaded() => ("overloaded", IS_OVERLOADED),
-            () if self.leadership.is_stopping() => (STOPPING, IS_STOPPING),
-            () => return self.route(ticket),
+        let (code, message) = match self.service_state().refusal() {
+            Some(refusal) => refusal,
+            None if self.tracker.is_overloaded() => ("overloaded", IS_OVERLOADED),
+            None if self.leadership.is_stopping() => (STOPPING, IS_STOPPING),
+            None => return self.route(ticket),
         };
         let must_expire = self.tracker.decline(ticket, code, message, &mut self.cx);
         if must_expire {
@@ -131,6 +129,10 @@ impl Node {
 
     /// Moves a request to its next stage: the leader's queue, a read barrier, the leader, or waiting for one.
     pub(crate) fn route(&mut self, ticket: Ticket) {
+        if let Some((code, message)) = self.service_state().refusal() {
+            self.tracker.decline(ticket, code, message, &mut self.cx);
+            return;
+        }
         match self.check_level(ticket) {
             LevelCheck::Open => {}
             // It is routed again when this node begins to serve.
@@ -255,7 +257,11 @@ impl Node {
         if tickets.is_empty() {
             return;
         }
-        tickets.iter().for_each(|ticket| self.tracker.finish_before_timeout(*ticket, self.chain.state(), &mut self.cx));
+        if self.service_state() == ServiceState::Serving {
+            for ticket in &tickets {
+                self.tracker.finish_before_timeout(*ticket, self.chain.state(), &mut self.cx);
+            }
+        }
         // A record that is not validated yet could contain any request.
         let has_decoded_all = self.engine.status().last_index <= self.chain.last_validated();
         let uncommitted = self.chain.uncommitted().map(|(_, executed)| executed);

@@ -225,3 +225,13 @@ fn follower_responds_only_after_applying_the_block() {
         assert_eq!(heights, [number + 2, number + 2, number + 1], "the third node learns of the commit later");
     }
 }
+
+#[test]
+fn table_salt_depends_on_the_secret_and_not_on_the_published_seed() {
+    let (mut cluster, _) = Cluster::with_leader(1);
+    let salts = [1, 2].map(|secret| {
+        cluster.restart(0, |config| config.secret = raftbank_ledger::Seed([secret; 16]));
+        cluster.node(0).state().table_salt_for_tests()
+    });
+    assert_ne!(salts[0], salts[1]);
+}

@@ -88,6 +88,22 @@ fn one_member_cannot_stop_another_by_claiming_a_commit() {
 }
 
 #[test]
+fn valid_record_with_the_index_and_term_of_a_disputed_one_ends_the_dispute() {
+    let (mut cluster, liar, follower, successor) = setup();
+    let (_, _, term) = cluster.node(follower).role();
+    let applied = cluster.node(follower).applied();
+    cluster.isolate(follower);
+    let lie = block(&cluster, liar, term, |header| header.state_root = Hash([7; 32]));
+    inject(&mut cluster, liar, follower, append(term, (applied, term), applied, lie));
+    assert_eq!(cluster.node(follower).divergence.disputed_index(), Some(applied + 1));
+    let entry = Some(Entry::from(block(&cluster, liar, term, |_| {})));
+    let valid = Record { index: applied + 1, term, entry, members: None };
+    inject(&mut cluster, successor, follower, append_record(term + 1, term, applied, valid));
+    assert_eq!(cluster.node(follower).engine_status().last_index, applied + 1);
+    assert_eq!(cluster.node(follower).divergence.disputed_index(), None);
+}
+
+#[test]
 fn outvoted_node_names_the_others_and_how_to_compare() {
     let (mut cluster, leader, wrong, _) = setup();
     cluster.hosts[wrong].node.corrupt_balance_for_tests(&account("alice"), 1_000);

@@ -105,6 +105,27 @@ fn reverted_quorum_and_intact_member_both_name_the_fork() {
 }
 
 #[test]
+fn forked_node_confirms_no_retry_once_it_is_isolated() {
+    let (mut cluster, _) = Cluster::pipelined(3);
+    revert_pair(&mut cluster, 3, 2);
+    let watch = cluster.send(2, NodeRequest::Watch(raftbank_api::Interest::Blocks));
+    cluster.blocked.clear();
+    cluster.run_ms(4_000);
+    assert_eq!(cluster.replies[2][&watch].error().unwrap().code, "forked");
+    cluster.isolate(2);
+    cluster.run_ms(5_000);
+    let retry = cluster.write(2, "lost-0", credit("alice", 1));
+    cluster.run_ms(20);
+    assert_eq!(cluster.replies[2][&retry].error().map(|error| error.code.as_str()), Some("forked"));
+    assert_eq!(checks(&cluster, 2), ["cluster.forked"]);
+
+    // A peer that is heard again, but has not shown its chain yet, is no quorum.
+    cluster.event(2, Event::Link(LinkChange::Down(NodeId::at(0))));
+    cluster.inject(0, 2, Body::Survey { asked_ms: 0 });
+    assert!(cluster.node(2).is_reachable(NodeId::at(0)) && cluster.node(2).refusal().is_some());
+}
+
+#[test]
 fn old_roots_are_read_from_disk_and_a_stray_node_fences_no_restarted_member() {
     let (mut cluster, _) = Cluster::pipelined(3);
     let common = revert_pair(&mut cluster, 20, 7);

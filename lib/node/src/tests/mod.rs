@@ -9,7 +9,7 @@ mod batches;
 mod byzantine;
 mod checkpoints;
 mod clocks;
-mod cluster;
+pub mod cluster;
 mod costs;
 mod diagnosis;
 mod dry_runs;

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
+
 use crate::user_names::UserNames;
 
 /// A server's limits and identity. [`ServerConfig::new`] sets the defaults.
@@ -12,6 +14,8 @@ pub struct ServerConfig {
     pub software: String,
     /// A node's cluster identity, which clients compare when they fail over.
     pub cluster: Option<[u8; 32]>,
+    /// Whether a node knows a leader. Clients with several sockets prefer one that does.
+    pub knows_leader: Option<watch::Receiver<bool>>,
     /// Maximum number of concurrent connections.
     pub connections_max: usize,
     /// Additional connections reserved for root and for the daemon's own user.
@@ -36,6 +40,7 @@ impl ServerConfig {
         Self {
             software: software.into(),
             cluster: None,
+            knows_leader: None,
             connections_max: 512,
             reserved: 32,
             in_flight_max: 1_024,

@@ -18,6 +18,7 @@ use super::responder::{Connection, Incoming, Responder};
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_STREAM, LAST};
 use crate::frame::{Frame, FrameError, REQUEST_BYTES_MAX, ReadTimeouts, next_frame};
 use crate::hello::{self, ClientHello, HelloError, ServerHello};
+use crate::leader_notice::{self, LEADERLESS, SUBSCRIBE, has_word};
 use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::Queue;
 use crate::split_socket;
@@ -61,8 +62,8 @@ pub(super) async fn serve<Q: Question>(
     old_clients: watch::Sender<OldProcesses>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let client = match accept_handshake(&mut stream, &config, Q::DAEMON).await {
-        Ok(client) => client,
+    let (client, knows_leader) = match accept_handshake(&mut stream, &config, Q::DAEMON).await {
+        Ok(accepted) => accepted,
         Err(error) => return tracing::debug!("closed a client connection: {error}"),
     };
     let mut user =
@@ -89,6 +90,7 @@ pub(super) async fn serve<Q: Question>(
         _ = stopped.changed() => None,
         end = read(&mut reader, &config, &connection, user, (by_owner, by_root), &permits, &requests) => Some(end),
         _ = &mut writing => Some(None),
+        never = leader_notice::send_changes(knows_leader, &queue) => match never {},
     };
     drop(requests);
     match end {
@@ -118,20 +120,26 @@ pub(super) async fn serve<Q: Question>(
     queue.discard();
 }
 
+/// Returns the client's software, and the source of its leader notices if it has subscribed to them.
 async fn accept_handshake(
     stream: &mut UnixStream,
     config: &ServerConfig,
     daemon: Daemon,
-) -> Result<Software, HelloError> {
+) -> Result<(Software, Option<watch::Receiver<bool>>), HelloError> {
     match hello::read::<ClientHello>(stream, config.handshake).await.and_then(|hello| hello.for_daemon(daemon)) {
         Ok(client) => {
             let in_flight_max = u32::try_from(config.in_flight_max).unwrap_or(u32::MAX);
             let patience_ms = u32::try_from(config.patience.as_millis()).unwrap_or(u32::MAX);
             let cluster = config.cluster.as_ref().map(announce_cluster).unwrap_or_default();
-            let software = Software::announce(&config.software, LEVEL_MAX) + &cluster;
+            let mut software = Software::announce(&config.software, LEVEL_MAX) + &cluster;
+            let mut knows_leader = config.knows_leader.clone().filter(|_| has_word(&client.software, SUBSCRIBE));
+            let is_leaderless = knows_leader.as_mut().is_some_and(|state| !*state.borrow_and_update());
+            if is_leaderless {
+                software += &format!(" {LEADERLESS}");
+            }
             let hello = ServerHello::Welcome { software, in_flight_max, patience_ms };
             hello::write(stream, &hello, config.handshake).await?;
-            Ok(Software::parse(&client.software))
+            Ok((Software::parse(&client.software), knows_leader))
         }
         Err(error) => {
             let hello = ServerHello::Refuse { code: error.code().to_owned(), message: error.to_string() };
