@@ -1,7 +1,7 @@
 //! The Rust client for raftbank. It connects to nodes and relays over their Unix sockets.
 //!
-//! A [`NodeClient`] takes one or more node sockets and connects lazily to the first that responds. If the connection is
-//! lost or the node has no leader, it retries, failing over to the next node if there is one. Retries reuse the request
+//! A [`NodeClient`] takes one or more node sockets and connects lazily, preferring a node that knows a leader. If the
+//! connection is lost or the node is cut off, it retries, at the next node if there is one. Retries reuse the request
 //! id as an idempotency key, so each write executes at most once. Clones share one connection, which can carry many
 //! requests concurrently.
 //!

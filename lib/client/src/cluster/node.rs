@@ -93,7 +93,8 @@ impl NodeClient {
 
     /// A request's height and index in the chain.
     pub async fn find(&self, id: impl Into<String>) -> Result<(u64, u32), ApiError> {
-        let reply = self.ask(NodeRequest::Find { id: id.into() }).await?;
+        let id = id.into();
+        let reply = self.current(|| self.ask(NodeRequest::Find { id: id.clone() })).await?;
         answer!(reply, NodeReply::Found { height, index } => (height, index))
     }
 

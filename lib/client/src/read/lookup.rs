@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftbank_api::{ApiError, EntryRow, FailKind, NodeReply, NodeRequest, codes};
 use raftbank_ledger::{Account, Asset, Block, Day, Entry, Header, RequestId};
 use raftbank_query::unknown_request;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::NodeClient;
 use crate::boxed;
@@ -54,9 +54,13 @@ impl Found {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Looks a request up at this node, which may be behind, and does not read the rest of its block. The id of a
-    /// transaction's hold leads to the transaction.
+    /// Looks a request up, and does not read the rest of its block. The id of a transaction's hold leads to the
+    /// transaction. Like all lookups by id, it reports `unknown_request` only after catching up with a quorum.
     pub async fn look_up_entry(&self, id: &RequestId) -> Result<Found, ApiError> {
+        self.current(|| self.local_entry(id)).await
+    }
+
+    async fn local_entry(&self, id: &RequestId) -> Result<Found, ApiError> {
         let reply = self.ask_or_stand_in(NodeRequest::Entries { ids: vec![id.to_string()] }).await?;
         let mut reply = answer!(reply, NodeReply::Entries(reply) => reply)?;
         Found::decode(&reply.rows.pop().ok_or_else(|| unknown_request(id, reply.height))?)?.having(id)
@@ -102,6 +106,36 @@ impl NodeClient {
             found => return found,
         }
         read().await
+    }
+
+    /// Like [`NodeClient::catch_up`], for a read that is useful even if it is stale. Returns false as soon as no node
+    /// knows a leader, or after a third of the timeout.
+    #[doc(hidden)]
+    #[boxed(Sync)]
+    pub async fn try_catch_up(&self) -> bool {
+        // This also learns the timeout of a slow cluster.
+        let mut connection = self.current_connection().await;
+        let leaderless = async {
+            while let Some(current) = connection.ok().filter(|current| current.knows_leader()) {
+                current.leader_lost().await;
+                connection = self.current_connection().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = leaderless => false,
+            result = timeout(self.timeout() / 3, self.catch_up()) => matches!(result, Ok(Ok(()))),
+        }
+    }
+
+    /// Fails if the node is forked or fenced. Such a node still serves whole blocks, which may be another ledger's.
+    #[doc(hidden)]
+    #[boxed(Sync)]
+    pub async fn check_serving(&self) -> Result<(), ApiError> {
+        if self.current_connection().await.is_ok_and(|connection| connection.knows_leader()) {
+            return Ok(());
+        }
+        self.ask(NodeRequest::HeldById { ids: Vec::new() }).await.map(drop)
     }
 
     /// The committed height, confirmed by a quorum.

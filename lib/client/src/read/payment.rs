@@ -44,6 +44,10 @@ impl NodeClient {
     /// `unknown_request`; `unsupported` without a node of 0.6.0. As [`Client::ask`](crate::Client::ask).
     #[boxed(Sync)]
     pub async fn payment(&self, id: &RequestId, patterns: &[String]) -> Result<PaymentDetails, ApiError> {
+        self.current(|| self.local_payment(id, patterns)).await
+    }
+
+    async fn local_payment(&self, id: &RequestId, patterns: &[String]) -> Result<PaymentDetails, ApiError> {
         let mut query = PaymentQuery::default();
         query.id = id.to_string();
         query.with_related = true;

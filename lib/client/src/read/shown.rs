@@ -103,7 +103,7 @@ impl NodeClient {
 
     /// Like [`NodeClient::look_up_entry`], with the request's holds and refund totals in the same round trip.
     pub async fn details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
-        let reply = self.ask_or_stand_in(NodeRequest::Details { id: id.to_string() }).await?;
+        let reply = self.current(|| self.ask_or_stand_in(NodeRequest::Details { id: id.to_string() })).await?;
         RequestDetails::decode(id, answer!(reply, NodeReply::Details(reply) => *reply)?)
     }
 

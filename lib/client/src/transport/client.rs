@@ -11,21 +11,19 @@ use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::endpoints::{Endpoints, RETRY_INTERVAL};
 use super::pin::{ClusterPin, OTHER_CLUSTER, is_other_cluster};
 use super::retry::{Heard, Next, Retry};
 use super::stream::Stream;
 use crate::boxed;
 use crate::read::block_trees::BlockTrees;
 
-/// The pause between attempts.
-const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-
 /// The most daemons that share a request's timeout.
 const TRIES_MAX: u32 = 3;
 /// The cap on the timeout that a daemon suggests.
 const SUGGESTED_TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 
-/// A client for one daemon, or for the first of several that responds. Clones share the connection.
+/// A client for one daemon, or for the first of several that responds and knows a leader. Clones share the connection.
 ///
 /// A client stays with the cluster that it reached first: nodes of any other are skipped, and reported as
 /// [`OTHER_CLUSTER`] if none of its own responds. So are sockets that lead to different clusters from the start.
@@ -36,6 +34,8 @@ pub struct Client<Q: Question> {
     pin: Option<Arc<ClusterPin>>,
     /// The number of sockets.
     daemons: usize,
+    /// Whether it leaves a node that knows no leader for one that does.
+    seeks_leader: bool,
     timeout: Duration,
     /// The daemon's suggested timeout in milliseconds, if this client follows it.
     pace: Option<Arc<SuggestedTimeout>>,
@@ -51,17 +51,6 @@ pub struct Client<Q: Question> {
 
 /// The timeout that the current daemon suggests, in milliseconds.
 type SuggestedTimeout = AtomicU64;
-
-#[derive(Debug)]
-struct Endpoints<Q: Question> {
-    /// The socket that responded last, followed by the others in failover order.
-    sockets: Vec<PathBuf>,
-    connection: Option<Connection<Q>>,
-    /// The time and the cause of the last failure to connect.
-    failed: Option<(Instant, ClientError)>,
-    /// The time of the first failure to connect since the last success.
-    unreachable_since: Option<Instant>,
-}
 
 /// A separate, lazy connection to each of several sockets, for requests that must not move the shared one.
 #[derive(Debug)]
@@ -84,8 +73,8 @@ impl<Q: Question> Client<Q> {
         Self::of_any(vec![socket.into()], timeout)
     }
 
-    /// Creates a client for the first daemon that responds. If that one disconnects, cannot serve a request or stays
-    /// silent, the request goes to the next, a write under the same id.
+    /// Creates a client for the first daemon that responds, preferring nodes that know a leader. If that daemon
+    /// disconnects, cannot serve a request or stays silent, the request goes to the next, a write under the same id.
     ///
     /// # Panics
     /// `sockets` is empty.
@@ -97,6 +86,7 @@ impl<Q: Question> Client<Q> {
             endpoints: Endpoints::shared(sockets),
             pin,
             daemons,
+            seeks_leader: daemons > 1,
             timeout,
             pace: None,
             patient: false,
@@ -119,6 +109,7 @@ impl<Q: Question> Client<Q> {
         let alternate = |endpoints| Self {
             endpoints: Arc::clone(endpoints),
             daemons: 1,
+            seeks_leader: false,
             patient: false,
             ..self.within(self.timeout())
         };
@@ -171,6 +162,13 @@ impl<Q: Question> Client<Q> {
         Self { outage_max: Some(outage_max), ..self.patient() }
     }
 
+    /// Returns a clone that stays with a node that knows no leader, for requests about the node itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn regardless_of_leader(&self) -> Self {
+        Self { seeks_leader: false, ..self.clone() }
+    }
+
     /// Returns a clone that writes as another author. Only root, the node's user and gateways may do that.
     #[must_use]
     pub fn on_behalf_of(&self, author: &str) -> Self {
@@ -218,12 +216,17 @@ impl<Q: Question> Client<Q> {
     /// # Errors
     /// No daemon is reachable.
     pub async fn connect(&self) -> Result<(), ApiError> {
-        self.connection(self.timeout).await.map(|_| ()).map_err(|error| unreachable::<Q>(&error))
+        self.current_connection().await.map(drop)
     }
 
-    /// Returns the open connection, or a new one to the first daemon that responds.
+    /// Returns the connection that the next request would use.
+    pub(crate) async fn current_connection(&self) -> Result<Connection<Q>, ApiError> {
+        self.connection(self.timeout).await.map_err(|error| unreachable::<Q>(&error))
+    }
+
     async fn connection(&self, limit: Duration) -> Result<Connection<Q>, ClientError> {
-        let connection = match self.endpoints.try_lock().ok().and_then(|endpoints| endpoints.open()) {
+        let open = self.endpoints.try_lock().ok().and_then(|endpoints| endpoints.open());
+        let connection = match open.filter(|connection| self.is_suitable(connection)) {
             Some(connection) => connection,
             None => self.connected(limit).await?,
         };
@@ -241,21 +244,44 @@ impl<Q: Question> Client<Q> {
         let Ok(mut endpoints) = timeout_at(deadline, self.endpoints.lock()).await else {
             return Err(ClientError::NotSent(format!("no response within {limit:?}")));
         };
-        if let Some(connection) = endpoints.open() {
+        let connection = endpoints.connect(self.pin.as_deref(), deadline).await?;
+        if self.is_suitable(&connection) {
             return Ok(connection);
         }
-        // Requests that wait for the connection share one attempt.
-        if let Some((at, error)) = &endpoints.failed
-            && at.elapsed() < RETRY_INTERVAL
-        {
-            return Err(error.clone());
+        Ok(endpoints.seek_leader(self.pin.as_deref(), deadline).await.unwrap_or(connection))
+    }
+
+    fn is_suitable(&self, connection: &Connection<Q>) -> bool {
+        !self.seeks_leader || connection.knows_leader()
+    }
+
+    /// Waits until this connection's node knows no leader although another node has reached a quorum.
+    ///
+    /// Another node's word that it knows a leader is not enough, because that leader may have just died. Abandoning a
+    /// write in an ordinary election or an outage would needlessly put its outcome in doubt.
+    async fn cut_off(&self, connection: &Connection<Q>) {
+        loop {
+            connection.leader_lost().await;
+            if self.has_quorum().await && !connection.knows_leader() {
+                return;
+            }
+            sleep(RETRY_INTERVAL).await;
         }
-        let connected = endpoints.connect(self.pin.as_deref(), deadline).await;
-        endpoints.failed = connected.as_ref().err().map(|error| (Instant::now(), error.clone()));
-        endpoints.unreachable_since =
-            connected.is_err().then(|| endpoints.unreachable_since.unwrap_or_else(Instant::now));
-        endpoints.connection = connected.as_ref().ok().cloned();
-        connected
+    }
+
+    /// Whether a quorum confirms its leader within the timeout. Unlike a read, this does not wait for an election.
+    #[doc(hidden)]
+    #[boxed(Sync)]
+    #[inline(never)]
+    pub async fn has_quorum(&self) -> bool {
+        let Some(mut probe) = Q::quorum_probe() else { return false };
+        let Ok(connection) = self.current_connection().await else { return false };
+        probe.set_timeout_ms(u32::try_from(self.timeout().as_millis()).unwrap_or(u32::MAX));
+        tokio::select! {
+            biased;
+            () = connection.leader_lost() => false,
+            reply = connection.call(&probe, self.timeout()) => reply.is_ok_and(|reply| reply.error().is_none()),
+        }
     }
 
     /// Sends a request and returns its response. Retries on a new connection until the timeout, a write under the same
@@ -294,7 +320,15 @@ impl<Q: Question> Client<Q> {
                     request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
                     // The grace period lets a late "not executed" arrive; silence would leave the outcome unknown.
                     let limit = left.min(share + timeout / 10);
-                    match connection.call(&request, limit).await {
+                    let response = tokio::select! {
+                        biased;
+                        response = connection.call(&request, limit) => response,
+                        () = self.cut_off(&connection), if self.seeks_leader => {
+                            retry.heard(if request.writes() { Heard::Nothing } else { Heard::NotSent });
+                            continue;
+                        }
+                    };
+                    match response {
                         Ok(reply) => {
                             if retry.heard(Heard::of(&reply)) == Next::Done {
                                 // An earlier copy may have found another level, or no such setting.
@@ -373,53 +407,9 @@ impl<Q: Question> Client<Q> {
     #[boxed(Sync)]
     #[inline(never)]
     async fn open_stream(&self, request: Q) -> Result<Stream<Q>, ApiError> {
-        let connection = self.connection(self.timeout).await.map_err(|error| unreachable::<Q>(&error))?;
+        let connection = self.current_connection().await?;
         let responses = connection.stream(&request).await;
         Ok(Stream { responses, limit: self.timeout(), _connection: connection })
-    }
-}
-
-impl<Q: Question> Endpoints<Q> {
-    fn shared(sockets: Vec<PathBuf>) -> Arc<Mutex<Self>> {
-        Arc::new(Mutex::new(Self { sockets, connection: None, failed: None, unreachable_since: None }))
-    }
-
-    fn open(&self) -> Option<Connection<Q>> {
-        self.connection.as_ref().filter(|connection| !connection.is_closed()).cloned()
-    }
-
-    /// Connects to the first daemon that responds. If none does, returns the first one's error, or else that one
-    /// belongs to another cluster.
-    async fn connect(&mut self, pin: Option<&ClusterPin>, deadline: Instant) -> Result<Connection<Q>, ClientError> {
-        let mut first = None;
-        for at in 0..self.sockets.len() {
-            // A frozen daemon must leave time for the others.
-            let left = deadline.saturating_duration_since(Instant::now());
-            let share = left / u32::try_from(self.sockets.len() - at).unwrap_or(u32::MAX);
-            let (socket, until) = (&self.sockets[at], Instant::now() + share);
-            let checked = async {
-                let connection = Connection::connect(socket, share).await?;
-                if let Some(pin) = pin {
-                    pin.check(socket, &connection, until.saturating_duration_since(Instant::now())).await?;
-                }
-                Ok::<_, ClientError>(connection)
-            };
-            match checked.await {
-                Ok(connection) => {
-                    self.sockets[..=at].rotate_right(1);
-                    return Ok(connection);
-                }
-                // Without a pin the nodes disagree, whichever is asked.
-                Err(error) if is_other_cluster(&error) && pin.is_some_and(|pin| pin.cluster().is_none()) => {
-                    return Err(error);
-                }
-                Err(error) if is_other_cluster(&error) => first = Some(error),
-                Err(error) => {
-                    first.get_or_insert(error);
-                }
-            }
-        }
-        Err(first.expect("a client has at least one socket"))
     }
 }
 

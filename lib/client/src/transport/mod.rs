@@ -7,6 +7,9 @@
 //! - A client stays with the cluster that it reached first.
 
 mod client;
+mod endpoints;
+#[cfg(test)]
+mod leader_tests;
 mod pin;
 mod responses;
 pub mod retry;

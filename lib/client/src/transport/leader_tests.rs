@@ -1,0 +1,65 @@
+//! The choice among mock nodes that gain and lose their leader.
+#![allow(clippy::unwrap_used)]
+
+use std::time::Duration;
+
+use raftbank_api::{ApiError, FailKind, KeysReply, NodeReply, NodeRequest, WriteOutcome, Written};
+use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
+use tempfile::TempDir;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use crate::NodeClient;
+
+const COMMITTED: Written = Written { outcome: WriteOutcome::Committed, height: 7, index: 0, duplicate: false };
+
+struct Mock {
+    knows_leader: watch::Sender<bool>,
+    requests: mpsc::Receiver<Incoming<NodeRequest>>,
+    _server: Server,
+}
+
+impl Mock {
+    async fn next(&mut self) -> Incoming<NodeRequest> {
+        timeout(Duration::from_secs(60), self.requests.recv()).await.unwrap().unwrap()
+    }
+}
+
+/// Starts a write whose timeout is too long to cause a failover.
+async fn write_among(states: &[bool]) -> (TempDir, Vec<Mock>, JoinHandle<Result<Written, ApiError>>) {
+    let dir = tempfile::tempdir().unwrap();
+    let sockets = Vec::from_iter((0..states.len()).map(|at| dir.path().join(at.to_string())));
+    let mut nodes = Vec::new();
+    for (socket, state) in sockets.iter().zip(states) {
+        let knows_leader = watch::Sender::new(*state);
+        let config = ServerConfig { knows_leader: Some(knows_leader.subscribe()), ..ServerConfig::new("bank/1") };
+        let (sender, requests) = mpsc::channel(8);
+        nodes.push(Mock { knows_leader, requests, _server: spawn(bind(socket).await.unwrap(), config, sender) });
+    }
+    let client = NodeClient::of_any(sockets, Duration::from_secs(3_600));
+    (dir, nodes, tokio::spawn(async move { client.write_encoded(vec![1]).await }))
+}
+
+#[tokio::test]
+async fn leaderless_nodes_get_no_request_while_another_knows_a_leader() {
+    let (_dir, mut nodes, write) = write_among(&[false, false, false, true]).await;
+    nodes[3].next().await.responder.finish(&NodeReply::Written(COMMITTED));
+    assert_eq!(write.await.unwrap(), Ok(COMMITTED));
+    assert!(nodes.iter().all(|node| node.requests.is_empty()));
+}
+
+#[tokio::test]
+async fn write_in_flight_moves_only_once_another_node_has_reached_a_quorum() {
+    let (_dir, mut nodes, write) = write_among(&[true, true]).await;
+    let _stranded = nodes[0].next().await;
+    nodes[0].knows_leader.send_replace(false);
+    let no_quorum = ApiError::new(FailKind::NotExecuted, "timeout", "").into();
+    for reply in [no_quorum, NodeReply::Keys(KeysReply { height: 1, keys: Vec::new(), next: None })] {
+        let probe = nodes[1].next().await;
+        assert!(matches!(probe.request, NodeRequest::Keys { local: false, .. }), "{:?}", probe.request);
+        probe.responder.finish(&reply);
+    }
+    nodes[1].next().await.responder.finish(&NodeReply::Written(COMMITTED));
+    assert_eq!(write.await.unwrap(), Ok(COMMITTED));
+}
