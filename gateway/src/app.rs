@@ -9,12 +9,15 @@ use std::time::Duration;
 
 use raftbank_client::api::{AccountQuery, FailKind};
 use raftbank_client::{AccountPage, ApiError, Calendar, NodeClient, RelayClient};
+use raftbank_frontend::availability::{Verdict, stopped_nodes};
+use raftbank_frontend::members::NodeView;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use crate::assets::KnownAssets;
 use crate::config::Config;
 use crate::events::Feed;
+use crate::freshness::ReadBarrier;
 use crate::keys::KeyHistory;
 use crate::limits::Limits;
 use crate::metrics::Metrics;
@@ -83,6 +86,7 @@ pub struct Parts {
     calendar: Mutex<Option<Calendar>>,
     /// Pages of accounts in flight. Further ones wait here, where they cost a node nothing.
     pages: Semaphore,
+    read_barrier: ReadBarrier,
 }
 
 impl App {
@@ -106,10 +110,25 @@ impl App {
             witnesses: Witnesses::default(),
             calendar: Mutex::default(),
             pages: Semaphore::new(PAGES_MAX),
+            read_barrier: ReadBarrier::default(),
             client,
             config,
         };
         Arc::new(Self(Box::new(parts)))
+    }
+
+    /// Lets the node catch up with the quorum, and returns true if it could not. Call it before the read in question.
+    pub async fn is_stale(&self) -> bool {
+        !self.read_barrier.pass(&self.client).await
+    }
+
+    /// The verdict of the nodes that have responded, each with its index in `nodes`.
+    pub async fn verdict(&self, responses: &[(usize, NodeView)]) -> Verdict {
+        let silent = (0..self.nodes.len()).filter(|at| responses.iter().all(|(other, _)| other != at));
+        let stopped = stopped_nodes(silent.map(|at| self.nodes[at].0.clone()).collect()).await;
+        let mut nodes = Vec::from_iter(responses.iter().map(|(_, node)| node.clone()));
+        nodes.retain(|node| self.client.cluster().is_none_or(|cluster| cluster == node.status.cluster_id));
+        Verdict::of(&nodes, &stopped)
     }
 
     /// The ledger's calendar for a page of the web UI. The status page must open in an outage, so without a prompt

@@ -234,7 +234,7 @@ impl Caller {
     /// # Errors
     /// The request does not exist, or no node responds.
     pub async fn look_up(&self, id: &RequestId) -> Result<Found, ApiError> {
-        self.app.client.current(|| self.app.client.look_up_entry(id)).await
+        self.app.client.look_up_entry(id).await
     }
 
     /// Whether it wrote this request.

@@ -27,6 +27,7 @@ pub mod assets;
 pub mod caller;
 pub mod config;
 pub mod events;
+mod freshness;
 pub mod keys;
 pub mod leader;
 pub mod limits;

@@ -101,12 +101,13 @@ groups:
           runbook: docs/guide/alerts.md#raftbankdiskfull
 
       - alert: RaftbankMajorityAtRisk
-        # Some node that has a leader can reach only a bare quorum of voters.
+        # Some node that has a leader can reach only a bare quorum of voters, as it does while a repair leaves two.
+        # Unlike raftbank_fault_tolerance, these series also come from gateways before 0.8.0.
         expr: |
           max by (job) (
             sum by (job, instance, node) (raftbank_node_member_reachable{part="voter"})
               <= 1 + floor(count by (job, instance, node) (raftbank_node_member_reachable{part="voter"}) / 2)
-            and min by (job, instance, node) (raftbank_node_member_reachable{part="voter"}) == 0
+            and count by (job, instance, node) (raftbank_node_member_reachable{part="voter"}) > 1
             and max by (job, instance, node) (raftbank_node_has_leader) == 1
           )
         for: 2m

@@ -266,9 +266,15 @@ class Page(Case):
         cut = "return document.querySelectorAll('.link.cut').length"
         self.go("/")
         first = browser.until(lambda: browser.run(leader))
+        places = """return [...document.querySelectorAll('#live button:not([id^=write])')]
+          .map(button => button.getBoundingClientRect()).map(box => [box.x + scrollX, box.y + scrollY])"""
+        before = browser.run(places)
+        self.assertTrue(browser.run("return heal.getBoundingClientRect().bottom + scrollY < innerHeight"))
         browser.click(f"#apart-{first}")
         second = browser.until(lambda: browser.run(leader) not in (None, first) and browser.run(leader))
         self.assertEqual(browser.run(cut), 2)
+        browser.says(f"{first} is cut off. One more failure", "#verdict")
+        self.assertEqual(browser.run(places), before)
         self.shoot("partition")
         self.pay(**{"from": "alice"}, to="bob", amount="1")
         self.go("/")
@@ -282,6 +288,7 @@ class Page(Case):
         browser.until(lambda: "behind" not in browser.text(".bank"))
         browser.click(f"#kill-{first}")
         browser.says(f"Not shown: {first}", "#logs")
+        self.assertEqual(browser.run(places), before)
         self.visit_all({"failover": ("/", "Elections"), "blocks": ("/blocks", "Newest first")})
         self.go("/")
         browser.click(f"#start-{first}")

@@ -25,6 +25,7 @@ use super::query::NoQuery;
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
+use crate::freshness::MaybeStale;
 use crate::problem::Problem;
 
 /// The default and the maximum number of blocks in a page.
@@ -109,8 +110,9 @@ async fn block(caller: Caller, _: NoQuery, Checked(Path(height)): Checked<Path<u
 }
 
 /// Returns the node's height, after catching up if it is below `wanted`: a lagging node cannot tell where the chain
-/// ends.
+/// ends. Fails at a forked or fenced node.
 pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Problem> {
+    client.check_serving().await?;
     if client.status().await?.height < wanted {
         client.catch_up().await?;
     }
@@ -124,7 +126,13 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 /// control request.
 #[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The request and its outcome.", body = RequestSchema), Lookups))]
-async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Response, Problem> {
+async fn request(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    _: NoQuery,
+    Segment(id): Segment,
+) -> Result<Response, Problem> {
+    let stale = app.is_stale().await;
     let (shown, progress) = shown(&caller, &id).await?;
     let client = caller.client();
     let (row, calendar) = tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
@@ -135,7 +143,7 @@ async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Res
     let is_refused = body.request.entry.operation.failure.is_some();
     let lines = if is_refused { row.lines() } else { Vec::new() };
     caller.token.rights.redact_request(&mut body.request, caller.wrote(&shown.found), &lines);
-    Ok(json(&body, None))
+    Ok(json(&MaybeStale { body, stale }, None))
 }
 
 /// Spares most lookups a round trip: a payment's day is in the chain, and no zone makes yesterday a future day.
@@ -182,8 +190,13 @@ impl ToSchema for RequestSchema {
 /// List assets.
 #[utoipa::path(get, path = "/v1/assets", tag = "accounts",
     responses((status = 200, description = "The assets; empty if the ledger has none.", body = AssetsBody), Problems))]
-async fn assets(caller: Caller, _: NoQuery) -> Result<Json<AssetsBody>, Problem> {
-    Ok(Json(AssetsBody::from(&caller.client().assets(&[]).await?.0)))
+async fn assets(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    _: NoQuery,
+) -> Result<Json<MaybeStale<AssetsBody>>, Problem> {
+    let stale = app.is_stale().await;
+    Ok(Json(MaybeStale { body: AssetsBody::from(&caller.client().assets(&[]).await?.0), stale }))
 }
 
 /// Get the cluster status.

@@ -26,6 +26,7 @@ const LINK: &str = "Opens the receipt in the gateway's verifier, without a login
     set. `null` if the receipt or its request is too long for a link.";
 const HISTORY: &str = "The keys file with every change of voters, and with the gateway's witnesses. `null` until the \
     gateway has read it after its start or a change of the members: retry.";
+const STALE: &str = "Present and true if no quorum has confirmed this answer, so later changes may be missing.";
 
 /// The part of the document that belongs to no route.
 #[derive(utoipa::OpenApi)]
@@ -101,6 +102,10 @@ pub fn document(description: &OpenApi) -> String {
     // The gateway adds these to bodies of `raftbank-client`, whose released types cannot grow.
     for (schema, field, description) in [("ReceiptBody", "link", LINK), ("KeysBody", "history", HISTORY)] {
         schemas[schema]["properties"][field] = json!({ "type": ["string", "null"], "description": description });
+    }
+    for object in ["/AssetsBody", "/KeysBody", "/RequestBody/allOf/1"] {
+        let object = schemas.pointer_mut(object).expect("the schema exists");
+        object["properties"]["stale"] = json!({ "type": "boolean", "description": STALE });
     }
     generators::simplify(schemas);
     // JSON Schema counts characters, so `maxLength` is only an upper bound.

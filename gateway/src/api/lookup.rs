@@ -39,7 +39,7 @@ pub async fn unredacted(caller: &Caller, id: &RequestId) -> Result<Found, Proble
 pub async fn shown(caller: &Caller, id: &str) -> Result<(Shown, Progress), Problem> {
     let (id, client) = (request_id(id)?, caller.client());
     let _turn = caller.short_read().await?;
-    let details = match unless_hidden(caller, &id, client.current(|| client.details(&id)).await)? {
+    let details = match unless_hidden(caller, &id, client.details(&id).await)? {
         Some(details) if has_access(caller, &id, &details.found).await? => details,
         _ => return Err(foreign(&id).into()),
     };
@@ -60,7 +60,7 @@ pub async fn payment(caller: &Caller, id: &str) -> Result<PaymentDetails, Proble
     let rights = &caller.token.rights;
     let patterns = rights.patterns();
     let _turn = caller.short_read().await?;
-    let found = unless_hidden(caller, &id, client.current(|| client.payment(&id, &patterns)).await)?;
+    let found = unless_hidden(caller, &id, client.payment(&id, &patterns).await)?;
     let mut payment = found.ok_or_else(|| foreign(&id))?;
     for row in payment.related.iter_mut().chain([&mut payment.request]) {
         rights.redact_control(&mut row.entry.request);

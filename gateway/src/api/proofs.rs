@@ -20,6 +20,7 @@ use super::query::{NoQuery, flag, only};
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
+use crate::freshness::MaybeStale;
 use crate::problem::Problem;
 use crate::witness::Witnessed;
 
@@ -223,13 +224,18 @@ struct KeysWithHistory {
 /// only today's voters. Store `history`, which also verifies the proofs from before a change of voters.
 #[utoipa::path(get, path = "/v1/keys", tag = "proofs",
     responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
-async fn keys(State(app): State<Arc<App>>, caller: Caller, _: NoQuery) -> Result<Json<KeysWithHistory>, Problem> {
+async fn keys(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    _: NoQuery,
+) -> Result<Json<MaybeStale<KeysWithHistory>>, Problem> {
+    let stale = app.is_stale().await;
     let status = caller.client().status().await?;
     let current = KeysBody::from(&keys_of(&status)?);
     // The other fields do not depend on it, so its absence is no error.
     let is_ready = status.change_under_way || app.keys.reach(status.members_version).await;
     let history = app.keys.file(&app.witnesses).ok().filter(|_| is_ready);
-    Ok(Json(KeysWithHistory { current, history }))
+    Ok(Json(MaybeStale { body: KeysWithHistory { current, history }, stale }))
 }
 
 /// A witnessed checkpoint that covers this block, and whose blocks the node has.

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raftbank_client::api::{Interest, WatchEvent};
+use raftbank_client::api::{FailKind, Interest, WatchEvent};
 use raftbank_client::{ApiError, NodeClient};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
@@ -122,7 +122,7 @@ impl Feed {
             return Ok(events);
         }
         let before_ms = height.checked_sub(1).and_then(|before| self.cache().get(before)).map(|before| before.time_ms);
-        let at = self.preferred.load(Ordering::Relaxed);
+        let at = self.node_with(height)?;
         let events = Events::read(&self.nodes[at], height, before_ms).await;
         let events = events.inspect_err(|_| self.preferred.store((at + 1) % self.nodes.len(), Ordering::Relaxed))?;
         let last_old = self.head.borrow().saturating_sub(NEW_BLOCKS);
@@ -135,6 +135,15 @@ impl Feed {
         Ok(self.cache().insert(events))
     }
 
+    /// Chooses a watched node that has this block. Any other node might serve a block of another chain.
+    fn node_with(&self, height: u64) -> Result<usize, ApiError> {
+        let preferred = self.preferred.load(Ordering::Relaxed);
+        let mut order = (preferred..self.nodes.len()).chain(0..preferred);
+        order.find(|at| self.heights[*at].load(Ordering::Relaxed) >= height).ok_or_else(|| {
+            ApiError::new(FailKind::NotExecuted, "lagging", format!("none of this gateway's nodes has block {height}"))
+        })
+    }
+
     /// Has every block read from a node again.
     pub(crate) fn clear_cache(&self) {
         *self.cache() = Cache::default();
@@ -143,8 +152,14 @@ impl Feed {
     async fn watch(&self, at: usize) -> Result<(), ApiError> {
         // A dedicated connection, so that unread events cannot block the response below.
         let mut events = self.nodes[at].sibling(self.nodes[at].socket().await, TIMEOUT).watch(Interest::Blocks).await?;
-        // The first event confirms that the watch has begun. Only later blocks are announced.
-        events.next().await?;
+        // Until a node follows a leader, it may be on a fork and not know it yet. It ends the watch once it does know.
+        loop {
+            match events.next().await? {
+                Some(WatchEvent::Role { leader: Some(_), .. }) => break,
+                Some(_) => {}
+                None => return Ok(()),
+            }
+        }
         let height = self.nodes[at].status().await?.height;
         // The node may have been restored from a backup while it was not watched.
         self.clear_cache();

@@ -14,6 +14,7 @@ use prometheus_client::registry::Registry;
 use raftbank_client::api::{
     ApiError, BackupVerification, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply, StorageReply,
 };
+use raftbank_frontend::members::NodeView;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -31,7 +32,7 @@ pub async fn collect(app: &App) -> Registry {
         // Queries of their own: an older node does not support them, and is up all the same.
         let (storage, verification) = (node.clone(), node.clone());
         let verification = query(async move { verification.backup_verification().await });
-        let health = query(async move { tokio::try_join!(node.status(), node.diagnose()) });
+        let health = query(async move { tokio::try_join!(NodeView::read(&node, false), node.diagnose()) });
         (socket.display().to_string(), health, query(async move { storage.storage().await }), verification)
     });
     let relays = app.config.bank.relays.iter().zip(&app.relays).map(|(socket, relay)| {
@@ -40,19 +41,25 @@ pub async fn collect(app: &App) -> Registry {
     });
     let (nodes, relays): (Vec<_>, Vec<_>) = (nodes.collect(), relays.collect());
     let mut samples = Samples::default();
-    for (socket, task, storage, verification) in nodes {
+    let mut responses = Vec::new();
+    for (at, (socket, task, storage, verification)) in nodes.into_iter().enumerate() {
         let reply = task.await.ok().flatten();
         samples.node_up(&socket, reply.is_some());
-        if let Some((status, diagnosis)) = reply {
-            samples.node(&socket, &status, &diagnosis);
-            samples.cluster(&status, app.client.cluster());
+        if let Some((view, diagnosis)) = reply {
+            let status = &view.status;
+            samples.node(&socket, status, &diagnosis);
+            samples.cluster(status, app.client.cluster());
             if let Ok(Some(storage)) = storage.await {
                 samples.storage(&status.node, &storage);
             }
             if let Ok(Some(last)) = verification.await {
                 samples.backup_verification(&status.node, last);
             }
+            responses.push((at, view));
         }
+    }
+    if let Some(voters) = app.verdict(&responses).await.fault_tolerance {
+        samples.fault_tolerance(voters);
     }
     for (socket, task) in relays {
         let reply = task.await.ok().flatten();
@@ -103,6 +110,11 @@ impl Samples {
             registry.register(name, help, counters);
         }
         registry
+    }
+
+    fn fault_tolerance(&mut self, voters: usize) {
+        let help = "How many more voters can fail; absent unless the cluster is known to be available";
+        self.set("fault_tolerance", help, &[], voters as f64);
     }
 
     fn node_up(&mut self, socket: &str, is_up: bool) {

@@ -163,6 +163,10 @@ impl Follower {
             Err(error) if error.code == UNSUPPORTED => (0, true),
             Err(error) => return Err(error),
         };
+        if !is_current {
+            // A forked node may have the highest version, and yet lack the ledger's revocations.
+            node.check_serving().await?;
+        }
         self.read_if_behind(node, version).await?;
         if is_current {
             let now = Instant::now();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Query;
+use axum::extract::{Query, State};
 use axum::routing::get;
 use futures_util::future::try_join_all;
 use maud::{Markup, html};
@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::activity;
 use super::error_page::ErrorPage;
-use super::layout::{count, page, time};
+use super::layout::{count, page, stale_notice, time};
 use super::session::Visitor;
 use crate::app::App;
 
@@ -51,14 +51,21 @@ pub fn short_hash(hash: Hash, digits: usize) -> Markup {
 }
 
 /// One node's chain, which needs no quorum.
-async fn list(visitor: Visitor, Query(ListParams { to }): Query<ListParams>) -> Result<Markup, ErrorPage> {
+async fn list(
+    State(app): State<Arc<App>>,
+    visitor: Visitor,
+    Query(ListParams { to }): Query<ListParams>,
+) -> Result<Markup, ErrorPage> {
     visitor.caller.see_all()?;
     let client = visitor.caller.client();
+    client.check_serving().await?;
+    let is_stale = app.is_stale().await;
     let status = client.status().await?;
     let newest = to.unwrap_or(status.height).min(status.height);
     let oldest = newest.saturating_sub(BLOCKS_MAX - 1);
     let blocks = try_join_all((oldest..=newest).rev().map(|height| client.block_prefix(height))).await?;
     let body = html! {
+        (stale_notice(is_stale))
         section.card {
             div.table { table.blocks {
                 caption { "Newest first. The chain of " (status.node) " ends with block " (status.height) "." }
@@ -98,10 +105,16 @@ fn requests(block: &Block) -> impl Iterator<Item = Moved> {
     })
 }
 
-async fn block(visitor: Visitor, Query(BlockParams { height, from }): Query<BlockParams>) -> Result<Markup, ErrorPage> {
+async fn block(
+    State(app): State<Arc<App>>,
+    visitor: Visitor,
+    Query(BlockParams { height, from }): Query<BlockParams>,
+) -> Result<Markup, ErrorPage> {
     visitor.caller.see_all()?;
     let client = visitor.caller.client();
-    let block = client.block(height).await.map_err(ErrorPage::of_lookup)?;
+    client.check_serving().await?;
+    let is_stale = app.is_stale().await;
+    let block = client.current(|| client.block(height)).await.map_err(ErrorPage::of_lookup)?;
     let (header, next) = (&block.header, from.saturating_add(ROWS_MAX));
     let mut rows = Vec::from_iter(requests(&block).skip(from).take(ROWS_MAX));
     client.resolve_holds(&mut rows).await?;
@@ -110,6 +123,7 @@ async fn block(visitor: Visitor, Query(BlockParams { height, from }): Query<Bloc
         false => None,
     };
     let body = html! {
+        (stale_notice(is_stale))
         section.card {
             dl {
                 dt { "Proposed" } dd { (time(&visitor, header.time_ms)) " by " (header.proposer) " in term " (header.term) }

@@ -12,7 +12,6 @@ use maud::{Markup, html};
 use raftbank_client::api::{FailKind, LinkCommand, PartitionCommand};
 use raftbank_client::ledger::Operation;
 use raftbank_client::{ApiError, RelayClient, request};
-use raftbank_frontend::faults::Faults;
 use raftbank_frontend::members::{Member, UNREACHABLE};
 use raftbank_frontend::supervisor;
 use raftbank_os::time::now_ms;
@@ -199,7 +198,12 @@ pub fn node_buttons(app: &App, visitor: &Visitor, snapshot: &Snapshot, member: &
 }
 
 fn start_button(visitor: &Visitor, node: &str) -> Markup {
-    button(visitor, &format!("start-{node}"), ["start", node, ""], &html! { "Start " (node) })
+    button(visitor, &format!("start-{node}"), ["start", node, ""], &html! { "Start" span { " " (node) } })
+}
+
+/// The button that ends all network faults.
+pub fn heal_button(visitor: &Visitor) -> Markup {
+    button(visitor, "heal", ["heal", "", ""], &html! { "Heal all" })
 }
 
 /// One button per link.
@@ -208,12 +212,7 @@ pub fn panel(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
     let is_blocked = |from, to| snapshot.faults.as_ref().is_some_and(|faults| faults.is_cut(from, to));
     html! {
         section.card {
-            div.row {
-                h2 { "Fault controls" }
-                @if snapshot.faults.as_ref().is_some_and(Faults::any) {
-                    (button(visitor, "heal", ["heal", "", ""], &html! { "Heal all" }))
-                }
-            }
+            h2 { "Fault controls" }
             p.faint {
                 "Click a link in the diagram, or a button below, to cut it and watch the failover. "
                 @if visitor.caller.token.rights.sees_all() {
@@ -221,7 +220,7 @@ pub fn panel(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                     "record stays uncommitted, and is replaced when you heal the links."
                 }
             }
-            div.row {
+            div.links {
                 @if members.is_empty() && has_supervisor(app) {
                     @for node in local_names(app) { (start_button(visitor, node)) }
                 }

@@ -127,3 +127,13 @@ pub fn count(count: impl Into<u64>, noun: &str) -> String {
 pub fn time(visitor: &Visitor, ms: u64) -> Markup {
     html! { time datetime=(when::utc(ms)) { (visitor.calendar.time(ms)) } }
 }
+
+/// The warning on a page that no quorum has confirmed.
+pub fn stale_notice(is_stale: bool) -> Markup {
+    html! { @if is_stale {
+        p #stale .says.open role="status" {
+            "Possibly stale: this gateway's node cannot reach a quorum, so recent payments, refunds and captures may "
+            "be missing. See the " a href="/" { "Cluster page" } "."
+        }
+    } }
+}

@@ -52,27 +52,46 @@ async fn live(
 
 fn draw(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
     let has_controls = fault_controls::is_available(app, visitor);
-    let bad = snapshot.findings.iter().filter(|finding| finding.level >= Level::Warning).take(FINDINGS_MAX);
+    let verdict = &snapshot.verdict;
+    let tone = match verdict.fault_tolerance {
+        None => "bad",
+        Some(0) if verdict.voters > 1 => "open",
+        Some(_) => "good",
+    };
+    // Whatever grows during a failover comes after the controls, so that no button moves under the pointer.
     html! {
-        @for finding in bad {
-            p.says.bad {
-                (finding.message)
-                // A remedy is about units and machines, which a development cluster lacks.
-                @if let Some(remedy) = finding.remedy.as_ref().filter(|_| !fault_controls::has_supervisor(app)) { br; span.faint { (remedy) } }
-            }
+        div #verdict .says.(tone).steady[has_controls] {
+            p { strong { (verdict.availability.word()) ":" } " " (verdict.explanation) }
+            @if has_controls { (fault_controls::heal_button(visitor)) }
         }
+        @if !has_controls { (findings(app, snapshot)) }
         div.two {
             section.card {
-                h2 { (topology::summary(snapshot)) }
+                h2 { "Network" }
                 @if !snapshot.members.is_empty() { (topology::draw(snapshot, has_controls)) }
+                p.faint.caption { (topology::summary(snapshot)) }
             }
             (members(app, visitor, snapshot))
         }
+        @if has_controls { (fault_controls::panel(app, visitor, snapshot)) }
         @if visitor.caller.token.rights.sees_all() {
             div.two.unequal { (logs::table(snapshot)) (logs::elections(visitor, snapshot)) }
         }
-        @if has_controls { (fault_controls::panel(app, visitor, snapshot)) }
+        @if has_controls { (findings(app, snapshot)) }
         div.two { section.card { (requests(snapshot)) } section.card { (reads(snapshot)) } }
+    }
+}
+
+fn findings(app: &App, snapshot: &Snapshot) -> Markup {
+    let bad = snapshot.findings.iter().filter(|finding| finding.level >= Level::Warning).take(FINDINGS_MAX);
+    html! {
+        div.findings { @for finding in bad {
+            p.says.bad {
+                (finding.message)
+                // A remedy is about units and machines, which a development cluster lacks.
+                @if let Some(remedy) = finding.remedy.as_ref().filter(|_| !app.config.page.switchboard) { br; span.faint { (remedy) } }
+            }
+        } }
     }
 }
 
@@ -84,7 +103,7 @@ fn members(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
     html! {
         section.card {
             div.row { h2 { "Members" } @if let Some(engine) = engine { span.faint { "Engine: " (engine) } } }
-            div.table { table.members {
+            div.table { table.members.steady[has_controls] {
                 thead { tr {
                     th { "Node" } th { "Role" } th.number { "Term" } th.number { "Height" }
                     @if sees_all { th.wide { "Head" } }
@@ -92,13 +111,12 @@ fn members(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                 @for member in &snapshot.members { tbody {
                     tr {
                         th scope="row" { (member.id) }
-                        td { (member.role) @if member.via.is_some() { span.faint { (member.source()) } } }
+                        td { (member.role) span.faint { (member.source()) } }
                         td.number { (known(member.term)) }
                         td.number { (known(member.height)) }
                         @if sees_all { td.wide { @if let Some(head) = member.head { (short_hash(Hash(head), 6)) } } }
                     }
                     @if has_controls { tr.controls {
-                        td {}
                         td colspan="4" { div.row { (fault_controls::node_buttons(app, visitor, snapshot, member)) } }
                     } }
                 } }

@@ -18,7 +18,7 @@ use super::activity::{self, kind};
 use super::amounts::money;
 use super::error_page::ErrorPage;
 use super::hold_history::HoldHistory;
-use super::layout::{count, forced, metadata, page_with_own_heading, pairs, request, text, time, url};
+use super::layout::{count, forced, metadata, page_with_own_heading, pairs, request, stale_notice, text, time, url};
 use super::movements::Movements;
 use super::payment_summary::{detail, is_forced, listed, tone};
 use super::session::Visitor;
@@ -52,6 +52,7 @@ async fn payment(
     if let Some(key) = refund {
         return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
     }
+    let is_stale = app.is_stale().await;
     let payment = lookup::payment(&visitor.caller, id).await?;
     let moved = &payment.request;
     let (entry, own) = (&moved.entry, &moved.entry.request);
@@ -75,7 +76,10 @@ async fn payment(
     let mut parts = refund::own_parts(entry, &payment.refundable).to_vec();
     parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
     let mut actions = html! {};
-    if is_committed && let [(id, hold)] = &holds[..] {
+    if is_committed
+        && !is_stale
+        && let [(id, hold)] = &holds[..]
+    {
         let mut requests = payment.related.iter().chain([moved]);
         let placing = requests.find(|row| row.entry.ids().any(|own| own == id));
         let author = placing.map(|row| (row.entry.request.by.as_ref(), row.time_ms));
@@ -87,6 +91,7 @@ async fn payment(
     let kind = if is_step { "Hold" } else { kind(&own.operation) };
     let movements = Movements { visitor: &visitor, moved, lines: &lines, parts: &parts, holds: &holds, is_step };
     let body = html! {
+        (stale_notice(is_stale))
         section.card.state.(tone(state)) {
             h1.lead {
                 @for amount in &amounts { span.big.amount { (money(*amount)) } " " }
@@ -97,7 +102,7 @@ async fn payment(
                 @if !amounts.is_empty() { p.kind { (kind) } }
                 p.badge.(tone(state)) #state { (state.name()) }
                 @if is_forced(entry, &lines, rights) { (forced()) }
-                (refund::button(&visitor, id, &payment))
+                @if !is_stale { (refund::button(&visitor, id, &payment)) }
             }
             @if !detail.is_empty() { p.sentence { (detail) } }
             @for sentence in amount_caveats(entry, &lines) { p.sentence { (sentence) } }

@@ -55,6 +55,8 @@ async fn edit(visitor: Visitor, Query(form): Query<RefundForm>) -> Result<Respon
 
 /// The form under its first unspent key, and what is left of its payment. Or else the response that replaces it.
 async fn open(visitor: &Visitor, form: RefundForm) -> Result<Result<(RefundForm, Remainder), Response>, Problem> {
+    // A node that is cut off would offer what has been refunded already.
+    visitor.caller.client().catch_up().await?;
     let FormId { id, is_done } = FormId::resolve(visitor, request_id(&form.id)?.as_str()).await;
     if is_done {
         let notice = already_submitted(&id, &url("/refund", &[("payment", &form.payment)]), "Refund more");

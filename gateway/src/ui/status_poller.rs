@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use raftbank_client::Events;
 use raftbank_client::api::{Finding, Interest, NodeRole, WatchEvent};
+use raftbank_frontend::availability::Verdict;
 use raftbank_frontend::faults::Faults;
 use raftbank_frontend::members::{self, Member, NodeView};
 use raftbank_os::time::now_ms;
@@ -31,6 +32,8 @@ pub const SAMPLES_MAX: usize = 120;
 /// The cluster's state at one poll.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
+    /// Whether the cluster works.
+    pub verdict: Verdict,
     /// The members of the newest configuration.
     pub members: Vec<Member>,
     /// The nodes that have responded, each with its index in `app.nodes`.
@@ -132,9 +135,12 @@ async fn poll(app: &App) -> Snapshot {
     let read = app.nodes.iter().map(|(_, node)| timeout(POLL_TIMEOUT, NodeView::read(node, true)));
     let (responses, faults) = tokio::join!(join_all(read), Faults::read(&app.relays, POLL_TIMEOUT));
     let responses = responses.into_iter().enumerate().filter_map(|(at, node)| Some((at, node.ok()?.ok()?)));
-    let (positions, nodes): (Vec<usize>, Vec<NodeView>) = responses.filter(|(_, node)| is_ours(node)).unzip();
+    let responses = Vec::from_iter(responses.filter(|(_, node)| is_ours(node)));
+    let verdict = app.verdict(&responses).await;
+    let mut nodes = Vec::from_iter(responses.iter().map(|(_, node)| node.clone()));
     let mut relays = BTreeMap::<String, Vec<String>>::new();
-    for NodeView { status, .. } in &nodes {
+    for NodeView { status, .. } in &mut nodes {
+        verdict.clarify(&status.node, &mut status.findings);
         for relay in &status.relays {
             let connected = relays.entry(relay.address.clone()).or_default();
             connected.extend(relay.connected.then(|| status.node.clone()));
@@ -143,7 +149,8 @@ async fn poll(app: &App) -> Snapshot {
     Snapshot {
         members: members::merge(&nodes),
         findings: members::newest(&nodes).map(|node| node.status.findings.clone()).unwrap_or_default(),
-        nodes: positions.into_iter().zip(nodes).collect(),
+        nodes: responses,
+        verdict,
         relays,
         faults,
         ..Snapshot::default()

@@ -95,7 +95,7 @@ fn listed(names: &[String]) -> String {
     }
 }
 
-/// The state in one sentence, used as the heading and for screen readers.
+/// The state in one sentence, used as the caption and for screen readers.
 pub fn summary(snapshot: &Snapshot) -> String {
     match snapshot.members.iter().find(|member| member.is_leader()) {
         _ if snapshot.members.is_empty() => "No node is reachable.".to_owned(),

@@ -43,10 +43,4 @@ impl Faults {
     pub fn loss_percent(&self) -> f64 {
         self.links.loss_percent
     }
-
-    /// Whether any fault is injected.
-    pub fn any(&self) -> bool {
-        let LinkReply { cuts, delay_ms, loss_percent, .. } = &self.links;
-        self.partition.groups.len() > 1 || !cuts.is_empty() || *delay_ms != (0, 0) || *loss_percent > 0.0
-    }
 }

@@ -164,11 +164,11 @@ pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// A node of the cluster n1, n2, n3 that can reach these peers, each of which it last saw at height 4.
-    fn node(name: &str, role: NodeRole, term: u64, reachable: &[&str]) -> NodeView {
+    pub fn node(name: &str, role: NodeRole, term: u64, reachable: &[&str]) -> NodeView {
         let member = |id: &str| MemberStatus {
             id: id.to_owned(),
             number: 1,

@@ -8,6 +8,14 @@ pub fn counted(count: impl Display, noun: &str) -> String {
     format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
 }
 
+/// Names as in `n1, n2 and n3`.
+pub fn listed(names: &[&str]) -> String {
+    match names {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        _ => names.concat(),
+    }
+}
+
 /// An exact duration, such as `7 days` or `1 hour 30 minutes`.
 pub fn duration(ms: u64) -> String {
     let mut parts = Vec::new();

@@ -75,6 +75,7 @@ fn exposition() -> String {
     };
     samples.node_up("s", true);
     samples.relay_up("r", true);
+    samples.fault_tolerance(1);
     samples.node("s", &status(), &diagnosis());
     samples.cluster(&status(), Some([0xcd; 32]));
     let last_scrub = Some(Scrub { finished_ms: 7_500, bytes: 1, corrupt_snapshots: 0 });

@@ -1,0 +1,58 @@
+use super::*;
+use crate::members::tests::node;
+
+const ALL: &[&str] = &["n1", "n2", "n3"];
+
+fn following(name: &str, leader: &str, reachable: &[&str]) -> NodeView {
+    let role = if name == leader { NodeRole::Leader } else { NodeRole::Follower };
+    let mut view = node(name, role, 2, reachable);
+    view.status.leader = Some(leader.to_owned());
+    view
+}
+
+fn alone(name: &str) -> NodeView {
+    node(name, NodeRole::Candidate, 1, &[])
+}
+
+fn with_finding(mut view: NodeView, check: &str) -> NodeView {
+    view.status.findings.push(Finding::problem(check, "", ""));
+    view
+}
+
+#[test]
+fn cut_off_member_costs_tolerance_before_the_leader_has_noticed() {
+    let healthy = Verdict::of(&[following("n1", "n2", ALL)], &[]);
+    assert_eq!(healthy.explanation, "n2 leads. 1 of the 3 voters can fail.");
+    assert_eq!(healthy.fault_tolerance, Some(1));
+    let verdict = Verdict::of(&[alone("n1"), following("n2", "n2", ALL), following("n3", "n2", ALL)], &[]);
+    assert_eq!(verdict.explanation, "n2 leads. n1 is cut off. One more failure would stop payments.");
+    assert_eq!((verdict.availability, verdict.fault_tolerance), (Availability::Available, Some(0)));
+}
+
+#[test]
+fn outage_is_claimed_only_on_evidence_about_enough_voters() {
+    let judge = |nodes: &[NodeView], stopped: &[String]| Verdict::of(nodes, stopped).availability;
+    assert_eq!(judge(&[], &[]), Availability::Unknown);
+    assert_eq!(judge(&[alone("n1")], &[]), Availability::Unknown);
+    assert_eq!(judge(&[alone("n1"), alone("n2")], &[]), Availability::Unavailable);
+    assert_eq!(judge(&[alone("n1")], &["n3".to_owned()]), Availability::Unavailable);
+    assert_eq!(judge(&[following("n1", "n1", &[])], &[]), Availability::Unknown, "a leader without followers");
+    assert_eq!(judge(&[following("n1", "n2", &["n3"])], &[]), Availability::Unknown, "its leader has died");
+    assert_eq!(judge(&[following("n1", "n1", ALL), alone("n2"), alone("n3")], &[]), Availability::Unavailable);
+    assert_eq!(judge(&[with_finding(following("n1", "n2", ALL), "node.copy")], &[]), Availability::Unknown);
+    assert_eq!(judge(&[with_finding(following("n1", "n1", ALL), "cluster.commit")], &[]), Availability::Unavailable);
+}
+
+#[test]
+fn repair_that_leaves_two_voters_tolerates_no_failure() {
+    let mut leader = following("n1", "n1", ALL);
+    leader.status.members[2].part = MemberPart::Joining;
+    let expected = "n1 leads. n3 is catching up and cannot vote yet. One more failure would stop payments.";
+    assert_eq!(Verdict::of(&[leader], &[]).explanation, expected);
+}
+
+#[test]
+fn leader_cannot_be_spared_if_its_followers_do_not_reach_each_other() {
+    let nodes = [following("n1", "n1", ALL), following("n2", "n1", &["n1"]), following("n3", "n1", &["n1"])];
+    assert_eq!(Verdict::of(&nodes, &[]).fault_tolerance, Some(0));
+}
