@@ -4,6 +4,7 @@ mod parse;
 
 use clap::builder::StyledStr;
 use clap::{Command, CommandFactory, Parser, Subcommand};
+use raftbank_api::codes;
 
 pub use self::parse::{advice, parse};
 use crate::context::{Context, Options};
@@ -127,7 +128,7 @@ Example:
     ///
     /// Scripts can also write commands to it, one per line. Commands are pipelined and results are printed in order. A
     /// command that may depend on an earlier one waits for it; type `help` in the shell for the rules.
-    #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > deposit 10\n  > query")]
+    #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > deposit 10\n  > transfer bob 5\n  > balance")]
     Shell,
 
     /// Place a hold: reserve funds now, capture them later
@@ -161,16 +162,8 @@ Example:
     /// List blocks
     Blocks(blocks::BlocksArgs),
 
-    /// Show each member's role, term, height and head
-    #[command(after_help = "\
-Asks every node on this machine, unless --node, --socket or BANKCTL_SOCKET selects some. The row of any other member \
-is what a node last heard from it, and is marked.
-
-Examples:
-  bankctl status
-  bankctl status --node n2      # only what n2 knows
-  bankctl status --json")]
-    Status,
+    /// Show whether the cluster works, and each member's state
+    Status(status::StatusArgs),
     /// Set up a cluster, or a machine as one of its members
     Cluster(cluster::ClusterArgs),
     /// List, add, remove or replace cluster members
@@ -270,9 +263,17 @@ pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> 
         Verb::Get(_) => true,
         _ => false,
     };
+    // These examine one particular node, so a healthier node is no substitute.
+    if matches!(verb, Verb::Doctor(_) | Verb::Debug { .. } | Verb::Verify(_) | Verb::Queue) {
+        context.node = context.node.regardless_of_leader();
+    }
     let Err(mut failure) = run(context, verb).await else { return Ok(()) };
     if takes_local && failure.next == [NO_QUORUM_HINT] {
         failure.next.push("use --local to read this node's possibly stale state".to_owned());
+    }
+    if [codes::UNREACHABLE, codes::NOT_CONFIGURED].contains(&failure.code.as_str()) && context.has_found_no_cluster() {
+        failure.message += "; there is no development cluster in ./raftbank-dev either";
+        failure.next.insert(0, "if bankctl dev up is running, change to the directory where you started it".to_owned());
     }
     Err(faults::explain(context, failure).await)
 }
@@ -317,7 +318,7 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Block(args) => blocks::block(context, args).await,
         Verb::Blocks(args) => blocks::blocks(context, args).await,
         Verb::Export(args) => export::run(context, args).await,
-        Verb::Status => status::run(context).await,
+        Verb::Status(args) => status::run(context, args).await,
         Verb::Cluster(args) => cluster::run(context, args).await,
         Verb::Member(args) => member::run(context, args).await,
         Verb::Lead(args) => lead::run(context, args).await,

@@ -5,12 +5,13 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftbank_client::api::When;
+use raftbank_client::api::{When, codes};
 use raftbank_client::{ApiError, Calendar, NodeClient, RelayClient};
 use tokio::time::timeout;
 
 use crate::args::duration;
 use crate::failure::Failure;
+use crate::local::paths::DEV_DIR;
 use crate::local::sockets;
 use crate::output::{Format, Out, note, waiting};
 use crate::typed::Moment;
@@ -87,6 +88,8 @@ pub struct Context {
     pub out: Out,
     /// The command's timeout. Requests to the node use `node.timeout()`, which may be longer.
     pub timeout: Duration,
+    /// Whether the user left the timeout to `bankctl`, which extends it for a slow cluster.
+    pub has_default_timeout: bool,
     /// The user on whose behalf requests are sent.
     pub by: Option<String>,
     /// The node sockets that the user specified.
@@ -117,6 +120,7 @@ impl Context {
             is_relay_named,
             out: Out::new(output),
             timeout: limit,
+            has_default_timeout: timeout.is_none(),
             by,
             sockets,
             node_sockets: nodes,
@@ -140,8 +144,18 @@ impl Context {
         if let Some(timeout) = timeout {
             (context.node, context.relay) = (context.node.within(timeout), context.relay.within(timeout));
             context.timeout = timeout;
+            context.has_default_timeout = false;
         }
         context
+    }
+
+    /// Whether no socket was selected, and neither an installed node nor a development cluster has one.
+    pub fn has_found_no_cluster(&self) -> bool {
+        let is_missing = |path: &Path| path.try_exists().is_ok_and(|exists| !exists);
+        self.sockets.is_empty()
+            && !self.is_relay_named
+            && is_missing(&self.node_sockets[0])
+            && is_missing(Path::new(DEV_DIR))
     }
 
     /// Prints a note if a local read was served by another node than the preferred one.
@@ -161,7 +175,13 @@ impl Context {
     /// see [`Context::stale`]. A report that ends at a block which the node has needs no quorum.
     pub async fn caught_up(&self, until: Option<When>) -> Result<Self, ApiError> {
         let is_final = matches!(until, Some(When::Height(height)) if height <= self.node.status().await?.height);
-        if is_final || self.answer(self.node.catch_up()).await.is_ok() { Ok(self.clone()) } else { self.stale().await }
+        let ready = if is_final { self.node.check_serving().await } else { self.answer(self.node.catch_up()).await };
+        if ready.is_ok() { Ok(self.clone()) } else { self.stale().await }
+    }
+
+    /// Like [`Context::caught_up`] for a short read, which does not wait for an election.
+    pub async fn for_lookup(&self) -> Result<Self, ApiError> {
+        if self.answer(self.node.try_catch_up()).await { Ok(self.clone()) } else { self.stale().await }
     }
 
     /// [`Context::caught_up`] for a report that ends at this moment, and the ledger's calendar.
@@ -180,11 +200,14 @@ impl Context {
 
     /// Warns that the node is behind, and returns a context whose JSON results say so.
     pub async fn stale(&self) -> Result<Self, ApiError> {
-        let height = self.node.status().await?.height;
-        note(&format!(
-            "warning: recent payments may be missing: the node is at block {height} and cannot catch up with a \
-             quorum"
-        ));
+        let status = self.node.status().await?;
+        let cause = match self.node.check_serving().await {
+            Err(error) if [codes::FORKED, codes::FENCED].contains(&error.code.as_str()) => {
+                format!("{} is {}, so its blocks may not be the ledger's", status.node, error.code)
+            }
+            _ => format!("{} is at block {} and cannot catch up with a quorum", status.node, status.height),
+        };
+        note(&format!("warning: possibly stale, and recent payments may be missing: {cause}"));
         let mut context = self.clone();
         context.out.stale = true;
         Ok(context)

@@ -103,7 +103,7 @@ impl From<ApiError> for Failure {
         let hint = match code.as_str() {
             codes::UNKNOWN_ACCOUNT => "bankctl accounts lists all accounts; bankctl open NAME opens one",
             codes::UNKNOWN_REQUEST => {
-                "this node may be behind; to learn the outcome of a write, retry it with the same --id"
+                "a write that is still in flight may yet commit; to learn its outcome, retry it with the same --id"
             }
             codes::ID_REUSED => "bankctl show ID shows the earlier request, and whether it was paid",
             codes::UNKNOWN_BLOCK => "bankctl status shows this node's height",
@@ -144,9 +144,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_request_hint_warns_that_the_node_may_be_behind() {
+    fn unknown_request_hint_warns_that_a_write_may_still_commit() {
         let error = ApiError::new(FailKind::Refused, "unknown_request", "no request with this id");
         let next = Failure::from(error).next.concat();
-        assert!(next.contains("may be behind") && next.contains("same --id"), "{next}");
+        assert!(next.contains("may yet commit") && next.contains("same --id"), "{next}");
     }
 }

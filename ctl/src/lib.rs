@@ -23,6 +23,7 @@ mod properties;
 mod report;
 mod screen;
 mod shell;
+mod survey;
 mod typed;
 mod verbs;
 

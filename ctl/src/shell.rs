@@ -8,6 +8,7 @@ mod input;
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
 
+use clap::error::ErrorKind;
 use raftbank_api::FailKind;
 use raftbank_client::account;
 use tokio::task::JoinHandle;
@@ -24,8 +25,9 @@ use crate::output::{
 use crate::screen;
 
 const HELP: &str = "\
-use ACCOUNT       select the account for query, deposit N and withdraw N
-query [ACCOUNT]   show its balance
+use ACCOUNT       select the account for the next four commands
+balance           (also: query) show its balance
+transfer TO N     pay another account
 deposit N         (also: credit N); add a description with --memo TEXT
 withdraw N        (also: debit N)
 exit              quit (or Ctrl-D)
@@ -272,7 +274,14 @@ impl Shell {
     /// Parses a line.
     fn read(&mut self, text: &str) -> Result<ParsedLine, LineError> {
         let usage = |message: String| Err(LineError::Usage(Failure::usage("usage", message)));
-        let words = match split(text) {
+        let words = split(text);
+        // After a failed `use`, the next payment must not come from the previous account.
+        let first_word =
+            words.as_ref().map_or(text.split_whitespace().next(), |words| words.first().map(String::as_str));
+        if first_word == Some("use") {
+            self.account = None;
+        }
+        let words = match words {
             Ok(words) => words,
             Err(problem) => return usage(problem),
         };
@@ -285,20 +294,7 @@ impl Shell {
                 self.account = Some(account(name).map_err(|error| LineError::Usage(error.into()))?.to_string());
                 return Ok(ParsedLine::Empty);
             }
-            // Insert the selected account if the amount is the only positional argument.
-            ["query"]
-            | ["credit" | "deposit" | "debit" | "withdraw", _]
-            | [
-                "credit" | "deposit" | "debit" | "withdraw",
-                _,
-                "--memo" | "--id" | "--date" | "--meta" | "--dry-run",
-                ..,
-            ] => {
-                let Some(account) = &self.account else {
-                    return usage("no account selected; select one with: use ACCOUNT".to_owned());
-                };
-                words.insert(1, account);
-            }
+            ["use", ..] => return usage("use needs exactly one account; no account is selected now".to_owned()),
             _ => {}
         }
         if words[0] == "query" {
@@ -308,12 +304,31 @@ impl Shell {
             let failure = Failure::usage("usage", format!("Invalid command {:?}; help lists the commands", words[0]));
             return Err(LineError::Usage(Failure { next: Vec::from_iter(cli::advice(words[0])), ..failure }));
         }
-        let args = cli::parse(std::iter::once("bankctl").chain(words)).map_err(LineError::Arguments)?;
+        let args = self.parse(words)?;
         match args.verb {
             Verb::Shell | Verb::Cluster(_) | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
                 usage("this command is not available in the shell".to_owned())
             }
             _ => Ok(ParsedLine::Command(Box::new(args))),
+        }
+    }
+
+    /// Parses a command. The selected account fills in only if the command is incomplete without it.
+    fn parse<'a>(&'a self, mut words: Vec<&'a str>) -> Result<Args, LineError> {
+        let takes_account = ["balance", "transfer", "deposit", "credit", "withdraw", "debit"].contains(&words[0]);
+        words.insert(0, "bankctl");
+        let error = match cli::parse(&words) {
+            Err(error) if takes_account && error.kind() == ErrorKind::MissingRequiredArgument => error,
+            parsed => return parsed.map_err(LineError::Arguments),
+        };
+        words.insert(2, self.account.as_deref().unwrap_or("ACCOUNT"));
+        match (cli::parse(&words), &self.account) {
+            (completed, Some(_)) => completed.map_err(LineError::Arguments),
+            (Ok(_), None) => {
+                let message = "no account selected; give all arguments, or select an account with: use ACCOUNT";
+                Err(LineError::Usage(Failure::usage("usage", message)))
+            }
+            (Err(_), None) => Err(LineError::Arguments(error)),
         }
     }
 }

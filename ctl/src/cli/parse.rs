@@ -29,7 +29,11 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
         ("get", "key") => words.iter().any(|word| word == "--list"),
         _ => false,
     };
-    let mut matches = raftbank_args::matches(command(), &words, is_new_name).map_err(|error| advise(error, &words))?;
+    // Only the help needs the grouped list of commands, which is costly to build.
+    let matches = raftbank_args::matches(Args::command(), &words, is_new_name);
+    let mut matches = matches
+        .or_else(|_| raftbank_args::matches(command(), &words, is_new_name))
+        .map_err(|error| advise(error, &words))?;
     // Counted first, because `authors` builds and parses the whole command a second time.
     let by_count = words.iter().filter(|word| word.as_encoded_bytes().starts_with(b"--by")).count();
     if by_count > 1 && matches.contains_id("by") && authors(&words).len() > 1 {

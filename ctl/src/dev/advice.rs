@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raftbank_api::Finding;
+use raftbank_api::{Finding, injected};
 
 use super::layout;
 use crate::local::paths::{CONTROL_SOCKET, NodePaths};
@@ -10,11 +10,13 @@ use crate::local::paths::{CONTROL_SOCKET, NodePaths};
 /// What only an installation has.
 const INSTALLED: [&str; 3] = ["systemctl", "journalctl", "their machines"];
 
-/// Leaves the findings as they are unless `dev up` runs the node at this socket.
+/// Leaves the findings as they are unless the node at this socket belongs to a development cluster.
 pub fn adapt(findings: &mut [Finding], socket: &Path) {
-    let Some(dir) = socket.parent().filter(|dir| dir.join(CONTROL_SOCKET).exists()) else { return };
+    let Some(dir) = socket.parent().filter(|dir| !layout::nodes_of(dir).is_empty()) else { return };
+    let is_supervised = dir.join(CONTROL_SOCKET).exists();
     let start = |name: &String| NodePaths::of_socket(&dir.join(format!("{name}.sock")), Path::new("/")).start_command();
     let starts = Vec::from_iter(layout::stopped_processes(dir).iter().map(start));
+    let has_faults = findings.iter().any(|finding| finding.check == injected::CHECK);
     for finding in findings {
         let is_backup = finding.check.starts_with("data.backup");
         if is_backup && let Some((state, _timer)) = finding.message.split_once("; raftbank-backup.timer") {
@@ -23,8 +25,12 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
         if finding.remedy.as_ref().is_some_and(|remedy| INSTALLED.iter().any(|word| remedy.contains(word))) {
             finding.remedy = Some(if is_backup {
                 "take a new one with bankctl backup DIR".to_owned()
+            } else if has_faults && (starts.is_empty() || !is_supervised) {
+                "remove the injected faults first".to_owned()
+            } else if !is_supervised {
+                "check the terminal of each node and relay".to_owned()
             } else if starts.is_empty() {
-                format!("unless a fault is injected, see the logs in {}", dir.join("logs").display())
+                format!("see the logs in {}", dir.join("logs").display())
             } else {
                 starts.join("; ")
             });

@@ -4,11 +4,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use raftbank_client::money;
 use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
 
-use super::genesis::Accounts;
+use super::cluster::Options;
+use super::genesis::{Accounts, GenesisOptions};
 use super::messages::Pair;
 use crate::args::{asset_definition, duration, number};
 use crate::failure::Failure;
@@ -33,52 +34,22 @@ Examples:
   bankctl dev up --listen 127.0.0.1:8645 --token test
   bankctl dev up -n 5 --dir bank             # then: bankctl --socket bank/n1.sock status")]
     Up {
-        /// Number of nodes, 1 to 7. Default for a new cluster: 3.
-        #[arg(short, long, allow_hyphen_values = true, value_parser = number::<u8, 1, 7>)]
-        nodes: Option<u8>,
-        /// Number of relays, 1 to 3. Default for a new cluster: 2.
-        #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, 3>)]
-        relays: Option<u8>,
-        /// The cluster's directory. If it already contains a cluster, that cluster is resumed.
-        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
-        dir: PathBuf,
-        /// An asset of a new ledger, such as EUR (2 decimals) or GOLD:0 (none). Can be repeated. Default: no assets,
-        /// amounts in whole units.
-        #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = asset_definition)]
-        assets: Vec<Asset>,
-        /// Initial accounts and balances of a new ledger. The asset defaults to the first --asset.
-        #[arg(long, value_name = "NAME:AMOUNT[:ASSET],…", value_parser = accounts)]
-        accounts: Option<Accounts>,
-        /// Time zone of a new ledger, such as Europe/Berlin. Default: none, which means days in UTC.
-        #[arg(long, value_name = "ZONE", value_parser = raftbank_os::zone::checked_name)]
-        time_zone: Option<String>,
-        /// Consensus engine of a new cluster: raft (the default) or paxos.
-        #[arg(long)]
-        engine: Option<Engine>,
-        /// Initial feature level of a new cluster. Default: the latest. Use 1 to try `upgrade finalize`.
-        #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, { LEVEL_MAX as _ }>)]
-        level: Option<u8>,
-        /// The gateway's address; port 0 takes any free one. It has no TLS. Default: 127.0.0.1, on the previous port
-        /// if that is free.
-        #[arg(long, value_name = "ADDRESS:PORT", value_parser = address, overrides_with = "listen")]
-        listen: Option<SocketAddr>,
-        /// The secret of the gateway's token, which gets every right. Default: $BANKCTL_DEV_TOKEN, or else the
-        /// previous token, or else a random one without the role force.
-        #[arg(long, value_name = "SECRET", allow_hyphen_values = true, value_parser = secret)]
-        token: Option<String>,
-        /// Do not start the gateway (HTTP API and web UI).
-        #[arg(long, conflicts_with_all = ["listen", "token"])]
-        no_http: bool,
+        #[command(flatten)]
+        cluster: ClusterArgs,
         /// Do not restart processes that exit.
         #[arg(long)]
         no_restart: bool,
-        /// Use timers that tolerate message delays of several seconds.
-        #[arg(long)]
-        slow: bool,
         /// Migrate a cluster of format 3 first. Its data is kept in DIR/format3.
         #[arg(long)]
         migrate: bool,
     },
+    /// Write a cluster's files without starting it, and print the command for each terminal
+    #[command(after_help = "\
+Examples:
+  bankctl dev init
+  bankctl dev init --relays 1 --no-http --accounts alice:100,bob:100
+  bankctl dev init --slow          # on a stopped cluster: keep its data, change its timers")]
+    Init(ClusterArgs),
     /// Stop a running `dev up`, and keep its data
     #[command(after_help = "Example:\n  bankctl dev down")]
     Down {
@@ -144,8 +115,64 @@ Examples:
     },
 }
 
+/// The flags that `dev up` and `dev init` share.
+#[derive(Clone, Debug, Args)]
+pub struct ClusterArgs {
+    /// Number of nodes, 1 to 7. Default for a new cluster: 3.
+    #[arg(short, long, allow_hyphen_values = true, value_parser = number::<u8, 1, 7>)]
+    nodes: Option<u8>,
+    /// Number of relays, 1 to 3. Default for a new cluster: 2.
+    #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, 3>)]
+    relays: Option<u8>,
+    /// The cluster's directory. If it already contains a cluster, that cluster is resumed.
+    #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+    pub dir: PathBuf,
+    /// An asset of a new ledger, such as EUR (2 decimals) or GOLD:0 (none). Can be repeated. Default: no assets,
+    /// amounts in whole units.
+    #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = asset_definition)]
+    assets: Vec<Asset>,
+    /// Initial accounts and balances of a new ledger. The asset defaults to the first --asset.
+    #[arg(long, value_name = "NAME:AMOUNT[:ASSET],…", value_parser = accounts)]
+    accounts: Option<Accounts>,
+    /// Time zone of a new ledger, such as Europe/Berlin. Default: none, which means days in UTC.
+    #[arg(long, value_name = "ZONE", value_parser = raftbank_os::zone::checked_name)]
+    time_zone: Option<String>,
+    /// Consensus engine of a new cluster: raft (the default) or paxos.
+    #[arg(long)]
+    engine: Option<Engine>,
+    /// Initial feature level of a new cluster. Default: the latest. Use 1 to try `upgrade finalize`.
+    #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, { LEVEL_MAX as _ }>)]
+    level: Option<u8>,
+    /// The gateway's address; port 0 takes any free one. It has no TLS. Default: 127.0.0.1, on the previous port
+    /// if that is free.
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = address, overrides_with = "listen")]
+    listen: Option<SocketAddr>,
+    /// The secret of the gateway's token, which gets every right. Default: $BANKCTL_DEV_TOKEN, or else the
+    /// previous token, or else a random one without the role force.
+    #[arg(long, value_name = "SECRET", allow_hyphen_values = true, value_parser = secret)]
+    token: Option<String>,
+    /// Leave out the gateway (HTTP API and web UI).
+    #[arg(long, conflicts_with_all = ["listen", "token"])]
+    no_http: bool,
+    /// Use timers that tolerate message delays of several seconds.
+    #[arg(long)]
+    slow: bool,
+}
+
+impl ClusterArgs {
+    pub fn options(&self) -> Result<Options, Failure> {
+        let Self { nodes, relays, assets, accounts, time_zone, engine, level, listen, token, no_http, slow, .. } =
+            self.clone();
+        let accounts = accounts.unwrap_or_default();
+        let genesis = GenesisOptions { assets, accounts, time_zone, engine, level: level.map(u32::from) };
+        let http = !no_http;
+        let token = if token.is_none() && http { token_from_environment()? } else { token };
+        Ok(Options { nodes, relays, genesis, http, listen, token, slow, ..Options::default() })
+    }
+}
+
 /// The default of `--token`. If clap read the variable, it would conflict with `--no-http`.
-pub fn token_from_environment() -> Result<Option<String>, Failure> {
+fn token_from_environment() -> Result<Option<String>, Failure> {
     let parsed = std::env::var_os(TOKEN_VARIABLE).map(|value| secret(&value.to_string_lossy()));
     parsed.transpose().map_err(|why| Failure::usage("bad_argument", format!("{TOKEN_VARIABLE}: {why}")))
 }

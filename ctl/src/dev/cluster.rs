@@ -41,6 +41,8 @@ pub struct Options {
     pub listen: Option<SocketAddr>,
     /// The secret of the gateway's token. Default: the previous one, or else a random one.
     pub token: Option<String>,
+    /// The user starts each process, so the web UI cannot kill or start nodes.
+    pub is_manual: bool,
     /// Restart a process that dies, as systemd would.
     pub restart: bool,
     /// Use timers that tolerate message delays of several seconds.
@@ -59,6 +61,12 @@ pub struct Cluster {
 impl Cluster {
     /// Creates whatever is missing in the directory and starts all processes.
     pub async fn start(dir: &Path, options: Options) -> Result<Self, Failure> {
+        let (layout, http) = Self::prepare(dir, &options).await?;
+        Self::launch(layout, &binary("raftbankd")?, &binary("raftbank-relayd")?, http, options.restart)
+    }
+
+    /// Writes the configurations, and creates whatever else is missing in the directory.
+    pub(super) async fn prepare(dir: &Path, options: &Options) -> Result<(Layout, Option<Gateway>), Failure> {
         let (daemon, relay) = (binary("raftbankd")?, binary("raftbank-relayd")?);
         let mut layout = Layout::prepare(dir, options.nodes, options.relays)?;
         let control = layout.dir.join(CONTROL_SOCKET);
@@ -66,9 +74,17 @@ impl Cluster {
             let message = format!("another `bankctl dev up` is already running in {}", layout.dir.display());
             return Err(Failure::usage("in_use", message).hint("stop it first, or use another --dir"));
         }
+        // A `dev up` that was killed leaves its socket behind. Without one, these are the user's own processes.
+        if let Some(pid) = process::running(&layout).first().filter(|_| !control.exists()) {
+            let message = format!("the cluster in {} is running: process {pid} was started by hand", dir.display());
+            return Err(
+                Failure::usage("in_use", message).hint("stop each of its processes first, or use another --dir")
+            );
+        }
         layout.check_genesis(&options.genesis)?;
         let is_migration_due = migrate::is_due(&layout, options.migrate)?;
         process::stop_orphans(&layout).await;
+        let _ = std::fs::remove_file(&control); // it exists only if the previous run was killed
         // After the orphans have released the port, and before a cluster is created.
         let port = gateway::reserve_port(&mut layout, options.listen)?;
         layout.write_configs(options.slow)?;
@@ -80,8 +96,8 @@ impl Cluster {
         } else {
             genesis::init(&daemon, &layout, &options.genesis).await?;
         }
-        let http = if options.http { Gateway::prepare(&layout, port, &options).await? } else { None };
-        Self::launch(layout, &daemon, &relay, http, options.restart)
+        let http = if options.http { Gateway::prepare(&layout, port, options).await? } else { None };
+        Ok((layout, http))
     }
 
     /// Runs the nodes of a migrated cluster that have a data directory, until the others have joined them.
@@ -119,7 +135,6 @@ impl Cluster {
         restart: bool,
     ) -> Result<Self, Failure> {
         let control = layout.dir.join(CONTROL_SOCKET);
-        let _ = std::fs::remove_file(&control); // stale if the previous run was killed
         let listener = UnixListener::bind(&control)
             .map_err(|error| Failure::internal(format!("{}: {error}", control.display())))?;
         let supervisor = Supervisor::start(layout, daemon.to_owned(), relay.to_owned(), http, restart)?;

@@ -17,7 +17,10 @@ const CONTROL_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub fn not_running(dir: &Path) -> Failure {
     let message = format!("`bankctl dev up` is not running in {}", dir.display());
-    Failure::usage("no_dev_up", message).hint(format!("bankctl dev up --dir {}", dir.display()))
+    Failure::usage("no_dev_up", message).hint(format!(
+        "bankctl dev up --dir {}; a process that you started by hand is controlled from its own terminal",
+        dir.display()
+    ))
 }
 
 /// Has the running `dev up` execute a `start` or `kill` command.

@@ -1,11 +1,12 @@
 //! Live events from a running cluster: leader changes and the messages between nodes.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raftbank_api::{Interest, WatchEvent, codes};
 use raftbank_client::NodeClient;
+use raftbank_frontend::availability::stopped_nodes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -29,7 +30,7 @@ pub fn subscribe(dir: PathBuf, messages: bool) -> mpsc::Receiver<WatchEvent> {
     tokio::spawn(async move {
         let mut known = BTreeSet::new();
         let mut tasks = JoinSet::new();
-        while !out.is_closed() && control::send(&dir.join(CONTROL_SOCKET), "hello").await.is_ok() {
+        while !out.is_closed() && is_running(&dir).await {
             for (name, socket) in layout::nodes_of(&dir) {
                 if known.insert(name.clone()) {
                     tasks.spawn(subscribe_to(name, socket, messages, out.clone()));
@@ -39,6 +40,15 @@ pub fn subscribe(dir: PathBuf, messages: bool) -> mpsc::Receiver<WatchEvent> {
         }
     });
     events
+}
+
+/// Whether `dev up` runs in this directory, or some node that was started by hand.
+pub async fn is_running(dir: &Path) -> bool {
+    if control::send(&dir.join(CONTROL_SOCKET), "hello").await.is_ok() {
+        return true;
+    }
+    let sockets = Vec::from_iter(layout::nodes_of(dir).into_values());
+    stopped_nodes(sockets.clone()).await.len() < sockets.len()
 }
 
 async fn subscribe_to(name: String, socket: PathBuf, messages: bool, out: mpsc::Sender<WatchEvent>) {

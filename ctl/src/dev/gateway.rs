@@ -50,8 +50,11 @@ impl Gateway {
         let mut settings = json!({
             "http": { "listen": listen, "tokens": layout.dir.join(TOKENS_FILE) },
             "bank": { "nodes": sockets(&layout.nodes), "relays": sockets(&layout.relays()) },
-            "page": { "switchboard": true, "dev_socket": layout.dir.join(CONTROL_SOCKET) },
+            "page": { "switchboard": true },
         });
+        if !options.is_manual {
+            settings["page"]["dev_socket"] = json!(layout.dir.join(CONTROL_SOCKET));
+        }
         if uses_cluster_tokens(layout) {
             settings["http"]["cluster_tokens"] = json!(true);
         }

@@ -14,7 +14,7 @@ use raftbank_os::time::now_ms;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::events::{Leaders, subscribe};
+use super::events::{Leaders, is_running, subscribe};
 use super::{control, layout};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -44,7 +44,9 @@ pub struct MessageFilter {
 
 /// Prints messages until the cluster stops or the output is closed.
 pub async fn run(context: &Context, dir: &Path, filter: MessageFilter) -> Result<(), Failure> {
-    control::send(&dir.join(CONTROL_SOCKET), "hello").await.map_err(|_| control::not_running(dir))?;
+    if !is_running(dir).await {
+        return Err(control::not_running(dir));
+    }
     let nodes = layout::nodes_of(dir);
     if let Some(unknown) = filter.between.iter().flatten().find(|name| !nodes.contains_key(*name)) {
         let names = nodes.keys().cloned().collect::<Vec<_>>().join(", ");

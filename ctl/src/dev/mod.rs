@@ -10,6 +10,7 @@ mod events;
 mod gateway;
 mod genesis;
 mod health;
+mod init;
 mod layout;
 mod messages;
 mod migrate;
@@ -38,29 +39,10 @@ use crate::output::{line, note};
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
     match action {
-        DevAction::Up {
-            nodes,
-            relays,
-            dir,
-            assets,
-            accounts,
-            time_zone,
-            engine,
-            level,
-            listen,
-            token,
-            no_http,
-            no_restart,
-            slow,
-            migrate,
-        } => {
-            let accounts = accounts.unwrap_or_default();
-            let genesis = GenesisOptions { assets, accounts, time_zone, engine, level: level.map(u32::from) };
-            let http = !no_http;
-            let token = if token.is_none() && http { args::token_from_environment()? } else { token };
-            let options = Options { nodes, relays, genesis, http, listen, token, restart: !no_restart, slow, migrate };
-            up(&dir, options).await
+        DevAction::Up { cluster, no_restart, migrate } => {
+            up(&cluster.dir, Options { restart: !no_restart, migrate, ..cluster.options()? }).await
         }
+        DevAction::Init(cluster) => init::run(context, &cluster.dir, cluster.options()?).await,
         DevAction::Down { dir } => down::run(&dir).await,
         DevAction::Health { dir } => health::run(context, &dir).await,
         DevAction::Add { node, dir } => add::run(&dir, &node, context.by.as_deref(), context.timeout).await,
@@ -95,11 +77,7 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
         counted(layout.nodes.len(), "node"),
         layout.dir.display()
     ));
-    // bankctl finds the default directory without a flag.
-    let socket = match std::env::current_dir().is_ok_and(|here| layout.dir == here.join(DEV_DIR)) {
-        true => String::new(),
-        false => format!("--socket {} ", layout.socket(&layout.nodes[0]).display()),
-    };
+    let socket = socket_flag(layout);
     let leaders = tokio::spawn(events::report_leaders(layout.dir.clone()));
     let result = {
         let served = async {
@@ -132,4 +110,19 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
     note("stopping");
     cluster.stop().await;
     result
+}
+
+/// The flag that points `bankctl` at this cluster, with a space after it. The default directory needs none.
+fn socket_flag(layout: &layout::Layout) -> String {
+    match std::env::current_dir().is_ok_and(|here| layout.dir == here.join(DEV_DIR)) {
+        true => String::new(),
+        false => format!("--socket {} ", quoted(&layout.socket(&layout.nodes[0]))),
+    }
+}
+
+/// Quotes a path for a POSIX shell, if it needs that.
+fn quoted(path: &Path) -> String {
+    let text = path.display().to_string();
+    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

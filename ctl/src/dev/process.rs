@@ -1,6 +1,8 @@
 //! Spawns, runs and signals the child processes of a development cluster.
 
+use std::ffi::OsStr;
 use std::fs::OpenOptions;
+use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -57,24 +59,36 @@ pub async fn run(program: &Path, layout: &Layout, name: &str, arguments: &[&str]
     Err(Failure::internal(format!("{program} {what} failed for {name} ({}): {}", output.status, text.trim())))
 }
 
-/// Stops daemons that a killed `dev up` left running in this directory, identified by their command lines.
-pub async fn stop_orphans(layout: &Layout) {
+/// Returns the daemons that run in this directory, identified by their command lines.
+pub fn running(layout: &Layout) -> Vec<u32> {
     let mut configs = vec![layout.config(HTTP)];
     configs.extend(layout.relays().iter().chain(&layout.nodes).map(|name| layout.config(name)));
-    let Ok(processes) = std::fs::read_dir("/proc") else { return };
-    let mut ended = Vec::new();
+    let Ok(processes) = std::fs::read_dir("/proc") else { return Vec::new() };
+    let mut pids = Vec::new();
     for process in processes.flatten() {
         let Some(pid) = process.file_name().to_str().and_then(|name| name.parse::<u32>().ok()) else { continue };
         let Ok(line) = std::fs::read(process.path().join("cmdline")) else { continue };
         let words: Vec<&[u8]> = line.split(|byte| *byte == 0).collect();
         let programs: [&[u8]; 3] = [b"raftbankd", b"raftbank-relayd", b"raftbank-httpd"];
-        let ours = words.first().is_some_and(|word| programs.iter().any(|program| word.ends_with(program)))
-            && words.iter().any(|word| configs.iter().any(|config| config.as_os_str().as_encoded_bytes() == *word));
-        if ours {
-            note(&format!("stopping process {pid}, left over from an earlier run"));
-            terminate(Some(pid));
-            ended.push(pid);
+        // A daemon that was started by hand may have a relative path.
+        let is_config = |word: &&[u8]| {
+            let path = process.path().join("cwd").join(OsStr::from_bytes(word));
+            configs.contains(&path) || path.canonicalize().is_ok_and(|path| configs.contains(&path))
+        };
+        let is_daemon = words.first().is_some_and(|word| programs.iter().any(|program| word.ends_with(program)));
+        if is_daemon && words.iter().any(is_config) {
+            pids.push(pid);
         }
+    }
+    pids
+}
+
+/// Stops the daemons that an earlier run has left in this directory.
+pub async fn stop_orphans(layout: &Layout) {
+    let mut ended = running(layout);
+    for pid in &ended {
+        note(&format!("stopping process {pid}, which runs without a bankctl dev up"));
+        terminate(Some(*pid));
     }
     for _ in 0..500 {
         ended.retain(|pid| Path::new(&format!("/proc/{pid}")).exists());

@@ -178,7 +178,7 @@ fn unconfigured(config: &Path, file_error: &FileError) -> Absence {
             };
             let next = [
                 first,
-                "to start a development cluster without root: bankctl dev up",
+                "to start a development cluster in ./raftbank-dev, without root: bankctl dev up",
                 "to use a node on another socket: --socket PATH",
             ];
             Absence::new(

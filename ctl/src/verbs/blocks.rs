@@ -56,15 +56,18 @@ pub struct BlocksArgs {
 }
 
 pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure> {
-    let (context, height) = match args.height {
-        Choice::Height(height) => (context.clone(), height),
+    let node = &context.node;
+    let (context, block) = match args.height {
+        Choice::Height(height) => {
+            let block = context.answer(node.current(|| node.block(height))).await?;
+            let context = if node.check_serving().await.is_ok() { context.clone() } else { context.stale().await? };
+            (context, block)
+        }
         Choice::Latest => {
             let context = context.caught_up(None).await?;
-            let height = context.node.status().await?.height;
-            (context, height)
+            (context, node.block(node.status().await?.height).await?)
         }
     };
-    let block = context.node.block(height).await?;
     context.out.result(block_json(&block), || block_text(&block));
     Ok(())
 }

@@ -9,6 +9,8 @@ use clap::{Args, Subcommand};
 use raftbank_api::{
     Finding, LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayReply, RelayRequest, injected,
 };
+use raftbank_wire::client::NodeConnection;
+use raftbank_wire::hello::PATIENCE_ELECTIONS;
 use serde_json::{Value, json};
 
 use crate::args::duration;
@@ -117,16 +119,26 @@ pub async fn partition(context: &mut Context, args: PartitionArgs) -> Result<(),
         Some(PartitionAction::Heal) => PartitionCommand::Heal,
     };
     let reply = route::ask(context, RelayRequest::Partition(command)).await?;
-    let RelayReply::Partition(PartitionReply { groups, heals_in_ms, not_at }) = reply else {
-        return Err(route::unexpected().into());
-    };
-    warn_if_partial(&not_at);
+    let RelayReply::Partition(partition) = reply else { return Err(route::unexpected().into()) };
+    let PartitionReply { groups, heals_in_ms, not_at } = &partition;
+    warn_if_partial(not_at);
     let heals_in_s = heals_in_ms.map(seconds);
-    let object = json!({ "groups": groups, "heals_in_s": heals_in_s, "not_at": not_at });
-    context.out.result(object, || {
-        if groups.len() <= 1 {
-            return format!("no partition: {} reach each other", groups.concat().join(", "));
+    let mut object = json!({ "groups": groups, "heals_in_s": heals_in_s, "not_at": not_at });
+    if groups.len() <= 1 {
+        let link = ask_link(context, LinkCommand::Show).await?;
+        if context.out.is_json() {
+            object["links"] = link_json(&link);
         }
+        context.out.result(object, || match injected::findings(&partition, &link).is_empty() {
+            true => format!("no partition: {} reach each other", groups.concat().join(", ")),
+            false => format!(
+                "no partition, but these link faults remain:\n{}\nto remove them: bankctl link clear",
+                link_text(&link)
+            ),
+        });
+        return Ok(());
+    }
+    context.out.result(object, || {
         let groups: Vec<String> = groups.iter().map(|group| group.join(",")).collect();
         let heals = heals_in_s.map_or_else(String::new, |seconds| format!("  heals in {seconds} s"));
         format!("{}{heals}", groups.join(" / "))
@@ -148,12 +160,43 @@ pub async fn link(context: &mut Context, args: LinkArgs) -> Result<(), Failure> 
         }
         Some(LinkAction::Clear) => LinkCommand::Clear,
     };
-    let RelayReply::Link(link) = route::ask(context, RelayRequest::Link(command)).await? else {
-        return Err(route::unexpected().into());
-    };
+    let is_delay = matches!(command, LinkCommand::Delay { .. });
+    let is_repair = matches!(command, LinkCommand::Clear | LinkCommand::Restore { .. });
+    let link = ask_link(context, command).await?;
     warn_if_partial(&link.not_at);
     context.out.result(link_json(&link), || link_text(&link));
+    if is_delay && let Some(advice) = delay_advice(context, &link).await {
+        note(&format!("warning: {advice}"));
+    }
+    if is_repair
+        && let RelayReply::Partition(partition) =
+            route::ask(context, RelayRequest::Partition(PartitionCommand::Show)).await?
+        && partition.groups.len() > 1
+    {
+        note("a partition remains; to remove it: bankctl partition heal");
+    }
     Ok(())
+}
+
+async fn ask_link(context: &Context, command: LinkCommand) -> Result<LinkReply, Failure> {
+    match route::ask(context, RelayRequest::Link(command)).await? {
+        RelayReply::Link(link) => Ok(link),
+        _ => Err(route::unexpected().into()),
+    }
+}
+
+/// Explains a delay under which the nodes cannot keep a leader. `None` also if no node responds.
+async fn delay_advice(context: &Context, link: &LinkReply) -> Option<String> {
+    let node = NodeConnection::connect(context.node.within(QUERY_TIMEOUT).choose().await, QUERY_TIMEOUT).await.ok()?;
+    let election_ms = millis(node.patience()) / PATIENCE_ELECTIONS;
+    let round_trip_ms = 2 * u64::from(link.delay_ms.1);
+    (round_trip_ms > election_ms).then(|| {
+        format!(
+            "a round trip can now take {round_trip_ms} ms, but the election timeout is at most {election_ms} ms, so \
+             payments may stop. For delays of up to 5 s, use bankctl dev up --slow or bankctl dev init --slow; \
+             otherwise raise the nodes' timers"
+        )
+    })
 }
 
 /// Warns about relays that a change has not reached.
@@ -248,6 +291,11 @@ pub async fn explain(context: &Context, mut failure: Failure) -> Failure {
     if injected::may_cause(failure.kind, &failure.code) {
         let faults = active(context).await;
         injected::mention(&mut failure.message, &faults);
+        if !faults.is_empty()
+            && let Ok(link) = context.relay.within(QUERY_TIMEOUT).link(LinkCommand::Show).await
+        {
+            failure.next.extend(delay_advice(context, &link).await);
+        }
         failure.next.splice(0..0, faults.into_iter().filter_map(|fault| fault.remedy));
     }
     failure

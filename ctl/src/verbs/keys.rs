@@ -12,7 +12,7 @@ use raftbank_proofs::{KEYS_BYTES_MAX, Keys, VotersProof};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::{self, not_valid};
-use crate::output::{json_line, note, progress, to_object};
+use crate::output::{note, progress, to_object};
 
 /// `keys`.
 #[derive(Clone, Debug, Args)]
@@ -38,10 +38,12 @@ pub struct KeysArgs {
 }
 
 pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
-    let keys = match &args.since {
+    let trusted = args.since.as_deref().map(|path| trusted_keys(path, args.out.as_deref())).transpose()?;
+    let context = context.for_lookup().await?;
+    let keys = match trusted {
         None if args.history => context.node.key_history(progress("blocks")).await?,
         None => keys_of(&context.node.status().await?)?,
-        Some(path) => follow(&context.node, trusted_keys(path, args.out.as_deref())?).await?,
+        Some(trusted) => follow(&context.node, trusted).await?,
     };
     let body = KeysBody::from(&keys);
     if body.keys.len() > KEYS_BYTES_MAX {
@@ -55,7 +57,7 @@ pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     };
     files::write(&path, &body.keys)?;
     if context.out.is_json() {
-        json_line(to_object(&body));
+        context.out.json(to_object(&body));
     }
     note(&format!("wrote the keys of {} to {}", counted(body.members.len(), "member"), path.display()));
     Ok(())

@@ -157,6 +157,7 @@ fn done(context: &Context, text: &str) {
 }
 
 async fn list(context: &mut Context) -> Result<(), Failure> {
+    let context = context.for_lookup().await?;
     let body = MembersBody::from(&context.node.status().await?);
     context.out.result(&body, || {
         let rows = body.members.iter().map(|member| {

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_api::codes;
 use raftbank_client::bodies::ReceiptBody;
 use raftbank_client::{account, request_id};
 use raftbank_proofs::entry_json;
@@ -43,13 +42,7 @@ pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure
     files::check_distinct(args.request_out.as_deref(), "--checkpoint", args.checkpoint.as_deref())?;
     let (node, id) = (&context.node, request_id(&args.id)?);
     let account = args.account.as_deref().map(account).transpose()?;
-    let found = match node.look_up(&id).await {
-        // The request may have been acknowledged by another node.
-        Err(error) if error.code == codes::UNKNOWN_REQUEST && node.catch_up().await.is_ok() => {
-            node.look_up(&id).await?
-        }
-        found => found?,
-    };
+    let found = context.answer(node.look_up(&id)).await?;
     let head = checkpoint::from_file(args.checkpoint.as_deref(), found.block.header.height)?;
     let receipt = node.receipt_for(&found, account.as_ref(), head).await?;
     if receipt.account().is_some() && args.request_out.is_some() {

@@ -25,9 +25,11 @@ pub struct ShowArgs {
 }
 
 pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
-    let details = context.node.details(&request_id(&args.id)?).await?;
+    let id = request_id(&args.id)?;
+    let is_current = context.answer(context.node.try_catch_up()).await;
+    let (details, calendar) = tokio::try_join!(context.answer(context.node.details(&id)), context.node.calendar())?;
+    let context = if is_current { context.clone() } else { context.stale().await? };
     let (shown, since) = context.node.show_with_progress(details, progress("blocks")).await?;
-    let calendar = context.node.calendar().await?;
     let resolved = context.node.resolved(&shown.found).await?;
     let mut lines = resolved.lines();
     retain_lines_of(&args.id, &resolved.entry.request.id, &mut lines);
@@ -37,7 +39,14 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     body.payment.take_if(|_| context.out.format == Format::Csv);
     let day = listed_day(&resolved.entry, resolved.time_ms, calendar.day_of(resolved.time_ms));
     let caveats = amount_caveats(&resolved.entry, &lines);
-    context.out.result(body, || text_of(&shown, &summary, &caveats, day, &describe::inherited(&resolved)));
+    context.out.result(body, || {
+        let text = text_of(&shown, &summary, &caveats, day, &describe::inherited(&resolved));
+        if is_current {
+            text
+        } else {
+            text + "\nnote     possibly stale: a later refund, capture or void may be missing"
+        }
+    });
     Ok(())
 }
 

@@ -1,106 +1,152 @@
-//! `status`: shows one node in detail, and a row for each member.
+//! `status`: says whether the cluster works, and then shows its members, the findings and one node in detail.
 
-use std::path::{Path, PathBuf};
+mod watch;
+
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, Finding, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
-use raftbank_client::NodeClient;
+use clap::Args;
+use raftbank_api::{FailKind, Finding, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
 use raftbank_client::bodies::{StatusBody, StorageBody};
+use raftbank_frontend::availability::{Availability, Verdict};
 use raftbank_frontend::members::{self, Member, NodeView};
 use raftbank_frontend::words::counted;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
-use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 use super::doctor::{backup, scrub};
 use crate::context::Context;
 use crate::describe::bytes;
 use crate::failure::Failure;
-use crate::local::{diagnosis, sockets};
+use crate::local::diagnosis;
 use crate::output::{Out, table};
+use crate::survey::{self, Survey};
 
 /// The minimum time for diagnosing an unreachable node, even if the request used up the timeout.
 const DIAGNOSIS_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 /// The sizes come from the node's disk, and `status` must still work when that hangs.
 const STORAGE_WAIT: Duration = Duration::from_secs(2);
-/// Once a node has responded, one that stays silent for this long is taken to hang.
-const STRAGGLER_WAIT: Duration = Duration::from_millis(500);
 
-/// Describes the first node that responds. If none does, diagnoses the cause from the local installation.
-pub async fn run(context: &mut Context) -> Result<(), Failure> {
-    let started = Instant::now();
-    let left = || context.timeout.saturating_sub(started.elapsed());
-    let mut asked = context.node_sockets.clone();
-    if context.sockets.is_empty() {
-        let local = sockets::all_nodes(Path::new("/"), Path::new(""));
-        asked.extend(local.into_iter().filter(|socket| !context.node_sockets.contains(socket)));
+/// `status`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+The first word is the verdict: Available if a leader has a quorum, Unavailable if none can have one, or Unknown if the \
+nodes that were asked cannot tell.
+
+Asks every node on this machine, unless --node, --socket or BANKCTL_SOCKET selects some. The row of any other member \
+is what a node last heard from it, and is marked.
+
+Examples:
+  bankctl status
+  bankctl status --node n2      # only what n2 knows
+  bankctl status --watch
+  bankctl status --check --json")]
+pub struct StatusArgs {
+    /// Exit with code 4 unless the cluster is available.
+    #[arg(long)]
+    check: bool,
+    /// Refresh every second until Ctrl-C.
+    #[arg(long, conflicts_with = "check")]
+    watch: bool,
+}
+
+pub async fn run(context: &mut Context, args: StatusArgs) -> Result<(), Failure> {
+    if args.watch {
+        return watch::run(context).await;
     }
-    let responses = context.answer(ask_all(&asked, context)).await;
-    let (socket, mut nodes) = match responses {
-        Ok(responses) => of_one_cluster(responses, context).await?,
-        Err(error) if error.code == codes::UNREACHABLE => {
-            let absence = diagnosis::diagnose(&asked[0], Path::new("/"), left().max(DIAGNOSIS_TIMEOUT_MIN)).await;
-            let message = format!("no response from a node at {}: {}", asked[0].display(), absence.message);
-            return Err(Failure { next: absence.next, ..Failure::new(error.kind, absence.code, message) });
-        }
-        Err(error) => return Err(error.into()),
-    };
-    context.say_served_by(&socket);
-    crate::dev::advice::adapt(&mut nodes[0].status.findings, &socket);
-    let storage = NodeClient::of_any_cluster(socket, left().min(STORAGE_WAIT)).storage().await.ok();
-    let node = &nodes[0];
-    let members = members::merge(&nodes);
-    let mut object = as_json(&node.status, storage.as_ref());
-    // CSV has a row for each member of `members`, and no place for these.
-    if context.out.is_json() {
-        object["nodes"] = members.iter().map(member_json).collect();
-        if let Some(engine) = &node.engine {
-            object["engine"] = json!(engine);
-            object["vote"] = json!(node.vote);
-        }
+    let report = context.answer(Report::read(context, args.check)).await?;
+    context.say_served_by(&report.survey.clients[0].socket().await);
+    report.print(context.out);
+    if args.check && report.survey.verdict.availability != Availability::Available {
+        return Err(Failure::printed(FailKind::NotExecuted));
     }
-    context.out.result(object, || as_text(node, &members, storage.as_ref(), context.out));
     Ok(())
 }
 
-/// Asks the nodes concurrently. Returns the responses in the order of the sockets, or else the first socket's error.
-async fn ask_all(sockets: &[PathBuf], context: &Context) -> Result<Vec<(PathBuf, NodeView)>, ApiError> {
-    let mut tasks = JoinSet::new();
-    for (at, socket) in sockets.iter().enumerate() {
-        let node = NodeClient::of_any_cluster(socket, context.timeout);
-        tasks.spawn(async move { (at, NodeView::read(&node, false).await) });
-    }
-    let mut results = Vec::new();
-    let mut wait = Duration::MAX;
-    while let Ok(Some(joined)) = timeout(wait, tasks.join_next()).await {
-        let (at, result) = joined.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
-        if result.is_ok() {
-            wait = STRAGGLER_WAIT;
-        }
-        results.push((at, result));
-    }
-    results.sort_by_key(|(at, result)| (result.is_err(), *at));
-    if let Some((_, Err(error))) = results.first() {
-        return Err(error.clone());
-    }
-    Ok(results.into_iter().filter_map(|(at, result)| Some((sockets[at].clone(), result.ok()?))).collect())
+/// The cluster, and the details of the first node that responds.
+struct Report {
+    survey: Survey,
+    storage: Option<StorageReply>,
 }
 
-/// Returns the first node's socket, and the nodes of its cluster.
-async fn of_one_cluster(
-    responses: Vec<(PathBuf, NodeView)>,
-    context: &Context,
-) -> Result<(PathBuf, Vec<NodeView>), ApiError> {
-    let socket = responses[0].0.clone();
-    let cluster = responses[0].1.status.cluster_id;
-    let nodes = responses.into_iter().map(|(_, node)| node);
-    let (nodes, strangers): (Vec<NodeView>, Vec<NodeView>) = nodes.partition(|node| node.status.cluster_id == cluster);
-    if !strangers.is_empty() {
+impl Report {
+    async fn read(context: &Context, needs_confirmation: bool) -> Result<Self, Failure> {
+        let mut survey = take_survey(context).await?;
+        if needs_confirmation && survey.verdict.availability == Availability::Available {
+            survey = confirm(survey, context).await?;
+        }
+        let status = &mut survey.nodes[0].status;
+        survey.verdict.clarify(&status.node, &mut status.findings);
+        crate::dev::advice::adapt(&mut status.findings, &survey.clients[0].socket().await);
+        let storage = survey.clients[0].within(context.timeout.min(STORAGE_WAIT)).storage().await.ok();
+        Ok(Self { survey, storage })
+    }
+
+    fn print(&self, out: Out) {
+        let Survey { nodes, verdict, .. } = &self.survey;
+        let node = &nodes[0];
+        let mut object = as_json(&node.status, self.storage.as_ref());
+        // CSV has a row for each member of `members`, and no place for these.
+        if out.is_json() {
+            object["availability"] = json!(verdict.availability.word().to_lowercase());
+            object["fault_tolerance"] = json!(verdict.fault_tolerance);
+            object["nodes"] = members::merge(nodes).iter().map(member_json).collect();
+            if let Some(engine) = &node.engine {
+                object["engine"] = json!(engine);
+                object["vote"] = json!(node.vote);
+            }
+        }
+        out.result(object, || self.text(out));
+    }
+
+    fn text(&self, out: Out) -> String {
+        let Survey { nodes, verdict, .. } = &self.survey;
+        let members = members::merge(nodes);
+        let mut sections = vec![
+            verdict_text(verdict, out),
+            member_table(&members),
+            findings_text(&nodes[0].status, out),
+            details(&nodes[0], &members, self.storage.as_ref(), out),
+        ];
+        sections.retain(|section| !section.is_empty());
+        sections.join("\n\n")
+    }
+}
+
+/// Nodes believe in their leader for an election timeout after a fault. A read through the quorum exposes that.
+async fn confirm(survey: Survey, context: &Context) -> Result<Survey, Failure> {
+    let node = survey.closest_to_leader().expect("an available cluster has a leader");
+    let node = if context.has_default_timeout { node.paced() } else { node.clone() };
+    if node.has_quorum().await {
+        return Ok(survey);
+    }
+    let newest_term = |survey: &Survey| survey.nodes.iter().map(|node| node.status.term).max();
+    let mut again = take_survey(context).await?;
+    // A leader that was elected meanwhile has just had a quorum.
+    if again.verdict.availability == Availability::Available && newest_term(&again) <= newest_term(&survey) {
+        again.verdict = Verdict::unknown("there is a leader, but no quorum has confirmed it in time.");
+    }
+    Ok(again)
+}
+
+/// If no node responds, diagnoses the cause from the local installation.
+async fn take_survey(context: &Context) -> Result<Survey, Failure> {
+    let started = Instant::now();
+    let asked = survey::sockets(context);
+    let survey = match Survey::take(&asked, context.timeout).await {
+        Err(error) if error.code == codes::UNREACHABLE => {
+            let left = context.timeout.saturating_sub(started.elapsed()).max(DIAGNOSIS_TIMEOUT_MIN);
+            let absence = diagnosis::diagnose(&asked[0], Path::new("/"), left).await;
+            let message = format!("no response from a node at {}: {}", asked[0].display(), absence.message);
+            return Err(Failure { next: absence.next, ..Failure::new(error.kind, absence.code, message) });
+        }
+        survey => survey?,
+    };
+    if survey.has_strangers {
         // If other commands refuse these sockets, this one gives the same error.
         context.node.connect().await?;
     }
-    Ok((socket, nodes))
+    Ok(survey)
 }
 
 /// The role is under `state`, because scripts search the whole output for `"role":"leader"` to learn their node's own.
@@ -137,7 +183,25 @@ fn condition(status: &StatusReply) -> Option<&'static str> {
     }
 }
 
-fn as_text(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, out: Out) -> String {
+fn verdict_text(verdict: &Verdict, out: Out) -> String {
+    let word = format!("{}:", verdict.availability.word());
+    let word = if verdict.availability == Availability::Available { out.green(&word) } else { out.red(&word) };
+    format!("{word} {}", verdict.explanation)
+}
+
+fn findings_text(status: &StatusReply, out: Out) -> String {
+    if status.findings.is_empty() {
+        return String::new();
+    }
+    let mut lines = vec![format!("As seen from {}:", status.node)];
+    for finding in &status.findings {
+        lines.push(format!("{}  {}", out.level(finding.level), finding.message));
+        lines.extend(finding.remedy.as_ref().map(|remedy| format!("         -> {remedy}")));
+    }
+    lines.join("\n")
+}
+
+fn details(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, out: Out) -> String {
     let status = &node.status;
     let leader = status.leader.clone().unwrap_or_else(|| out.red("none"));
     let mut lines = vec![
@@ -167,12 +231,6 @@ fn as_text(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, 
         format!("relay    {}, {state}", relay.address)
     };
     lines.extend(status.relays.iter().map(relay));
-    lines.extend([String::new(), member_table(members)]);
-    lines.extend((!status.findings.is_empty()).then(String::new));
-    for finding in &status.findings {
-        lines.push(format!("{}  {}", out.level(finding.level), finding.message));
-        lines.extend(finding.remedy.as_ref().map(|remedy| format!("         -> {remedy}")));
-    }
     lines.join("\n")
 }
 

@@ -41,6 +41,7 @@ enum Action {
 }
 
 pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure> {
+    let context = &if args.action.is_none() { context.for_lookup().await? } else { context.clone() };
     let mut status = context.node.upgrade().await?;
     let Some(Action::Finalize { force }) = args.action else {
         let (mut object, mut text) = (status_json(&status), status_text(&status));

@@ -67,10 +67,14 @@ async fn client_fails_over_from_a_dead_or_isolated_node() {
     let credit = |id: &str| spawn(&sockets, &credit(id).split(' ').collect::<Vec<_>>(), "");
 
     // The first node accepts the request, has no leader, and dies before it responds.
-    partition(&cluster, &[&[0], &[1, 2]]).await.unwrap();
+    partition(&cluster, &[&[0], &[1], &[2]]).await.unwrap();
+    for node in 0..3 {
+        until("no leader", async || cluster.status(node).await.filter(|status| status.leader.is_none())).await;
+    }
     let child = credit("broken-off");
     wait_for_in_flight(&cluster, 0, 1).await;
     cluster.kill_node(0).unwrap();
+    partition(&cluster, &[&[0], &[1, 2]]).await.unwrap();
     let printed = lines(&child.wait_with_output().unwrap()).swap_remove(0);
     assert_eq!((&printed["outcome"], &printed["duplicate"]), (&"committed".into(), &false.into()), "{printed}");
 
@@ -159,6 +163,19 @@ async fn shell_accepts_any_text_and_continues_after_a_bad_line() {
     assert!(responses[1..3].iter().all(|response| response["error"]["exit"] == 2), "{responses:?}");
     assert_eq!(responses[3]["balance"], "1000005");
     assert_eq!(run(&[cluster.socket(0)], &["show", "gift"])["memo"], memo);
+}
+
+#[tokio::test]
+async fn selected_account_completes_only_short_commands_and_does_not_outlive_a_failed_use() {
+    let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    cluster.leader().await.unwrap();
+    let mut script = "use a0\ntransfer a1 5 --memo short\ntransfer a2 a3 --memo full 7\n".to_owned();
+    for slip in ["use", "use ''", "use a1 a2", "use 'a1"] {
+        script += &format!("{slip}\nwithdraw 100\nuse a0\n");
+    }
+    script += "balance\nbalance a3\n";
+    let responses = lines(&spawn(&cluster.sockets(), &["--json", "shell"], &script).wait_with_output().unwrap());
+    assert_eq!([&responses[10]["balance"], &responses[11]["balance"]], ["999995", "1000007"], "{responses:?}");
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::{DevUp, eventually};
 use raftbank_tests::process::{Process, signal_to, wait_until_stopped};
+use raftbank_tests::terminal::Terminal;
 use serde_json::{Value, json};
 
 /// `bankctl` in the directory where `dev up` runs, without a socket.
@@ -57,11 +58,17 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
     let mut trace = Process::spawn(command(&up, "dev messages --for 120s").stdout(Stdio::piped())).unwrap();
     let mut messages = BufReader::new(trace.stdout.take().unwrap()).lines().map(Result::unwrap);
     messages.next().unwrap();
+    let mut watch = Terminal::start(&command(&up, "watch")).unwrap();
+    watch.expect("role").unwrap();
     assert!(run(&up, "partition set n1/n2,n3").status.success());
     assert!(messages.any(|line| line.contains("n1 -> n2") && line.ends_with("[dropped: partition]")));
-    assert_eq!(json(&up, "transfer alice bob 1 --node n2")["height"], 1);
+    assert_eq!(json(&up, "transfer alice bob 1 --id x")["height"], 1);
+    assert_eq!(json(&up, "show x")["height"], 1);
+    assert_eq!(json(&up, "block 1")["height"], 1);
+    watch.expect("balance  bob  1").unwrap();
+    watch.press("\x03").unwrap();
     let append = messages.find(|line| line.ends_with(": block 1")).unwrap();
-    assert!(append.contains("appends index") && !append.contains("n1"), "{append}");
+    assert!(append.contains("accept: ballot") && !append.contains("n1"), "{append}");
     eventually("n1 has no leader, but its status names one", || {
         let status = json(&up, "status");
         assert_eq!(column(&status, "height")[0], 0);
@@ -70,6 +77,17 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
             && text(&up, "status").contains("as far as n1 knows; n")
     });
     eventually("n1 alone has only old news", || text(&up, "status --node n1").matches("old: via n1, ").count() == 2);
+
+    let verdict = |flags: &str| {
+        let output = run(&up, &format!("status --json{flags}"));
+        let status: Value = serde_json::from_slice(&output.stdout).unwrap();
+        json!([output.status.code(), status["availability"], status["fault_tolerance"]])
+    };
+    eventually("the check to pass", || verdict(" --check") == json!([0, "available", 0]));
+    assert_eq!(verdict(" --node n1"), json!([0, "unknown", null]));
+    assert_eq!(verdict(" --node n1 --check"), json!([4, "unknown", null]));
+    eventually("a finding that is not an outage's", || text(&up, "status").contains("n1 is cut off, and the cluster"));
+    eventually("doctor's warning", || text(&up, "doctor").contains("warning  cluster.tolerance"));
 
     for read in ["totals a", "transfer alice bob 1 --dry-run"] {
         let error = run(&up, &format!("{read} --node n1 --timeout 1s")).stderr;

@@ -1,6 +1,6 @@
 //! Concurrent lookups on a node, with a bound on those in flight.
 
-use raftbank_api::{ApiError, FailKind, codes};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Entry, LocalDate, RequestId};
 use tokio::task::JoinSet;
@@ -52,8 +52,10 @@ pub async fn locate<K: Copy + Send + 'static>(
             if RequestId::parse(&id).is_err() {
                 return Ok(None);
             }
-            match node.find(id).await {
-                Ok((height, index)) => Ok(Some(Located { height, index, key })),
+            // The caller has let the node catch up once. `NodeClient::find` would do so for each unused id.
+            match node.ask(NodeRequest::Find { id }).await {
+                Ok(NodeReply::Found { height, index }) => Ok(Some(Located { height, index, key })),
+                Ok(_) => Err(ApiError::new(FailKind::Internal, "internal", "the response does not match the request")),
                 Err(error) if error.code == codes::UNKNOWN_REQUEST => Ok(None),
                 Err(error) => Err(error),
             }

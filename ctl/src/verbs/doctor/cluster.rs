@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis, codes};
+use raftbank_frontend::availability::{Availability, Verdict};
 
 use super::view::HostView;
 
@@ -15,9 +16,31 @@ pub fn check(view: &HostView, configured: Option<&str>) -> Vec<Finding> {
     let mut findings = vec![running(diagnosis)];
     findings.extend(same_genesis(diagnosis, configured));
     findings.extend(view.node_findings("cluster."));
+    if let Some(verdict) = &view.verdict {
+        verdict.clarify(&diagnosis.node, &mut findings);
+        findings.push(fault_tolerance(verdict));
+    }
     findings.extend(versions(diagnosis));
     findings.extend(diagnosis.members.iter().flat_map(dropped));
     findings
+}
+
+/// An outage is only a warning here, because the node reports its cause as a problem.
+fn fault_tolerance(verdict: &Verdict) -> Finding {
+    let check = "cluster.tolerance";
+    let message = format!("{}: {}", verdict.availability.word(), verdict.explanation);
+    match verdict.fault_tolerance {
+        Some(1..) => Finding::ok(check, message),
+        Some(0) if verdict.voters > 1 => Finding::warning(
+            check,
+            message,
+            "do not stop or upgrade a voter until another voter has returned or joined",
+        ),
+        _ if verdict.availability == Availability::Unavailable => {
+            Finding::warning(check, message, "bankctl status shows each member")
+        }
+        _ => Finding::note(check, message),
+    }
 }
 
 /// The finding for a node that does not respond.

@@ -30,6 +30,7 @@ fn view(dir: &Path) -> HostView {
         diagnosis: Err("no response".to_owned()),
         storage: None,
         blinded: None,
+        verdict: None,
         why: None,
         relay_config: dir.join("relayd.toml"),
         relay_socket: dir.join("relay.sock"),

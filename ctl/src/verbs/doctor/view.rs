@@ -7,6 +7,7 @@ use clap::Args;
 use raftbank_api::relay_list::RelayList;
 use raftbank_api::{Diagnosis, Finding, NodeReply, NodeRequest, RelayDiagnosis, StorageReply, codes};
 use raftbank_client::{ApiError, NodeClient, RelayClient};
+use raftbank_frontend::availability::Verdict;
 
 use super::blinding::Blinded;
 use crate::context::Context;
@@ -15,6 +16,7 @@ use crate::local::files::{self, FileError, GenesisFile, NodeFile};
 use crate::local::in_time;
 use crate::local::paths::NodePaths;
 use crate::local::users::CurrentUser;
+use crate::survey::{self, Survey};
 
 /// The packaged configuration of the relay.
 const RELAY_CONFIG: &str = "/etc/raftbank/relayd.toml";
@@ -47,6 +49,8 @@ pub struct HostView {
     pub storage: Option<Result<StorageReply, ApiError>>,
     /// How far its state is blinded, if it responds.
     pub blinded: Option<Blinded>,
+    /// Whether its cluster is available, if it responds.
+    pub verdict: Option<Verdict>,
     /// The reason why it does not respond.
     pub why: Option<Absence>,
     /// The relay's configuration.
@@ -85,6 +89,10 @@ impl HostView {
         (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(message), relay_diagnosis.map_err(message));
         if view.diagnosis.is_ok() {
             view.blinded = tokio::time::timeout(total / 4, Blinded::ask(&node)).await.ok().and_then(Result::ok);
+            let mut sockets = survey::sockets(context);
+            sockets.retain(|socket| *socket != view.paths.socket && args.config.is_none());
+            sockets.insert(0, view.paths.socket.clone());
+            view.verdict = Survey::take(&sockets, total / 4).await.ok().map(|survey| survey.verdict);
         } else {
             let left = total.saturating_sub(begun.elapsed());
             let paths = args.config.as_ref().map(|_| view.paths.clone());
@@ -135,6 +143,7 @@ impl HostView {
             diagnosis: Err(String::new()),
             storage: None,
             blinded: None,
+            verdict: None,
             why: None,
             relay: Err(file_error(&relay_config)),
             is_relay_specified: args.relay_config.is_some(),
