@@ -6,6 +6,7 @@ mod caveats;
 mod debug_bundle;
 mod dev;
 mod doctor;
+mod experiments;
 mod failover;
 mod faults;
 mod first_session;

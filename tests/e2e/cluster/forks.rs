@@ -23,7 +23,7 @@ fn pay_three(cluster: &Cluster) {
 }
 
 /// Forks n1 and n2 from n3, which alone keeps what `forgotten` writes. Returns the height of the last common block.
-async fn fork(cluster: &mut Cluster, forgotten: impl FnOnce(&Cluster), new_payments: &[(&str, &str)]) -> u64 {
+pub async fn fork(cluster: &mut Cluster, forgotten: impl FnOnce(&Cluster), new_payments: &[(&str, &str)]) -> u64 {
     pay(cluster, "common", "1");
     let common = cluster.converged().await.unwrap().height;
     for (node, image) in IMAGES.into_iter().enumerate() {

@@ -1,6 +1,7 @@
 //! Consensus with real processes: kills, partitions, leadership, membership and upgrades.
 
 mod copies;
+mod cut_off;
 mod forks;
 mod hostile_clients;
 mod kills;
