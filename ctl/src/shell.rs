@@ -313,9 +313,17 @@ impl Shell {
         }
     }
 
-    /// Parses a command. The selected account fills in only if the command is incomplete without it.
+    /// Parses a command. The selected account fills in if the command is incomplete without it.
     fn parse<'a>(&'a self, mut words: Vec<&'a str>) -> Result<Args, LineError> {
         let takes_account = ["balance", "transfer", "deposit", "credit", "withdraw", "debit"].contains(&words[0]);
+        // With its unquoted memo, `withdraw 10 --memo order 17` would otherwise take 17 from an account named 10.
+        let is_short = matches!(
+            words[..],
+            ["deposit" | "credit" | "withdraw" | "debit", _, "--memo" | "--id" | "--date" | "--meta" | "--dry-run", ..]
+        );
+        if let Some(account) = self.account.as_deref().filter(|_| is_short) {
+            words.insert(1, account);
+        }
         words.insert(0, "bankctl");
         let error = match cli::parse(&words) {
             Err(error) if takes_account && error.kind() == ErrorKind::MissingRequiredArgument => error,
