@@ -90,8 +90,11 @@ bankctl partition set n1/n2: for
 bankctl link cut n1 n2: one-way for
 bankctl link delay 1s: for
 bankctl link loss 1: for
+bankctl status --check:
+bankctl status --watch:
 bankctl dev up: nodes relays dir asset accounts engine time-zone level listen token no-http no-restart slow migrate
 bankctl dev up --no-http: nodes relays dir asset accounts engine time-zone level no-restart slow migrate
+bankctl dev init: nodes relays dir asset accounts engine time-zone level listen token no-http slow
 bankctl dev down: dir
 bankctl dev health: dir
 bankctl dev add n4: dir
