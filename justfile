@@ -100,7 +100,7 @@ counts-record:
 growth:
     tests/bench/age
 
-# Benchmark in rounds, alongside etcd and PostgreSQL if installed: `just bench --runs 5 --seconds 5`
+# Benchmark in rounds, alongside PostgreSQL if installed: `just bench --runs 5 --seconds 5`
 bench *arguments:
     tests/bench/run {{arguments}}
 

@@ -1,6 +1,5 @@
-"""The same transfers in etcd and PostgreSQL, each with three servers that tolerate the loss of one."""
+"""The same transfers in PostgreSQL, with three servers that tolerate the loss of one."""
 
-import json
 import os
 import shutil
 import socket
@@ -8,7 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from bank import ACCOUNTS, PATIENCE, latencies, load
+from bank import ACCOUNTS, PATIENCE, latencies
 
 HERE = Path(__file__).resolve().parent
 BALANCE = 1_000_000_000
@@ -43,31 +42,6 @@ def free_ports(count):
     for one in held:
         one.close()
     return ports
-
-
-def etcd(tools, folder, seconds):
-    missing = [program for program in ("etcd", "protoc") if not shutil.which(program)]
-    if missing:
-        raise Missing(f"{missing[0]} is not installed")
-    build = ["nice", "cargo", "build", "--quiet", "--release", "--locked"]
-    subprocess.run(build, cwd=HERE / "etcd", check=True)
-    ports = free_ports(6)
-    clients, peers = ([f"http://127.0.0.1:{port}" for port in part] for part in (ports[:3], ports[3:]))
-    members = ",".join(f"m{number}={peer}" for number, peer in enumerate(peers))
-    with Servers() as servers:
-        for number, (client, peer) in enumerate(zip(clients, peers)):
-            command = ["etcd", "--name", f"m{number}", "--data-dir", folder / f"m{number}"]
-            command += ["--initial-cluster", members]
-            command += ["--listen-client-urls", client, "--advertise-client-urls", client]
-            command += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
-            servers.start(command, folder / f"m{number}.log", env={"PATH": os.environ["PATH"]})
-        for count in (1, 64):
-            for kind in ("transfer", "put"):
-                command = [HERE / "etcd/target/release/etcd-load", ",".join(clients), kind, str(count), str(seconds)]
-                output = subprocess.run(command, capture_output=True, text=True, check=False)
-                if output.returncode:
-                    raise RuntimeError(output.stderr)
-                yield f"etcd-{kind}-{count}", load(json.loads(output.stdout))
 
 
 def postgres(tools, folder, seconds):
