@@ -42,13 +42,5 @@ mod pay_0_7_0;
 
 /// So must every use of its functions and of the types in their signatures.
 #[rustfmt::skip]
-#[path = "../../releases/0.5.0/interface.rs"]
-mod interface_0_5_0;
-
-#[rustfmt::skip]
-#[path = "../../releases/0.6.0/interface.rs"]
-mod interface_0_6_0;
-
-#[rustfmt::skip]
-#[path = "../../releases/0.7.0/interface.rs"]
-mod interface_0_7_0;
+#[path = "../../releases/interface.rs"]
+mod interface;
