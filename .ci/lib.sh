@@ -20,6 +20,8 @@ STEP_TIMEOUT_S=${STEP_TIMEOUT_S:-1800}
 SKIPPED='^skipped: |^OK \(skipped='
 
 steps=()
+# A line for each step that is not run, because it has passed before.
+earlier=()
 declare -A running=()
 
 rm -rf "$LOGS"
@@ -84,6 +86,7 @@ summarize() {
     wait "${running[$name]}" || true
   done
   printf '\n== summary: %d min %d s in total (some steps overlap)\n' $((SECONDS / 60)) $((SECONDS % 60))
+  for name in "${earlier[@]}"; do printf '%-19s  %s\n' "not repeated" "$name"; done
   for name in "${steps[@]}"; do
     status=interrupted seconds=0
     [ ! -e "$LOGS/$name.result" ] || read -r status seconds <"$LOGS/$name.result"

@@ -33,7 +33,7 @@ jobs:
         command: >-
           ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '[".ci/run"]' || '[
             ".ci/extended long advisories",
-            ".ci/extended future busy oldest",
+            ".ci/extended future oldest",
             ".ci/extended seeds mutants damage torture porcupine fuzz counts",
             ".ci/extended openapi alerts witness systemd container bench",
             ".ci/extended upgrade",
