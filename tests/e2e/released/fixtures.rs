@@ -10,13 +10,21 @@ use serde_json::Value;
 /// The recorded clusters of each release.
 pub const CLUSTERS: [&str; 3] = ["raft", "paxos", "no-assets"];
 
-/// Runs a check on the directory of each release.
+/// Runs a check on the directories of the oldest and the newest release, or with `RAFTBANK_LONG` on those of all.
 pub fn each_release(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
     let entries = fs::read_dir(workspace().join("tests/releases"))?;
     let mut releases = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<PathBuf>>>()?;
     releases.retain(|path| path.join("messages.jsonl").exists());
     ensure!(!releases.is_empty(), "tests/releases has no fixtures");
+    releases.sort_by_key(|release| version_of(release));
+    if !raftbank_tests::long() && releases.len() > 2 {
+        releases.drain(1..releases.len() - 1);
+    }
     releases.iter().try_for_each(|release| check(release).with_context(|| release.display().to_string()))
+}
+
+fn version_of(release: &Path) -> Vec<u32> {
+    release.file_name().unwrap().to_str().unwrap().split('.').map(|part| part.parse().unwrap()).collect()
 }
 
 /// Whether a release, or one of its clusters, is 0.4.0 or later, and so has feature level 3 and all that came with it.
