@@ -150,7 +150,6 @@ async fn ledger_refusals_exit_with_3() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
 async fn no_overdraft_with_many_transfers_in_flight() {
     let mut plan = Plan::new(3);
     plan.balance = 1_000;

@@ -29,7 +29,6 @@ async fn acknowledged_transfers_survive_kills_with_raft() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
 async fn acknowledged_transfers_survive_kills_with_paxos() {
     survives_kills(Engine::Paxos, if long() { 3 } else { 1 }).await;
 }

@@ -277,7 +277,6 @@ fn events(api: &Api, token: &str, last: &str) -> String {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
 async fn no_route_reveals_foreign_requests_to_any_role() {
     let api = with_foreign_data().await;
     let description = api.get("/openapi.json").json;

@@ -184,7 +184,6 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
 async fn rollback_of_all_disks_is_detected() {
     let mut fixture = Fixture::new().await;
     let pay = |fixture: &Fixture, name: &str, count: u32| {
