@@ -22,7 +22,7 @@ download_suite() {
   must "a blank host boots" blank n1
   must "it has no compiler" has_no_compiler
   check "an ordinary user unpacks the archive and runs the demo" archive_runs_the_demo
-  must "README: three nodes are installed" readme_sets_up_the_machine
+  must "README: three nodes are installed" readme_sets_up_the_machine new
   must "README: money moves" machine_readme 2
   must "the gateway serves" released_gateway_starts
   must "README: a partition and kill -9, under load" with_http_load machine under_load machine_readme 3

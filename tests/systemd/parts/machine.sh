@@ -20,10 +20,25 @@ machine_refuses() {
 has_problem() { { on "$1" bankctl doctor || true; } | grep -iE "^problem +$2 .*$3" >/dev/null; }
 machine_is_healthy() { on_machine 'bankctl doctor' && no_relay_findings n1; }
 
+build_trial_package() {
+  local since package
+  quietly env -C "$REPO" cargo dev-build --locked || return 1
+  since=$(milliseconds)
+  package=$("$REPO/packaging/build-deb" --from "$TARGET/debug" --out "$STAGE/deb") &&
+    mv "$package" "$STAGE/deb/trial.deb" && echo "$(($(milliseconds) - since)) ms"
+}
+doctor_names_the_trial_package() { { on n1 bankctl doctor || true; } | grep -E '^warning +unit.package '; }
+real_package_upgrades_the_trial() {
+  apt_install n1 /mnt/deb/new.deb && was_said "1 upgraded" && instances_serve n1 n2 n3 &&
+    until_true machine_is_healthy && ! doctor_names_the_trial_package
+}
+
+# readme_sets_up_the_machine PACKAGE
 readme_sets_up_the_machine() {
   # The real build-deb has already run, so its stand-in only puts the package where it leaves it.
-  on_machine 'mkdir -p packaging target/debian
-    echo "cp /mnt/deb/new.deb target/debian/raftbank_1_all.deb" >packaging/build-deb; chmod +x packaging/build-deb' &&
+  on_machine "mkdir -p packaging target/debian/trial
+    echo 'cp /mnt/deb/$1.deb target/debian/trial/raftbank_1_all.deb' >packaging/build-deb
+    chmod +x packaging/build-deb" &&
     machine_readme 1 && [ "$(on n1 ls /root/bank)" = keys.txt ]
 }
 only_n2_was_restarted() {
@@ -89,12 +104,18 @@ machine_suite() {
   # shellcheck disable=SC2034 # read by logs and under_load
   local HOSTS=n1 NODES=n1
   must "a blank host boots" blank n1
-  must "README: three nodes are installed" readme_sets_up_the_machine
+  must "the trial package is built" build_trial_package
+  must "README: three nodes are installed" readme_sets_up_the_machine trial
   must "README: money moves" machine_readme 2
   must "the gateway serves" released_gateway_starts
   must "README: a partition and kill -9, under load" with_http_load machine under_load machine_readme 3
   check "only one node was killed" until_true only_n2_was_restarted
   check "doctor is content" until_true machine_is_healthy
+  check "doctor points out the trial package" doctor_names_the_trial_package
+  # With --from target/debug, there is no real package.
+  if [ ! -e "$STAGE/package/usr/share/raftbank/unoptimised" ]; then
+    must "the real package upgrades the trial package" under_load real_package_upgrades_the_trial
+  fi
   check "the installation cannot be repeated" machine_refuses unreadable 'install bank/*.bundle'
   check "gateway and backups work without n1" works_without n1
   must "n1 is cut off" on_machine 'bankctl partition set n1/n2,n3'

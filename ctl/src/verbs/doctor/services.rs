@@ -1,4 +1,5 @@
-//! Checks what a unit's state does not show: an outdated program, a lost address, and a gateway without a node.
+//! Checks what a unit's state does not show: an outdated or unoptimised program, a lost address, and a gateway
+//! without a node.
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
@@ -18,6 +19,13 @@ pub fn outdated_program(unit: &Unit) -> Option<Finding> {
         let remedy = format!("finish the upgrade: dpkg --configure -a. If this remains: systemctl restart {name}");
         Finding::problem("unit.program", message, remedy)
     })
+}
+
+/// Reports the trial package, which `packaging/build-deb` marks with a file.
+pub fn unoptimised_package() -> Option<Finding> {
+    let message = "the installed package is an unoptimised trial build, which is too slow for production";
+    let remedy = "build the optimised package with packaging/build-deb, and install it as an upgrade";
+    Path::new("/usr/share/raftbank/unoptimised").exists().then(|| Finding::warning("unit.package", message, remedy))
 }
 
 /// Returns `listen` in a section of a configuration file, if this machine lacks that address.

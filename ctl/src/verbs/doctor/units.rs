@@ -45,6 +45,7 @@ pub async fn check(view: &Arc<HostView>) -> Vec<Finding> {
         Err(timed_out) => findings.push(Finding::problem("unit.relay", timed_out, CHECK_DISK)),
     }
     findings.extend(failed_backup(&backup));
+    findings.extend(services::unoptimised_package());
     findings
 }
 
