@@ -14,9 +14,13 @@ const SOURCES: [&str; 5] = ["ctl", "daemon", "gateway", "lib", "relay"];
 const PROGRAMS: [&str; 4] = ["bankctl", "raftbankd", "raftbank-httpd", "raftbank-relayd"];
 
 /// The path of a program in this build's profile, such as `raftbankd`. The first call in a process brings all programs
-/// up to date.
+/// up to date. `RAFTBANK_BIN` names another directory instead, such as the `bin/` of a release.
 pub fn program(name: &str) -> Result<PathBuf> {
     static DIR: Mutex<Option<PathBuf>> = Mutex::new(None);
+    if let Some(dir) = std::env::var_os("RAFTBANK_BIN") {
+        let path = Path::new(&dir).join(name);
+        return path.canonicalize().with_context(|| format!("RAFTBANK_BIN: {}", path.display()));
+    }
     let mut known = DIR.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(dir) = &*known {
         return Ok(dir.join(name));
