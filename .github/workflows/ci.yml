@@ -6,6 +6,8 @@ on:
     branches: [main]
     tags: ["v[0-9]*"]
   pull_request:
+  release:
+    types: [published]
   schedule:
     - cron: "17 2 * * 0"
   workflow_dispatch:
@@ -25,7 +27,7 @@ env:
 
 jobs:
   check:
-    if: ${{ !inputs.site }}
+    if: ${{ !inputs.site && github.event_name != 'release' }}
     strategy:
       fail-fast: false
       matrix:
@@ -42,13 +44,18 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases from history
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: ${{ github.workspace }}/../micromamba
+      - if: endsWith(matrix.command, 'upgrade')
+        uses: actions/cache@v5
+        with:
+          path: target/releases
+          key: releases-${{ hashFiles('tests/releases/build', 'tests/upgrade/run') }}
       - run: ${{ env.IN_DEBIAN }} ${{ matrix.command }}
 
   dockerfile:
@@ -56,7 +63,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: docker build --tag raftbank .
@@ -65,38 +72,57 @@ jobs:
   artifacts:
     if: github.event_name == 'push' && github.ref_type == 'tag'
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
+          fetch-depth: 0
           persist-credentials: false
       - name: Check that the tag names the version in Cargo.toml
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: ${{ github.workspace }}/../micromamba
-      - run: ${{ env.IN_DEBIAN }} sh -c 'packaging/release && ARTIFACTS=target/artifacts .ci/extended artifacts'
-      - uses: actions/upload-artifact@v4
+      - run: ${{ env.IN_DEBIAN }} .ci/extended artifacts damage torture porcupine systemd upgrade
+      - uses: actions/upload-artifact@v6
         with:
           name: artifacts
           path: target/artifacts
           if-no-files-found: error
 
-  # The only job that may write. It has no checkout, so neither the project's code nor a dependency's runs in it.
-  publish:
+  # This job and the next may write. They have no checkout, so neither the project's code nor a dependency's runs there.
+  draft:
     needs: [check, artifacts]
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions:
       contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: artifacts
+      - run: sha256sum --check SHA256SUMS
+      - name: Attach the files to a draft release
+        run: |
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "raftbank ${GITHUB_REF_NAME#v}" \
+            --notes "CHANGELOG.md has the changes and the upgrade steps." ./*
+
+  # Runs once the owner has published the draft, and pushes the very image that was attached to it.
+  image:
+    if: github.event_name == 'release'
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions:
+      contents: read
       packages: write
     env:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
-        with:
-          name: artifacts
+      - run: gh release download "$GITHUB_REF_NAME"
       - run: sha256sum --check SHA256SUMS
       - name: Push the image
         run: |
@@ -110,10 +136,6 @@ jobs:
           done
           docker manifest create "$image:$version" "$image:$version-amd64" "$image:$version-arm64"
           docker manifest push "$image:$version"
-      - name: Attach the files to a draft release
-        run: |
-          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "raftbank ${GITHUB_REF_NAME#v}" \
-            --notes "CHANGELOG.md has the changes and the upgrade steps." ./*
 
   site:
     if: inputs.site
@@ -125,10 +147,10 @@ jobs:
       id-token: write
     environment: github-pages
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           environment-name: site
           create-args: mdbook=0.5.2
@@ -136,7 +158,7 @@ jobs:
         shell: bash -el {0}
         env:
           SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: target/site
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
