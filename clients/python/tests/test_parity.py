@@ -84,7 +84,7 @@ ABILITIES = [
       for method in ("search", "search_page")],
     ("export", "GET /export", "export", f"format format format, - framed -, {SPAN}"),
     ("watch", "GET /events", "events", f"{ACCOUNT}, - from from_, - follow follow"),
-    ("status", "GET /status", "status", ""),
+    ("status", "GET /status", "status", "check - -, watch - -"),
 ]
 
 # What is neither a payment nor a report: operating the cluster, the chain and its proofs, and the key-value store.
