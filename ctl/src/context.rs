@@ -179,9 +179,15 @@ impl Context {
         if ready.is_ok() { Ok(self.clone()) } else { self.stale().await }
     }
 
-    /// Like [`Context::caught_up`] for a short read, which does not wait for an election.
-    pub async fn for_lookup(&self) -> Result<Self, ApiError> {
-        if self.answer(self.node.try_catch_up()).await { Ok(self.clone()) } else { self.stale().await }
+    /// Like [`Context::caught_up`] for a short read, which does not wait for an election. Also returns the read's result.
+    pub async fn look_up<T, E: From<ApiError>>(
+        &self,
+        read: impl Future<Output = Result<T, E>>,
+    ) -> Result<(Self, T), E> {
+        let freshness = self.answer(self.node.try_catch_up()).await;
+        let result = read.await?;
+        let context = if freshness.is_stale() { self.stale().await? } else { self.clone() };
+        Ok((context, result))
     }
 
     /// [`Context::caught_up`] for a report that ends at this moment, and the ledger's calendar.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raftbank_client::api::{AccountQuery, FailKind};
-use raftbank_client::{AccountPage, ApiError, Calendar, NodeClient, RelayClient};
+use raftbank_client::{AccountPage, ApiError, Calendar, NodeClient, ReadFreshness, RelayClient};
 use raftbank_frontend::availability::{Verdict, stopped_nodes};
 use raftbank_frontend::members::NodeView;
 use tokio::sync::{Semaphore, watch};
@@ -117,9 +117,9 @@ impl App {
         Arc::new(Self(Box::new(parts)))
     }
 
-    /// Lets the node catch up with the quorum, and returns true if it could not. Call it before the read in question.
-    pub async fn is_stale(&self) -> bool {
-        !self.read_barrier.pass(&self.client).await
+    /// Lets the node catch up with the quorum, if it can. Call it before the read in question.
+    pub async fn try_catch_up(&self) -> ReadFreshness {
+        self.read_barrier.pass(&self.client).await
     }
 
     /// The verdict of the nodes that have responded, each with its index in `nodes`.

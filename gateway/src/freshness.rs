@@ -1,6 +1,6 @@
 //! Tells current answers from possibly stale ones, for the reads that a node serves even without a quorum.
 
-use raftbank_client::NodeClient;
+use raftbank_client::{NodeClient, ReadFreshness};
 use serde::Serialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -8,22 +8,22 @@ use tokio::time::Instant;
 /// Lets concurrent requests share one confirmation by the quorum.
 #[derive(Debug, Default)]
 pub struct ReadBarrier {
-    /// When the last confirmation began, and whether it succeeded.
-    last: Mutex<Option<(Instant, bool)>>,
+    /// When the last confirmation began, and its result.
+    last: Mutex<Option<(Instant, ReadFreshness)>>,
 }
 
 impl ReadBarrier {
-    /// Returns whether the node now has every write that was acknowledged before this call.
-    pub async fn pass(&self, client: &NodeClient) -> bool {
+    /// Lets the node apply every write that was acknowledged before this call, if it can.
+    pub async fn pass(&self, client: &NodeClient) -> ReadFreshness {
         let asked = Instant::now();
         let mut last = self.last.lock().await;
-        if let Some((_, is_current)) = last.filter(|(begun, _)| *begun > asked) {
-            return is_current;
+        if let Some((_, freshness)) = last.as_ref().filter(|(begun, _)| *begun > asked) {
+            return freshness.clone();
         }
         let begun = Instant::now();
-        let is_current = client.try_catch_up().await;
-        *last = Some((begun, is_current));
-        is_current
+        let freshness = client.try_catch_up().await;
+        *last = Some((begun, freshness.clone()));
+        freshness
     }
 }
 

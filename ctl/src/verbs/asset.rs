@@ -52,8 +52,7 @@ pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> 
         caveats::of_asset(asset);
         return Ok(());
     }
-    let context = context.for_lookup().await?;
-    let (assets, _) = context.node.assets(&[]).await?;
+    let (context, (assets, _)) = context.look_up(context.node.assets(&[])).await?;
     context.out.result(AssetsBody::from(&assets), || match assets.iter().next() {
         None => "this ledger has no assets; amounts are whole units".to_owned(),
         Some(_) => {

@@ -48,6 +48,7 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
         };
         return Err(ask_about_identity(&context.node, &old.head, new, keys.as_ref(), failure).await);
     }
+    let freshness = if args.new.is_none() { Some(context.answer(context.node.try_catch_up()).await) } else { None };
     let new = match &args.new {
         None => newest_after(&context.node, &old.head).await?,
         Some(path) => {
@@ -65,7 +66,8 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
         return Err(ask_about_identity(&context.node, &old.head, Some(new), keys.as_ref(), failure).await);
     }
     let proof = extends(&context.node, &old.head, new).await?;
-    let context = if args.new.is_none() { context.for_lookup().await? } else { context.clone() };
+    let context =
+        if freshness.is_some_and(|freshness| freshness.is_stale()) { context.stale().await? } else { context.clone() };
     let (Head { size, root, .. }, text) = (&proof.new.head, proof.to_string());
     let object = json!({ "old_size": old.head.size, "size": size, "root": root.to_string(), "proof": text });
     context.out.file(object, &text);

@@ -157,8 +157,8 @@ fn done(context: &Context, text: &str) {
 }
 
 async fn list(context: &mut Context) -> Result<(), Failure> {
-    let context = context.for_lookup().await?;
-    let body = MembersBody::from(&context.node.status().await?);
+    let (context, status) = context.look_up(context.node.status()).await?;
+    let body = MembersBody::from(&status);
     context.out.result(&body, || {
         let rows = body.members.iter().map(|member| {
             let role = if member.joining { "catching up" } else { &member.role };

@@ -26,10 +26,11 @@ pub struct ShowArgs {
 
 pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let id = request_id(&args.id)?;
-    let is_current = context.answer(context.node.try_catch_up()).await;
-    let (details, calendar) = tokio::try_join!(context.answer(context.node.details(&id)), context.node.calendar())?;
-    let context = if is_current { context.clone() } else { context.stale().await? };
-    let (shown, since) = context.node.show_with_progress(details, progress("blocks")).await?;
+    let read = async {
+        let (details, calendar) = tokio::try_join!(context.answer(context.node.details(&id)), context.node.calendar())?;
+        context.node.show_with_progress(details, progress("blocks")).await.map(|shown| (shown, calendar))
+    };
+    let (context, ((shown, since), calendar)) = context.look_up(read).await?;
     let resolved = context.node.resolved(&shown.found).await?;
     let mut lines = resolved.lines();
     retain_lines_of(&args.id, &resolved.entry.request.id, &mut lines);
@@ -41,10 +42,10 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let caveats = amount_caveats(&resolved.entry, &lines);
     context.out.result(body, || {
         let text = text_of(&shown, &summary, &caveats, day, &describe::inherited(&resolved));
-        if is_current {
-            text
-        } else {
+        if context.out.stale {
             text + "\nnote     possibly stale: a later refund, capture or void may be missing"
+        } else {
+            text
         }
     });
     Ok(())

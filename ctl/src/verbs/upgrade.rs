@@ -41,8 +41,9 @@ enum Action {
 }
 
 pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure> {
-    let context = &if args.action.is_none() { context.for_lookup().await? } else { context.clone() };
-    let mut status = context.node.upgrade().await?;
+    let read = context.node.upgrade();
+    let (ref context, mut status) =
+        if args.action.is_none() { context.look_up(read).await? } else { (context.clone(), read.await?) };
     let Some(Action::Finalize { force }) = args.action else {
         let (mut object, mut text) = (status_json(&status), status_text(&status));
         if status.level >= LEVEL_BLINDED

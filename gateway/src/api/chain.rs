@@ -132,7 +132,7 @@ async fn request(
     _: NoQuery,
     Segment(id): Segment,
 ) -> Result<Response, Problem> {
-    let stale = app.is_stale().await;
+    let freshness = app.try_catch_up().await;
     let (shown, progress) = shown(&caller, &id).await?;
     let client = caller.client();
     let (row, calendar) = tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
@@ -143,7 +143,7 @@ async fn request(
     let is_refused = body.request.entry.operation.failure.is_some();
     let lines = if is_refused { row.lines() } else { Vec::new() };
     caller.token.rights.redact_request(&mut body.request, caller.wrote(&shown.found), &lines);
-    Ok(json(&MaybeStale { body, stale }, None))
+    Ok(json(&MaybeStale { body, stale: freshness.is_stale() }, None))
 }
 
 /// Spares most lookups a round trip: a payment's day is in the chain, and no zone makes yesterday a future day.
@@ -195,8 +195,9 @@ async fn assets(
     caller: Caller,
     _: NoQuery,
 ) -> Result<Json<MaybeStale<AssetsBody>>, Problem> {
-    let stale = app.is_stale().await;
-    Ok(Json(MaybeStale { body: AssetsBody::from(&caller.client().assets(&[]).await?.0), stale }))
+    let freshness = app.try_catch_up().await;
+    let body = AssetsBody::from(&caller.client().assets(&[]).await?.0);
+    Ok(Json(MaybeStale { body, stale: freshness.is_stale() }))
 }
 
 /// Get the cluster status.

@@ -229,13 +229,13 @@ async fn keys(
     caller: Caller,
     _: NoQuery,
 ) -> Result<Json<MaybeStale<KeysWithHistory>>, Problem> {
-    let stale = app.is_stale().await;
+    let freshness = app.try_catch_up().await;
     let status = caller.client().status().await?;
     let current = KeysBody::from(&keys_of(&status)?);
     // The other fields do not depend on it, so its absence is no error.
     let is_ready = status.change_under_way || app.keys.reach(status.members_version).await;
     let history = app.keys.file(&app.witnesses).ok().filter(|_| is_ready);
-    Ok(Json(MaybeStale { body: KeysWithHistory { current, history }, stale }))
+    Ok(Json(MaybeStale { body: KeysWithHistory { current, history }, stale: freshness.is_stale() }))
 }
 
 /// A witnessed checkpoint that covers this block, and whose blocks the node has.

@@ -59,13 +59,13 @@ async fn list(
     visitor.caller.see_all()?;
     let client = visitor.caller.client();
     client.check_serving().await?;
-    let is_stale = app.is_stale().await;
+    let freshness = app.try_catch_up().await;
     let status = client.status().await?;
     let newest = to.unwrap_or(status.height).min(status.height);
     let oldest = newest.saturating_sub(BLOCKS_MAX - 1);
     let blocks = try_join_all((oldest..=newest).rev().map(|height| client.block_prefix(height))).await?;
     let body = html! {
-        (stale_notice(is_stale))
+        (stale_notice(freshness.is_stale()))
         section.card {
             div.table { table.blocks {
                 caption { "Newest first. The chain of " (status.node) " ends with block " (status.height) "." }
@@ -113,7 +113,7 @@ async fn block(
     visitor.caller.see_all()?;
     let client = visitor.caller.client();
     client.check_serving().await?;
-    let is_stale = app.is_stale().await;
+    let freshness = app.try_catch_up().await;
     let block = client.current(|| client.block(height)).await.map_err(ErrorPage::of_lookup)?;
     let (header, next) = (&block.header, from.saturating_add(ROWS_MAX));
     let mut rows = Vec::from_iter(requests(&block).skip(from).take(ROWS_MAX));
@@ -123,7 +123,7 @@ async fn block(
         false => None,
     };
     let body = html! {
-        (stale_notice(is_stale))
+        (stale_notice(freshness.is_stale()))
         section.card {
             dl {
                 dt { "Proposed" } dd { (time(&visitor, header.time_ms)) " by " (header.proposer) " in term " (header.term) }

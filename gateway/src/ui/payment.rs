@@ -52,8 +52,9 @@ async fn payment(
     if let Some(key) = refund {
         return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
     }
-    let is_stale = app.is_stale().await;
+    let freshness = app.try_catch_up().await;
     let payment = lookup::payment(&visitor.caller, id).await?;
+    let is_stale = freshness.is_stale();
     let moved = &payment.request;
     let (entry, own) = (&moved.entry, &moved.entry.request);
     let mut lines = visible_lines(&visitor.caller, moved);

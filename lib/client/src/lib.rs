@@ -59,6 +59,8 @@ pub use read::account_details::AccountDetails;
 pub use read::account_scan::{ScanAt, ScannedAccount};
 pub use read::accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Movements, account_state};
 pub use read::balances::TrialBalance;
+#[doc(hidden)]
+pub use read::freshness::ReadFreshness;
 pub use read::history::HistoryPage;
 pub use read::hold::{Hold, HoldChange};
 pub use read::listing::AccountPage;

@@ -4,6 +4,14 @@ use super::NodeRequest;
 use super::table::Effect;
 use crate::{Daemon, NodeReply, Question, settings};
 
+impl NodeRequest {
+    /// The cheapest read that returns a height. Nodes of every release serve it, and it succeeds although no key matches.
+    #[doc(hidden)]
+    pub fn height_probe(local: bool) -> Self {
+        Self::Keys { prefix: b"raftbank/quorum-probe".to_vec(), after: None, local, timeout_ms: 0 }
+    }
+}
+
 impl Question for NodeRequest {
     type Reply = NodeReply;
     const DAEMON: Daemon = Daemon::Node;
@@ -13,8 +21,7 @@ impl Question for NodeRequest {
     }
 
     fn quorum_probe() -> Option<Self> {
-        // Nodes of every release serve this listing, and it succeeds although no key matches.
-        Some(Self::Keys { prefix: b"raftbank/quorum-probe".to_vec(), after: None, local: false, timeout_ms: 0 })
+        Some(Self::height_probe(false))
     }
 
     fn writes(&self) -> bool {

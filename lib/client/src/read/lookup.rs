@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftbank_api::{ApiError, EntryRow, FailKind, NodeReply, NodeRequest, codes};
 use raftbank_ledger::{Account, Asset, Block, Day, Entry, Header, RequestId};
 use raftbank_query::unknown_request;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::NodeClient;
 use crate::boxed;
@@ -106,26 +106,6 @@ impl NodeClient {
             found => return found,
         }
         read().await
-    }
-
-    /// Like [`NodeClient::catch_up`], for a read that is useful even if it is stale. Returns false as soon as no node
-    /// knows a leader, or after a third of the timeout.
-    #[doc(hidden)]
-    #[boxed(Sync)]
-    pub async fn try_catch_up(&self) -> bool {
-        // This also learns the timeout of a slow cluster.
-        let mut connection = self.current_connection().await;
-        let leaderless = async {
-            while let Some(current) = connection.ok().filter(|current| current.knows_leader()) {
-                current.leader_lost().await;
-                connection = self.current_connection().await;
-            }
-        };
-        tokio::select! {
-            biased;
-            () = leaderless => false,
-            result = timeout(self.timeout() / 3, self.catch_up()) => matches!(result, Ok(Ok(()))),
-        }
     }
 
     /// Fails if the node is forked or fenced. Such a node still serves whole blocks, which may be another ledger's.

@@ -7,6 +7,7 @@ pub(crate) mod accounts;
 pub(crate) mod balances;
 pub(crate) mod block_trees;
 pub(crate) mod controls;
+pub(crate) mod freshness;
 pub(crate) mod frozen;
 pub(crate) mod history;
 pub(crate) mod hold;

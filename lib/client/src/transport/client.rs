@@ -30,6 +30,8 @@ const SUGGESTED_TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 #[derive(Clone, Debug)]
 pub struct Client<Q: Question> {
     endpoints: Arc<Mutex<Endpoints<Q>>>,
+    /// How many connections `endpoints` has opened. If it changes between two requests, their daemons may differ.
+    pub(crate) connections: Arc<AtomicU64>,
     alternates: Arc<Alternates<Q>>,
     pin: Option<Arc<ClusterPin>>,
     /// The number of sockets.
@@ -84,6 +86,7 @@ impl<Q: Question> Client<Q> {
         Self {
             alternates: Alternates::new(if daemons > 1 { &sockets[..] } else { &[] }),
             endpoints: Endpoints::shared(sockets),
+            connections: Arc::default(),
             pin,
             daemons,
             seeks_leader: daemons > 1,
@@ -108,6 +111,7 @@ impl<Q: Question> Client<Q> {
     pub(crate) fn alternates(&self) -> Vec<Self> {
         let alternate = |endpoints| Self {
             endpoints: Arc::clone(endpoints),
+            connections: Arc::default(),
             daemons: 1,
             seeks_leader: false,
             patient: false,
@@ -244,11 +248,18 @@ impl<Q: Question> Client<Q> {
         let Ok(mut endpoints) = timeout_at(deadline, self.endpoints.lock()).await else {
             return Err(ClientError::NotSent(format!("no response within {limit:?}")));
         };
+        let was_open = endpoints.open();
         let connection = endpoints.connect(self.pin.as_deref(), deadline).await?;
-        if self.is_suitable(&connection) {
-            return Ok(connection);
+        if !was_open.is_some_and(|open| open.is_same(&connection)) {
+            self.connections.fetch_add(1, Ordering::Relaxed);
         }
-        Ok(endpoints.seek_leader(self.pin.as_deref(), deadline).await.unwrap_or(connection))
+        if !self.is_suitable(&connection)
+            && let Some(other) = endpoints.seek_leader(self.pin.as_deref(), deadline).await
+        {
+            self.connections.fetch_add(1, Ordering::Relaxed);
+            return Ok(other);
+        }
+        Ok(connection)
     }
 
     fn is_suitable(&self, connection: &Connection<Q>) -> bool {

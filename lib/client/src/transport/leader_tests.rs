@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use raftbank_api::{ApiError, FailKind, KeysReply, NodeReply, NodeRequest, WriteOutcome, Written};
+use raftbank_api::{ApiError, FailKind, KeysReply, NodeReply, NodeRequest, STOPPING, WriteOutcome, Written};
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
@@ -26,8 +26,8 @@ impl Mock {
     }
 }
 
-/// Starts a write whose timeout is too long to cause a failover.
-async fn write_among(states: &[bool]) -> (TempDir, Vec<Mock>, JoinHandle<Result<Written, ApiError>>) {
+/// The client's timeout is too long to cause a failover.
+async fn client_among(states: &[bool]) -> (TempDir, Vec<Mock>, NodeClient) {
     let dir = tempfile::tempdir().unwrap();
     let sockets = Vec::from_iter((0..states.len()).map(|at| dir.path().join(at.to_string())));
     let mut nodes = Vec::new();
@@ -37,7 +37,11 @@ async fn write_among(states: &[bool]) -> (TempDir, Vec<Mock>, JoinHandle<Result<
         let (sender, requests) = mpsc::channel(8);
         nodes.push(Mock { knows_leader, requests, _server: spawn(bind(socket).await.unwrap(), config, sender) });
     }
-    let client = NodeClient::of_any(sockets, Duration::from_secs(3_600));
+    (dir, nodes, NodeClient::of_any(sockets, Duration::from_secs(3_600)))
+}
+
+async fn write_among(states: &[bool]) -> (TempDir, Vec<Mock>, JoinHandle<Result<Written, ApiError>>) {
+    let (dir, nodes, client) = client_among(states).await;
     (dir, nodes, tokio::spawn(async move { client.write_encoded(vec![1]).await }))
 }
 
@@ -62,4 +66,23 @@ async fn write_in_flight_moves_only_once_another_node_has_reached_a_quorum() {
     }
     nodes[1].next().await.responder.finish(&NodeReply::Written(COMMITTED));
     assert_eq!(write.await.unwrap(), Ok(COMMITTED));
+}
+
+#[tokio::test]
+async fn read_that_fails_over_after_the_catch_up_is_stale() {
+    let (_dir, mut nodes, client) = client_among(&[true, true]).await;
+    let confirm = async {
+        for _ in 0..2 {
+            let height = NodeReply::Keys(KeysReply { height: 1, keys: Vec::new(), next: None });
+            nodes[0].next().await.responder.finish(&height);
+        }
+    };
+    let (freshness, ()) = tokio::join!(client.try_catch_up(), confirm);
+    assert!(!freshness.is_stale());
+    let fail_over = async {
+        nodes[0].next().await.responder.finish(&ApiError::new(FailKind::NotExecuted, STOPPING, "").into());
+        nodes[1].next().await.responder.finish(&NodeReply::Found { height: 0, index: 0 });
+    };
+    assert_eq!(tokio::join!(client.find("x"), fail_over).0, Ok((0, 0)));
+    assert!(freshness.is_stale());
 }
