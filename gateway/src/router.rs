@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use axum::Router;
@@ -33,9 +33,10 @@ impl Routes {
     /// Mounts the routes.
     pub fn new(app: &Arc<App>) -> Self {
         let (routes, description) = api::routes().split_for_parts();
-        let document: Arc<str> = api::openapi_json().into();
+        // Few gateways are ever asked for it, and writing it would delay every start.
+        static DOCUMENT: LazyLock<String> = LazyLock::new(api::openapi_json);
         let router = routes
-            .route("/openapi.json", get(async move || ([(CONTENT_TYPE, "application/json")], document.to_string())))
+            .route("/openapi.json", get(async || ([(CONTENT_TYPE, "application/json")], DOCUMENT.as_str())))
             .merge(monitoring::router())
             .merge(ui::router())
             .fallback(not_found)

@@ -93,3 +93,13 @@ async fn every_path_is_attributed_to_the_route_that_axum_chooses() {
     }
     assert!(found > paths.len());
 }
+
+#[test]
+fn every_route_is_found_by_a_path() {
+    let description = api::routes().into_openapi();
+    let operations = OperationIds::of(&description);
+    for template in description.paths.paths.keys() {
+        assert_eq!(operations.template(&template.replace(['{', '}'], "~")), Some(template.as_str()));
+    }
+    assert_eq!(operations.template("/v1/accounts/a/b/c"), None);
+}

@@ -58,6 +58,11 @@ pub fn target_dir() -> Result<PathBuf> {
     Ok(profile_dir()?.parent().context("the target directory")?.to_owned())
 }
 
+/// Whether the running program was built with another profile than `dev`.
+pub fn is_release() -> Result<bool> {
+    Ok(!profile_dir()?.ends_with("debug"))
+}
+
 /// `target/PROFILE` of the running test.
 fn profile_dir() -> Result<PathBuf> {
     let own = std::env::current_exe().context("the test's own path")?;

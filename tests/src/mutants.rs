@@ -151,7 +151,7 @@ fn build(sources: &Path, target: &Path) -> Result<BTreeMap<String, Vec<PathBuf>>
     command.arg("--target-dir").arg(target).args(["--features", "raftbank-tests/mutants", "--lib"]);
     command.args(PACKAGES.iter().flat_map(|name| ["-p", name]));
     command.args(INTEGRATION_TESTS.iter().flat_map(|name| ["--test", name]));
-    if !cfg!(debug_assertions) {
+    if crate::binaries::is_release()? {
         command.arg("--release");
     }
     let output = command.stderr(Stdio::inherit()).output().context("cargo test")?;

@@ -55,19 +55,3 @@ fn matches(mut template: &str, mut path: &str) -> bool {
     }
     template == path
 }
-
-#[cfg(test)]
-mod tests {
-    use super::OperationIds;
-    use crate::api;
-
-    #[test]
-    fn every_route_is_found_by_a_path() {
-        let description = api::routes().into_openapi();
-        let operations = OperationIds::of(&description);
-        for template in description.paths.paths.keys() {
-            assert_eq!(operations.template(&template.replace(['{', '}'], "~")), Some(template.as_str()));
-        }
-        assert_eq!(operations.template("/v1/accounts/a/b/c"), None);
-    }
-}

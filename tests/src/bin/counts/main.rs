@@ -37,7 +37,7 @@ fn main() -> Result<ExitCode> {
     if let Some(execution) = args.only {
         return execution.run().map(|()| ExitCode::SUCCESS);
     }
-    if cfg!(debug_assertions) {
+    if !raftbank_tests::binaries::is_release()? {
         bail!("this is a debug build, which allocates differently: use tests/counts/run");
     }
     let valgrind = !args.no_valgrind && available();
