@@ -173,6 +173,7 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
         #[test]
         fn root_matches_the_definition_for_any_order_and_batching(
             groups in prop::collection::vec((prop::collection::vec((key(), any::<u8>()), 0..8), 0_u8..3), 0..8)

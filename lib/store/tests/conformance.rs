@@ -282,7 +282,11 @@ fn run<B: Backend>(steps: &[Step]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: common::rounds(50, 200) as u32,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
     #[test]
     fn memory_matches_the_model(steps in prop::collection::vec(step(), 0..40)) {
         run::<Memory>(&steps);

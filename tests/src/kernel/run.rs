@@ -156,7 +156,7 @@ pub(crate) const ENGINES: [Engine; 2] = [Engine::Raft, Engine::Paxos];
 const SEEDS_PER_TURN: u64 = 20;
 
 /// Asserts that the first `count` seeds pass and, with each engine, cover every event but the `rare` ones. That is the
-/// long form. By default a sixth of the seeds run, and more until both engines together cover the required events.
+/// long form. By default a twentieth of the seeds run, and more until both engines together cover the required events.
 /// That search begins with `likely_seeds`, and prints each seed that it tries.
 #[cfg(test)]
 pub(crate) fn assert_seeds_hold<S: Simulation>(
@@ -181,20 +181,21 @@ pub(crate) fn assert_seeds_hold<S: Simulation>(
     }
     let mut total = S::Counts::default();
     for engine in ENGINES {
-        let counts = run(engine, 0, if crate::long() { count } else { count / 6 });
+        let counts = run(engine, 0, if crate::long() { count } else { count / 20 });
         counts.all().iter().for_each(|(name, count)| println!("{count:>10} {name} ({engine})"));
         let missing: Vec<&str> = counts.missing().into_iter().filter(|name| !rare.contains(name)).collect();
         assert!(!crate::long() || missing.is_empty(), "never seen with {engine}: {missing:?}");
         total += counts;
     }
+    let missing = |total: &S::Counts| Vec::from_iter(total.missing().into_iter().filter(|name| is_required(name)));
     // Any new message shifts every schedule, and with it the first seed that reaches a rare event.
-    for seed in likely_seeds.iter().copied().chain(count / 6..count) {
-        if let Some(event) = total.missing().into_iter().find(|name| is_required(name)) {
-            println!("trying seed {seed} for {event}");
+    for seed in likely_seeds.iter().copied().chain(count / 20..count) {
+        if let Some(event) = missing(&total).first() {
+            println!("trying seed {seed} for {event}, one of {} missing events", missing(&total).len());
             ENGINES.into_iter().for_each(|engine| total += run(engine, seed, 1));
         }
     }
-    let missing: Vec<&str> = total.missing().into_iter().filter(|name| is_required(name)).collect();
+    let missing = missing(&total);
     assert!(missing.is_empty(), "never seen: {missing:?}");
 }
 

@@ -14,8 +14,8 @@ use crate::kernel::{Counts as _, Rng, assert_repeats, assert_seeds_hold, run_see
 
 /// Events that a few hundred seeds may miss.
 const RARE: [&str; 2] = ["disks rolled back and refused", "flipped balances found (exit 6)"];
-/// The first seeds that revert a quorum and that boot a clone. Searching for them takes minutes.
-const FORK_SEEDS: [u64; 2] = [43, 122];
+/// The first seeds that refund a partial capture, revert a quorum and boot a clone. Searching for them takes minutes.
+const LIKELY_SEEDS: [u64; 3] = [30, 43, 122];
 
 #[test]
 fn seeds_hold_every_rule_and_see_every_fault() {
@@ -25,7 +25,7 @@ fn seeds_hold_every_rule_and_see_every_fault() {
             .iter()
             .any(|start| event.starts_with(start))
     };
-    assert_seeds_hold::<World>(200, &RARE, is_required, &FORK_SEEDS);
+    assert_seeds_hold::<World>(200, &RARE, is_required, &LIKELY_SEEDS);
 }
 
 #[test]

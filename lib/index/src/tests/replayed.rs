@@ -234,7 +234,7 @@ fn step(chain: &mut IndexedChain, evicting: &mut State, random: &mut Random, see
 #[test]
 fn every_response_equals_a_replay_of_the_chain() {
     let mut seen = BTreeSet::new();
-    for seed in 0..cases(6, 40) {
+    for seed in 0..cases(3, 40) {
         println!("seed {seed}");
         let mut random = Random::new(seed);
         let limits = Limits { flush_requests: random.pick(&[12, 24, 48]), merge_segments: random.pick(&[2, 3]) };

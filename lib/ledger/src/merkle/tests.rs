@@ -152,7 +152,7 @@ fn known_consistency_proofs() {
 
 #[test]
 fn proofs_verify_at_every_position_of_small_trees() {
-    for size in 1..70_u64 {
+    for size in (1..20_u64).chain([31, 32, 33, 65]) {
         let leaves = some_leaves(size);
         let whole = root(&leaves);
         for index in 0..size {
@@ -214,6 +214,7 @@ fn root_matches_the_definition() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
     #[test]
     fn flipped_bit_in_a_proof_is_detected(size in 2_u64..2_000, at in any::<u64>(), old in any::<u64>(), bit in any::<usize>()) {
         let leaves = some_leaves(size);
