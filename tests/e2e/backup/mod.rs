@@ -48,7 +48,7 @@ fn restore(cluster: &Cluster, rest: &str) -> String {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     let mut cluster = Cluster::start(Plan::stable(3).aging()).await.unwrap();
     cluster.leader().await.unwrap();
@@ -184,7 +184,7 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn only_a_backup_with_a_quorum_counts() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();

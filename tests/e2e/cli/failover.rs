@@ -57,7 +57,7 @@ async fn timeout_adapts_to_a_slow_cluster() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn client_fails_over_from_a_dead_or_isolated_node() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();

@@ -106,7 +106,7 @@ async fn alternating_relay_failures_fail_no_transfer() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     cluster.converged().await.unwrap();
@@ -146,7 +146,7 @@ async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn refound_recovers_from_quorum_loss() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();

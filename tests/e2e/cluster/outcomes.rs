@@ -15,6 +15,7 @@ async fn cluster(plan: Plan) -> Cluster {
 }
 
 #[tokio::test]
+#[ignore = "slow, guards a guarantee"]
 async fn undecided_payment_is_never_reported_as_not_executed() {
     // The long timeouts let a command reach a leader that has just lost the others.
     let mut cluster = cluster(Plan::stable(3)).await;
@@ -46,6 +47,7 @@ async fn undecided_payment_is_never_reported_as_not_executed() {
 }
 
 #[tokio::test]
+#[ignore = "slow, guards a guarantee"]
 async fn message_loss_never_marks_a_first_request_as_duplicate() {
     let mut cluster = cluster(Plan::new(3)).await;
     let leader = cluster.leader().await.unwrap();

@@ -210,7 +210,7 @@ async fn five_nodes_serve_through_one_hub() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn one_way_cut_does_not_depose_the_leader() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     for (round, receives) in [false, true].into_iter().enumerate() {

@@ -12,7 +12,7 @@ use raftbank_tests::load::{Load, LoadPlan};
 const PATIENCE: Duration = Duration::from_secs(120);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn holds_and_refund_totals_of_transactions_survive_evictions_and_kills() -> Result<()> {
     let mut cluster = Cluster::start(Plan { difficulty: 0, ..Plan::stable(3).aging() }).await?;
     cluster.leader().await?;

@@ -118,7 +118,7 @@ async fn member_rejoins_after_disk_loss_and_votes() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn rolling_leader_restarts_fail_no_request() {
     let mut cluster = Fixture::new(3).await;
     for number in 0..3 {

@@ -74,7 +74,7 @@ async fn full(kind: FileSystem) {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn full_tmpfs_exits_with_7_until_space_is_freed() {
     full(FileSystem::Tmpfs).await;
 }

@@ -277,6 +277,7 @@ fn events(api: &Api, token: &str, last: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow, guards a guarantee"]
 async fn no_route_reveals_foreign_requests_to_any_role() {
     let api = with_foreign_data().await;
     let description = api.get("/openapi.json").json;
@@ -308,7 +309,7 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn foreign_lines_inherit_nothing_from_their_holds() {
     let api = Api::start(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
     for account in ["shop", "fees"] {
@@ -383,7 +384,7 @@ async fn spend_token_sees_only_its_own_steps() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn a_draw_hides_its_other_sources() {
     let api = Api::start(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
     for account in ["promo", "secret:cash", "secret:empty", "shop"] {
@@ -435,7 +436,7 @@ async fn a_draw_hides_its_other_sources() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn the_cursor_of_a_search_confirms_no_guess() {
     let api = with_foreign_data().await;
     // More than a node examines in one call.

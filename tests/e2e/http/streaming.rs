@@ -114,7 +114,7 @@ async fn stalled_readers_are_bounded_and_block_neither_payments_nor_short_report
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn a_report_that_fails_midway_does_not_look_complete() {
     let mut api = long_ledger().await;
     let mut abandoned = stalled(&api, "-o csv statement a0");

@@ -121,7 +121,7 @@ async fn check_proofs(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, o
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn checkpoints_survive_leader_loss_but_need_a_quorum() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();

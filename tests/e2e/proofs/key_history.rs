@@ -99,7 +99,7 @@ async fn after_a_refound_the_history_begins_with_the_survivor() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn a_backup_that_a_former_key_signed_later_is_untrusted() {
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
     cluster.leader().await.unwrap();

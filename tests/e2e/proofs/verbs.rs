@@ -42,14 +42,16 @@ fn every_verb_passes_all_three_verifiers() -> Result<()> {
     let (ledger, dir) = (SampleLedger::with_every_verb()?, tempfile::tempdir()?);
     let keys = ledger.keys()?;
     fs::write(dir.path().join("keys.txt"), keys.to_string())?;
+    let mut calls = Vec::new();
     for (index, verb) in Verb::ALL.iter().enumerate() {
         let text = ledger.receipt(2, index, 3).to_string();
         let entry = Receipt::parse(&text)?.check(None, Some(&keys))?.entry;
         ensure!((entry.request.operation.kind(), entry.outcome) == (*verb, Outcome::Committed), "{entry:?}");
         let file = format!("{}.txt", verb.name());
         fs::write(dir.path().join(&file), text)?;
-        others_verify(dir.path(), &file, 0, &format!("\"{}\"", verb.name()))?;
+        calls.push((["receipt", &file, "--keys", "keys.txt"].map(str::to_owned).to_vec(), 0));
     }
+    facts::all_agree(dir.path(), &calls)?;
 
     // Two of them also execute a chain.
     let export: String = ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();

@@ -106,7 +106,7 @@ async fn a_wrong_secret_is_reported_from_the_first_start() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn clients_never_switch_between_a_refounded_cluster_and_the_old_one() {
     let mut cluster = Cluster::start(Plan { relays: 2, ..Plan::new(3) }).await.unwrap();
     cluster.leader().await.unwrap();

@@ -122,7 +122,7 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn reports_of_an_isolated_node_are_marked_stale() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();

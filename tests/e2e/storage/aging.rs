@@ -42,7 +42,7 @@ fn history_reads(ctl: &Ctl) -> Vec<Value> {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     let mut cluster = Cluster::start(Plan::stable(3).aging()).await.unwrap();
     let leader = cluster.leader().await.unwrap();

@@ -44,7 +44,7 @@ fn verdict(dir: &Path, call: &[String]) -> Result<Value> {
 }
 
 /// Each call has the arguments of `verify.py` and the expected exit code.
-fn all_agree(dir: &Path, calls: &[(Vec<String>, u8)]) -> Result<()> {
+pub fn all_agree(dir: &Path, calls: &[(Vec<String>, u8)]) -> Result<()> {
     let list = tempfile::NamedTempFile::new()?;
     fs::write(&list, serde_json::to_string(&Vec::from_iter(calls.iter().map(|(call, _)| call)))?)?;
     let mut others: Vec<(&str, Vec<Value>)> = Vec::new();
