@@ -21,6 +21,8 @@ pub const ADMISSION_BYTES_MAX: u32 = 32 << 10;
 
 /// The most memory allocated for a frame before its bytes arrive.
 const FIRST_BYTES_MAX: usize = 64 << 10;
+/// A large frame between members may take long on a slow link, as long as each piece of this size arrives in time.
+const PIECE_BYTES: usize = 64 << 10;
 const LENGTH_BYTES: usize = 4;
 const TAG_BYTES: usize = 2;
 /// The longest frame header: length, id and kind.
@@ -67,7 +69,7 @@ pub enum FrameError {
 pub struct ReadTimeouts {
     /// For the first byte of a frame; `None` waits indefinitely.
     pub idle: Option<Duration>,
-    /// For the rest of the frame.
+    /// For the rest of the frame. A tagged frame gets this long for each 64 KiB.
     pub frame: Duration,
 }
 
@@ -84,7 +86,8 @@ where
     let first = first_byte(reader, timeouts.idle).await?;
     within(timeouts.frame, async {
         let bytes = length(reader, first, 0, max).await?;
-        body(reader, bytes).await
+        let mut body = Vec::new();
+        extend(reader, &mut body, bytes as usize, bytes as usize).await.map(|()| body)
     })
     .await
 }
@@ -100,13 +103,18 @@ where
     R: AsyncRead + Unpin,
 {
     let first = first_byte(reader, timeouts.idle).await?;
-    within(timeouts.frame, async {
-        let bytes = length(reader, first, 2, max).await?;
-        let mut tag = [0; TAG_BYTES];
+    let mut tag = [0; TAG_BYTES];
+    let mut body = Vec::new();
+    let head = async {
+        let bytes = length(reader, first, 2, max).await? as usize - TAG_BYTES;
         fill(reader, &mut tag).await?;
-        Ok((u16::from_be_bytes(tag), body(reader, bytes - 2).await?))
-    })
-    .await
+        extend(reader, &mut body, PIECE_BYTES, bytes).await.map(|()| bytes)
+    };
+    let bytes = within(timeouts.frame, head).await?;
+    while body.len() < bytes {
+        within(timeouts.frame, extend(reader, &mut body, PIECE_BYTES, bytes)).await?;
+    }
+    Ok((u16::from_be_bytes(tag), body))
 }
 
 /// [`read_frame`] with a fast path that sets no timer if the whole frame is buffered.
@@ -186,21 +194,26 @@ async fn fill<R: AsyncRead + Unpin>(reader: &mut R, bytes: &mut [u8]) -> Result<
     }
 }
 
-async fn body<R: AsyncRead + Unpin>(reader: &mut R, bytes: u32) -> Result<Vec<u8>, FrameError> {
-    let bytes = bytes as usize;
-    let mut body = Vec::with_capacity(bytes.min(FIRST_BYTES_MAX));
-    while body.len() < bytes {
+/// Appends at least `more` bytes to a body that will have `bytes` in all, or else its rest.
+async fn extend<R: AsyncRead + Unpin>(
+    reader: &mut R,
+    body: &mut Vec<u8>,
+    more: usize,
+    bytes: usize,
+) -> Result<(), FrameError> {
+    let goal = bytes.min(body.len() + more);
+    while body.len() < goal {
         let left = bytes - body.len();
         if body.len() == body.capacity() {
             // Doubles: memory stays in proportion to what has arrived.
-            body.reserve_exact(left.min(body.len()));
+            body.reserve_exact(left.min(body.len().max(FIRST_BYTES_MAX)));
         }
         let room = left.min(body.capacity() - body.len()) as u64;
-        if (&mut *reader).take(room).read_buf(&mut body).await? == 0 {
+        if (&mut *reader).take(room).read_buf(body).await? == 0 {
             return Err(FrameError::Truncated);
         }
     }
-    Ok(body)
+    Ok(())
 }
 
 /// A frame that is ready to be written. It owns its body, which is never copied to add the header.
@@ -388,6 +401,23 @@ mod tests {
             }
         });
         assert!(matches!(read_frame(&mut near, 100, timeouts).await, Err(FrameError::Slow(_))));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn large_frame_crosses_a_slow_link_but_not_a_dead_one() {
+        let timeouts = ReadTimeouts { idle: None, frame: Duration::from_secs(10) };
+        let (mut near, mut far) = tokio::io::duplex(1 << 20);
+        let bytes = Frame::tagged(7, vec![1; 4 << 20]).into_bytes();
+        tokio::spawn(async move {
+            // 1 Mbit/s, until the middle of the second frame.
+            for piece in bytes.chunks(125_000).chain(bytes.chunks(125_000).take(5)) {
+                far.write_all(piece).await.unwrap();
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            tokio::time::sleep(Duration::from_secs(11)).await;
+        });
+        assert_eq!(read_tagged(&mut near, 5 << 20, timeouts).await.unwrap(), (7, vec![1; 4 << 20]));
+        assert!(matches!(read_tagged(&mut near, 5 << 20, timeouts).await, Err(FrameError::Slow(_))));
     }
 
     /// Yields its bytes, then EOF. Records the largest buffer that it was offered.

@@ -13,6 +13,7 @@
 //!
 //! `rules/plain.rs` states most of these and the other rules of the protocol, one function each.
 
+mod chunk_size;
 mod election;
 mod follower;
 mod leader;

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 
+use super::chunk_size::ChunkSize;
 use super::{Replica, RoleState, rules};
 use crate::log::{Log, record_bytes};
 use crate::message::{AppendReply, Body};
@@ -35,8 +36,11 @@ pub(super) struct Progress {
     probing: bool,
     /// While probing: a probe is in flight.
     is_probe_sent: bool,
-    /// Last index and bytes of each append that is not acknowledged.
-    inflight: VecDeque<(Index, usize)>,
+    /// Last index, bytes and sending time of each append that is not acknowledged.
+    inflight: VecDeque<(Index, usize, u64)>,
+    /// The number of heartbeats so far, which is the clock for those times.
+    age: u64,
+    learner_chunk: ChunkSize,
     inflight_bytes: usize,
     /// Heartbeats since the last record was sent, while some are not acknowledged.
     heartbeats: u32,
@@ -67,6 +71,8 @@ impl Progress {
             probing: true,
             is_probe_sent: false,
             inflight: VecDeque::new(),
+            age: 0,
+            learner_chunk: ChunkSize::default(),
             inflight_bytes: 0,
             heartbeats: 0,
             suspect_from: None,
@@ -81,6 +87,7 @@ impl Progress {
 
     /// A heartbeat interval has passed.
     pub fn heartbeat(&mut self, round: u64) {
+        self.age += 1;
         // Also covers records that a probe carried, and unsynced ones that the peer lost in a crash.
         if !self.probing && self.next > self.matched + 1 {
             self.heartbeats += 1;
@@ -111,7 +118,7 @@ impl Progress {
         let Some(last) = records.last() else { return };
         let bytes = records.iter().map(record_bytes).sum();
         self.next = last.index + 1;
-        self.inflight.push_back((last.index, bytes));
+        self.inflight.push_back((last.index, bytes, self.age));
         self.inflight_bytes += bytes;
         self.heartbeats = 0;
         self.suspect_from = None;
@@ -155,11 +162,12 @@ impl Progress {
             self.matched_round = round;
             self.has_lost_records = false;
         }
-        while let Some((last, bytes)) = self.inflight.front().copied()
+        while let Some((last, bytes, sent)) = self.inflight.front().copied()
             && last <= self.matched
         {
             self.inflight.pop_front();
             self.inflight_bytes -= bytes;
+            self.learner_chunk.acknowledged(bytes, self.age - sent);
         }
         if reply.verified + 1 >= self.next {
             self.probing = false;
@@ -191,25 +199,23 @@ impl Replica {
     fn next_chunk(&mut self, id: NodeId) -> Option<Vec<Record>> {
         let RoleState::Leader(leader) = &mut self.state else { return None };
         let peer = leader.peers.get_mut(&id)?;
+        let limit = if self.configs.current().voters.contains(&id) { usize::MAX } else { peer.learner_chunk.bytes() };
+        let bytes_max = self.chunk_bytes_max.min(limit);
         // A peer rejects a record that it disputes until that commits, but it still gets heartbeats.
         let commit = self.log.commit();
         let settled = peer.disputed.is_none_or(|disputed| peer.next < disputed || commit >= disputed);
         if peer.probing {
             let is_due = !std::mem::replace(&mut peer.is_probe_sent, true);
-            let chunk = || self.log.chunk(peer.next, self.chunk_bytes_max).filter(|_| settled).unwrap_or_default();
+            let chunk = || self.log.chunk(peer.next, bytes_max).filter(|_| settled).unwrap_or_default();
             return is_due.then(chunk);
         }
-        if !settled
-            || peer.loading.is_some()
-            || peer.next > self.log.last_index()
-            || !peer.window_open(self.chunk_bytes_max)
-        {
+        if !settled || peer.loading.is_some() || peer.next > self.log.last_index() || !peer.window_open(bytes_max) {
             return None;
         }
-        let chunk = self.log.chunk(peer.next, self.chunk_bytes_max);
+        let chunk = self.log.chunk(peer.next, bytes_max);
         if chunk.is_none() {
             peer.loading = Some((peer.next, 0));
-            self.out.loads.push(Load { peer: id, from: peer.next, bytes_max: self.chunk_bytes_max });
+            self.out.loads.push(Load { peer: id, from: peer.next, bytes_max });
         }
         chunk
     }
