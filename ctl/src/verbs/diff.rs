@@ -2,6 +2,7 @@
 //! has committed since.
 
 mod branch;
+mod node_blocks;
 mod one_sided;
 mod side;
 mod suspect;

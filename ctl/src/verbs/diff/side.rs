@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
 
+use super::node_blocks::NodeBlocks;
 use crate::failure::Failure;
 use crate::local::command::binary;
 
@@ -39,7 +40,7 @@ pub struct Side {
 }
 
 enum BlockSource {
-    Node(raftbank_client::Blocks),
+    Node(Box<NodeBlocks>),
     Dump { name: String, child: Box<Child>, lines: BufReader<ChildStdout> },
     Ended,
 }
@@ -61,7 +62,7 @@ impl Side {
             let advice = "stop that node, and compare its data directory (runbook.md, Forked ledger)";
             return Err(Failure::new(FailKind::NotExecuted, "forked", message).hint(advice));
         }
-        let blocks = node.blocks(0, None).await?;
+        let blocks = Box::new(NodeBlocks::open(node, status.height).await?);
         Ok(Self {
             blocks: BlockSource::Node(blocks),
             diagnostics: Diagnostics { is_cut_off, ..Diagnostics::default() },

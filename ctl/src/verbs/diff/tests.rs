@@ -65,3 +65,28 @@ fn names_the_account_that_was_corrupted_in_memory() {
     let suspect = compare(&before, &item(&good), &item(&next(&state, 5))).suspects[1].clone().unwrap();
     assert!(suspect.contains("no single flipped bit"), "{suspect}");
 }
+
+#[tokio::test]
+async fn blocks_of_a_node_resume_after_it_has_dropped_the_stream() {
+    use raftbank_api::{ApiError, NodeReply, NodeRequest, When};
+    use raftbank_wire::server::{Incoming, ServerConfig, bind, spawn};
+
+    let chain = [genesis(), next(&State::new(&genesis()).unwrap().0, 5)];
+    let dir = tempfile::tempdir().unwrap();
+    let socket = dir.path().join("node");
+    let (sender, mut requests) = tokio::sync::mpsc::channel(1);
+    let _server = spawn(bind(&socket).await.unwrap(), ServerConfig::new("bank/1"), sender);
+    let served = chain.clone();
+    tokio::spawn(async move {
+        while let Some(Incoming { request, responder, .. }) = requests.recv().await {
+            let NodeRequest::Blocks { from: When::Height(from), .. } = request else { panic!("{request:?}") };
+            responder.send(&NodeReply::Block { bytes: served[from as usize].encode() });
+            responder.finish(&ApiError::new(FailKind::NotExecuted, "unreachable", "").into());
+        }
+    });
+    let node = raftbank_client::NodeClient::new(socket, std::time::Duration::from_secs(60));
+    let mut blocks = node_blocks::NodeBlocks::open(node, 1).await.unwrap();
+    for expected in chain.into_iter().map(Some).chain([None]) {
+        assert_eq!(blocks.next().await.unwrap(), expected);
+    }
+}
