@@ -172,6 +172,7 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
         let _ = fs::remove_dir_all(cluster.data(0));
         let restored = run(&ctl, &restore(&cluster, &format!("backup --to {to}")));
         assert_eq!((&restored["dropped_ids"], &restored["level"]), (&ids, &json!(5)), "{to}");
+        assert_eq!(restored["dropped_through_height"], run(&ctl, "backup verify backup")["height"]);
         let listed = fs::read_to_string(restored["dropped_file"].as_str().unwrap()).unwrap();
         let id = |line| serde_json::from_str::<Value>(line).unwrap()["request"]["id"].take();
         assert_eq!(listed.lines().map(id).collect::<Value>(), ids);

@@ -67,6 +67,7 @@ fn replay(
     proceed: impl Fn() -> Result<(), Failure>,
 ) -> Result<(ChainWriter, Replayed), Failure> {
     let (survey, mut requests) = (&plan.survey, 0);
+    let mut last_read = (0, 0);
     let mut revoked_later = BTreeSet::new();
     let writer = std::thread::scope(|scope| {
         let (sender, blocks) = mpsc::sync_channel(READ_AHEAD);
@@ -80,6 +81,7 @@ fn replay(
             let height = block.header.height;
             progress.set(height.min(plan.height));
             dropped.skip(next, height);
+            last_read = (height, block.header.time_ms);
             next = height.saturating_add(1);
             if height > plan.height {
                 dropped.push(&block)?;
@@ -104,7 +106,7 @@ fn replay(
     state.accounts().for_each(|(_, account)| totals.add(account));
     let (tip, level, dropped) = (state.tip().clone(), state.level(), dropped.finish()?);
     let tokens = tokens::valid(state, &revoked_later);
-    Ok((writer, Replayed { plan, tip, level, requests, totals, dropped, tokens }))
+    Ok((writer, Replayed { plan, tip, level, requests, totals, dropped, last_read, tokens }))
 }
 
 /// Appends the block that makes this node the only member, and closes the directory.

@@ -28,6 +28,8 @@ pub struct Replayed {
     pub(super) requests: u64,
     pub(super) totals: Totals,
     pub(super) dropped: Summary,
+    /// The height and time of the backup's last readable block, where the list of dropped requests ends.
+    pub(super) last_read: (u64, u64),
     pub(super) tokens: Vec<ValidToken>,
 }
 
@@ -52,7 +54,7 @@ impl Replayed {
 
     /// `data_dir` is absent in a dry run.
     fn json(&self, data_dir: Option<&Path>) -> Value {
-        let Self { plan, tip, level, requests, totals, dropped, tokens } = self;
+        let Self { plan, tip, level, requests, totals, dropped, last_read, tokens } = self;
         let total = |Total { asset, accounts, positive, negative }: &Total| {
             let mut row =
                 json!({ "accounts": accounts, "positive": asset.show(*positive), "negative": asset.show(*negative) });
@@ -77,7 +79,7 @@ impl Replayed {
             "dropped_freezes": controls(&dropped.freezes, "account"), "dropped_freeze_count": dropped.freezes.count,
             "dropped_periods": controls(&dropped.periods, "date"), "dropped_period_count": dropped.periods.count,
             "dropped_unreadable": dropped.unreadable.first, "dropped_file": file.as_deref().map(Path::to_string_lossy),
-            "tokens": tokens,
+            "dropped_through_height": last_read.0, "dropped_through_time_ms": last_read.1, "tokens": tokens,
         })
     }
 
@@ -120,6 +122,14 @@ impl Replayed {
         }));
         if let Some(Cut::Time(time_ms)) = plan.cut {
             lines.push(format!("the cut is at {}", utc_seconds(time_ms)));
+        }
+        if plan.cut.is_some() {
+            let (height, time_ms) = self.last_read;
+            lines.push(format!(
+                "the list of dropped requests ends with the backup, at block {height} of {}. Any later payments are lost \
+                 too, but not listed: if the old cluster still runs, take a final backup first",
+                utc_seconds(time_ms)
+            ));
         }
         if plan.cut.is_some() && tip.height == survey.end && survey.obstacle.is_none() {
             lines.push("warning: nothing was dropped, because the backup has no block after the cut".to_owned());
