@@ -4,8 +4,11 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::Path;
 
 use raftbank_client::NodeClient;
+use raftbank_os::write::{Owner, replace_private};
+use raftbank_proofs::{JOIN_BYTES_MAX, Join};
 
 use crate::cluster::address::{Address, RELAY_PORT};
+use crate::cluster::bundle::unwritable;
 use crate::cluster::config::{ConfigFile, ETC};
 use crate::cluster::systemd::{self, RELAY};
 use crate::failure::Failure;
@@ -34,10 +37,27 @@ pub async fn start_relay(socket: SocketAddr) -> Result<(), Failure> {
     let socket = found.filter(covers).unwrap_or(socket);
     file.set("relay", "listen", socket.to_string())?;
     file.write()?;
+    install_secret(&file).await?;
     crate::cluster::retired_relay::reset().await?;
     note(&format!("starting {RELAY} on {socket}"));
     systemd::control(&["enable", "--quiet", RELAY]).await?;
     systemd::control(&["restart", RELAY]).await
+}
+
+/// A member that has joined without a bundle has the secret only in its join file, which the relay cannot read.
+async fn install_secret(relay: &ConfigFile) -> Result<(), Failure> {
+    let path = Path::new(ETC).join("relay.secret");
+    if path.symlink_metadata().is_ok() || relay.get("relay", "secret").is_some_and(|other| Path::new(other) != path) {
+        return Ok(());
+    }
+    let node = ConfigFile::node(Path::new(ETC))?;
+    let file = node.get("node", "data_dir").map(|dir| Path::new(dir).join("join"));
+    // Without one, the relay's own error says how to get the secret.
+    let Some(file) = file.filter(|file| file.exists()) else { return Ok(()) };
+    let join = Join::parse(&crate::files::text(&file, JOIN_BYTES_MAX)?);
+    let secret = join.map_err(|error| Failure::internal(format!("{}: {error}", file.display())))?.secret + "\n";
+    replace_private(&path, secret.as_bytes(), Owner::Writer).map_err(|error| unwritable(&path, &error))?;
+    systemd::set_owners().await
 }
 
 pub async fn stop_relay() -> Result<(), Failure> {
