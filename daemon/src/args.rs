@@ -118,6 +118,11 @@ pub struct Args {
     #[arg(long, group = "action")]
     pub refound: bool,
 
+    /// Rewrite this stopped node's damaged or missing sealed log ranges from its index, and exit. A running node does so
+    /// by itself. This also lets a node start again that an earlier release has stopped because of such damage.
+    #[arg(long, group = "action")]
+    pub repair: bool,
+
     /// Print the contents of a stopped node's data directory as JSON lines, without modifying it.
     #[arg(long, value_name = "DIR", group = "action")]
     pub dump: Option<PathBuf>,
@@ -130,7 +135,7 @@ pub struct Args {
 /// Returns the flags that an option of one action conflicts with. `requires` is not enough: clap waives it if another
 /// action is present.
 fn actions_except(own: &'static str) -> impl Iterator<Item = &'static str> {
-    ["check_config", "new_key", "key", "init", "verify", "import", "restore", "migrate", "refound", "dump"]
+    ["check_config", "new_key", "key", "init", "verify", "import", "restore", "migrate", "refound", "repair", "dump"]
         .into_iter()
         .filter(move |action| *action != own)
         .chain((own != "init").then_some("rejoin"))

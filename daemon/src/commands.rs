@@ -11,7 +11,7 @@ use crate::config::{Config, gateway, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
 use crate::offline::restore;
-use crate::offline::{check_config, dump, import, migrate, refound, staging, verify};
+use crate::offline::{check_config, dump, import, migrate, refound, repair, staging, verify};
 use crate::server::{self, NodeIdentity};
 
 /// Runs the command and returns the exit code.
@@ -44,6 +44,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         hand_over(&config)?;
         output::line(restored.report(&config, args.output))?;
         return Ok(0);
+    }
+    if args.repair {
+        repair::require_data(&config)?;
     }
     if !args.key {
         // Checked before the key and the genesis file, which a node of format 3 lacks or has in the old form.
@@ -83,6 +86,15 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if args.init {
         data_dir::init(&config, &genesis, &keys).map_err(in_data_dir)?;
         return report_created(&config, &genesis);
+    }
+    if args.repair {
+        let repaired = repair::run(&config, &genesis).map_err(in_data_dir);
+        // Even a repair that fails has written files.
+        let handed_over = hand_over(&config);
+        let summary = repaired?;
+        handed_over?;
+        output::line(summary)?;
+        return Ok(0);
     }
     if args.refound {
         let summary = refound::refound(&config, &genesis).map_err(in_data_dir)?;

@@ -11,7 +11,6 @@ use tokio::net::UnixStream;
 
 use super::files::{self, FileError, NodeFile};
 use super::paths::{NodePaths, instances};
-use super::ranges::{self, RangeError};
 use super::unit::{self, Unit, UnitStatus};
 use super::users::{self, CurrentUser};
 use super::{command, in_time, restore};
@@ -262,6 +261,9 @@ fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
         Ok(_) if dir.join("corrupt").exists() => {
             let message =
                 format!("the node detected corruption in its data directory {} and will not start", dir.display());
+            if let Some(advice) = paths.repair_advice(dir) {
+                return Err(Absence::new("corrupt", message, [advice]));
+            }
             let next = [
                 format!("see the reason: cat {}/corrupt", dir.display()),
                 format!("move the directory aside and keep it as evidence; then {}", paths.rejoin_advice()),
@@ -271,18 +273,8 @@ fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
         }
         // A new disk looks like this, and so does an unmounted mount point.
         Ok(_) if !dir.join("meta").exists() => absent("contains no node data"),
-        Ok(_) => check_log(paths, dir),
+        Ok(_) => Ok(()),
     }
-}
-
-/// Checks that no sealed log range is missing or truncated. Starting such a node would set the corruption flag.
-fn check_log(paths: &NodePaths, dir: &Path) -> Result<(), Absence> {
-    let Err(RangeError::Incomplete(what)) = ranges::count(dir) else { return Ok(()) };
-    let next = [
-        "if that was moved, put it back before the node starts".to_owned(),
-        format!("otherwise move the data directory aside, then {}", paths.rejoin_advice()),
-    ];
-    Err(Absence::new("not_started", format!("the node is not running, and its log is incomplete: {what}"), next))
 }
 
 /// Diagnoses a complete installation that is not listening.

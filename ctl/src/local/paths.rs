@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftbank_api::corruption;
+
 use super::files::{self, FileError, NodeFile};
 
 /// The default directory of `dev up`.
@@ -130,6 +132,19 @@ impl NodePaths {
             (None, Some(_)) => format!("raftbankd {options}"),
             (None, None) => format!("raftbankd --config {config} {options}"),
         }
+    }
+
+    /// The steps for a node that an earlier release has stopped at damage that can be repaired, if this is one.
+    pub fn repair_advice(&self, data_dir: &Path) -> Option<String> {
+        files::text(&data_dir.join("corrupt")).ok().filter(|reason| corruption::is_repairable(reason))?;
+        let config = self.config.as_deref().unwrap_or(Path::new("FILE")).display();
+        let setting = |name: &str| Some(format!("{name}={} ", self.variable(name)?));
+        let names = ["RAFTBANKD_NODE__ID", "RAFTBANKD_NODE__DATA_DIR", "RAFTBANKD_NODE__KEY"];
+        let environment = String::from_iter(names.into_iter().filter_map(setting));
+        let start = self.unit.as_ref().map_or_else(|| self.start_command(), |unit| format!("systemctl start {unit}"));
+        Some(format!(
+            "rewrite its old history from the index: {environment}raftbankd --config {config} --repair && {start}"
+        ))
     }
 
     /// The steps to re-add a node that has lost its data directory, worded to follow "then".

@@ -12,7 +12,7 @@ use super::files;
 /// The reason why the ranges are not known to be complete.
 #[derive(Debug, PartialEq, Eq)]
 pub enum RangeError {
-    /// The next start would exit with code 6.
+    /// A range is missing or truncated.
     Incomplete(String),
     /// This user cannot tell.
     Unreadable(String),

@@ -165,7 +165,10 @@ fn meaning(exit_code: u8, rejoin_advice: &str) -> Option<(&'static str, String)>
         ),
         6 => (
             "corruption detected; keep the data directory as evidence",
-            format!("check the log: journalctl -u UNIT -n 20; move the data directory aside, then {rejoin_advice}"),
+            format!(
+                "check the log: journalctl -u UNIT -n 20. Unless bankctl doctor advises --repair, move the data directory \
+                 aside, then {rejoin_advice}"
+            ),
         ),
         7 => (
             "a disk write or sync failed, or the disk is full or read-only",

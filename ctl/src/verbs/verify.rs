@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftbank_api::{FailKind, VerifiedReply};
+use raftbank_api::{FailKind, NODE_KEEPS_RUNNING, VerifiedReply};
 use raftbank_client::signer;
 use raftbank_frontend::words::counted;
 use raftbank_ledger::Hash;
@@ -151,6 +151,10 @@ fn print(out: Out, report: &VerifyReport, against: Option<&RequiredCheckpoint>, 
             json_line(object);
             return Err(Failure::printed(FailKind::Corruption));
         }
+        let hint = match problem.ends_with(NODE_KEEPS_RUNNING) {
+            true => "check this node's disk (runbook.md, Damaged history)",
+            false => hint,
+        };
         return Err(not_valid("corruption", problem.as_str()).hint(hint));
     }
     out.result(object, || {

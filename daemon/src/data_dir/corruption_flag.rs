@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use raftbank_api::corruption::{BEYOND_REPAIR, is_repairable};
 use raftbank_os::file::{read_prefix_from, sync_dir};
 use raftbank_service::Failure;
 
@@ -24,6 +25,14 @@ pub fn check(data_dir: &Path) -> Result<(), Failure> {
             data_dir.display(),
             file(data_dir).display(),
         ))),
+        Some(reason) if is_repairable(&reason) => Err(Failure::Corrupt(format!(
+            "a previous run of this node stopped on damage to its old history. Run `raftbankd --repair` with this \
+             node's configuration, which rewrites that history from the index, and start the node again. The damage: {}",
+            reason.split("; ").next().unwrap_or_default(),
+        ))),
+        Some(reason) if reason.contains(BEYOND_REPAIR) => {
+            Err(Failure::Corrupt(format!("a previous run of this node stopped, and the cause is unresolved: {reason}")))
+        }
         Some(reason) => Err(Failure::Corrupt(format!(
             "a previous run of this node stopped on corruption, which is still unresolved: {reason} Compare with \
              the other nodes first (`bankctl verify` on each, `raftbankd --verify {}` here). If this node is the \
@@ -33,6 +42,12 @@ pub fn check(data_dir: &Path) -> Result<(), Failure> {
             data_dir.display(),
         ))),
     }
+}
+
+/// Removes the flag durably.
+pub fn clear(data_dir: &Path) -> std::io::Result<()> {
+    std::fs::remove_file(file(data_dir))?;
+    sync_dir(data_dir)
 }
 
 /// Returns the recorded reason if the flag is set.

@@ -11,6 +11,7 @@ pub mod import;
 pub mod migrate;
 mod progress;
 pub mod refound;
+pub mod repair;
 pub mod restore;
 pub mod staging;
 pub mod verify;

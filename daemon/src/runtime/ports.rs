@@ -23,6 +23,7 @@ use super::lookups::Lookups;
 use super::miner::{self, Miner};
 use super::notices::Notices;
 use super::relay_list::Relays;
+use super::scrub::Scrubber;
 use super::supervisor::Supervisor;
 use super::{WorkerEvent, faults, index_lag};
 
@@ -41,6 +42,8 @@ pub struct Runtime {
     pub disk: Disk,
     /// Reads the log and the index.
     pub reader: SledReader,
+    /// Checks and repairs the sealed files.
+    pub scrubber: Scrubber,
     /// Limits the concurrent reads of old records.
     pub loads: Arc<Semaphore>,
     /// Index lookups for the node.
@@ -147,10 +150,14 @@ impl Ports for Runtime {
         }
         if let Some(status) = reply.status_mut() {
             status.findings.extend(self.relay_findings());
+            status.findings.extend(self.scrubber.damage_findings());
+            // A diagnosis has the figures instead, which `doctor` judges itself.
+            status.findings.extend(self.scrubber.space_finding());
             status.findings.extend(index_lag::finding(self.reader.index().lag()));
         }
         if let NodeReply::Diagnosis(mut diagnosis) = reply {
             diagnosis.findings.extend(self.relay_findings());
+            diagnosis.findings.extend(self.scrubber.damage_findings());
             diagnosis.findings.extend(index_lag::finding(self.reader.index().lag()));
             diagnosis.round_trips_us = self.paths.round_trips_us();
             let Some(responder) = self.clients.take(token) else { return false };

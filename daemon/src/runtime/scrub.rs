@@ -1,22 +1,27 @@
-//! The scrub: a throttled, periodic read of all sealed files, whose contents a start does not check. Between two scrubs,
-//! its thread compresses sealed ranges at the same rate.
+//! The scrub: a throttled, periodic read of all sealed files, whose contents a start does not check. Its thread also
+//! [repairs](super::repair) and compresses sealed ranges at the same rate, and watches the free space.
 //!
 //! The last result is kept in the file `scrub` (finish time in Unix milliseconds, bytes, corrupt snapshots), so a
-//! restart does not repeat it.
+//! restart does not repeat it. An unfinished scrub keeps its place in `scrub-position` (record, height, bytes).
 
+use std::cell::Cell;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use raftbank_api::{Scrub, StorageReply};
-use raftbank_store::{SledReader, StoreError, of_index};
+use raftbank_api::{Finding, MaintenanceReply, Scrub, StorageReply};
+use raftbank_store::{ScrubPosition, SledReader, StoreError, of_index};
 
-use super::WorkerEvent;
+use super::repair::{self, Obstacle, Repairer};
+use super::{WorkerEvent, last_backup, space};
 use crate::config::Storage;
 
 /// The wall clock can jump and a range can be sealed, so a wait is never longer than this.
 const RECHECK_EVERY: Duration = Duration::from_secs(2);
+const RESULT_FILE: &str = "scrub";
+const POSITION_FILE: &str = "scrub-position";
 /// The pause after a range could not be compressed.
 const RETRY_AFTER: Duration = Duration::from_secs(600);
 
@@ -26,14 +31,27 @@ pub struct Scrubber {
     reader: SledReader,
     data_dir: PathBuf,
     status: Arc<Mutex<StorageReply>>,
+    health: Arc<Mutex<Health>>,
+    range_bytes: u64,
     _stop: Sender<()>,
+}
+
+/// What the thread has last seen, so that the event loop need not read the disk.
+#[derive(Default)]
+struct Health {
+    damage: Vec<Finding>,
+    space: Option<Finding>,
+    obstacle: Option<Obstacle>,
 }
 
 struct Worker {
     reader: SledReader,
     status: Arc<Mutex<StorageReply>>,
+    health: Arc<Mutex<Health>>,
     stop: Receiver<()>,
-    file: PathBuf,
+    data_dir: PathBuf,
+    /// When `health` was last updated.
+    inspected: Cell<Instant>,
     settings: Storage,
 }
 
@@ -45,22 +63,62 @@ impl Scrubber {
         settings: Storage,
         to_loop: tokio::sync::mpsc::Sender<WorkerEvent>,
     ) -> std::io::Result<Self> {
-        let file = data_dir.join("scrub");
+        let last = read_numbers(&data_dir.join(RESULT_FILE));
         let scrub_interval_ms = settings.scrub_interval_s.saturating_mul(1_000);
         let status = Arc::new(Mutex::new(StorageReply {
-            last_scrub: read(&file),
+            last_scrub: last.map(|[finished_ms, bytes, corrupt_snapshots]| Scrub {
+                finished_ms,
+                bytes,
+                corrupt_snapshots,
+            }),
+            scrubbing_bytes: read_numbers(&data_dir.join(POSITION_FILE)).map(|[.., bytes]| bytes),
             scrub_interval_ms,
             ..StorageReply::default()
         }));
         let (_stop, stop) = mpsc::channel();
-        let worker = Worker { reader: reader.clone(), status: Arc::clone(&status), stop, file, settings };
+        let health = Arc::default();
+        let worker = Worker {
+            reader: reader.clone(),
+            status: Arc::clone(&status),
+            health: Arc::clone(&health),
+            stop,
+            data_dir: data_dir.to_owned(),
+            inspected: Cell::new(Instant::now()),
+            settings,
+        };
+        worker.inspect();
         std::thread::Builder::new().name("scrub".to_owned()).spawn(move || {
             if let Err(error) = worker.run() {
                 // The receiver is gone once the node has stopped.
                 let _ = to_loop.blocking_send(WorkerEvent::ReadFailed(error));
             }
         })?;
-        Ok(Self { reader, data_dir: data_dir.to_owned(), status, _stop })
+        Ok(Self { reader, data_dir: data_dir.to_owned(), status, health, range_bytes: settings.range_bytes, _stop })
+    }
+
+    /// The findings about damaged and repaired ranges.
+    pub fn damage_findings(&self) -> Vec<Finding> {
+        lock(&self.health).damage.clone()
+    }
+
+    /// The finding about a lack of space.
+    pub fn space_finding(&self) -> Option<Finding> {
+        lock(&self.health).space.clone()
+    }
+
+    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+        lock(&self.health).obstacle.clone()
+    }
+
+    /// Returns the repairs, the backup schedule and the reserve. Reads the disk.
+    pub fn maintenance(&self) -> Result<MaintenanceReply, StoreError> {
+        let dir = &self.data_dir;
+        let mut reply = MaintenanceReply::default();
+        reply.repairs = self.reader.repairs().map_or(0, |repairs| repairs.count);
+        reply.backup_interval_ms = last_backup::interval_ms(dir);
+        reply.device = dir.metadata().map_err(|error| StoreError::io("reading", dir, error))?.dev();
+        reply.reserve_bytes = space::reserve_bytes(dir, self.range_bytes);
+        Ok(reply)
     }
 
     /// The directory that is scrubbed.
@@ -77,7 +135,7 @@ impl Scrubber {
             segments: index.segments,
             index_bytes: index.bytes,
             snapshot_height: index.snapshot,
-            last_backup: super::last_backup::read(&self.data_dir),
+            last_backup: last_backup::read(&self.data_dir),
             ..lock(&self.status).clone()
         })
     }
@@ -86,9 +144,18 @@ impl Scrubber {
 impl Worker {
     fn run(&self) -> Result<(), StoreError> {
         let mut compress_at = Instant::now();
+        let mut repairer = Repairer::default();
+        let saved = read_numbers(&self.data_dir.join(POSITION_FILE));
+        let mut position = saved.map(|[record, height, _]| ScrubPosition { record, height }).unwrap_or_default();
         loop {
+            while repairer.is_due(&self.reader) && self.sleep(Duration::ZERO) {
+                let repaired = repairer.repair(&self.reader, self.settings.range_bytes, &mut self.throttle(drop));
+                lock(&self.health).obstacle.clone_from(&repairer.obstacle);
+                self.inspect();
+                repaired?;
+            }
             if self.time_until_due().is_zero() {
-                self.scrub()?;
+                self.scrub(&mut position, &repairer)?;
             }
             let mut pause = self.time_until_due().min(RECHECK_EVERY);
             if Instant::now() >= compress_at {
@@ -103,6 +170,7 @@ impl Worker {
                         tracing::warn!("a sealed log range stays uncompressed for now: {error}");
                         compress_at = Instant::now() + RETRY_AFTER;
                     }
+                    Err(_) if !self.reader.damage().is_empty() => {}
                     Err(error) => return Err(error),
                 }
             }
@@ -112,24 +180,55 @@ impl Worker {
         }
     }
 
-    fn scrub(&self) -> Result<(), StoreError> {
-        lock(&self.status).scrubbing_bytes = Some(0);
-        let result = self.reader.scrub(&mut self.throttle(|bytes| lock(&self.status).scrubbing_bytes = Some(bytes)))?;
-        let Some(corrupt_snapshots) = result else { return Ok(()) };
+    /// Continues the scrub until it ends, the node stops, or there is something to repair.
+    fn scrub(&self, position: &mut ScrubPosition, repairer: &Repairer) -> Result<(), StoreError> {
+        let before = *lock(&self.status).scrubbing_bytes.get_or_insert(0);
+        let from = *position;
+        let mut save = |reached: ScrubPosition| {
+            *position = reached;
+            let bytes = lock(&self.status).scrubbing_bytes.unwrap_or(0);
+            self.write_numbers(POSITION_FILE, [reached.record, reached.height, bytes]);
+        };
+        let mut throttle =
+            self.throttle(|bytes| lock(&self.status).scrubbing_bytes = Some(before.saturating_add(bytes)));
+        let mut pace = |bytes| throttle(bytes) && !repairer.is_due(&self.reader);
+        let corrupt_snapshots = match self.reader.scrub_from(from, &mut save, &mut pace) {
+            Ok(Some(count)) => count,
+            // The range is marked for its repair.
+            Ok(None) | Err(StoreError::Corrupt { .. }) => return Ok(()),
+            Err(error) => return Err(error),
+        };
+        *position = ScrubPosition::default();
+        // If the file stays, the next start repeats the end of this scrub.
+        let _ = std::fs::remove_file(self.data_dir.join(POSITION_FILE));
         let bytes = lock(&self.status).scrubbing_bytes.unwrap_or(0);
         let finished_ms = super::clock::now(Instant::now()).wall_ms;
         let scrub = Scrub { finished_ms, bytes, corrupt_snapshots };
-        // Losing this only makes the next start scrub again.
-        if let Err(error) = std::fs::write(&self.file, format!("{finished_ms} {bytes} {corrupt_snapshots}\n")) {
-            tracing::warn!("cannot record the scrub in {}: {error}", self.file.display());
-        }
+        self.write_numbers(RESULT_FILE, [finished_ms, bytes, corrupt_snapshots]);
         if bytes > 0 {
-            tracing::info!("scrub finished: {} MiB read, {}", bytes.div_ceil(1 << 20), scrub.verdict());
+            tracing::info!("scrub finished: {} MiB read", bytes.div_ceil(1 << 20));
         }
         let mut status = lock(&self.status);
         status.last_scrub = Some(scrub);
         status.scrubbing_bytes = None;
         Ok(())
+    }
+
+    /// Losing such a file only makes the next start scrub again.
+    fn write_numbers(&self, name: &str, [first, second, third]: [u64; 3]) {
+        let file = self.data_dir.join(name);
+        if let Err(error) = std::fs::write(&file, format!("{first} {second} {third}\n")) {
+            tracing::warn!("cannot record the scrub in {}: {error}", file.display());
+        }
+    }
+
+    /// Updates the findings. It holds no lock while it reads the disk, which may hang.
+    fn inspect(&self) {
+        self.inspected.set(Instant::now());
+        let obstacle = lock(&self.health).obstacle.clone();
+        let damage = repair::findings(&self.reader, obstacle.as_ref(), &self.data_dir);
+        let space = space::finding(&self.data_dir);
+        *lock(&self.health) = Health { damage, space, obstacle };
     }
 
     /// A callback for each read, which keeps their rate, and returns false when the node stops. `report` gets their sum.
@@ -145,7 +244,10 @@ impl Worker {
     }
 
     fn time_until_due(&self) -> Duration {
-        let StorageReply { last_scrub, scrub_interval_ms, .. } = *lock(&self.status);
+        let StorageReply { last_scrub, scrub_interval_ms, scrubbing_bytes, .. } = *lock(&self.status);
+        if scrubbing_bytes.is_some() {
+            return Duration::ZERO;
+        }
         let now_ms = super::clock::now(Instant::now()).wall_ms;
         let age_ms = last_scrub.and_then(|last| now_ms.checked_sub(last.finished_ms));
         Duration::from_millis(age_ms.map_or(0, |age_ms| scrub_interval_ms.saturating_sub(age_ms)))
@@ -153,16 +255,19 @@ impl Worker {
 
     /// Returns false when the node stops.
     fn sleep(&self, duration: Duration) -> bool {
+        if self.inspected.get().elapsed() >= RECHECK_EVERY / 2 {
+            self.inspect();
+        }
         self.stop.recv_timeout(duration) == Err(RecvTimeoutError::Timeout)
     }
 }
 
-fn lock(status: &Mutex<StorageReply>) -> MutexGuard<'_, StorageReply> {
-    status.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn read(file: &Path) -> Option<Scrub> {
+fn read_numbers(file: &Path) -> Option<[u64; 3]> {
     let text = std::fs::read_to_string(file).ok()?;
     let mut numbers = text.strip_suffix('\n')?.split(' ').map(|number| number.parse().ok());
-    Some(Scrub { finished_ms: numbers.next()??, bytes: numbers.next()??, corrupt_snapshots: numbers.next()?? })
+    Some([numbers.next()??, numbers.next()??, numbers.next()??])
 }

@@ -116,7 +116,7 @@ pub async fn run_node(
         Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
     let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())
         .map_err(Failure::io("starting the scrub thread"))?;
-    let workers = Workers::new(reader.clone(), scrubber, node.state(), to_loop.clone());
+    let workers = Workers::new(reader.clone(), scrubber.clone(), node.state(), to_loop.clone());
     let clients = Clients::new(workers, join, rights, server.old_clients());
     let runtime = Runtime {
         node,
@@ -134,6 +134,7 @@ pub async fn run_node(
         clients,
         knows_leader,
         reader,
+        scrubber,
         notices: Notices::default(),
         worker_events,
         to_loop,

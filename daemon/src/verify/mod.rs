@@ -2,6 +2,9 @@
 //!
 //! A running node does this for `bankctl verify`, and `--verify` does it on a copy of a stopped node's data directory.
 
+use std::cell::Cell;
+
+use raftbank_consensus::Record;
 use raftbank_ledger::{Block, Fetched, Hash, LogTree, Verifier};
 use raftbank_store::{Reader, StoreError};
 
@@ -50,6 +53,22 @@ pub fn chain<R: Reader>(
     against: Option<&ExpectedCheckpoint>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
 ) -> Result<Option<VerifyReport>, StoreError> {
+    chain_with_recovery(reader, against, progress, &mut |_, error| Err(error))
+}
+
+/// Receives the index of a record that cannot be read, and the error. After `Ok` the record is read again.
+pub type Recover<'a> = &'a mut dyn FnMut(u64, StoreError) -> Result<(), StoreError>;
+
+/// Like [`chain`], for a log that can be repaired meanwhile.
+///
+/// # Errors
+/// As [`chain`], and those of `recover`.
+pub fn chain_with_recovery<R: Reader>(
+    reader: &R,
+    against: Option<&ExpectedCheckpoint>,
+    progress: &mut dyn FnMut(u64, u64) -> bool,
+    recover: Recover<'_>,
+) -> Result<Option<VerifyReport>, StoreError> {
     let mut report = VerifyReport {
         height: 0,
         head: Hash::ZERO,
@@ -61,7 +80,7 @@ pub fn chain<R: Reader>(
         contradicted: false,
     };
     let mut verifier = None;
-    let ended = walk(reader, against, progress, &mut verifier, &mut report)?;
+    let ended = walk(reader, against, progress, recover, &mut verifier, &mut report)?;
     if let Some(verifier) = verifier {
         report.log_root = verifier.state().log().root();
     }
@@ -73,12 +92,15 @@ fn walk<R: Reader>(
     reader: &R,
     against: Option<&ExpectedCheckpoint>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
+    recover: Recover<'_>,
     verifier: &mut Option<Verifier>,
     report: &mut VerifyReport,
 ) -> Result<bool, StoreError> {
     let (applied, total) = reader.applied();
     let mut ended = None;
-    reader.each_stored(&mut |record| {
+    let next = Cell::new(0);
+    let mut check = |record: Record| {
+        next.set(record.index + 1);
         let Some(entry) = record.entry else { return true };
         if record.index > applied {
             report.uncommitted += 1;
@@ -93,7 +115,10 @@ fn walk<R: Reader>(
             Err(error) => ended = Some(Err(error)),
         }
         ended.is_none()
-    })?;
+    };
+    while let Err(error) = reader.each_stored(next.get(), &mut check) {
+        recover(next.get(), error)?;
+    }
     if let Some(ended) = ended {
         return ended;
     }

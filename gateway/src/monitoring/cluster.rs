@@ -12,7 +12,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use raftbank_client::api::{
-    ApiError, BackupVerification, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply, StorageReply,
+    ApiError, BackupVerification, Diagnosis, Level, MaintenanceReply, MemberPart, RelayStatusReply, StatusReply,
+    StorageReply,
 };
 use raftbank_frontend::members::NodeView;
 use tokio::task::JoinHandle;
@@ -33,7 +34,8 @@ pub async fn collect(app: &App) -> Registry {
         let (storage, verification) = (node.clone(), node.clone());
         let verification = query(async move { verification.backup_verification().await });
         let health = query(async move { tokio::try_join!(NodeView::read(&node, false), node.diagnose()) });
-        (socket.display().to_string(), health, query(async move { storage.storage().await }), verification)
+        let storage = query(async move { Ok((storage.storage().await?, storage.maintenance().await.ok())) });
+        (socket.display().to_string(), health, storage, verification)
     });
     let relays = app.config.bank.relays.iter().zip(&app.relays).map(|(socket, relay)| {
         let relay = relay.within(DEADLINE);
@@ -49,8 +51,9 @@ pub async fn collect(app: &App) -> Registry {
             let status = &view.status;
             samples.node(&socket, status, &diagnosis);
             samples.cluster(status, app.client.cluster());
-            if let Ok(Some(storage)) = storage.await {
+            if let Ok(Some((storage, maintenance))) = storage.await {
                 samples.storage(&status.node, &storage);
+                maintenance.iter().for_each(|maintenance| samples.maintenance(&status.node, maintenance));
             }
             if let Ok(Some(last)) = verification.await {
                 samples.backup_verification(&status.node, last);
@@ -195,6 +198,16 @@ impl Samples {
         }
     }
 
+    fn maintenance(&mut self, node: &str, maintenance: &MaintenanceReply) {
+        let labels = [("node", node)];
+        let help = "Sealed log ranges that were rewritten from the index; deleting the evidence resets it";
+        self.total("node_repairs", help, &labels, maintenance.repairs);
+        if maintenance.backup_interval_ms.is_some() {
+            let help = "Age at which the last backup is overdue, by the schedule of this node's recent backups";
+            self.set("node_backup_age_max_seconds", help, &labels, seconds(maintenance.backup_age_max_ms(), 1e3));
+        }
+    }
+
     fn backup_verification(&mut self, node: &str, last: Option<BackupVerification>) {
         let (labels, last) = ([("node", node)], last.filter(|last| last.passed.is_some()));
         let help = "End of the last verification of a backup in Unix time, or 0";
@@ -222,6 +235,7 @@ impl Samples {
             };
             let labels = [node, ("member", member.id.as_str()), ("part", part)];
             self.set("node_member_reachable", "1 if the member is reachable", &labels, f64::from(member.reachable));
+            self.set("node_member_height", "The member's height, as the node knows it", &labels, member.height as f64);
             let lag = status.height.saturating_sub(member.height);
             self.set("node_member_lag_blocks", "Blocks by which the member trails the node", &labels, lag as f64);
         }

@@ -8,8 +8,12 @@
 
 mod account_page;
 #[doc(hidden)]
+pub mod catch_up;
+#[doc(hidden)]
 pub mod codes;
 pub mod consensus;
+#[doc(hidden)]
+pub mod corruption;
 mod diagnosis;
 mod execute;
 pub mod fencing;
@@ -77,7 +81,7 @@ pub use search::{
 };
 pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
-pub use storage::{BackupVerification, LastBackup, Scrub, StorageReply};
+pub use storage::{BackupVerification, LastBackup, MaintenanceReply, NODE_KEEPS_RUNNING, Scrub, StorageReply};
 pub use tags::{TAG_CLAUSES_MAX, TagClause, TaggedSearch, Tags};
 pub use turnover::{TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverReply, TurnoverSums};
 pub use upgrade::{

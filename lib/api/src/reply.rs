@@ -246,6 +246,8 @@ pub enum NodeReply {
     Payment(Box<crate::PaymentReply>),
     /// A node's part in consensus.
     Consensus(Box<crate::consensus::ConsensusReply>),
+    /// A node's repairs, backup schedule and need for free space.
+    Maintenance(crate::MaintenanceReply),
 }
 
 impl NodeReply {

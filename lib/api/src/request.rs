@@ -515,4 +515,6 @@ pub enum NodeRequest {
         /// Also return the newest records of its log, which may have to be read from disk.
         with_log: bool,
     },
+    /// The figures that `Storage` lacks. Response: `Maintenance`.
+    Maintenance,
 }

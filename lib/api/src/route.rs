@@ -141,6 +141,7 @@ pub enum DaemonRequest {
     Storage(Option<u64>),
     /// With the result of a verification to record first.
     BackupVerification(Option<bool>),
+    Maintenance,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -294,6 +295,7 @@ impl From<NodeRequest> for Routed {
             N::ProbeRelays { addresses } => Daemon(D::RelayList(RelayListRequest::Probe(addresses))),
             N::Storage => Daemon(D::Storage(None)),
             N::RecordBackup { height } => Daemon(D::Storage(Some(height))),
+            N::Maintenance => Daemon(D::Maintenance),
             N::BackupVerification => Daemon(D::BackupVerification(None)),
             N::RecordVerification { passed } => Daemon(D::BackupVerification(Some(passed))),
         };

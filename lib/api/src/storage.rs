@@ -43,6 +43,32 @@ pub struct BackupVerification {
     pub passed: Option<bool>,
 }
 
+/// Ends the problem of a verification that has only found damage which the node repairs by itself.
+#[doc(hidden)]
+pub const NODE_KEEPS_RUNNING: &str = "No payment was lost, and the node keeps running";
+
+/// The response to `Maintenance`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MaintenanceReply {
+    /// The sealed ranges that were rewritten since an operator last acknowledged that.
+    pub repairs: u64,
+    /// The usual time between the recent backups through this node. `None` until there have been several.
+    pub backup_interval_ms: Option<u64>,
+    /// The device number of the data directory's file system.
+    pub device: u64,
+    /// The free space that other files must leave there, so that the node can restart.
+    pub reserve_bytes: u64,
+}
+
+impl MaintenanceReply {
+    /// The age at which the last backup is overdue: after two missed runs and a quarter of an hour, or 26 hours at most.
+    pub fn backup_age_max_ms(&self) -> u64 {
+        let by_schedule = |interval_ms: u64| interval_ms.saturating_mul(2).saturating_add(15 * 60_000);
+        self.backup_interval_ms.map_or(u64::MAX, by_schedule).min(26 * 3_600_000)
+    }
+}
+
 /// A complete pass over all sealed files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scrub {

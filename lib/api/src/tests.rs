@@ -580,6 +580,9 @@ fn storage() {
         sizes().byte(1).long(5).byte(1).long(6).long(7).long(10).long(8).byte(1).long(9).byte(1).long(11).long(12),
     );
     check(NodeRequest::RecordBackup { height: 3 }, Golden::variant(37).long(3));
+    check(NodeRequest::Maintenance, Golden::variant(76));
+    let maintenance = MaintenanceReply { repairs: 1, backup_interval_ms: Some(2), device: 3, reserve_bytes: 4 };
+    check(NodeReply::Maintenance(maintenance), Golden::variant(61).long(1).byte(1).long(2).long(3).long(4));
     check(NodeRequest::BackupVerification, Golden::variant(41));
     check(NodeRequest::RecordVerification { passed: true }, Golden::variant(42).byte(1));
     let failed = BackupVerification { time_ms: 5, passed: Some(false) };

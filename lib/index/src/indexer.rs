@@ -4,7 +4,6 @@
 //! start and a rebuild derive the same ones from the blocks alone. The indexer applies them to a ledger of its own, so
 //! that snapshots cost the node's thread nothing.
 
-use std::path::Path;
 use std::sync::{Arc, PoisonError};
 
 use raftbank_ledger::{Block, Changes, DecodeError, Delta, Outline, Replay, State};
@@ -13,7 +12,7 @@ use crate::progress::{OnProgress, Progress, meter};
 use crate::rows::{OpenRows, metadata};
 use crate::segment::SegmentInfo;
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
-use crate::{Error, Index, Limits, View, account_metadata, blocks, flush, keys, merge, tags};
+use crate::{Error, Index, Inventory, Limits, View, account_metadata, blocks, flush, keys, merge, tags};
 
 /// The writing side of an index.
 pub struct Indexer {
@@ -36,21 +35,14 @@ pub struct Indexer {
 }
 
 impl Indexer {
-    /// Opens or creates the index in `dir`, and restores the ledger at the end of its segments. `owner` identifies the data
-    /// directory. Segments are dropped from the end until `is_committed` accepts the rest.
+    /// Removes the files that the inventory does not keep, and restores the ledger at the end of its segments.
     ///
     /// # Errors
     /// `Io`. After any other error the directory is to be deleted and rebuilt.
-    pub fn open(
-        dir: &Path,
-        owner: u64,
-        limits: Limits,
-        is_committed: &mut dyn FnMut(&View) -> Result<bool, Error>,
-        on_progress: OnProgress<'_>,
-        notes: &mut Vec<String>,
-    ) -> Result<Self, Error> {
-        let index = Index::open(dir, owner, is_committed, on_progress, notes)?;
+    pub fn open(inventory: Inventory, limits: Limits, on_progress: OnProgress<'_>) -> Result<Self, Error> {
+        let index = inventory.into_index()?;
         let view = index.view();
+        let dir = &view.tables.dir;
         let rows = OpenRows::new(view.salt);
         let mut indexer = Self {
             index,

@@ -17,6 +17,7 @@ mod group_filter;
 mod hold_steps;
 mod ids;
 mod indexer;
+mod inventory;
 mod keys;
 mod listing;
 mod memtable;
@@ -42,6 +43,7 @@ mod worker;
 
 pub use self::error::{Error, os_error};
 pub use self::indexer::Indexer;
+pub use self::inventory::Inventory;
 pub use self::shared::{Index, Usage};
 pub use self::view::{View, Zone};
 pub use self::worker::{Lag, Worker};

@@ -45,6 +45,11 @@ impl Seal {
         Ok(seal)
     }
 
+    /// Stands in for a seal that cannot be read. It lists no files.
+    pub fn lost(dir: PathBuf, fields: Vec<u64>) -> Self {
+        Self { dir, fields, files: Vec::new() }
+    }
+
     /// The contents of the file.
     pub fn text(&self) -> String {
         let mut text = format!("{FIRST_LINE}\n{}\n", Vec::from_iter(self.fields.iter().map(u64::to_string)).join(" "));

@@ -245,7 +245,7 @@ impl Segment {
         };
         if is_permanent {
             // If this fails too, the same error is found again.
-            let _ = fs::remove_file(self.seal.dir.join(seal::NAME));
+            let _ = fs::rename(self.seal.dir.join(seal::NAME), self.seal.dir.join("condemned"));
         }
         error
     }

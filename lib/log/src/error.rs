@@ -7,8 +7,9 @@ use std::{
 };
 
 /// The remedy that every corruption error gives.
-const REJOIN_ADVICE: &str = "move the directory aside and keep it as evidence, then re-add this node (run `bankctl member add` with its \
-     name on another member) or, if it is the only member, restore a backup; the node has made no attempt to repair it";
+const REJOIN_ADVICE: &str = "keep the directory as evidence. If the other members still have a quorum, move it aside and re-add this node \
+     (`bankctl member add` on one of them). Otherwise run `raftbankd --refound` on a member that is intact, or restore \
+     a backup if none is (runbook.md, Lost or corrupt disk)";
 
 /// An error of the store. The variants differ in what the process must do, see [`StoreError::exit_code`].
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +23,7 @@ pub enum StoreError {
         /// The operating system's error.
         source: io::Error,
     },
-    /// Stored data is inconsistent, or acknowledged data is missing. Nothing is repaired.
+    /// Stored data is inconsistent, or acknowledged data is missing.
     #[error("corruption: {what}; {advice}")]
     Corrupt {
         /// The inconsistency, with its log index or path.

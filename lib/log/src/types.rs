@@ -138,13 +138,13 @@ pub trait Reader: Send + Sync + Clone {
         Ok(root)
     }
 
-    /// Visits the records as the log itself stores them, from 0 on, until `each` returns false. [`Reader::records`] may
-    /// serve old ones from a derived copy.
+    /// Visits the records as the log itself stores them, from `from` on, until `each` returns false.
+    /// [`Reader::records`] may serve old ones from a derived copy.
     ///
     /// # Errors
     /// `Io` or `Corrupt`.
-    fn each_stored(&self, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
-        for record in self.walk(0, 4 << 20) {
+    fn each_stored(&self, from: Index, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
+        for record in self.walk(from, 4 << 20) {
             if !each(record?) {
                 break;
             }

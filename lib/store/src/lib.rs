@@ -29,4 +29,6 @@ pub use raftbank_log::{
 pub use raftbank_log::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
 #[cfg(feature = "testing")]
 pub use sled_db::sled_for_tests;
-pub use sled_store::{DataDirCopy, Limits, RawRows, Salvage, SledReader, SledStore, of_index};
+pub use sled_store::{
+    Damage, DataDirCopy, Limits, RawRows, Repairs, Salvage, ScrubPosition, SledReader, SledStore, of_index,
+};

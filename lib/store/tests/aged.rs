@@ -118,7 +118,7 @@ pub fn list(dir: &Path) -> Vec<PathBuf> {
 
 pub fn stored(reader: &impl Reader) -> Result<Vec<Record>, StoreError> {
     let mut records = Vec::new();
-    reader.each_stored(&mut |record| {
+    reader.each_stored(0, &mut |record| {
         records.push(record);
         true
     })?;

@@ -68,7 +68,7 @@ fn every_reader_gets_the_same_records_from_compressed_ranges() {
         records.push(record);
         true
     };
-    reader.each_stored(&mut each).unwrap();
+    reader.each_stored(0, &mut each).unwrap();
     assert_eq!(records, chain.records(0));
     assert!(reader.log_usage().1 < before);
     assert_eq!(reader.scrub(&mut |_| true).unwrap(), Some(0));
@@ -166,7 +166,7 @@ fn flipped_bit_before_during_or_after_compressing_is_detected() {
     flip(&range.join("db"), 30);
     assert_eq!(reader.compress_next(&mut |_| true).unwrap_err().exit_code(), 6);
     assert_eq!(forms(dir.path()), ["db"]);
-    flip(&range.join("db"), 30);
+    assert!(reader.repair_next(SMALL.range_bytes, &mut |_| true).unwrap().is_some());
 
     let written = range.join("db.lz4");
     let watch = syscalls::watch(&range, move |op, path| {

@@ -18,6 +18,7 @@ mod progress;
 mod ranges;
 mod read_errors;
 mod rebuilds;
+mod repairs;
 mod restarts;
 mod sparse;
 mod start_cost;

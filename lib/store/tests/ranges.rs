@@ -11,20 +11,15 @@ use std::{
 
 const LAST: Index = 24;
 
-fn ranges(dir: &Path) -> Vec<PathBuf> {
+pub fn ranges(dir: &Path) -> Vec<PathBuf> {
     aged::list(&dir.join("ranges"))
 }
 
-fn swap(one: &Path, other: &Path) {
+pub fn swap(one: &Path, other: &Path) {
     let aside = one.with_extension("aside");
     for (from, to) in [(one, &*aside), (other, one), (&*aside, other)] {
         fs::rename(from, to).unwrap();
     }
-}
-
-fn halve(path: &Path) {
-    let file = fs::OpenOptions::new().write(true).open(path).unwrap();
-    file.set_len(file.metadata().unwrap().len() / 2).unwrap();
 }
 
 fn assert_corrupt(dir: &Path, case: &str) {
@@ -102,30 +97,6 @@ fn either_slot_of_the_watermark_suffices_right_after_a_seal() {
 }
 
 #[test]
-fn missing_truncated_or_swapped_range_fails_startup() {
-    let chain = aged::chain(LAST);
-    let intact = aged::directory(SMALL, &chain, LAST);
-    type Corruption = fn(&[PathBuf]);
-    let cases: [(&str, Corruption); 10] = [
-        ("no ranges", |ranges| fs::remove_dir_all(ranges[0].parent().unwrap()).unwrap()),
-        ("no first range", |ranges| fs::remove_dir_all(&ranges[0]).unwrap()),
-        ("no middle range", |ranges| fs::remove_dir_all(&ranges[1]).unwrap()),
-        ("no last range", |ranges| fs::remove_dir_all(ranges.last().unwrap()).unwrap()),
-        ("no seal", |ranges| fs::remove_file(ranges[1].join("seal")).unwrap()),
-        ("no database", |ranges| fs::remove_file(ranges[1].join("db")).unwrap()),
-        ("half a seal", |ranges| halve(&ranges[1].join("seal"))),
-        ("half a database", |ranges| halve(&ranges[1].join("db"))),
-        ("swapped ranges", |ranges| swap(&ranges[1], &ranges[2])),
-        ("swapped seals", |ranges| swap(&ranges[1].join("seal"), &ranges[2].join("seal"))),
-    ];
-    for (case, corrupt) in cases {
-        let dir = aged::copy_of(intact.path());
-        corrupt(&ranges(dir.path()));
-        assert_corrupt(dir.path(), case);
-    }
-}
-
-#[test]
 fn every_reader_detects_a_flipped_bit_in_a_range() {
     let chain = aged::chain(LAST);
     let intact = aged::directory(SMALL, &chain, LAST);
@@ -138,6 +109,8 @@ fn every_reader_detects_a_flipped_bit_in_a_range() {
         let (store, reader, opened) = aged::open(dir.path()).unwrap();
         aged::assert_contains(&chain, LAST, &reader, &opened);
         assert_eq!(reader.scrub(&mut |_| true).unwrap_err().exit_code(), 6, "{name}");
+        drop((store, reader));
+        let (store, reader, _) = aged::open(dir.path()).unwrap();
         assert_eq!(aged::stored(&reader).unwrap_err().exit_code(), 6, "{name}");
         drop((store, reader));
         fs::remove_dir_all(dir.path().join("index")).unwrap();

@@ -318,8 +318,7 @@ async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
         fs::rename(lost, &aside).unwrap();
         let found = finding("data.log");
         assert!(found.starts_with("\"problem\"") && found.contains(lost.to_str().unwrap()), "{found}");
-        let stopped = finding("cluster.node");
-        assert!(stopped.contains("put it back") && !stopped.contains("start it"), "{stopped}");
+        assert!(found.contains("the node rewrites the range"), "{found}");
         fs::rename(&aside, lost).unwrap();
     }
 

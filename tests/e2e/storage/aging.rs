@@ -112,12 +112,13 @@ fn known(dir: &Path, ids: &[RequestId]) -> Result<usize, StoreError> {
     // Before the scrub, because a lookup must be right even if the scrub has not run yet.
     assert_eq!(known, ids.len(), "ids were forgotten");
     reader.scrub(&mut |_| true)?;
+    reader.damage().into_iter().try_for_each(|damage| Err(StoreError::corrupt(damage.cause)))?;
     Ok(known)
 }
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn corrupt_sealed_range_is_fatal_and_corrupt_index_is_rebuilt() {
+async fn corrupt_sealed_range_is_found_and_corrupt_index_is_rebuilt() {
     let mut cluster = Cluster::start(Plan::new(1).aging().storage(&[("SCRUB_MIB_PER_S", "1000")])).await.unwrap();
     cluster.leader().await.unwrap();
     pay(&cluster.ctl(0), "p", 600);
@@ -162,7 +163,7 @@ async fn corrupt_sealed_range_is_fatal_and_corrupt_index_is_rebuilt() {
 }
 
 /// Flips a bit in the first data block of a file in the oldest directory below `parent`.
-fn corrupt_oldest(parent: &Path, file: &str) {
+pub fn corrupt_oldest(parent: &Path, file: &str) {
     let oldest = fs::read_dir(parent).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()).min();
     let mut path = oldest.unwrap().join(file);
     if path.is_dir() {
@@ -174,7 +175,7 @@ fn corrupt_oldest(parent: &Path, file: &str) {
 }
 
 #[tokio::test]
-async fn the_scrub_stops_a_node_and_a_restart_repairs_only_the_index() {
+async fn the_scrub_stops_a_node_and_a_restart_repairs_the_index() {
     let plan = Plan::new(1).aging().storage(&[("SCRUB_INTERVAL_S", "1"), ("SCRUB_MIB_PER_S", "1000")]);
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
@@ -189,8 +190,4 @@ async fn the_scrub_stops_a_node_and_a_restart_repairs_only_the_index() {
     cluster.leader().await.unwrap();
     assert_eq!(ctl.json(&first).unwrap()["duplicate"], true);
     assert_eq!(ctl.json(&["verify"]).unwrap()["ok"], true);
-
-    corrupt_oldest(&cluster.data(0).join("ranges"), "db.lz4");
-    assert_eq!(cluster.exited(0).await.unwrap().code(), Some(6), "{}", cluster.logs());
-    assert!(cluster.log(0).contains("a sealed log range is corrupt"), "{}", cluster.logs());
 }

@@ -4,5 +4,6 @@ pub mod aging;
 mod damage;
 mod growth;
 mod powercut;
+mod repair;
 pub mod scrub;
 mod syscalls;

@@ -33,7 +33,10 @@ pub fn explain(finding: &mut Finding, data_dir: &Path, dir: &Path, limit: Durati
     let bound = if is_complete { "" } else { "at least " };
     finding.message += &format!("; the backups in {} take {bound}{}", dir.display(), bytes(used));
     if let Some(remedy) = finding.remedy.as_mut().filter(|remedy| !remedy.contains("BACKUP_KEEP")) {
-        *remedy += ". To keep fewer backups, set BACKUP_KEEP with systemctl edit raftbank-backup (backup.md, Settings)";
+        *remedy += &format!(
+            ". To keep fewer backups, run bankctl backup prune {} --keep 1, and lower BACKUP_KEEP (backup.md, Settings)",
+            dir.display()
+        );
     }
 }
 

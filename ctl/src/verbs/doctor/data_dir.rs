@@ -19,7 +19,7 @@ const REASON_BYTES_MAX: u64 = 1_000;
 /// The user of the packaged unit.
 const USER: &str = "raftbank";
 /// The files and directories that a node writes to.
-const FILES: [&str; 15] = [
+const FILES: [&str; 18] = [
     "meta",
     "mark",
     "join",
@@ -31,6 +31,9 @@ const FILES: [&str; 15] = [
     "index",
     "scratch",
     "scrub",
+    "scrub-position",
+    "damaged",
+    "backup-intervals",
     "corrupt",
     "block0",
     "backup",
@@ -80,21 +83,18 @@ fn directory(view: &HostView, dir: &Path, findings: &mut Vec<Finding>) {
     findings.push(mode(dir, &meta));
     findings.extend(owner(view, dir, &meta));
     findings.extend(corruption_flag(view, dir));
-    findings.push(log(view, dir));
+    // A flagged node does not start, and the flag's finding has the remedy.
+    findings.extend((!dir.join("corrupt").exists()).then(|| log(dir)));
 }
 
-fn log(view: &HostView, dir: &Path) -> Finding {
+fn log(dir: &Path) -> Finding {
     let check = "data.log";
     match ranges::count(dir) {
         Ok(count) => Finding::ok(check, format!("sealed log ranges: {count}, without a gap")),
         Err(RangeError::Unreadable(why)) => Finding::note(check, why),
         Err(RangeError::Incomplete(what)) => {
-            let remedy = format!(
-                "if it was moved, put it back before the node starts. Otherwise confirm with raftbankd --verify {} on \
-                 the stopped node, move the directory aside, then {}",
-                dir.display(),
-                view.paths.rejoin_advice()
-            );
+            let remedy = "do not delete index/, from which the node rewrites the range when it starts, scrubs or runs \
+                          bankctl verify. If the range is a link to another disk, mount that disk instead";
             Finding::problem(check, format!("the log is incomplete: {what}"), remedy)
         }
     }
@@ -179,6 +179,7 @@ fn corruption_flag(view: &HostView, dir: &Path) -> Option<Finding> {
         dir.display(),
         view.paths.rejoin_advice()
     );
+    let remedy = view.paths.repair_advice(dir).unwrap_or(remedy);
     Some(Finding::problem(check, format!("an earlier run detected corruption: {}", Private(reason)), remedy))
 }
 

@@ -100,7 +100,8 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     }
     // The node runs on this machine, so it has the same clock.
     let scrub = Vec::from_iter(scrub::check(&view, now_ms()));
-    let backup = Vec::from_iter(backup::check(&view, now_ms()).into_iter().chain(verification));
+    let schedule = backup::schedule(&view).await;
+    let backup = Vec::from_iter(backup::check(&view, &schedule, now_ms()).into_iter().chain(verification));
     let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
     // On a machine that was never set up, all other findings follow from that.
     let is_blank = view.why.as_ref().is_some_and(|why| why.code == codes::NOT_CONFIGURED);

@@ -20,8 +20,7 @@ pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     let age_ms = storage.last_scrub.map_or(uptime_ms, |last| now_ms.saturating_sub(last.finished_ms));
     let message = describe(storage, now_ms);
     Some(if age_ms > storage.scrub_interval_ms.saturating_mul(2).saturating_add(GRACE_MS) {
-        let remedy = "let the node run until the scrub finishes, because a restart begins it again; if it is too \
-                      slow, raise storage.scrub_mib_per_s";
+        let remedy = "let the node run until the scrub finishes; if it is too slow, raise storage.scrub_mib_per_s";
         Finding::warning(CHECK, format!("the scrub is overdue: {message}"), remedy)
     } else if storage.last_scrub.is_some_and(|last| last.corrupt_snapshots > 0) {
         let remedy = "no data was lost, but the disk may be failing; check it with `journalctl -k` and `smartctl`";
@@ -33,13 +32,14 @@ pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     })
 }
 
-/// As in `finished 3 h ago, 2.1 GiB read, no corruption`.
+/// As in `finished 3 h ago, 2.1 GiB read`. Damaged ranges have findings of their own.
 pub fn describe(storage: &StorageReply, now_ms: u64) -> String {
     let last = storage.last_scrub.map_or_else(
         || "not finished yet".to_owned(),
         |last| {
             let age = age(last.finished_ms, now_ms);
-            format!("finished {age} ago, {} read, {}", bytes(last.bytes), last.verdict())
+            let snapshots = if last.corrupt_snapshots > 0 { format!(", {}", last.verdict()) } else { String::new() };
+            format!("finished {age} ago, {} read{snapshots}", bytes(last.bytes))
         },
     );
     match storage.scrubbing_bytes {

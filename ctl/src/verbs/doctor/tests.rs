@@ -197,7 +197,7 @@ fn scrub_is_overdue_after_two_intervals_and_an_hour() {
     assert!(repaired.message.ends_with("corrupt snapshots removed: 2"), "{repaired:?}");
 
     let running = StorageReply { scrubbing_bytes: Some(2 << 20), ..aged(Some(3 * HOUR_MS)) };
-    let text = "finished 3 h ago, 5 MiB read, no corruption; running now, 2 MiB read so far";
+    let text = "finished 3 h ago, 5 MiB read; running now, 2 MiB read so far";
     assert_eq!(scrub::describe(&running, NOW_MS), text);
     assert!(scrub::describe(&aged(Some(0)), NOW_MS - 1).starts_with("finished 0 s ago"), "the clock went back");
 
@@ -211,7 +211,7 @@ fn backup_is_overdue_after_26_hours() {
     let check = |age_ms: Option<u64>| {
         let last_backup = age_ms.map(|age_ms| LastBackup { finished_ms: NOW_MS - age_ms, height: 7 });
         let storage = Some(Ok(StorageReply { last_backup, ..StorageReply::default() }));
-        backup::check(&HostView { storage, ..view(Path::new("/nowhere")) }, NOW_MS).unwrap()
+        backup::check(&HostView { storage, ..view(Path::new("/nowhere")) }, &Default::default(), NOW_MS).unwrap()
     };
     let levels = [None, Some(26 * 3_600_000), Some(26 * 3_600_000 + 1)].map(|age_ms| check(age_ms).level);
     assert_eq!(levels, [Level::Note, Level::Ok, Level::Warning]);

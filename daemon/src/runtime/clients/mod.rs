@@ -12,6 +12,7 @@ mod fair_queue;
 mod past_state;
 mod response;
 pub mod rights;
+mod verification;
 pub mod workers;
 mod writes;
 
@@ -112,6 +113,7 @@ impl Clients {
             Route::Daemon(DaemonRequest::ToRelay(request)) => self.to_relay.forward(request, paths, responder),
             Route::Daemon(DaemonRequest::RelayList(request)) => relays.serve(request, responder, node),
             Route::Daemon(DaemonRequest::Storage(backup_height)) => workers.storage(backup_height, responder),
+            Route::Daemon(DaemonRequest::Maintenance) => workers.maintenance(responder),
             Route::Daemon(DaemonRequest::BackupVerification(passed)) => workers.backup_verification(passed, responder),
         }
         None

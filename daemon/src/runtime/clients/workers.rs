@@ -7,12 +7,12 @@ use std::sync::{Arc, LazyLock};
 
 use raftbank_api::consensus::{ConsensusReply, LOG_RECORDS_MAX};
 use raftbank_api::route::{IndexQuery, Listing};
-use raftbank_api::{AccountReply, FailKind, HistoryQuery, MANY_REQUESTS_MAX, NodeReply, VerifiedReply};
+use raftbank_api::{AccountReply, FailKind, HistoryQuery, MANY_REQUESTS_MAX, NodeReply};
 use raftbank_index::{View, Zone};
 use raftbank_ledger::{Account, AccountState, Hash, Prefix, State, TIME_ZONE_KEY};
 use raftbank_node::{Node, log_record};
 use raftbank_query::listing::{self, NameOrder};
-use raftbank_query::{Error, Sink, Source};
+use raftbank_query::{Error, Source};
 use raftbank_store::{SledReader, StoreError};
 use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc};
@@ -23,7 +23,7 @@ use super::past_state::PastState;
 use super::response::{Response, failed};
 use crate::runtime::scrub::Scrubber;
 use crate::runtime::{WorkerEvent, last_backup};
-use crate::verify::{self, ExpectedCheckpoint};
+use crate::verify::ExpectedCheckpoint;
 
 /// Concurrent reads of blocks and of proofs in the log tree.
 const BLOCK_READS_MAX: usize = 3;
@@ -349,8 +349,10 @@ impl Workers {
     /// Re-executes the chain, which must contain the checkpoint `against`.
     pub(super) fn verify(&self, against: Option<(u64, [u8; 32])>, responder: Responder<NodeReply>, head: u64) {
         let against = against.map(|(size, root)| ExpectedCheckpoint { size, root: Hash(root) });
+        let scrubber = self.scrubber.clone();
         self.spawn(&self.verifications, responder, move |reader, caller| {
-            let verified = view(reader, head).and_then(|_| verify_chain(reader, against.as_ref(), caller));
+            let verified =
+                view(reader, head).and_then(|_| super::verification::run(reader, &scrubber, against.as_ref(), caller));
             verified.unwrap_or_else(|error| Err(error).into())
         });
     }
@@ -367,6 +369,14 @@ impl Workers {
         });
     }
 
+    pub(super) fn maintenance(&self, responder: Responder<NodeReply>) {
+        let scrubber = self.scrubber.clone();
+        self.spawn(&self.pages, responder, move |_, _| {
+            let unreadable = |error: StoreError| failed(FailKind::Internal, "disk", error.to_string());
+            Ok(scrubber.maintenance().map_or_else(unreadable, NodeReply::Maintenance))
+        });
+    }
+
     /// Reports the last verification of a backup, after recording a new result.
     pub(super) fn backup_verification(&self, passed: Option<bool>, responder: Responder<NodeReply>) {
         let dir = self.scrubber.data_dir().to_owned();
@@ -377,28 +387,4 @@ impl Workers {
             Ok(NodeReply::BackupVerification(last_backup::read_verification(&dir)))
         });
     }
-}
-
-fn verify_chain(
-    reader: &SledReader,
-    against: Option<&ExpectedCheckpoint>,
-    client: &impl Sink,
-) -> Result<Response, Error> {
-    let report = verify::chain(reader, against, &mut |done, total| {
-        client.send(&NodeReply::Progress { done, total });
-        !client.is_closed()
-    });
-    let report = report.map_err(|error| Error::Storage(Box::new(error)))?.ok_or(Error::Disconnected)?;
-    // The client's checkpoint may be forged, so a mismatch with it is no reason to stop this node.
-    let corruption = report.problem.clone().filter(|_| !report.contradicted);
-    let reply = NodeReply::Verified(VerifiedReply {
-        ok: report.problem.is_none(),
-        height: report.height,
-        head: report.head.0,
-        blocks: report.blocks,
-        transactions: report.transactions,
-        uncommitted: report.uncommitted,
-        problem: report.problem,
-    });
-    Ok(Response { last: Some(reply), failure: corruption.map(WorkerEvent::Corrupt) })
 }

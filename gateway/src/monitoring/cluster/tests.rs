@@ -83,6 +83,9 @@ fn exposition() -> String {
     let last_backup = Some(LastBackup { finished_ms: 9_500, height: 1 });
     samples.storage("n1", &StorageReply { last_scrub, last_backup, ..storage });
     samples.storage("n2", &StorageReply { scrubbing_bytes: Some(0), ..storage });
+    let mut maintenance = MaintenanceReply::default();
+    maintenance.backup_interval_ms = Some(300_000);
+    samples.maintenance("n1", &maintenance);
     samples.backup_verification("n1", Some(BackupVerification { time_ms: 9_750, passed: Some(false) }));
     samples.backup_verification("n2", Some(BackupVerification { time_ms: 9_500, passed: None }));
     samples.relay("r", &relay);

@@ -141,6 +141,7 @@ requests! {
     Payment: level 5, Read, User;
     AccountTotals: level 5, Read, User;
     Consensus: level 5, Read, User;
+    Maintenance: level 5, Read, User;
 }
 
 #[cfg(test)]

@@ -62,6 +62,12 @@ impl NodeClient {
         answer!(self.ask(NodeRequest::Storage).await?, NodeReply::Storage(storage) => storage)
     }
 
+    /// The figures that [`NodeClient::storage`] lacks. `unsupported` from a node before 0.8.0.
+    #[doc(hidden)]
+    pub async fn maintenance(&self) -> Result<raftbank_api::MaintenanceReply, ApiError> {
+        answer!(self.ask(NodeRequest::Maintenance).await?, NodeReply::Maintenance(reply) => reply)
+    }
+
     /// Tells the node that a backup up to this height has finished, for `doctor` and the metrics.
     ///
     /// # Errors

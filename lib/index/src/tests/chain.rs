@@ -80,7 +80,7 @@ pub fn directory(files: &BTreeMap<PathBuf, Vec<u8>>) -> TempDir {
 }
 
 pub fn open_index(dir: &Path, limits: Limits) -> Result<Indexer, Error> {
-    Indexer::open(dir, OWNER, limits, &mut |_| Ok(true), &mut drop, &mut Vec::new())
+    Indexer::open(crate::Inventory::of(dir, OWNER, &mut |_| Ok(true), &mut drop, &mut Vec::new())?, limits, &mut drop)
 }
 
 /// Pushes the blocks that the index lacks.

@@ -248,7 +248,9 @@ fn start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
                 count += 1;
             }
         };
-        Indexer::open(dir.path(), OWNER, chain.limits, &mut |_| Ok(true), &mut on_progress, &mut Vec::new()).unwrap();
+        crate::Inventory::of(dir.path(), OWNER, &mut |_| Ok(true), &mut on_progress, &mut Vec::new())
+            .and_then(|inventory| Indexer::open(inventory, chain.limits, &mut on_progress))
+            .unwrap();
         count
     };
     let snapshots = Snapshot::list(dir.path()).unwrap();

@@ -67,7 +67,8 @@ fn segments_and_snapshots_beyond_the_committed_blocks_are_dropped() {
     let (dir, view) = (directory(&files(chain.dir.path())), chain.view());
     let kept = view.segments[view.segments.len() - 2].span.last;
     let mut is_committed = |view: &crate::View| Ok(view.height() <= kept);
-    let indexer = Indexer::open(dir.path(), OWNER, LIMITS, &mut is_committed, &mut drop, &mut Vec::new()).unwrap();
+    let inventory = crate::Inventory::of(dir.path(), OWNER, &mut is_committed, &mut drop, &mut Vec::new()).unwrap();
+    let indexer = Indexer::open(inventory, LIMITS, &mut drop).unwrap();
     assert_eq!(indexer.state().unwrap().tip(), chain.states[kept as usize].tip());
     assert!(Snapshot::list(dir.path()).unwrap().iter().all(|snapshot| snapshot.height <= kept));
     drop(indexer);

@@ -27,7 +27,7 @@ pub fn serve(dir: &Path, chain: &IndexedChain, random: &mut Random) -> Result<In
     comparison.ids(view.archived().unwrap())?;
     comparison.queries(random)?;
     comparison.proof(random)?;
-    indexer.index().scrub(&mut |_| true)?;
+    indexer.index().scrub(0, &mut drop, &mut |_| true)?;
     Ok(indexer)
 }
 
@@ -142,8 +142,8 @@ fn scrub_removes_a_corrupt_snapshot() {
     let mut bytes = fs::read(&before[0].path).unwrap();
     bytes[40] ^= 1;
     fs::write(&before[0].path, bytes).unwrap();
-    assert_eq!(chain.indexer().index().scrub(&mut |_| false).unwrap(), None);
-    assert_eq!(chain.indexer().index().scrub(&mut |_| true).unwrap(), Some(1));
+    assert_eq!(chain.indexer().index().scrub(0, &mut drop, &mut |_| false).unwrap(), None);
+    assert_eq!(chain.indexer().index().scrub(0, &mut drop, &mut |_| true).unwrap(), Some(1));
     assert_eq!(Snapshot::list(chain.dir.path()).unwrap(), before[1..]);
 }
 
@@ -151,7 +151,8 @@ fn scrub_removes_a_corrupt_snapshot() {
 fn segments_of_another_node_are_discarded() {
     let (chain, _) = Random::chain(2, 9, LIMITS);
     let (dir, mut notes) = (directory(&files(chain.dir.path())), Vec::new());
-    let indexer = Indexer::open(dir.path(), 8, LIMITS, &mut |_| Ok(true), &mut drop, &mut notes).unwrap();
+    let inventory = crate::Inventory::of(dir.path(), 8, &mut |_| Ok(true), &mut drop, &mut notes).unwrap();
+    let indexer = Indexer::open(inventory, LIMITS, &mut drop).unwrap();
     assert_eq!((indexer.index().view().archived(), files(dir.path()).len()), (None, 0));
     assert!(notes[0].contains("another version or node"), "{notes:?}");
 }

@@ -76,7 +76,7 @@ fn missing_corrupt_outdated_or_foreign_group_filter_forgets_no_id() {
         assert_finds_all(&indexer.index().view());
     }
 
-    assert_eq!(chain.indexer().index().scrub(&mut |_| true).unwrap(), Some(0));
+    assert_eq!(chain.indexer().index().scrub(0, &mut drop, &mut |_| true).unwrap(), Some(0));
     std::fs::write(chain.dir.path().join(name), flipped).unwrap();
-    assert!(matches!(chain.indexer().index().scrub(&mut |_| true), Err(Error::Corrupt(_))));
+    assert!(matches!(chain.indexer().index().scrub(0, &mut drop, &mut |_| true), Err(Error::Corrupt(_))));
 }

@@ -14,7 +14,7 @@ use super::layout::{Layout, file_type};
 use crate::{crashsafe, sled_db};
 
 /// The space that sled needs to open, beyond its existing files.
-const SPARE_BYTES: u64 = 32 << 20;
+pub(super) const SPARE_BYTES: u64 = 32 << 20;
 /// In `sled/`: the index of the first record.
 const FIRST: &str = "first";
 

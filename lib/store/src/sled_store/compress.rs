@@ -30,16 +30,21 @@ impl SledReader {
     /// Compresses the oldest sealed range that is not compressed yet. Returns false if there is none, if an older
     /// release may still open the directory, or if `pace` stopped it. That receives the size of each read.
     ///
-    /// It must not run beside another call, or beside [`SledReader::scrub`].
+    /// It must not run beside another call, or beside [`SledReader::scrub`] or [`SledReader::repair_next`].
     ///
     /// # Errors
-    /// `Corrupt` if the range is. After `Io` the range is intact, in either form.
+    /// `Corrupt` if the range is, which then waits for a repair. After `Io` the range is intact, in either form.
     pub fn compress_next(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<bool, StoreError> {
-        let next = self.contents().ranges.iter().cloned().enumerate().find(|(_, range)| !range.is_compressed());
+        let is_due = |(_, range): &(usize, Range)| !range.is_compressed() && range.damage.is_none();
+        let next = self.contents().ranges.iter().cloned().enumerate().find(is_due);
         let Some((at, range)) = next else { return Ok(false) };
         if self.layout.is_copy() || identify(&self.layout, None)?.1 < FORMAT_COMPRESSED {
             return Ok(false);
         }
+        self.compress(at, &range, pace).map_err(|error| self.note_damage(&range, error))
+    }
+
+    fn compress(&self, at: usize, range: &Range, pace: &mut dyn FnMut(u64) -> bool) -> Result<bool, StoreError> {
         // An earlier call may have failed after it had replaced the seal.
         let mut range = range.reread()?;
         if !range.is_compressed() {
@@ -48,7 +53,7 @@ impl SledReader {
             range.seal = seal;
         }
         range.remove_uncompressed()?;
-        self.contents.write().unwrap_or_else(PoisonError::into_inner).ranges[at] = range;
+        self.contents.write().unwrap_or_else(PoisonError::into_inner).ranges[at].seal = range.seal;
         Ok(true)
     }
 

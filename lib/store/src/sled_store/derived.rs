@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::{Index, Members, NodeId, Record, Term, TermRun};
-use raftbank_index::{Error as IndexError, Indexer, View};
+use raftbank_index::{Error as IndexError, Indexer, Inventory, View};
 use raftbank_ledger::{Block, State, Violation};
 use raftbank_log::summary::LogSummary;
 use raftbank_log::{BlockMap, Meta, StoreError};
@@ -14,7 +14,7 @@ use raftbank_log::{BlockMap, Meta, StoreError};
 use super::feed::Decoded;
 use super::layout::Layout;
 use super::ranges::Range;
-use crate::progress::{Counter, OnProgress};
+use crate::progress::{Counter, OnProgress, Progress};
 use crate::sled_db::SledDb;
 
 /// A block's log index, the terms that began since the previous block, and the voters and learners that it sets.
@@ -154,11 +154,26 @@ impl Committed<'_> {
                     self.layout.shown.display()
                 )));
             }
+            self.check_ranges(0, on_progress)?;
             notes.push(format!("the index was rebuilt from the log: {contradiction}"));
             crate::crashsafe::remove_dir_all(&dir)?;
             sled = SledDb::open(&self.layout.sled(), &self.layout.shown)?;
             is_rebuild = true;
         }
+    }
+
+    /// Reads the sealed records from `from` on before their index files are deleted, which may be the last good copy.
+    fn check_ranges(&self, from: Index, on_progress: OnProgress<'_>) -> Result<(), StoreError> {
+        for range in self.ranges.iter().filter(|range| from < range.last) {
+            on_progress(Progress::Opening { bytes: range.bytes_to_open() });
+            let mut counter = Counter::new("sealed records checked", Some(range.last - range.first), on_progress);
+            let read = range.each(self.layout, range.first, &mut |record| {
+                counter.add(&record, on_progress);
+                Ok(true)
+            });
+            read.map_err(|error| range.indispensable(self.layout, error))?;
+        }
+        Ok(())
     }
 
     /// Keeps the index of the current record in `at`, for error messages.
@@ -171,16 +186,14 @@ impl Committed<'_> {
     ) -> Result<(SledDb, Derived), DeriveError> {
         // The index may hold blocks that were committed, but not yet covered by the watermark.
         let mut is_committed = |view: &View| Ok(read_notes(view)?.0.applied <= self.last);
-        let mut indexer = Indexer::open(
-            &self.layout.index(),
-            self.meta.incarnation,
-            self.limits,
-            &mut is_committed,
-            on_progress,
-            notes,
-        )?;
-        let (mut summary, mut changes) = read_notes(&indexer.index().view())?;
+        let inventory =
+            Inventory::of(&self.layout.index(), self.meta.incarnation, &mut is_committed, on_progress, notes)?;
+        let (mut summary, mut changes) = read_notes(&inventory.view)?;
         let from = if summary.block_map.blocks() == 0 { 0 } else { summary.applied + 1 };
+        if inventory.drops_blocks {
+            self.check_ranges(from, on_progress)?;
+        }
+        let mut indexer = Indexer::open(inventory, self.limits, on_progress)?;
         let mut counter = Counter::new("records indexed", Some((self.last + 1).saturating_sub(from)), on_progress);
         let mut push = |indexer: &mut Indexer, (record, block): Decoded, on_progress: OnProgress<'_>| {
             *at = record.index;

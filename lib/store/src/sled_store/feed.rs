@@ -76,8 +76,8 @@ impl Committed<'_> {
             if !is_wanted {
                 return Ok(sled);
             }
-            let wants_more =
-                range.each::<StoreError>(self.layout, from.max(range.first), &mut |record| push(feed, record))?;
+            let read = range.each(self.layout, from.max(range.first), &mut |record| push(feed, record));
+            let wants_more = read.map_err(|error| range.indispensable(self.layout, error))?;
             if !wants_more {
                 return Ok(sled);
             }

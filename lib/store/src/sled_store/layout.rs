@@ -68,6 +68,10 @@ impl Layout {
     pub fn index(&self) -> PathBuf {
         self.root.join("index")
     }
+    /// The record of repairs, and the ranges that they have replaced.
+    pub fn damaged(&self) -> PathBuf {
+        self.root.join("damaged")
+    }
     /// Throwaway files, removed at each start.
     pub fn scratch(&self) -> PathBuf {
         self.root.join("scratch")

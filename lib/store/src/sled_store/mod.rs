@@ -8,6 +8,7 @@ mod compress;
 mod copy;
 mod create;
 mod derived;
+mod evidence;
 mod feed;
 mod layout;
 mod lock;
@@ -16,8 +17,10 @@ mod open;
 mod ranges;
 mod raw;
 mod reader;
+mod repair;
 mod rules;
 mod salvage;
+mod scrub;
 mod seal;
 #[cfg(test)]
 mod tests;
@@ -25,9 +28,12 @@ mod writer;
 
 pub use copy::DataDirCopy;
 pub use derived::of_index;
+pub use evidence::Repairs;
 pub use raw::RawRows;
 pub use reader::SledReader;
+pub use repair::Damage;
 pub use salvage::Salvage;
+pub use scrub::ScrubPosition;
 pub use writer::{Limits, SledStore};
 
 use std::path::Path;

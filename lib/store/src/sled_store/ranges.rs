@@ -13,6 +13,7 @@ use tempfile::TempDir;
 
 use super::layout::{Layout, file_type};
 use super::log;
+use crate::crashsafe;
 use crate::sled_db::SledDb;
 
 #[derive(Clone, Debug)]
@@ -21,6 +22,8 @@ pub(super) struct Range {
     /// It may hold later records, which were not committed when it was sealed.
     pub last: Index,
     pub seal: Seal,
+    /// Why it waits for a [repair](super::repair).
+    pub damage: Option<String>,
 }
 
 /// A corrupt range is corruption of the log, unlike a corrupt index.
@@ -35,15 +38,27 @@ pub(super) fn path(layout: &Layout, first: Index) -> PathBuf {
     layout.ranges().join(format!("{first:012}"))
 }
 
-/// Lists the ranges from record 0 up to `active`, the first record of the active range.
+/// Lists the ranges from record 0 up to `active`, the first record of the active range. In place of a missing or
+/// unusable range, the list has a damaged one that extends to the next directory.
 pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<Vec<Range>, StoreError> {
     let mut ranges = Vec::new();
     let mut first = 0;
     while first < active {
-        let range = Range::read(&path(layout, first))?;
-        if range.seal.fields[0] != incarnation || range.first != first || range.last > active {
-            return Err(StoreError::corrupt(format!("{} belongs to another log", range.seal.dir.display())));
-        }
+        let dir = path(layout, first);
+        let found = Range::read(&dir).and_then(|range| {
+            let is_own = range.seal.fields[0] == incarnation && range.first == first && range.last <= active;
+            is_own
+                .then_some(range)
+                .ok_or_else(|| StoreError::corrupt(format!("{} belongs to another log", dir.display())))
+        });
+        let range = match found {
+            Ok(range) => range,
+            Err(error) => {
+                let damage = Some(damage_of(&dir, error)?);
+                let last = next_directory(layout, first)?.map_or(active, |next| next.min(active));
+                Range { first, last, seal: Seal::lost(dir, vec![incarnation, first, last]), damage }
+            }
+        };
         if !layout.is_copy() {
             range.remove_uncompressed()?;
         }
@@ -59,11 +74,45 @@ pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<V
     Ok(ranges)
 }
 
+fn next_directory(layout: &Layout, after: Index) -> Result<Option<Index>, StoreError> {
+    if file_type(&layout.ranges())?.is_none() {
+        return Ok(None);
+    }
+    let names = crashsafe::list(&layout.ranges())?;
+    Ok(names.iter().filter_map(|(dir, _)| dir.file_name()?.to_str()?.parse().ok()).filter(|first| *first > after).min())
+}
+
+/// Describes the damage that an error shows in the range at `dir`, or returns the error if it shows none.
+pub(super) fn damage_of(dir: &Path, error: StoreError) -> Result<String, StoreError> {
+    let StoreError::Corrupt { what, .. } = error else { return Err(error) };
+    // The files behind a dangling link are probably intact, on a disk that is not mounted.
+    let files = crashsafe::list(dir).unwrap_or_default().into_iter().map(|(path, _)| path);
+    for path in dir.ancestors().take(2).map(Path::to_owned).chain(files).filter(|path| path.is_symlink()) {
+        std::fs::metadata(&path)
+            .map_err(|error| StoreError::io("a disk may not be mounted: cannot follow the link", &path, error))?;
+    }
+    Ok(what)
+}
+
 impl Range {
+    /// Converts an error of reading this range for a caller that cannot take the records from the index instead.
+    pub fn indispensable(&self, layout: &Layout, error: StoreError) -> StoreError {
+        let what = match damage_of(&self.seal.dir, error) {
+            Ok(what) => what,
+            Err(error) => return error,
+        };
+        if !layout.is_copy() {
+            return StoreError::corrupt(format!("{what}, and the index cannot replace it"));
+        }
+        let advice = "`raftbankd --repair` rewrites it from the index. Only if that fails, re-add this node with `bankctl \
+                      member add` or restore a backup";
+        StoreError::Corrupt { what, advice: advice.to_owned() }
+    }
+
     pub fn read(dir: &Path) -> Result<Self, StoreError> {
         let seal = Seal::read(dir).map_err(of_seal)?;
         match seal.fields[..] {
-            [_, first, last] if first < last => Ok(Self { first, last, seal }),
+            [_, first, last] if first < last => Ok(Self { first, last, seal, damage: None }),
             _ => Err(StoreError::corrupt(format!("{} is not a log range", dir.display()))),
         }
     }
@@ -81,7 +130,7 @@ impl Range {
     pub fn seal(layout: &Layout, incarnation: u64, first: Index, last: Index) -> Result<Self, StoreError> {
         let mut seal = Seal::write(&layout.previous(), vec![incarnation, first, last], &mut drop).map_err(of_seal)?;
         seal.dir = path(layout, first);
-        Ok(Self { first, last, seal })
+        Ok(Self { first, last, seal, damage: None })
     }
 
     /// Opens a copy, which is removed when the second value is dropped.
@@ -117,6 +166,9 @@ impl Range {
         from: Index,
         each: &mut dyn FnMut(Record) -> Result<bool, E>,
     ) -> Result<bool, E> {
+        if let Some(damage) = &self.damage {
+            return Err(StoreError::corrupt(damage).into());
+        }
         let mut next = from;
         let mut has_failed = false;
         loop {

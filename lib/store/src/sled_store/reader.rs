@@ -12,7 +12,7 @@ use raftbank_log::{Reader, StoreError};
 use super::derived::{MemberChanges, of_index};
 use super::layout::Layout;
 use super::log::LogCursor;
-use super::ranges::{Range, of_seal};
+use super::ranges::Range;
 use crate::sled_db::Tree;
 
 /// Bytes of records that are read from the active range under one lock.
@@ -83,22 +83,6 @@ impl SledReader {
         let active = super::active::bytes(&self.layout);
         let ranges = &self.contents().ranges;
         (ranges.len() as u64, active + ranges.iter().map(|range| range.seal.bytes()).sum::<u64>())
-    }
-
-    /// Checks every sealed file of the log and the index against its checksum. `pace` receives the size of each read,
-    /// and returns false to stop; the result is then `None`. Otherwise it is the number of corrupt snapshots removed.
-    ///
-    /// # Errors
-    /// `Corrupt` if a range is; `Io`, also for a corrupt index.
-    pub fn scrub(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Option<u64>, StoreError> {
-        let ranges = self.contents().ranges.clone();
-        for range in ranges {
-            // The next start needs the seal itself.
-            if !range.reread()?.seal.scrub(pace).map_err(of_seal)? {
-                return Ok(None);
-            }
-        }
-        self.index.scrub(pace).map_err(of_index)
     }
 
     /// [`Reader::records`] without waiting for the indexer: it ends before the first sealed record that is not indexed
@@ -182,15 +166,16 @@ impl Reader for SledReader {
         self.index.view_through(end - 1).and_then(|view| view.log_node(level, index)).map(Some).map_err(of_index)
     }
 
-    fn each_stored(&self, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
-        let mut next = 0;
+    fn each_stored(&self, from: Index, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
+        let mut next = from;
         let last = self.contents().summary.last_index;
         while next <= last {
             // The active range may be sealed at any time.
             let contents = self.contents();
             if let Some(range) = contents.ranges.iter().find(|range| next < range.last).cloned() {
                 drop(contents);
-                let wants_more = range.each::<StoreError>(&self.layout, next, &mut |record| Ok(each(record)))?;
+                let read = range.each(&self.layout, next, &mut |record| Ok(each(record)));
+                let wants_more = read.map_err(|error| self.note_damage(&range, error))?;
                 if !wants_more {
                     break;
                 }

@@ -1,0 +1,82 @@
+//! `--repair`: reads every sealed range of a stopped node, and rewrites the damaged ones from its index.
+
+use raftbank_api::corruption::{BEYOND_REPAIR, is_repairable};
+use raftbank_service::{Failure, output};
+use raftbank_store::{Damage, Expected, Reader, SledStore, Store, StoreError};
+
+use super::progress::ProgressLine;
+use crate::config::Config;
+use crate::config::genesis::GenesisBlock;
+use crate::data_dir::corruption_flag;
+use crate::failure::of_store;
+use crate::format::grouped;
+
+/// Fails unless there is something to repair. The usual advice for a missing data directory would do harm here.
+pub fn require_data(config: &Config) -> Result<(), Failure> {
+    let dir = &config.node.data_dir;
+    if !SledStore::is_vacant(dir).map_err(of_store)? {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "there is no data directory to repair at {}. For one of several nodes on this machine, `bankctl --node NAME \
+         doctor` prints the right command",
+        dir.display()
+    )))
+}
+
+/// Repairs the data directory, clears a corruption flag that this resolves, and returns the summary.
+pub fn run(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
+    let dir = &config.node.data_dir;
+    let flag = corruption_flag::read(dir)?;
+    // The last message does not say which range has the record. If it is the active one, the store does not open.
+    let is_worth_trying = |reason: &str| {
+        is_repairable(reason) || reason.contains(BEYOND_REPAIR) || reason.contains("does not match its digest")
+    };
+    if let Some(reason) = flag.as_ref().filter(|reason| !is_worth_trying(reason)) {
+        return Err(Failure::Corrupt(format!(
+            "nothing was changed: --repair only rewrites sealed log ranges, but this node stopped for another reason: \
+             {reason}"
+        )));
+    }
+    let summary = match repair(config, genesis).map_err(of_store)? {
+        0 => "All sealed log ranges are intact.".to_owned(),
+        records => format!("Rewrote {} log records from the index. Check this disk for faults.", grouped(records)),
+    };
+    if flag.is_some() {
+        corruption_flag::clear(dir).map_err(Failure::io(format!("cannot clear the flag in {}", dir.display())))?;
+    }
+    Ok(format!("{summary} You can start the node."))
+}
+
+/// Returns the number of records that were rewritten.
+fn repair(config: &Config, genesis: &GenesisBlock) -> Result<u64, StoreError> {
+    let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
+    let limits = config.storage.limits();
+    let (store, reader, _) = SledStore::open_watched(&config.node.data_dir, &expected, limits, drop)?;
+    let mut progress = ProgressLine::new("checked", Some(reader.applied().1));
+    let mut blocks = 0;
+    let mut next = 0;
+    while let Err(error) = reader.each_stored(next, &mut |record| {
+        next = record.index + 1;
+        blocks += u64::from(record.entry.is_some());
+        progress.set(blocks);
+        true
+    }) {
+        next = reader.damage().iter().find(|damage| damage.records.contains(&next)).ok_or(error)?.records.end;
+    }
+    drop(progress);
+    let mut rewritten = 0;
+    let mut repaired_from = u64::MAX;
+    while let Some(Damage { records, cause }) = reader.repair_next(limits.range_bytes, &mut |_| true)? {
+        // Repairs go from new to old, so this range was intact a moment ago.
+        if records.start >= repaired_from {
+            let what = "the disk damages files as fast as they are repaired".to_owned();
+            return Err(StoreError::Io { what, source: std::io::Error::other(cause) });
+        }
+        output::note(format_args!("repaired records {} to {}: {cause}", records.start, records.end - 1));
+        rewritten += records.end - records.start;
+        repaired_from = records.start;
+    }
+    store.close()?;
+    Ok(rewritten)
+}

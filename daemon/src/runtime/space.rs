@@ -1,0 +1,50 @@
+//! The free space that the node needs on its disk, and the finding `disk.space` for `status`.
+
+use std::path::Path;
+
+use raftbank_api::Finding;
+
+use crate::format::grouped;
+
+/// The space that a start needs beyond the copy of the active log range.
+const START_SPARE_BYTES: u64 = 32 << 20;
+/// `doctor` warns at the same figure.
+const FREE_BYTES_WARNING: u64 = 1 << 30;
+
+/// A start works on a copy of the active log range.
+fn bytes_to_start(data_dir: &Path) -> u64 {
+    std::fs::metadata(data_dir.join("sled/db")).map_or(0, |file| file.len()) + START_SPARE_BYTES
+}
+
+/// The space for a restart, and for the payments that arrive until then.
+pub fn reserve_bytes(data_dir: &Path, range_bytes: u64) -> u64 {
+    bytes_to_start(data_dir).saturating_add(range_bytes)
+}
+
+/// Reads the disk. Returns `None` if there is enough space.
+pub fn finding(data_dir: &Path) -> Option<Finding> {
+    let disk = rustix::fs::statvfs(data_dir).ok()?;
+    of_free_space(disk.f_bavail.saturating_mul(disk.f_frsize), bytes_to_start(data_dir))
+}
+
+fn of_free_space(free: u64, to_start: u64) -> Option<Finding> {
+    let message = format!("the data directory's disk has only {} MiB free", grouped(free >> 20));
+    let remedy = "free up space, for example with bankctl backup prune (alerts.md, RaftbankDiskFull)";
+    if free < to_start {
+        let message = format!("{message}, and the node needs {} MiB to restart", grouped(to_start.div_ceil(1 << 20)));
+        return Some(Finding::problem("disk.space", message, remedy));
+    }
+    (free < FREE_BYTES_WARNING).then(|| Finding::warning("disk.space", message, remedy))
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::Level;
+
+    #[test]
+    fn low_space_is_a_problem_once_the_node_could_not_restart() {
+        let levels =
+            [47, 48, 1_023, 1_024].map(|mib| super::of_free_space(mib << 20, 48 << 20).map(|found| found.level));
+        assert_eq!(levels, [Some(Level::Problem), Some(Level::Warning), Some(Level::Warning), None]);
+    }
+}
