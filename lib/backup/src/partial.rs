@@ -11,7 +11,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use raftbank_os::file::read_prefix_from;
-use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, mkdirat, openat, renameat, unlinkat};
+use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, fstatvfs, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
 use crate::error::Error;
@@ -95,6 +95,19 @@ impl Partial {
     pub fn remove(&self, name: &str) -> Result<(), Error> {
         let removed = self.open().and_then(|dir| unlinkat(dir, name, AtFlags::empty()));
         removed.map_err(|error| Error::io("remove", &self.path.join(name))(error.into()))
+    }
+
+    /// Fails unless `reserve` bytes stay free after `bytes` more are written.
+    pub fn check_room(&self, bytes: u64, reserve: u64) -> Result<(), Error> {
+        if reserve == 0 {
+            return Ok(());
+        }
+        let disk = fstatvfs(&self.backup).map_err(|errno| Error::io("measure", &self.path)(errno.into()))?;
+        if disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(bytes) >= reserve {
+            return Ok(());
+        }
+        let why = format!("the last {} MiB of this disk are reserved, so that the node can restart", reserve >> 20);
+        Err(Error::io("write", &self.path)(io::Error::new(io::ErrorKind::StorageFull, why)))
     }
 
     /// Writes a file, which is synced before it gets its name.

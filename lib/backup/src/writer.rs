@@ -33,6 +33,7 @@ pub struct Writer {
     files: Vec<FileEntry>,
     chunk: Option<Encoder>,
     chunk_bytes: usize,
+    reserve_bytes: u64,
 }
 
 impl Writer {
@@ -71,7 +72,12 @@ impl Writer {
         chunk_bytes: usize,
     ) -> Self {
         let chain = ChainTracker::after(earlier.as_ref().map(|earlier| earlier.last().tip()));
-        Self { member, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes }
+        Self { member, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes, reserve_bytes: 0 }
+    }
+
+    /// From now on, fails as on a full disk instead of leaving less than this many bytes free.
+    pub fn keep_free(&mut self, bytes: u64) {
+        self.reserve_bytes = bytes;
     }
 
     /// The backup that is being continued.
@@ -189,6 +195,7 @@ impl Writer {
     }
 
     fn add(&mut self, name: String, content: &[u8]) -> Result<(), Error> {
+        self.partial.check_room(content.len() as u64, self.reserve_bytes)?;
         self.partial.write(&name, content)?;
         self.files.push(FileEntry::of(name, content));
         Ok(())

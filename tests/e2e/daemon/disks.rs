@@ -284,3 +284,29 @@ fn is_traced(pid: &str) -> bool {
     };
     fs::read_dir(format!("/proc/{pid}/task")).is_ok_and(|mut tasks| tasks.all(is_traced))
 }
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn backups_leave_room_to_restart_and_are_pruned_without_a_node() {
+    let Some((mut cluster, disk)) = cluster_on(FileSystem::Tmpfs, 200 << 20).await else { return };
+    init(&cluster);
+    cluster.start_node(0).unwrap();
+    cluster.leader().await.unwrap();
+    let ctl = cluster.ctl(0);
+    let rotate = ["backup", "disk/backups", "--rotate", "now"];
+    for _ in 0..3 {
+        ctl.json(&rotate).unwrap();
+    }
+    fs::write(disk.mount.join("ballast"), vec![1; 100 << 20]).unwrap();
+    cluster.pay(0, "later").await;
+    let (exit_code, refused) = ctl.object(&rotate).unwrap();
+    assert!(exit_code == 1 && refused.to_string().contains("so that the node can restart"), "{refused}");
+    ctl.json(&["backup", "on-another-disk"]).unwrap();
+    assert!(ctl.json(&["status"]).unwrap()["findings"].to_string().contains("disk.space"));
+
+    cluster.kill_node(0).unwrap();
+    fs::write(disk.mount.join("rest"), vec![1; 100 << 20]).unwrap_err();
+    let pruned = ctl.json(&["backup", "prune", "disk/backups", "--keep", "1"]).unwrap();
+    assert!(pruned["kept"] == 1 && pruned["pruned"].as_array().unwrap().len() == 2, "{pruned}");
+    ctl.json(&["backup", "verify", "disk/backups"]).unwrap();
+}

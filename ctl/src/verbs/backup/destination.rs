@@ -1,11 +1,14 @@
 //! Catches mistakes in the choice of a backup directory. Each would report a healthy backup in a place where it is
-//! useless.
+//! useless, or take the space that a node needs.
 
 use std::collections::BinaryHeap;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
+use raftbank_api::UNSUPPORTED;
 use raftbank_backup::Backup;
 
+use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::note;
 
@@ -33,6 +36,18 @@ pub fn check(dir: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::usage("usage", message).hint("choose a directory elsewhere, best on another disk"))
+}
+
+/// The space that a backup in `dir` must leave free, because it shares a file system with this machine's nodes.
+pub async fn reserve_bytes(context: &Context, dir: &Path) -> Result<u64, Failure> {
+    let node = match context.node.maintenance().await {
+        Err(error) if error.code == UNSUPPORTED => return Ok(0),
+        node => node?,
+    };
+    let device = resolve(dir).ancestors().find_map(|dir| dir.metadata().ok()).map(|metadata| metadata.dev());
+    // After a reboot, all nodes of a machine start at once.
+    let nodes = context.node_sockets.len() as u64;
+    Ok(if device == Some(node.device) { node.reserve_bytes.saturating_mul(nodes) } else { 0 })
 }
 
 fn looks_like_a_verb(word: &str) -> bool {

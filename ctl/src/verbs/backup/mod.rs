@@ -1,11 +1,13 @@
-//! `backup` and `backup verify`.
+//! `backup`, `backup verify` and `backup prune`.
 
 mod destination;
+mod prune;
 mod rotation;
 mod take;
 mod verify;
 
 use std::io::ErrorKind;
+use std::num::NonZeroUsize;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -68,6 +70,19 @@ Example:
         #[arg(long)]
         record: bool,
     },
+    /// Delete old backups; needs no running node
+    #[command(after_help = "\
+A backup is deleted only after the newest one has been verified, and found to contain all of its blocks.
+
+Example:
+  bankctl backup prune /var/backups/raftbank --keep 1")]
+    Prune {
+        /// The directory of backups.
+        dir: PathBuf,
+        /// How many intact backups to keep.
+        #[arg(long, value_name = "COUNT", value_parser = rotation::count)]
+        keep: NonZeroUsize,
+    },
 }
 
 pub async fn run(context: &mut Context, args: BackupArgs) -> Result<(), Failure> {
@@ -76,8 +91,12 @@ pub async fn run(context: &mut Context, args: BackupArgs) -> Result<(), Failure>
         (None, Some(Action::Verify { dir, keys, record })) if !args.local && !args.rotation.is_given() => {
             (dir, verify::run(context, dir, keys.as_deref(), *record).await)
         }
+        (None, Some(Action::Prune { dir, keep })) if !args.local && !args.rotation.is_given() => {
+            (dir, prune::run(context.out, dir, *keep))
+        }
         _ => {
-            let message = "use `backup DIR [--local | --rotate AGE]` or `backup verify DIR [--keys FILE] [--record]`";
+            let message = "use `backup DIR [--local | --rotate AGE]`, `backup verify DIR [--keys FILE] [--record]` or \
+                           `backup prune DIR --keep COUNT`";
             return Err(Failure::usage("usage", message));
         }
     };

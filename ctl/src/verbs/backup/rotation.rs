@@ -45,7 +45,7 @@ fn age(text: &str) -> Result<Duration, String> {
     }
 }
 
-fn count(text: &str) -> Result<NonZeroUsize, String> {
+pub fn count(text: &str) -> Result<NonZeroUsize, String> {
     match text.trim() {
         text if text.eq_ignore_ascii_case("all") => Ok(NonZeroUsize::MAX),
         text => text.parse().map_err(|_| "expected a number of backups, 1 or more; or all (BACKUP_KEEP)".to_owned()),
@@ -67,13 +67,20 @@ impl Rotation {
     }
 
     /// Continues the newest backup or begins one. `height` is the cluster's, as a quorum has confirmed it.
-    pub async fn open(&self, node: &NodeClient, dir: &Path, cluster: Hash, height: u64) -> Result<Writer, Failure> {
+    pub async fn open(
+        &self,
+        node: &NodeClient,
+        dir: &Path,
+        cluster: Hash,
+        height: u64,
+        reserve: u64,
+    ) -> Result<Writer, Failure> {
         let reason = match Writer::open(dir, cluster, CHUNK_BYTES) {
             Ok(writer) if self.rotate.is_none() => return Ok(writer),
             Err(error) if self.rotate.is_none() => return Err(error.into()),
             Ok(writer) => match writer.backup() {
                 None => Reason::First,
-                Some(backup) => match self.reason(node, backup, height).await? {
+                Some(backup) => match self.reason(node, backup, height, reserve).await? {
                     Some(reason) => reason,
                     None => return Ok(writer),
                 },
@@ -96,7 +103,13 @@ impl Rotation {
         Ok(Writer::fresh(dir, cluster, CHUNK_BYTES, now_ms(), rand::random())?)
     }
 
-    async fn reason(&self, node: &NodeClient, backup: &Backup, height: u64) -> Result<Option<Reason>, Failure> {
+    async fn reason(
+        &self,
+        node: &NodeClient,
+        backup: &Backup,
+        height: u64,
+        reserve: u64,
+    ) -> Result<Option<Reason>, Failure> {
         let (tip, name) = (backup.last().tip(), backup.dir().display());
         if tip.height > height || node.block(tip.height).await?.hash() != tip.hash {
             let why = format!("the chain was rolled back or rewritten, and lacks block {} of {name}", tip.height);
@@ -120,7 +133,7 @@ impl Rotation {
             return Ok(None);
         }
         // The disk may be the node's too, so half of what is free stays free.
-        let needed = backup.bytes().saturating_mul(2);
+        let needed = backup.bytes().saturating_mul(2).saturating_add(reserve);
         if rustix::fs::statvfs(backup.dir()).is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < needed) {
             note(&format!("warning: continuing {name}: a new full backup is due, but needs {} free", bytes(needed)));
             return Ok(None);

@@ -26,7 +26,9 @@ pub async fn run(context: &Context, dir: &Path, local: bool, rotation: &Rotation
     super::destination::check(dir)?;
     let node = &context.node;
     let (height, checkpoint) = context.answer(target(node, local)).await?;
-    let writer = rotation.open(node, dir, Hash(node.status().await?.cluster_id), height).await?;
+    let reserve = super::destination::reserve_bytes(context, dir).await?;
+    let mut writer = rotation.open(node, dir, Hash(node.status().await?.cluster_id), height, reserve).await?;
+    writer.keep_free(reserve);
     let (increment, blocks) = match add(node, writer, height, checkpoint, local).await {
         Err(failure) if failure.code == codes::DISK => {
             // Pruning may make room for the next run.
@@ -200,7 +202,7 @@ async fn all_keys(node: &NodeClient, writer: &Writer) -> Result<Keys, Failure> {
     Ok(keys)
 }
 
-fn deleted(backup: &Path) -> String {
+pub fn deleted(backup: &Path) -> String {
     format!("deleted the old backup in {}", backup.display())
 }
 
