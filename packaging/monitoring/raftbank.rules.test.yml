@@ -527,8 +527,8 @@ tests:
       - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank", node="n1"}', values: "0x2400" }
       - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank", node="n2"}', values: "0+60x599 36000x1800" }
     promql_expr_test:
-      - { expr: *firing, eval_time: 37h59m }
-      - { expr: *firing, eval_time: 38h2m, exp_samples: [{ labels: '{alertname="RaftbankBackupOverdue"}', value: 1 }] }
+      - { expr: *firing, eval_time: 36h4m }
+      - { expr: *firing, eval_time: 36h7m, exp_samples: [{ labels: '{alertname="RaftbankBackupOverdue"}', value: 1 }] }
   # Every machine loses power, and one comes back.
   - name: RaftbankClusterDown
     interval: 1m
@@ -633,3 +633,54 @@ tests:
       - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n2"}', values: "9000+60x24 9+60x5" }
     promql_expr_test:
       - { expr: 'max_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m }
+  # The node exits after two minutes, and returns when there is room.
+  - name: RaftbankDiskFull
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_disk_free_bytes{instance="a",node="n1"}', values: "5e4x2 stale _x56 9e9x9" }
+      - { series: 'raftbank_node_up{instance="a"}', values: "1x2 0x56 1x9" }
+      - { series: 'raftbank_node_up{instance="b"}', values: "1x70" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 55m
+        exp_samples:
+          - { labels: '{alertname="RaftbankDiskFull"}', value: 1 }
+          - { labels: '{alertname="RaftbankNodeDown"}', value: 1 }
+      - { expr: *firing, eval_time: 62m }
+  # Backups every five minutes stop after an hour.
+  - name: RaftbankBackupOverdue
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_backup_timestamp_seconds{node="n1"}', values: "0+60x59 3600x60" }
+      - { series: 'raftbank_node_backup_age_max_seconds{node="n1"}', values: "1500x120" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 89m }
+      - expr: *firing
+        eval_time: 92m
+        exp_samples:
+          - { labels: '{alertname="RaftbankBackupOverdue"}', value: 1 }
+  # n4 is slow, and n5 stands still.
+  - name: RaftbankJoinStalled
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_member_height{member="n4",part="joining"}', values: "0+1x20" }
+      - { series: 'raftbank_node_member_height{member="n5",part="joining"}', values: "7x14 stale" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="RaftbankJoinStalled"}', value: 1 }
+      - { expr: *firing, eval_time: 16m }
+  # It ends when the operator has deleted the evidence.
+  - name: RaftbankStorageRepaired
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_repairs_total{node="n1"}', values: "0 1 1 0" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="RaftbankStorageRepaired"}', value: 1 }
+      - { expr: *firing, eval_time: 3m }

@@ -90,7 +90,16 @@ groups:
           runbook: docs/guide/alerts.md#raftbankrevocationpending
 
       - alert: RaftbankDiskFull
-        expr: raftbank_node_disk_free_bytes < 1e9 or raftbank_node_disk_free_bytes / raftbank_node_disk_size_bytes < 0.05
+        # A node exits when its disk is full, so its last figures count for as long as it is down.
+        expr: |
+          (
+            last_over_time(raftbank_node_disk_free_bytes[7d]) < 1e9
+            or last_over_time(raftbank_node_disk_free_bytes[7d]) / last_over_time(raftbank_node_disk_size_bytes[7d]) < 0.05
+          )
+          and (
+            raftbank_node_disk_free_bytes
+            or last_over_time(raftbank_node_disk_free_bytes[7d]) and on (job, instance) (raftbank_node_up == 0 or up == 0)
+          )
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -148,6 +157,19 @@ groups:
           summary: "{{ $labels.member }} is lagging"
           description: It is reachable but {{ $value }} blocks behind.
           runbook: docs/guide/alerts.md#raftbankmemberlags
+
+      - alert: RaftbankJoinStalled
+        # The voters report this, because Prometheus may not scrape the new member yet.
+        expr: |
+          max by (job, member) (
+            changes(raftbank_node_member_height{part="joining"}[2m]) and raftbank_node_member_height
+          ) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The new member {{ $labels.member }} makes no progress
+          description: It has not been started, or gets no blocks. It cannot vote until it has caught up.
+          runbook: docs/guide/alerts.md#raftbankjoinstalled
 
       - alert: RaftbankRelayDown
         expr: count by (job, relay) (raftbank_node_relay_connected == 0)
@@ -210,6 +232,14 @@ groups:
             Backups may be taking the space; see bankctl doctor, /var/backups/raftbank and BACKUP_KEEP.
           runbook: docs/guide/alerts.md#raftbankdiskfills
 
+      - alert: RaftbankStorageRepaired
+        expr: raftbank_node_repairs_total > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} has repaired damage to its old history"
+          description: "Nothing was lost, but its disk is suspect. Repairs so far: {{ $value }}."
+          runbook: docs/guide/alerts.md#raftbankstoragerepaired
+
       - alert: RaftbankScrubOverdue
         # The timestamp is 0 before the first scrub, and old after a long stop: `for` gives that scrub time to finish.
         expr: time() - raftbank_node_scrub_timestamp_seconds > 2 * raftbank_node_scrub_interval_seconds
@@ -221,12 +251,22 @@ groups:
           runbook: docs/guide/alerts.md#raftbankscruboverdue
 
       - alert: RaftbankBackupOverdue
-        # A backup through any node will do. The timestamp is 0 on a node that has taken none.
-        expr: time() - max by (job) (raftbank_node_backup_timestamp_seconds) > 26 * 3600
-        for: 2h
+        # A backup through any node will do. The timestamp is 0 on a node that has taken none, and a new cluster gets two
+        # hours for its first.
+        expr: |
+          time() > max by (job) (
+            last_over_time(raftbank_node_backup_timestamp_seconds[2h])
+              + last_over_time(raftbank_node_backup_age_max_seconds[2h])
+            or last_over_time(raftbank_node_backup_timestamp_seconds[2h]) + 26 * 3600
+          )
+          unless (
+            max by (job) (raftbank_node_backup_timestamp_seconds) == 0
+            unless max by (job) (raftbank_node_backup_timestamp_seconds offset 2h)
+          )
+        for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The ledger has not been backed up for over a day
+          summary: The ledger's scheduled backups have stopped
           description: If all disks were lost now, so would be every payment since the last backup.
           runbook: docs/guide/alerts.md#raftbankbackupoverdue
 
