@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftbank_api::MemberPart;
 use raftbank_ledger::{MemberKey, NodeName};
 use raftbank_proofs::Join;
 use serde_json::json;
@@ -25,6 +26,15 @@ Run it as root on a member. It writes NAME.bundle into the current directory.
 Example:
   bankctl cluster add n4=10.0.0.14")]
 pub struct AddArgs {
+    #[command(flatten)]
+    pub new: NewMember,
+    /// Add a standby that replicates the ledger but does not vote, until `bankctl member replace` or `promote`.
+    #[arg(long)]
+    pub learner: bool,
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct NewMember {
     /// The new member and its machine.
     #[arg(value_name = "NAME=ADDRESS")]
     member: Placement,
@@ -48,57 +58,66 @@ pub struct ReplaceArgs {
     #[arg(value_parser = member_name)]
     pub old: NodeName,
     #[command(flatten)]
-    pub new: AddArgs,
+    pub new: NewMember,
 }
 
 fn member_name(text: &str) -> Result<NodeName, String> {
     NodeName::parse(text).map_err(|error| format!("expected a member's name: {error}"))
 }
 
-pub async fn run(context: &Context, old: Option<NodeName>, args: AddArgs) -> Result<(), Failure> {
+pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, learner: bool) -> Result<(), Failure> {
     let (node, Placement { name, address }) = (&context.node, &args.member);
     let path = PathBuf::from(format!("{name}.bundle"));
     // First, because a membership change cannot be undone.
     let file = NewFile::reserve(&path)?;
     let status = membership::leader_status(node).await?;
+    let predecessor = old.as_ref().and_then(|old| membership::member(&status, old));
+    let votes = !learner && predecessor.is_none_or(|old| old.part != MemberPart::Learner);
+    if let Some(old) = old.as_ref().filter(|_| predecessor.is_none()) {
+        return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
+            .hint(format!("if it was removed already, run: bankctl cluster add {name}={address}")));
+    }
     // Adding a name again already replaces its member.
     let old = old.filter(|old| old != name);
     let is_running = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str() && other.reachable);
     let is_member = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str());
-    if let Some(old) = old.as_ref().filter(|old| !is_member(old)) {
-        return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
-            .hint(format!("if it was removed already, run: bankctl cluster add {name}={address}")));
+    let key = bundle::new_key();
+    let public = MemberKey(key.verifier().public());
+    if let Some(old) = &old {
+        membership::check_successor(&status, old, name, public, args.force)?;
     }
     let is_configured = gateway_tokens(Path::new(GATEWAY_CONFIG)).is_ok_and(|gateway| gateway.uses_cluster);
     let uses_cluster_tokens = is_configured || cluster_has_tokens(node, true).await?;
     one_machine::check_arrival(node, &args.member).await?;
     members::prepare(node, address).await?;
 
-    let key = bundle::new_key();
-    let public = MemberKey(key.verifier().public());
     let mut afterwards = Vec::new();
     match &old {
         Some(old) if is_running(old) => {
-            afterwards.push(format!("once bankctl member lists {name} as a voter: bankctl member remove {old}"));
+            let ready = if votes { "as a voter" } else { "at the current height" };
+            afterwards.push(format!("once bankctl member lists {name} {ready}: bankctl member remove {old}"));
         }
         Some(old) => {
-            membership::check_successor(&status, old, name, public, args.force)?;
             membership::remove(node, old, args.force).await?;
             note(&membership::removed_first(&status, old));
         }
         None => {}
     }
-    membership::add(node, name, public, true, args.force).await?;
+    membership::add(node, name, public, votes, args.force).await?;
     let replaces = old.as_ref().or(is_member(name).then_some(name)).map(NodeName::as_str);
     let enlisted = members::enlist(node, Arrival { member: &args.member, replaces, has_relay: false }).await;
-    let again = format!("{name} was added, but has no bundle yet: bankctl cluster add {name}={address}");
+    let flag = if votes { "" } else { " --learner" };
+    let again = format!("{name} was added, but has no bundle yet: bankctl cluster add {name}={address}{flag}");
     let (cluster, advice) = enlisted.map_err(|failure| failure.hint(again))?;
     afterwards.extend(advice);
     let (member, relays) = bundled(&cluster, &args.member);
     let text = node.invite(name.as_str()).await?;
     let secret = Join::parse(&text).map_err(|error| Failure::internal(error.to_string()))?.secret;
     let mut bundle = Bundle::new(&member, &key, &relays, &secret, &Origin::Join(text), args.lifetime);
-    afterwards.push("anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD".into());
+    afterwards.push(match votes {
+        true => "anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD".into(),
+        false => format!("when a voter fails, {name} takes over with: bankctl member replace VOTER {name}"),
+    });
     afterwards.extend(old.iter().filter(|_| bundle.shares_machine()).map(one_machine::retire_step));
     bundle.cluster_tokens = uses_cluster_tokens;
     bundle.next.clone_from(&afterwards);

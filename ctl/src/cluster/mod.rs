@@ -53,8 +53,8 @@ pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
     match args.action {
         Action::New(args) => new::run(context.out, &args),
         Action::Install(args) => install::run(context, &args).await,
-        Action::Add(args) => add::run(context, None, args).await,
-        Action::Replace(args) => add::run(context, Some(args.old), args.new).await,
+        Action::Add(args) => add::run(context, None, args.new, args.learner).await,
+        Action::Replace(args) => add::run(context, Some(args.old), args.new, false).await,
         Action::Relays(args) => relays::run(context, &args).await,
     }
 }

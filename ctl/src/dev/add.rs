@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftbank_api::MemberPart;
 use raftbank_client::NodeClient;
 use raftbank_ledger::NodeName;
-use tokio::time::sleep;
 
 use super::layout::{self, HTTP, Layout};
 use super::supervisor::ALREADY_RUNNING;
@@ -16,10 +16,8 @@ use crate::local::paths::CONTROL_SOCKET;
 use crate::membership;
 use crate::output::note;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Performs the operator's steps for adding a member, and waits until it is a voter.
-pub async fn run(dir: &Path, node: &str, by: Option<&str>, limit: Duration) -> Result<(), Failure> {
+/// Performs the operator's steps for adding a member, and waits until it has caught up.
+pub async fn run(dir: &Path, node: &str, votes: bool, by: Option<&str>, limit: Duration) -> Result<(), Failure> {
     let name = NodeName::parse(node).map_err(|error| Failure::usage("bad_name", error.to_string()))?;
     if node == HTTP {
         let message = format!("{node} is reserved for the gateway; choose another name for the node");
@@ -44,23 +42,30 @@ pub async fn run(dir: &Path, node: &str, by: Option<&str>, limit: Duration) -> R
             Err(_) => process::run(&daemon, &layout, node, &["--new-key"]).await?,
         };
         let key = membership::key(&key)?;
-        membership::add(&client, &name, key, true, false).await?;
+        membership::add(&client, &name, key, votes, false).await?;
         let file = dir.join(format!("{node}.join"));
         layout::write_private(&file, &client.invite(node).await?)?;
         process::run(&daemon, &layout, node, &["--init", "--join", &file.display().to_string()]).await?;
         let _ = std::fs::remove_file(file); // the data directory has a copy
-    } else if client.status().await?.members.iter().all(|member| member.id != node) {
+    }
+    let Some(part) = membership::member(&membership::leader_status(&client).await?, &name).map(|new| new.part) else {
         let message = format!("{node} was removed from the cluster; choose another name for the new node");
         return Err(Failure::usage("has_left", message));
+    };
+    if votes == (part == MemberPart::Learner) {
+        let role = if votes {
+            format!("a learner; bankctl member promote {node} makes it a voter")
+        } else {
+            "a voter".to_owned()
+        };
+        return Err(Failure::usage("usage", format!("{node} was already added as {role}")));
     }
     let response = control::send(&dir.join(CONTROL_SOCKET), &format!("start {node}")).await.unwrap_or_default();
     if response != "ok" && !response.contains(ALREADY_RUNNING) {
         return Err(Failure::usage("dev", response));
     }
     note(&format!("{node} is catching up"));
-    while !membership::votes(&client.status().await?, &name) {
-        sleep(POLL_INTERVAL).await;
-    }
-    note(&format!("{node} is now a voter"));
+    membership::wait_until_caught_up(&client, &name, None, &format!("{node} was added")).await?;
+    note(&format!("{node} is now a {}", if votes { "voter" } else { "learner" }));
     Ok(())
 }

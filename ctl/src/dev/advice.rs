@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raftbank_api::{Finding, injected};
+use raftbank_api::{Finding, Level, injected};
 
 use super::layout;
 use crate::local::paths::{CONTROL_SOCKET, NodePaths};
@@ -15,15 +15,27 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
     let Some(dir) = socket.parent().filter(|dir| !layout::nodes_of(dir).is_empty()) else { return };
     let is_supervised = dir.join(CONTROL_SOCKET).exists();
     let start = |name: &String| NodePaths::of_socket(&dir.join(format!("{name}.sock")), Path::new("/")).start_command();
-    let starts = Vec::from_iter(layout::stopped_processes(dir).iter().map(start));
-    let has_faults = findings.iter().any(|finding| finding.check == injected::CHECK);
+    let stopped = layout::stopped_processes(dir);
+    let has_faults = findings.iter().any(|finding| finding.check == injected::CHECK && finding.level > Level::Ok);
     for finding in findings {
         let is_backup = finding.check.starts_with("data.backup");
         if is_backup && let Some((state, _timer)) = finding.message.split_once("; raftbank-backup.timer") {
             finding.message = format!("{state}; bankctl backup DIR takes one");
         }
-        if finding.remedy.as_ref().is_some_and(|remedy| INSTALLED.iter().any(|word| remedy.contains(word))) {
-            finding.remedy = Some(if is_backup {
+        if let Some(remedy) =
+            finding.remedy.as_ref().filter(|remedy| INSTALLED.iter().any(|word| remedy.contains(word)))
+        {
+            // A stopped node that is not among the missing members has been removed.
+            let is_needed = |name: &&String| {
+                finding.check != "cluster.majority"
+                    || name.starts_with(layout::RELAY)
+                    || finding.message.contains(&format!(" {name} ("))
+            };
+            let starts = Vec::from_iter(stopped.iter().filter(is_needed).map(start));
+            let standby = remedy.find(". The standby").map_or("", |at| &remedy[at..]);
+            let advice = if finding.check == "cluster.removed" {
+                format!("stop it with bankctl dev kill {}", socket.file_stem().unwrap_or_default().display())
+            } else if is_backup {
                 "take a new one with bankctl backup DIR".to_owned()
             } else if has_faults && (starts.is_empty() || !is_supervised) {
                 "remove the injected faults first".to_owned()
@@ -33,7 +45,25 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
                 format!("see the logs in {}", dir.join("logs").display())
             } else {
                 starts.join("; ")
-            });
+            };
+            finding.remedy = Some(advice + standby);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn check_that_finds_no_injected_fault_is_not_blamed() -> std::io::Result<()> {
+        let dir = tempfile::tempdir()?;
+        std::fs::write(dir.path().join("cluster.json"), r#"{"nodes":[{"id":"n1","socket":"n1.sock"}]}"#)?;
+        let missing =
+            Finding::warning("cluster.majority", "missing: n2 (never seen)", "on their machines. The standby n4");
+        let mut findings = [missing, Finding::ok(injected::CHECK, "no injected faults")];
+        adapt(&mut findings, &dir.path().join("n1.sock"));
+        assert_eq!(findings[0].remedy.as_deref(), Some("check the terminal of each node and relay. The standby n4"));
+        Ok(())
     }
 }

@@ -64,11 +64,14 @@ Examples:
         #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
         dir: PathBuf,
     },
-    /// Add a node and wait until it is a voter
+    /// Add a node and wait until it has caught up
     #[command(after_help = "Example:\n  bankctl dev add n4 --dir bank")]
     Add {
         /// The new node's name.
         node: String,
+        /// Add a standby that replicates the ledger but does not vote.
+        #[arg(long)]
+        learner: bool,
         /// The directory of the running `dev up`.
         #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
         dir: PathBuf,

@@ -2,6 +2,8 @@
 //!
 //! Every step can be repeated after an interruption: it reads the current state, and continues from there.
 
+mod catch_up;
+pub mod former;
 mod signatures;
 mod view;
 
@@ -9,10 +11,13 @@ use std::time::Duration;
 
 use raftbank_api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusReply, WriteOutcome, codes};
 use raftbank_client::{NodeClient, request};
-use raftbank_ledger::{MemberChange, MemberKey, MemberKeyError, NodeName, Operation};
+use raftbank_ledger::{
+    LEARNERS_MAX, MemberChange, MemberKey, MemberKeyError, NodeName, Operation, RequestId, VOTERS_MAX,
+};
 use raftbank_proofs::is_key;
 use tokio::time::Instant;
 
+pub use self::catch_up::wait_until_caught_up;
 use self::signatures::has_left;
 pub use self::signatures::{require_signed, wait_until_signed};
 pub use self::view::{leader_status, removed_first};
@@ -21,7 +26,7 @@ use crate::output::note;
 use crate::verbs::submit::random_id;
 
 /// The interval for polling the node's status.
-pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub const NOT_SIGNED: &str = "the change is committed, but a quorum of the previous members has not signed it yet";
 
 /// Parses a key: the line that `raftbankd --key` prints, or just its digits.
@@ -52,12 +57,32 @@ pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool
     change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await.map(drop)
 }
 
-/// Whether the member with this name is a voter.
-pub fn votes(status: &StatusReply, name: &NodeName) -> bool {
-    member(status, name).is_some_and(|member| member.part == MemberPart::Voter)
+/// The names of the voters.
+pub fn voters(status: &StatusReply) -> Vec<&str> {
+    status.members.iter().filter(|member| member.part == MemberPart::Voter).map(|member| member.id.as_str()).collect()
 }
 
-/// Checks that the new member will be accepted, because the preceding removal of the old one cannot be undone.
+/// Makes a learner a voter once it has caught up, and waits until the previous voters have signed the change. Returns
+/// false if it was a voter already.
+pub async fn promote(node: &NodeClient, name: &NodeName) -> Result<bool, Failure> {
+    let status = leader_status(node).await?;
+    let learner = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
+    if learner.part != MemberPart::Voter {
+        wait_until_caught_up(node, name, Some(node.timeout()), "the promotion must wait").await?;
+    }
+    // The leader promotes a joining member by itself.
+    let height = match learner.part {
+        MemberPart::Learner => change(node, MemberChange::Promote { number: learner.number }, false).await?,
+        MemberPart::Joining | MemberPart::Voter => node.newest_height().await?,
+    };
+    if !wait_until_signed(node, height, Instant::now() + node.timeout()).await? {
+        let hint = "keep all members running, and rerun this command";
+        return Err(Failure::new(FailKind::Unknown, "change_not_signed", NOT_SIGNED.to_owned()).hint(hint));
+    }
+    Ok(learner.part != MemberPart::Voter)
+}
+
+/// Checks that a successor can be added and take over, before either step is taken.
 pub fn check_successor(
     status: &StatusReply,
     old: &NodeName,
@@ -77,11 +102,26 @@ pub fn check_successor(
         let message = format!("{name} is running with another key and would be locked out");
         return Err(Failure::new(FailKind::Refused, "member_running", message));
     }
+    if !force && member(status, name).is_some_and(|member| member.part == MemberPart::Voter && member.key != key.0) {
+        let message = format!("{name} is a voter with another key, so this would remove both {old} and {name}");
+        return Err(Failure::new(FailKind::Refused, "votes_already", message));
+    }
+    // A member that is down leaves first, and one that is running leaves last.
+    let stays = |member: &&MemberStatus| member.id != name.as_str() && (member.id != old.as_str() || member.reachable);
+    let (voters, others): (Vec<_>, Vec<_>) =
+        status.members.iter().filter(stays).partition(|member| member.part == MemberPart::Voter);
+    let needs_vote = member(status, old).is_some_and(|old| old.part != MemberPart::Learner);
+    if others.len() >= LEARNERS_MAX || needs_vote && voters.len() >= VOTERS_MAX {
+        let message = format!(
+            "there is no room for {name}: a cluster has at most {VOTERS_MAX} voters and {LEARNERS_MAX} other members"
+        );
+        return Err(Failure::new(FailKind::Refused, "too_many_members", message).hint("remove a member first"));
+    }
     Ok(())
 }
 
 /// Removes a member, and waits until the previous voters have signed the change, which may need its signature. Returns
-/// false if it was not a member.
+/// false if it was removed before.
 pub async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
     let mut status = node.status().await?;
     // The leader judges a removal when it is submitted, so it is asked only before none is. A removed node cannot ask.
@@ -89,13 +129,17 @@ pub async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<b
     if member(&status, name).is_none() && !is_own_removal {
         status = leader_status(node).await?;
     }
-    let is_member = member(&status, name).is_some();
-    let height = match is_member {
-        true => change(node, MemberChange::Remove { name: name.clone() }, force).await?,
-        false => status.height,
+    let Some(leaving) = member(&status, name) else {
+        confirm_removal(node, status.height).await?;
+        if !is_own_removal {
+            former::voted(node, &status, name).await?;
+        }
+        return Ok(false);
     };
+    let id = former::removal_id(node, leaving).await?;
+    let height = submit(node, MemberChange::Remove { name: name.clone() }, id, force).await?;
     confirm_removal(node, height).await?;
-    Ok(is_member)
+    Ok(true)
 }
 
 /// Succeeds only if a member that was removed up to this height is no longer needed.
@@ -109,15 +153,36 @@ pub async fn confirm_removal(node: &NodeClient, height: u64) -> Result<(), Failu
 
 /// Submits one change, once the previous one is signed. Returns the height of its block.
 pub async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Result<u64, Failure> {
+    submit(node, change, None, force).await
+}
+
+/// Like [`change`]. The first attempt uses `id`, if there is one.
+async fn submit(
+    node: &NodeClient,
+    change: MemberChange,
+    mut id: Option<RequestId>,
+    force: bool,
+) -> Result<u64, Failure> {
     let deadline = Instant::now() + node.timeout();
     loop {
         // A change that is submitted too early is refused, and the refusal is recorded in the chain.
         wait_until_signed(node, 0, deadline).await?;
-        let request = request(random_id(), None, Operation::Member(change.clone()))?;
+        let request = request(id.take().unwrap_or_else(random_id), None, Operation::Member(change.clone()))?;
         let written = node.change_members(&request, force).await.map_err(|error| {
             // Forcing a key on a running member that lacks it is never the remedy.
             let is_rekey = matches!(change, MemberChange::Rekey { .. });
+            let is_promotion = matches!(change, MemberChange::Promote { .. });
             let hint = match error.code.as_str() {
+                "bad_request" if is_promotion => {
+                    let message = "nothing was changed: this node or the leader is too old to promote a learner";
+                    return Failure::usage(&error.code, message)
+                        .hint("upgrade both; bankctl upgrade lists the versions");
+                }
+                "not_caught_up" => {
+                    let failure = Failure::new(FailKind::NotExecuted, &error.code, error.message);
+                    return failure.hint("check it with bankctl status, and rerun this command");
+                }
+                codes::NO_MAJORITY_LEFT if is_promotion => "bring those members back first",
                 codes::NO_MAJORITY_LEFT => {
                     "bring those members back first. --force skips this check, but if they never return, only \
                      raftbankd --refound repairs the cluster"

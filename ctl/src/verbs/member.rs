@@ -1,25 +1,21 @@
 //! `member`: lists and changes the cluster's members.
 
-use std::time::Duration;
+mod replace;
 
 use clap::{Args, Subcommand};
-use raftbank_api::{FailKind, MemberPart, MemberStatus};
 use raftbank_client::bodies::MembersBody;
 use raftbank_ledger::{MemberChange, MemberKey, NodeName};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::cluster::before_removal;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::membership::{
-    NOT_SIGNED, POLL_INTERVAL, add, change, check_successor, confirm_removal, key, leader_status, member, remove,
-    removed_first, wait_until_signed,
-};
+use crate::membership::{NOT_SIGNED, add, change, key, leader_status, member, promote, remove, wait_until_signed};
 use crate::output::{note, table};
 
-/// The interval between progress lines for a new member.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+const UPDATE_KEYS: &str =
+    "anyone who verifies receipts or backups must update their keys file: bankctl keys --since OLD > NEW";
 
 /// `member`.
 #[derive(Clone, Debug, Args)]
@@ -31,6 +27,7 @@ Examples:
   bankctl member
   (umask 077; bankctl member add n4 KEY > n4.join)      # then on n4: raftbankd --init --join FILE
   bankctl member remove n2
+  bankctl member replace n2 standby                     # a learner takes over
   (umask 077; bankctl member replace n2 n4 KEY > n4.join)")]
 pub struct MemberArgs {
     #[command(subcommand)]
@@ -52,6 +49,11 @@ enum MemberAction {
         #[command(flatten)]
         force: Force,
     },
+    /// Make a learner a voter
+    Promote {
+        /// The learner's name.
+        name: String,
+    },
     /// Remove a member
     Remove {
         /// The member's name.
@@ -59,12 +61,14 @@ enum MemberAction {
         #[command(flatten)]
         force: Force,
     },
-    /// Replace a member: print the new one's join file and wait for it to catch up
+    /// Replace a member with a learner, or with a new member whose join file it prints
     Replace {
         /// The member to remove.
         old: String,
-        #[command(flatten)]
-        new: NamedKey,
+        /// Its successor, which gets the same role.
+        name: String,
+        /// The successor's public key (64 hexadecimal digits), unless it is a member already.
+        key: Option<String>,
         #[command(flatten)]
         force: Force,
     },
@@ -119,15 +123,24 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
             let was_member = remove(&context.node, &name, force.force).await?;
             let text = match was_member {
                 true => format!("{name} was removed; stop it on its machine"),
-                false => format!("{name} is not a member"),
+                false => format!("{name} is not a member any more"),
             };
             done(context, &text);
             relay_advice.iter().for_each(|advice| note(advice));
             Ok(())
         }
-        MemberAction::Replace { old, new, force } => {
-            let (name, key) = new.read()?;
-            replace(context, &self::name(&old)?, &name, key, force.force).await
+        MemberAction::Promote { name: text } => {
+            let name = name(&text)?;
+            let text = match promote(&context.node, &name).await? {
+                true => format!("{name} is now a voter; {UPDATE_KEYS}"),
+                false => format!("{name} is a voter already"),
+            };
+            done(context, &text);
+            Ok(())
+        }
+        MemberAction::Replace { old, name: new, key: text, force } => {
+            let key = text.as_deref().map(key).transpose()?;
+            replace::run(context, &name(&old)?, &name(&new)?, key, force.force).await
         }
         MemberAction::Rekey { new, force } => {
             let (name, key) = new.read()?;
@@ -147,8 +160,7 @@ async fn rekey(context: &Context, name: &NodeName, key: MemberKey, force: bool) 
     if matches!(wait_until_signed(node, height, Instant::now() + node.timeout()).await, Ok(false)) {
         note(&format!("{NOT_SIGNED}; backups fail until it has. Run bankctl doctor for the repair"));
     }
-    let advice = "anyone who verifies receipts or backups must update their keys file: bankctl keys --since OLD > NEW";
-    done(context, &format!("{name} now has this key; {advice}"));
+    done(context, &format!("{name} now has this key; {UPDATE_KEYS}"));
     Ok(())
 }
 
@@ -179,78 +191,5 @@ async fn invite(context: &Context, name: &NodeName) -> Result<(), Failure> {
         "on the new member, run raftbankd --init --join FILE and start the node; track its progress with bankctl \
          member",
     );
-    Ok(())
-}
-
-/// Replaces a member. If the old one is running, it stays until the new one is a voter.
-async fn replace(
-    context: &Context,
-    old: &NodeName,
-    name: &NodeName,
-    key: MemberKey,
-    force: bool,
-) -> Result<(), Failure> {
-    let status = leader_status(&context.node).await?;
-    let has_key = |member: &&MemberStatus| member.key == key.0;
-    if old == name {
-        // Adding a name again replaces its member, so a removal would remove the new one.
-        if member(&status, name).filter(has_key).is_some_and(|member| member.reachable) {
-            note(&format!("{name} is already running with this key"));
-            return Ok(());
-        }
-        add(&context.node, name, key, true, force).await?;
-        return invite(context, name).await;
-    }
-    let is_running = member(&status, old).map(|old| old.reachable);
-    match is_running {
-        Some(false) => {
-            check_successor(&status, old, name, key, force)?;
-            remove(&context.node, old, force).await?;
-            note(&removed_first(&status, old));
-        }
-        Some(true) => {}
-        None => {
-            // An earlier run may have ended before the removal was signed.
-            confirm_removal(&context.node, status.height).await?;
-            note(&format!("{old} is not a member, so there is nothing to remove"));
-        }
-    }
-    let has_joined = |member: &MemberStatus| member.part == MemberPart::Voter || member.reachable;
-    if !member(&status, name).filter(has_key).is_some_and(has_joined) {
-        // One that has joined and is just starting must not be added again: that would lock it out.
-        if !member(&status, name).filter(has_key).is_some_and(|member| member.part == MemberPart::Joining) {
-            add(&context.node, name, key, true, force).await?;
-        }
-        invite(context, name).await?;
-    }
-    if is_running != Some(true) {
-        return Ok(());
-    }
-    let (deadline, mut reported) = (Instant::now() + context.node.timeout(), Instant::now());
-    loop {
-        let status = leader_status(&context.node).await?;
-        let new = member(&status, name).filter(has_key);
-        if new.is_some_and(|new| new.part == MemberPart::Voter) {
-            break;
-        }
-        let height = new.map_or(0, |new| new.height);
-        if Instant::now() >= deadline {
-            let what = format!(
-                "{old} remains a member until {name} is a voter; {name} is at block {height} of {}",
-                status.height
-            );
-            let hint = "rerun this command later, or wait longer with --timeout 10m";
-            return Err(Failure::new(FailKind::NotExecuted, "not_caught_up", what).hint(hint));
-        }
-        if reported.elapsed() >= PROGRESS_INTERVAL {
-            reported = Instant::now();
-            note(&format!("{name} is at block {height} of {}", status.height));
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    let relay_advice = before_removal(&context.node, old.as_str()).await?;
-    remove(&context.node, old, force).await?;
-    note(&format!("{name} is now a voter and {old} was removed; stop {old} on its machine"));
-    relay_advice.iter().for_each(|advice| note(advice));
     Ok(())
 }

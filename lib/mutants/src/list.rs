@@ -340,6 +340,14 @@ mutants! {
     ReseedsOnlyWithoutLinks "reseeds-only-without-links"
         "A reverted machine reuses its nonces, because the link to its own relay has survived."
 
+    // Recovery.
+    PromotedWithoutSignature "promoted-without-signature"
+        "A learner that has just died becomes a voter, and the cluster tolerates one failure less."
+    RepairNotAnchored "repair-not-anchored"
+        "A range is rewritten with blocks that do not lead into the rest of the log."
+    LastCopyDeleted "last-copy-deleted"
+        "A rebuild deletes index files although the log's copy of their blocks is damaged."
+
     // Conditional writes.
     ConditionIgnored "condition-ignored"
         "The leader executes a write with a revoked token."

@@ -59,10 +59,11 @@ bankctl blocks: from to limit
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat restore
 bankctl cluster install n1.bundle --restore copy: nat to keys
-bankctl cluster add n9=a: force expires-in
+bankctl cluster add n9=a: learner force expires-in
 bankctl cluster replace n8 n9=a: force expires-in
 bankctl cluster relays 127.0.0.1: force
 bankctl member add n9 KEY: learner force
+bankctl member promote n9:
 bankctl member remove n9: force
 bankctl member replace n8 n9 KEY: force
 bankctl member rekey n9 KEY: force
@@ -74,6 +75,7 @@ bankctl verify --export chain --checkpoint note: keys
 bankctl verify --data-dir data --checkpoint note: keys
 bankctl backup copy --local:
 bankctl backup copy --rotate 30d: keep state
+bankctl backup prune copy --keep 1:
 bankctl backup verify copy: keys record
 bankctl restore copy --config node.toml: to keys dry-run
 bankctl import chain --config node.toml:
@@ -97,14 +99,14 @@ bankctl dev up --no-http: nodes relays dir asset accounts engine time-zone level
 bankctl dev init: nodes relays dir asset accounts engine time-zone level listen token no-http slow
 bankctl dev down: dir
 bankctl dev health: dir
-bankctl dev add n4: dir
+bankctl dev add n4: learner dir
 bankctl dev kill n1: dir
 bankctl dev start n1: dir
 bankctl dev messages: between all for dir
 bankctl demo: keep engine
 bankctl bench: mode clients ~batch accounts rate seconds skew yes
 bankctl bench --mode batch: clients batch accounts rate seconds skew yes
-raftbankd: check-config new-key key init rejoin verify import restore migrate refound dump
+raftbankd: check-config new-key key init rejoin verify import restore migrate refound repair dump
 raftbankd --check-config:
 raftbankd --new-key:
 raftbankd --key:
@@ -116,6 +118,7 @@ raftbankd --restore copy: to-height to-time-ms keys dry-run output
 raftbankd --restore copy --to-height 1: keys dry-run output
 raftbankd --migrate old: inspect checkpoint output
 raftbankd --refound:
+raftbankd --repair:
 raftbankd --dump data:
 raftbank-relayd --check-config:
 raftbank-relayd --new-secret:

@@ -3,6 +3,7 @@
 mod key_rotation;
 mod leaders_view;
 mod signing;
+mod standby;
 
 use std::fs;
 use std::process::Command;

@@ -163,6 +163,9 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::ConditionCheckedEarly => {
             vec![Named("node", "new_leader_applies_a_setting_before_it_checks_a_condition")]
         }
+        Mutant::PromotedWithoutSignature => vec![Named("node", "learner_that_has_just_died_is_not_promoted")],
+        Mutant::RepairNotAnchored => vec![Named("store", "index_that_does_not_lead_into_the_log_repairs_nothing")],
+        Mutant::LastCopyDeleted => vec![Named("store", "rebuild_deletes_no_index_file_while_a_range_is_damaged")],
         Mutant::FinalizeTooEarly => vec![Named("node", "finalize_waits_for_the_last_member")],
         Mutant::LevelNotAnnounced => vec![Named("node", "binary_below_the_level_is_excluded_and_both_sides_report_it")],
         Mutant::ReplaySkipped | Mutant::SyncDoesNothing => {

@@ -71,6 +71,7 @@ crate::kernel::counts! {
     clones_with_history: "forks: clones with their own history",
     root_reads: "forks: old roots read",
     added: "members added",
+    learners_promoted: "learners promoted",
     removed: "members removed",
     rekeyed: "members with new keys",
     upgraded: "binaries upgraded",

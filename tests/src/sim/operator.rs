@@ -1,5 +1,5 @@
-//! The simulated operator. It replaces lost machines, and in some runs adds and removes members and rotates their keys.
-//! Like `bankctl`, it retries a change until its outcome is known.
+//! The simulated operator. It replaces lost machines, and in some runs adds, promotes and removes members and rotates
+//! their keys. Like `bankctl`, it retries a change until its outcome is known.
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_consensus::NodeId;
@@ -177,6 +177,7 @@ impl World {
                 let delay_us = self.kernel.rng.range(1_000, 1_000_000);
                 left.into_iter().for_each(|id| self.later(delay_us, Event::Retire(id)));
             }
+            MemberChange::Promote { .. } => self.counts.learners_promoted += 1,
             _ => self.counts.rekeyed += 1,
         }
     }
@@ -185,6 +186,7 @@ impl World {
         let members = self.observer.members.clone();
         let is_gone = |number: u16| self.machines.get(NodeId(number).position()).is_some_and(|machine| machine.gone);
         let lost = members.iter().find(|(number, _)| is_gone(*number));
+        let learner = members.iter().find(|(_, member)| member.role == MemberRole::Learner);
         let new_key = self.operator.next_id + 1_000;
         let (change, key) = if let Some((number, member)) = lost {
             // The key may have survived the loss of the disk.
@@ -192,6 +194,8 @@ impl World {
             let key = old.filter(|_| self.kernel.rng.chance(500)).unwrap_or(new_key);
             let votes = member.role != MemberRole::Learner;
             (MemberChange::Add { name: member.name.clone(), key: public(key), votes }, key)
+        } else if let Some((number, _)) = learner.filter(|_| self.faults.is_some() && self.kernel.rng.chance(700)) {
+            (MemberChange::Promote { number }, 0)
         } else if self.faults.is_some() && self.operator.is_restless && !self.is_impaired() {
             let names: Vec<&NodeName> = members.iter().map(|(_, member)| &member.name).collect();
             let place = self.kernel.rng.below(names.len() as u64) as usize;
@@ -210,6 +214,10 @@ impl World {
                     self.process_gone(NodeId(number));
                     self.later(1_000, Event::Start(NodeId(number)));
                     (MemberChange::Rekey { name: chosen, key: public(new_key) }, new_key)
+                }
+                3 | 4 if learner.is_none() && names.len() < VOTERS_MAX && self.machines.len() < MACHINES_MAX => {
+                    let name = name(self.machines.len() as u64 + 1);
+                    (MemberChange::Add { name, key: public(new_key), votes: false }, new_key)
                 }
                 _ => return None,
             }

@@ -21,9 +21,17 @@ const LIKELY_SEEDS: [u64; 3] = [30, 43, 122];
 fn seeds_hold_every_rule_and_see_every_fault() {
     // Even the short form must reach every situation of a pipeline, and every step of a wallet.
     let is_required = |event: &str| {
-        ["pipeline: ", "wallets: ", "settings: ", "forks: ", "upgrades finalized", "movement receipts"]
-            .iter()
-            .any(|start| event.starts_with(start))
+        [
+            "pipeline: ",
+            "wallets: ",
+            "settings: ",
+            "forks: ",
+            "upgrades finalized",
+            "learners promoted",
+            "movement receipts",
+        ]
+        .iter()
+        .any(|start| event.starts_with(start))
     };
     assert_seeds_hold::<World>(200, &RARE, is_required, &LIKELY_SEEDS);
 }

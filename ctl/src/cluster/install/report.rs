@@ -37,13 +37,17 @@ pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, F
     let plan = &plans[0];
     let bundle = plan.bundle;
     let names: Vec<&str> = plans.iter().map(|plan| plan.bundle.node.as_str()).collect();
-    let all_vote = |status: &StatusReply| plans.iter().all(|plan| membership::votes(status, &plan.bundle.node));
+    let part =
+        |status: &StatusReply, plan: &Plan<'_>| membership::member(status, &plan.bundle.node).map(|own| own.part);
+    let have_joined = |status: &StatusReply| {
+        plans.iter().all(|plan| part(status, plan).is_some_and(|part| part != MemberPart::Joining))
+    };
     let node = NodeClient::of_any(vec![plan.node_socket.clone()], STATUS_TIMEOUT);
     let deadline = Instant::now() + SETTLE_WAIT;
     let status = loop {
         let status = node.status().await?;
         let have_met = status.members.iter().all(|other| other.reachable || !names.contains(&other.id.as_str()));
-        let is_serving = status.leader.is_some() && all_vote(&status);
+        let is_serving = status.leader.is_some() && have_joined(&status);
         let awaits_other_machines = !has_quorum(&status) && !bundle.joins;
         let is_settled = have_met && (is_serving || awaits_other_machines);
         if is_settled || Instant::now() >= deadline {
@@ -55,9 +59,12 @@ pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, F
     let installed = format!("{} {} installed", names.join(", "), if names.len() == 1 { "is" } else { "are" });
     let missing: Vec<&str> = status.members.iter().filter(|other| !other.reachable).map(|other| &*other.id).collect();
     let summary = match &status.leader {
-        _ if !all_vote(&status) => {
-            next.push("follow it with: bankctl member".to_owned());
+        _ if !have_joined(&status) => {
+            next.push("follow it with: bankctl status".to_owned());
             format!("{installed}. A new member becomes a voter once it has copied the ledger.")
+        }
+        _ if part(&status, plan) == Some(MemberPart::Learner) => {
+            format!("{installed} as a learner, which copies the ledger and does not vote.")
         }
         Some(leader) => format!("{installed}. The cluster is serving, and {leader} is its leader."),
         None => format!("{installed}. The cluster serves once a quorum of its members is connected."),

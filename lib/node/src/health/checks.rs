@@ -1,8 +1,10 @@
 //! The health checks, in order of cause before effect.
 
+use raftbank_api::catch_up::{CatchUp, Sample};
 use raftbank_api::relay_problem::{IF_REMOVED, RelayProblem, is_delisted};
 use raftbank_api::{Finding, RelayConnection};
 use raftbank_consensus::{NodeId, Status};
+use raftbank_ledger::MemberRole;
 
 use crate::health::clocks::format_duration;
 use crate::message::DropReason;
@@ -14,6 +16,8 @@ use crate::service::ServiceState;
 
 /// The shortest grace period before a finding is reported, however short the election timeout is.
 const GRACE_MS_MIN: u64 = 1_000;
+/// One large block, which arrives through two relays, takes 17 seconds at 1 Mbit/s.
+const JOIN_PATIENCE_MS: u64 = 30_000;
 
 impl Node {
     /// Returns the current findings, causes first.
@@ -234,12 +238,13 @@ impl Node {
             }
             None => format!("{} (never seen)", self.cx.name(*id)),
         };
+        let takeover = missing.iter().find(|id| self.cx.is_voter(**id)).and_then(|id| self.takeover_advice(*id));
         let missing: Vec<String> = missing.iter().map(describe).collect();
         let missing = missing.join(", ");
         let remedy = "run bankctl doctor on their machines";
         if voters_reachable * 2 > voters {
             let message = format!("{reachable} of {all} members are reachable; missing: {missing}");
-            return Some(Finding::warning(check, message, remedy));
+            return Some(Finding::warning(check, message, remedy.to_owned() + &takeover.unwrap_or_default()));
         }
         let message = format!(
             "the cluster is stalled or is running without this node: {voters_reachable} of {voters} voters are \
@@ -288,7 +293,7 @@ impl Node {
     }
 
     /// Reports that this node has not reached a height that others had a while ago.
-    fn behind(&self) -> Option<Finding> {
+    fn behind(&mut self) -> Option<Finding> {
         let check = "cluster.behind";
         let height = self.chain.height();
         let (who, highest) = self.highest()?;
@@ -296,20 +301,29 @@ impl Node {
             return None;
         }
         let message = format!("this node is at block {height} and {} at {highest}", self.cx.name(who));
-        let is_stalled = self.cx.now_ms().saturating_sub(self.health.applied.1) >= self.grace_ms();
-        Some(match is_stalled {
+        let patience_ms = self.grace_ms().max(if self.is_non_voter() { JOIN_PATIENCE_MS } else { 0 });
+        let now = Sample { time_ms: self.cx.now_ms(), height, target: highest };
+        let catch_up = self.health.catch_up.get_or_insert(CatchUp::new(now));
+        catch_up.observe(now);
+        Some(match catch_up.is_stalled(now.time_ms, patience_ms) {
             true => Finding::problem(
                 check,
                 format!("{message}: it is stalled"),
                 "it needs a reachable leader and a disk that keeps up: run bankctl doctor",
             ),
-            false => Finding::note(check, format!("{message}: it is catching up")),
+            false => Finding::note(check, format!("{message}: it is {}", catch_up.describe())),
         })
     }
 
     /// Returns the reachable peer with the greatest height.
     fn highest(&self) -> Option<(NodeId, u64)> {
-        self.peers.reachable(&self.cx).map(|(id, peer)| (id, peer.height)).max_by_key(|(_, height)| *height)
+        // On a new member's slow link, the signs of life of its peers wait behind the blocks.
+        let peers = self.peers.all().filter(|(id, _)| self.is_non_voter() || self.peers.is_reachable(*id, &self.cx));
+        peers.map(|(id, peer)| (id, peer.height)).max_by_key(|(_, height)| *height)
+    }
+
+    fn is_non_voter(&self) -> bool {
+        self.cx.members().get(self.cx.id().0).is_some_and(|member| member.role != MemberRole::Voter)
     }
 
     pub(crate) fn join_names(&self, ids: impl IntoIterator<Item = NodeId>) -> String {

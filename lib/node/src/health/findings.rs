@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::catch_up::CatchUp;
 use raftbank_api::{Finding, Level};
 
 use crate::context::Context;
@@ -18,6 +19,8 @@ pub(crate) struct Health {
     pub(super) applied: (u64, u64),
     /// The greatest height among the peers when this node was last caught up.
     pub(super) target_height: u64,
+    /// Its progress while it is behind.
+    pub(super) catch_up: Option<CatchUp>,
     /// The height of an unsigned membership change, and since when it has been seen under a leader.
     pub(super) unsigned: Option<(u64, u64)>,
     /// Indexed by the name of the check.
@@ -56,6 +59,7 @@ impl Health {
 
     pub(super) fn caught_up(&mut self, height: u64) {
         self.target_height = height;
+        self.catch_up = None;
     }
 
     /// Replaces the findings, and logs those that have begun or ended.

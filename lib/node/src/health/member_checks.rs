@@ -3,6 +3,7 @@
 use raftbank_api::Finding;
 use raftbank_api::relay_problem::is_delisted;
 use raftbank_consensus::NodeId;
+use raftbank_ledger::MemberRole;
 
 use crate::node::Node;
 use crate::peers::table::Peer;
@@ -28,6 +29,13 @@ impl Node {
         let remedy = "stop it with systemctl disable --now and its unit name, or re-add it by running bankctl member \
                       add on a member";
         Some(Finding::problem("cluster.removed", message, remedy))
+    }
+
+    /// A further sentence for the remedy, if a learner could replace this voter.
+    pub(super) fn takeover_advice(&self, voter: NodeId) -> Option<String> {
+        let mut learners = self.cx.members().iter().filter(|(_, member)| member.role == MemberRole::Learner);
+        let (_, standby) = learners.find(|(number, _)| self.peers.is_reachable(NodeId(*number), &self.cx))?;
+        Some(format!(". The standby can take over: bankctl member replace {} {}", self.cx.name(voter), standby.name))
     }
 
     /// Reports that the member list names a key for this node that its key file lacked at startup.

@@ -77,13 +77,30 @@ impl Node {
 
     /// Returns the promotion of a new member that has caught up.
     fn promotion(&self) -> Option<MemberChange> {
-        let engine = self.engine.status();
-        let has_caught_up =
-            |id: NodeId| engine.peers.iter().any(|peer| peer.id == id && peer.active && is_caught_up(peer, &engine));
         let mut joining = self.chain.state().members().iter().filter(|(_, member)| member.role == MemberRole::Joining);
-        let (number, _) = joining.find(|(number, _)| has_caught_up(NodeId(*number)))?;
+        let (number, _) = joining.find(|(number, _)| self.has_caught_up(NodeId(*number)))?;
         let change = MemberChange::Promote { number };
         self.membership_refusal(&change).is_none().then_some(change)
+    }
+
+    fn has_caught_up(&self, id: NodeId) -> bool {
+        let engine = self.engine.status();
+        engine.peers.iter().any(|peer| peer.id == id && peer.active && is_caught_up(peer, &engine))
+    }
+
+    /// Refuses to promote a member that could not take part at once. It would raise the quorum without helping to reach it.
+    pub(crate) fn promotion_refusal(
+        &self,
+        change: &MemberChange,
+        is_ready: impl Fn(NodeId) -> bool,
+    ) -> Option<ApiError> {
+        let MemberChange::Promote { number } = *change else { return None };
+        let member = self.chain.state().members().get(number).filter(|member| member.role != MemberRole::Voter)?;
+        if rules::may_promote(self.has_caught_up(NodeId(number)), is_ready(NodeId(number))) {
+            return None;
+        }
+        let message = format!("{} was not promoted, because it is down, cut off or behind", member.name);
+        Some(ApiError::new(FailKind::Refused, "not_caught_up", message))
     }
 
     /// Returns a request's membership change, if the leader must check it. Recording signatures is always safe.

@@ -77,7 +77,8 @@ impl Node {
         let is_ready = |id: NodeId| {
             id == self.cx.id() || rules::can_sign(self.peers.is_reachable(id, &self.cx), check.confirmed.contains(&id))
         };
-        let Some(error) = self.quorum_refusal(change, is_ready) else { return Some(Ok(())) };
+        let refusal = self.promotion_refusal(change, is_ready).or_else(|| self.quorum_refusal(change, is_ready));
+        let Some(error) = refusal else { return Some(Ok(())) };
         // The client must get the verdict before its deadline.
         let available_ms = self.tracker.get(check.ticket)?.deadline_ms.saturating_sub(check.since_ms);
         let timeout_ms = survey_timeout_ms(&self.cx).min(available_ms * 2 / 3);
@@ -90,9 +91,11 @@ impl Node {
             return;
         }
         check.challenged_ms = Some(self.cx.now_ms());
+        let change = self.unforced_change(check.ticket).cloned();
         for (number, member) in self.chain.state().members().iter() {
             let id = NodeId(number);
-            let is_awaited = member.role != MemberRole::Learner && !check.confirmed.contains(&id);
+            let is_promoted = change == Some(MemberChange::Promote { number });
+            let is_awaited = (member.role != MemberRole::Learner || is_promoted) && !check.confirmed.contains(&id);
             let Some(peer) = self.peers.get(id).filter(|_| is_awaited) else { continue };
             // A member that has restarted remembers no root from before that.
             let height = peer.height.clamp(check.height, self.chain.height());

@@ -70,7 +70,10 @@ impl ParsedRequest {
                         ));
                     }
                     Operation::Member(
-                        MemberChange::Add { .. } | MemberChange::Rekey { .. } | MemberChange::Remove { .. },
+                        MemberChange::Add { .. }
+                        | MemberChange::Promote { .. }
+                        | MemberChange::Rekey { .. }
+                        | MemberChange::Remove { .. },
                     ) => {}
                     _ => {
                         return Err(usage("bad_request", &"this membership change cannot be requested by an operator"));

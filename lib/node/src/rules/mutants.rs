@@ -161,6 +161,10 @@ pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {
     plain::can_sign(is_reachable, has_just_signed || mutant!(SignersNotAsked))
 }
 
+pub fn may_promote(has_caught_up: bool, can_sign: bool) -> bool {
+    plain::may_promote(has_caught_up, can_sign || mutant!(PromotedWithoutSignature))
+}
+
 pub fn is_signable(voters: usize, unable: usize) -> bool {
     plain::is_signable(voters, unable) || mutant!(PreviousQuorumIgnored)
 }

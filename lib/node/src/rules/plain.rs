@@ -194,6 +194,11 @@ pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {
     is_reachable && has_just_signed
 }
 
+/// A member becomes a voter only if it has the leader's log, and has just signed its head.
+pub fn may_promote(has_caught_up: bool, can_sign: bool) -> bool {
+    has_caught_up && can_sign
+}
+
 /// A change is proposed only if a quorum of the voters before it can sign it.
 pub fn is_signable(voters: usize, unable: usize) -> bool {
     2 * unable < voters

@@ -67,6 +67,36 @@ fn new_member_catches_up_and_counts_for_the_quorum() {
     }
 }
 
+fn with_learner() -> (Cluster, usize, usize) {
+    let (mut cluster, leader) = Cluster::with_leader(3);
+    let learner = MemberChange::Add { name: name(3), key: key(3), votes: false };
+    assert!(is_committed(&cluster.change_members(leader, "add", learner, false)));
+    let learner = cluster.join(3, leader);
+    cluster.run_ms(1_000);
+    (cluster, leader, learner)
+}
+
+#[test]
+fn learner_takes_the_place_of_a_dead_voter() {
+    let (mut cluster, leader, learner) = with_learner();
+    let dead = (leader + 1) % 3;
+    cluster.isolate(dead);
+    assert!(is_committed(&cluster.change_members(learner, "promote", MemberChange::Promote { number: 4 }, false)));
+    assert!(is_committed(&cluster.change_members(leader, "remove", remove(dead), false)));
+    assert_eq!(members(&cluster, leader).unsigned(), None);
+    cluster.isolate((leader + 2) % 3);
+    assert!(is_committed(&cluster.execute(learner, "paid", credit("alice", 1))));
+}
+
+#[test]
+fn learner_that_has_just_died_is_not_promoted() {
+    let (mut cluster, leader, learner) = with_learner();
+    cluster.isolate(learner);
+    let reply = cluster.change_members(leader, "promote", MemberChange::Promote { number: 4 }, false);
+    assert_eq!(refusal_code(&reply), "not_caught_up");
+    assert_eq!(roles(&mut cluster, leader)[3].2, MemberPart::Learner);
+}
+
 #[test]
 fn learner_is_not_promoted_and_counts_for_nothing() {
     let (mut cluster, leader) = Cluster::with_leader(3);
@@ -175,7 +205,8 @@ fn changes_are_sequential_and_limited_to_what_operators_may_request() {
     let b = (leader + 2) % 5;
     assert!(is_committed(&cluster.change_members(leader, "one", remove(a), false)));
     assert!(is_committed(&cluster.change_members(leader, "two", remove(b), false)), "the first is signed by then");
-    for change in [MemberChange::Promote { number: 4 }, MemberChange::Signed { note: "n".into() }] {
+    let refound = MemberChange::Refound { number: 4, identity: raftbank_ledger::Hash([7; 32]) };
+    for change in [refound, MemberChange::Signed { note: "n".into() }] {
         let reply = cluster.change_members(leader, "no", change, true);
         assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Usage, .. })), "{reply:?}");
     }

@@ -1,0 +1,68 @@
+//! Waits for a new member, and shows its progress.
+
+use std::time::Duration;
+
+use raftbank_api::catch_up::{CatchUp, Sample};
+use raftbank_api::{FailKind, MemberPart};
+use raftbank_client::NodeClient;
+use raftbank_ledger::NodeName;
+use tokio::time::{Instant, sleep};
+
+use super::{POLL_INTERVAL, former, leader_status, member};
+use crate::failure::Failure;
+use crate::output::note;
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// Like the node, this allows for a slow link.
+const PATIENCE_MS: u64 = 30_000;
+/// The leader learns a member's height only now and then, so it is compared with the leader's own of this long ago.
+const REPORT_DELAY: Duration = Duration::from_secs(2);
+
+/// Waits until a joining member votes, or a learner has the leader's blocks. It fails after `limit`, or without one
+/// when the member has stalled. `consequence` begins that error.
+pub async fn wait_until_caught_up(
+    node: &NodeClient,
+    name: &NodeName,
+    limit: Option<Duration>,
+    consequence: &str,
+) -> Result<(), Failure> {
+    let begun = Instant::now();
+    let mut reported = begun;
+    let mut goal = None;
+    let mut catch_up = None;
+    loop {
+        let status = leader_status(node).await?;
+        let new = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
+        goal.take_if(|(since, _): &mut (Instant, u64)| since.elapsed() >= REPORT_DELAY.max(node.timeout() / 3));
+        let (_, goal_height) = *goal.get_or_insert((Instant::now(), status.height));
+        let is_ready = new.part == MemberPart::Learner && new.height >= goal_height;
+        if new.reachable && (new.part == MemberPart::Voter || is_ready) {
+            return Ok(());
+        }
+        let time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let now = Sample { time_ms, height: new.height, target: status.height };
+        let catch_up = catch_up.get_or_insert(CatchUp::new(now));
+        catch_up.observe(now);
+        let is_stalled = catch_up.is_stalled(time_ms, PATIENCE_MS);
+        let state = match (new.reachable, is_stalled) {
+            (false, _) => "unreachable".to_owned(),
+            (true, true) => "stalled".to_owned(),
+            (true, false) => catch_up.describe(),
+        };
+        let progress = format!("{name} is at block {} of {}, and {state}", new.height, status.height);
+        if limit.map_or(is_stalled && begun.elapsed() >= node.timeout(), |limit| begun.elapsed() >= limit) {
+            let hint = match new.reachable {
+                true => "rerun this command later, or wait longer with --timeout 10m".to_owned(),
+                false => format!("start {name}, and rerun this command"),
+            };
+            return Err(
+                Failure::new(FailKind::NotExecuted, "not_caught_up", format!("{consequence}: {progress}")).hint(hint)
+            );
+        }
+        if reported.elapsed() >= PROGRESS_INTERVAL {
+            reported = Instant::now();
+            note(&progress);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
