@@ -13,6 +13,7 @@ export TARGET=${CARGO_TARGET_DIR:-$PWD/target}
 export TOOLS=$TARGET/tools
 export PATH=$PATH:$TOOLS/cargo-deny/bin:$TOOLS/schemathesis/bin
 LOGS=$TARGET/ci/$(basename "$0")
+export LOGS
 # A hung step must leave time for the others and for the summary.
 STEP_TIMEOUT_S=${STEP_TIMEOUT_S:-1800}
 
