@@ -1,5 +1,5 @@
 //! The scrub: a throttled, periodic read of all sealed files, whose contents a start does not check. Its thread also
-//! [repairs](super::repair) and compresses sealed ranges at the same rate, and watches the free space.
+//! repairs and compresses sealed ranges at the same rate, and watches the free space.
 //!
 //! The last result is kept in the file `scrub` (finish time in Unix milliseconds, bytes, corrupt snapshots), so a
 //! restart does not repeat it. An unfinished scrub keeps its place in `scrub-position` (record, height, bytes).
