@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::path::Path;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Error, FromArgMatches};
@@ -32,6 +33,9 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
     // Only the help needs the grouped list of commands, which is costly to build.
     let matches = raftbank_args::matches(Args::command(), &words, is_new_name);
     let mut matches = matches
+        .or_else(|error| {
+            raftbank_args::matches(Args::command(), &with_prune_directory(&words).ok_or(error)?, is_new_name)
+        })
         .or_else(|_| raftbank_args::matches(command(), &words, is_new_name))
         .map_err(|error| advise(error, &words))?;
     // Counted first, because `authors` builds and parses the whole command a second time.
@@ -48,6 +52,14 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
         args.options.output = Format::Json;
     }
     Ok(args)
+}
+
+/// Before `prune` was a subcommand, `backup prune` wrote into an existing directory of that name. Returns the words that
+/// still do so.
+fn with_prune_directory(words: &[OsString]) -> Option<Vec<OsString>> {
+    let at = words.iter().position(|word| word == "prune")?;
+    let is_directory = words[..at].iter().any(|word| word == "backup") && Path::new("prune").is_dir();
+    is_directory.then(|| [&words[..at], &["prune/".into()], &words[at + 1..]].concat())
 }
 
 /// What to type instead of a word that is not a command.

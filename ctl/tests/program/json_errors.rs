@@ -93,3 +93,15 @@ fn shell_errors_are_json() {
     assert_eq!(output.status.code(), Some(0));
     assert_eq!(codes(&output), ["usage"; 7], "{output:?}");
 }
+
+#[test]
+fn existing_directory_named_prune_is_still_a_backup_destination() {
+    let dir = tempfile::tempdir().unwrap();
+    let exit_code = || {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_bankctl"));
+        command.args(["--socket", "absent", "backup", "prune"]).current_dir(&dir).output().unwrap().status.code()
+    };
+    assert_eq!(exit_code(), Some(2), "the subcommand lacks its arguments");
+    std::fs::create_dir(dir.path().join("prune")).unwrap();
+    assert_eq!(exit_code(), Some(4), "the backup looks for a node");
+}
