@@ -91,6 +91,12 @@ fn cargo_build(dir: &Path) -> Result<()> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     let build: &[&str] = if dir.ends_with("release") { &["build", "--release"] } else { &["dev-build"] };
     command.current_dir(workspace()).args(build).args(["--quiet", "--target-dir"]).arg(target_dir()?);
+    // `cargo test` sets these for the test's package. A build script that watches them would rerun, now and next time.
+    for (name, _) in std::env::vars_os() {
+        if ["CARGO_MANIFEST_", "CARGO_PKG_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+            command.env_remove(name);
+        }
+    }
     let status = command.status().context("cargo build")?;
     ensure!(status.success(), "`cargo build` failed");
     Ok(())
