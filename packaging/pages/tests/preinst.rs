@@ -177,6 +177,8 @@ fn only_a_new_installation_limits_its_backups() {
         assert!(postinst(root).0, "a later upgrade");
         let setting = fs::read_to_string(root.join("etc/systemd/system/raftbank-backup.service.d/00-keep.conf"));
         assert_eq!(setting.is_ok_and(|text| text.ends_with("BACKUP_KEEP=3\n")), is_limited, "{previous} {left}");
+        let schedule = fs::read_to_string(root.join("etc/systemd/system/raftbank-backup.timer.d/00-schedule.conf"));
+        assert_eq!(schedule.is_ok_and(|text| text.contains("OnCalendar=*:0/5\n")), is_limited, "{previous} {left}");
     }
 }
 

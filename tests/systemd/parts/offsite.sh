@@ -43,6 +43,7 @@ first_cluster_is_backed_up() {
   vault_sums >"$STAGE/old.sums" && ls "$STAGE/vault/raftbank" >"$STAGE/old.name"
 }
 backups_are_bounded() { on n1 systemctl show -p Environment raftbank-backup | grep -o BACKUP_KEEP=3; }
+backups_are_frequent() { on n1 systemctl show -p TimersCalendar raftbank-backup.timer | grep -oF '*:00/5:00'; }
 drill_passes() { bring_keys "$1" "$2" && follow "$1" runbook.md --dry-run; }
 restores() { bring_keys n1 "$1" && follow n1 backup.md 'cluster new' && until_true has_balance n1 alice "$2"; }
 gateway_waits_for_the_operator() {
@@ -82,6 +83,7 @@ offsite_suite() {
   must "it is backed up and copied off-site, twice" first_cluster_is_backed_up
   old=$(cat "$STAGE/old.name")
   check "a new installation keeps three backups" backups_are_bounded
+  check "it backs up every five minutes" backups_are_frequent
   check "the runbook's drill passes beside production" drill_passes n3 old
   check "production has not noticed" doctor_is_content
 
