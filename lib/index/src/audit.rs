@@ -1,159 +1,195 @@
-//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids, finished holds and draws
-//! with the blocks.
+//! The audit compares the contents of the index with its blocks, which no checksum can do.
+//!
+//! Looking up each expected row would take a random read. Instead, a replay of the blocks adds up the salted hashes of
+//! the rows that they imply, and a scan subtracts those of the stored rows. Every sum must come to zero.
+//!
+//! The chain can be replayed in parallel, from each snapshot to the next. That trusts no snapshot, because each one must
+//! equal the result of the replay before it.
 
-use raftbank_ledger::{Replay, RequestId, Violation};
-use raftbank_query::Position;
+mod duplicates;
+mod fingerprint;
+mod replay;
 
-use crate::snapshot::{Snapshot, broken};
-use crate::view::Scan;
-use crate::{Error, Index, View, keys};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
-impl Index {
-    /// Compares every file with its checksum. `pace` receives the bytes read, and returns false to abort; the
-    /// result is then `None`. Otherwise it is the number of corrupt snapshots, which are removed: older ones serve instead.
-    /// It skips the segments that end before block `from`, and tells `on_advance` where a later call could continue.
+use self::fingerprint::Fingerprint;
+use crate::parallel::{self, Meter};
+use crate::snapshot::Snapshot;
+use crate::view::Part;
+use crate::{Error, View, keys};
+
+/// Each thread replays a ledger of its own. This many of those take no more memory than twice a serving node.
+const LARGE_LEDGERS_MAX: u64 = 4;
+/// More threads run if their snapshots together are no larger than this.
+const SNAPSHOT_BYTES_MAX: u64 = 16 << 20;
+const ROWS_PER_REPORT: usize = 4_096;
+
+/// The kinds of rows besides blocks, with their names. Execution reads the first four.
+const KINDS: [(u8, &str); 16] = [
+    (keys::IDS, "request ids"),
+    (keys::HOLD, "finished holds"),
+    (keys::REFUNDED, "refund totals"),
+    (keys::DRAWN, "draws"),
+    (keys::POSTINGS, "postings"),
+    (keys::DATED, "value dates"),
+    (keys::CORRECTIONS, "balances by value date"),
+    (keys::ACCOUNT_METADATA, "account metadata"),
+    (keys::METADATA, "metadata"),
+    (keys::EXPIRED, "expired holds"),
+    (keys::HOLD_STEP, "steps of holds"),
+    (keys::REFUND, "refunds"),
+    (keys::CLOSED, "closed periods"),
+    (keys::NODE, "log tree nodes"),
+    (keys::SIGNED, "voter changes"),
+    (keys::TAG, "tags"),
+];
+
+/// What a sum covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    /// The rows of this kind in a segment, or in the memtable.
+    Rows(u8),
+    /// The number of requests in a segment's seal.
+    Requests,
+    Snapshot,
+}
+
+enum Task<'a> {
+    /// Replays the blocks between two snapshots. `None` stands for the start or the end of the chain.
+    Replay { from: Option<&'a Snapshot>, to: Option<&'a Snapshot> },
+    /// Reads the rows of one kind in the part that ends at block `last`.
+    Scan { part: Part<'a>, last: u64, kind: u8 },
+    /// Looks for repeated ids in these buckets.
+    Duplicates(std::ops::Range<usize>),
+}
+
+struct Audit<'a> {
+    view: &'a View,
+    /// By the last block that they cover. A wrong row spoils later replays, so the earliest difference is the cause.
+    sums: Mutex<BTreeMap<(u64, Subject), u64>>,
+}
+
+impl View {
+    /// Checks that the blocks form a chain, that the filters and all rows except tags and notes agree with them, and that
+    /// no request id occurs twice. It uses one core. Returns false as soon as `should_continue` does.
     ///
     /// # Errors
-    /// `Corrupt` if a segment or a filter is; the next start rebuilds it. `Io`.
-    pub fn scrub(
-        &self,
-        from: u64,
-        on_advance: &mut dyn FnMut(u64),
-        pace: &mut dyn FnMut(u64) -> bool,
-    ) -> Result<Option<u64>, Error> {
-        let (mut next, mut removed) = (from, 0);
-        // One segment at a time, so that a slow scrub does not keep merged ones on the disk.
-        let segment_at = |height| self.view().segments.iter().find(|segment| segment.span.last >= height).cloned();
-        while let Some(segment) = segment_at(next) {
-            if !segment.seal.scrub(pace).map_err(|error| segment.condemn(error))? {
-                return Ok(None);
-            }
-            next = segment.span.last + 1;
-            on_advance(next);
+    /// `Chain` if the blocks are invalid; `Corrupt`, `Io`.
+    pub fn audit(&self, should_continue: &mut dyn FnMut() -> bool) -> Result<bool, Error> {
+        Audit { view: self, sums: Mutex::default() }.run(&[], 1, &mut |_| should_continue())
+    }
+
+    /// [`View::audit`] on all cores, for an index that nothing writes to. This also checks the snapshots. `on_progress`
+    /// receives the number of blocks checked.
+    ///
+    /// # Errors
+    /// As `audit`.
+    pub fn audit_offline(&self, on_progress: &mut dyn FnMut(u64) -> bool) -> Result<bool, Error> {
+        let snapshots = Snapshot::list(&self.tables.dir)?;
+        let sizes = snapshots.iter().filter_map(|snapshot| snapshot.path.metadata().ok()).map(|file| file.len());
+        let ledgers_max = LARGE_LEDGERS_MAX.max(SNAPSHOT_BYTES_MAX / sizes.fold(1, u64::max));
+        let threads = parallel::cores().min(ledgers_max as usize);
+        Audit { view: self, sums: Mutex::default() }.run(&snapshots, threads, on_progress)
+    }
+
+    /// The number of requests in the segments.
+    pub fn archived_requests(&self) -> u64 {
+        self.segments.iter().map(|segment| segment.span.requests).sum()
+    }
+}
+
+impl<'a> Audit<'a> {
+    fn run(
+        self,
+        snapshots: &'a [Snapshot],
+        threads: usize,
+        on_progress: &mut dyn FnMut(u64) -> bool,
+    ) -> Result<bool, Error> {
+        let view = self.view;
+        for segment in view.segments.iter() {
+            self.add(segment.span.last, Subject::Requests, segment.span.requests.wrapping_neg());
         }
-        let groups = self.view().group_filters();
-        for group in groups {
-            if !group.scrub(pace)? {
-                return Ok(None);
+        let work = |task: &Task<'_>, meter: &Meter| match task {
+            Task::Replay { from, to } => self.replay(*from, *to, meter),
+            Task::Scan { part, last, kind } => self.scan(*part, *last, *kind, meter),
+            Task::Duplicates(buckets) => duplicates::check(view, buckets.clone()),
+        };
+        if !parallel::run(&self.tasks(snapshots), threads, work, on_progress)? {
+            return Ok(false);
+        }
+        let sums = self.sums.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let Some(((height, subject), _)) = sums.into_iter().find(|(_, sum)| *sum != 0) else { return Ok(true) };
+        Err(match subject {
+            Subject::Rows(kind) => view.wrong_rows(height, kind),
+            Subject::Requests => view.defect(height, "has a wrong number of requests in its seal"),
+            Subject::Snapshot => {
+                let snapshot = snapshots.iter().find(|snapshot| snapshot.height == height);
+                replay::wrong_snapshot(snapshot.expect("only snapshots have such sums"))
+            }
+        })
+    }
+
+    /// In the order of the chain, so that the replayed blocks measure the progress of all work.
+    fn tasks(&self, snapshots: &'a [Snapshot]) -> Vec<Task<'a>> {
+        let view = self.view;
+        let mut tasks = Vec::new();
+        let segments = view.segments.iter().map(|segment| (Part::Segment(segment), segment.span.first));
+        let unflushed = view.archived().map_or(0, |last| last + 1);
+        let memtable = (unflushed < view.blocks).then(|| (Part::Memtable(&view.memtable), unflushed));
+        for (part, first) in segments.chain(memtable) {
+            let last = view.end_of_part(first);
+            tasks.extend(KINDS.map(|(kind, _)| (first, Task::Scan { part, last, kind })));
+        }
+        let mut from = None::<&Snapshot>;
+        for to in snapshots.iter().map(Some).chain([None]) {
+            tasks.push((from.map_or(0, |snapshot| snapshot.height + 1), Task::Replay { from, to }));
+            from = to;
+        }
+        tasks.sort_by_key(|(first, _)| *first);
+        tasks.into_iter().map(|(_, task)| task).chain(duplicates::slices(view).map(Task::Duplicates)).collect()
+    }
+
+    fn add(&self, last: u64, subject: Subject, value: u64) {
+        let mut sums = self.sums.lock().unwrap_or_else(PoisonError::into_inner);
+        let sum = sums.entry((last, subject)).or_default();
+        *sum = sum.wrapping_add(value);
+    }
+
+    /// Subtracts the stored rows, and checks that a lookup would reach each one.
+    fn scan(&self, part: Part<'_>, last: u64, kind: u8, meter: &Meter) -> Result<(), Error> {
+        let view = self.view;
+        let mut fingerprint = Fingerprint::new(view, last);
+        let mut sum = 0_u64;
+        for (count, row) in view.rows_of(part, &[kind], &[kind + 1], false).enumerate() {
+            let row = row?;
+            if let Part::Segment(segment) = part
+                && !fingerprint::is_reachable(segment, &row)
+            {
+                let what = format!("has a filter or a key that hides some of its {}", name_of(kind));
+                return Err(view.defect(last, &what));
+            }
+            sum = sum.wrapping_sub(fingerprint.of(&row).ok_or_else(|| view.wrong_rows(last, kind))?);
+            if count % ROWS_PER_REPORT == 0 && !meter.add(0) {
+                return Ok(());
             }
         }
-        let dir = self.view().tables.dir.clone();
-        // The newest one may be being written.
-        for snapshot in Snapshot::list(&dir)?.iter().rev().skip(1) {
-            if snapshot.is_intact(pace)? == Some(false) {
-                tracing::warn!("removing the corrupt snapshot {}", snapshot.path.display());
-                snapshot.remove()?;
-                removed += 1;
-            }
-        }
-        Ok(pace(0).then_some(removed))
+        self.add(last, Subject::Rows(kind), sum);
+        Ok(())
     }
 }
 
 impl View {
-    /// Checks that the index finds every request id of its blocks, that none occurs twice, and that its finished holds
-    /// and draws are those of the blocks. `should_continue` is called periodically. Returns false if that aborted the
-    /// audit.
-    ///
-    /// # Errors
-    /// `Chain` if an id occurs twice; `Corrupt`, `Io`.
-    pub fn audit(&self, should_continue: &mut dyn FnMut() -> bool) -> Result<bool, Error> {
-        // Looking up each id would take a random read. Equal sums of salted hashes show that the sets are equal.
-        let fingerprint = |hash: u64, position: u64| {
-            keys::hash(self.salt, [hash.to_be_bytes(), position.to_be_bytes()].as_flattened())
-        };
-        let part_of = |height| self.segments.partition_point(|segment| segment.span.last < height);
-        let mut sums = vec![0_u64; self.segments.len() + 1];
-        // From feature level 3 on, no state root covers finished holds, or draws without refunds.
-        let row_print = |kind: u8, id: &RequestId, height: u64, row: &[u8]| {
-            keys::hash(self.salt, &[&keys::with(&keys::named(kind, id.as_str()), height), row].concat())
-        };
-        let (mut holds, mut draws) = (sums.clone(), sums.clone());
-        let (mut replay, _) = Replay::new(&self.decoded_block(0)?, self.salt).map_err(broken(0))?;
-        for height in 0..self.blocks {
-            if !should_continue() {
-                return Ok(false);
-            }
-            let part = part_of(height);
-            let block = self.decoded_block(height)?;
-            if height > 0 {
-                let delta = replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(height))?;
-                for (id, hold) in delta.changes.finished_holds() {
-                    holds[part] = holds[part].wrapping_add(row_print(keys::HOLD, id, height, &hold.encode()));
-                }
-                for (id, total) in delta.changes.refunds().filter(|(_, total)| !total.is_refunded()) {
-                    draws[part] = draws[part].wrapping_add(row_print(keys::DRAWN, id, height, &total.encode()));
-                }
-            }
-            if part_of(height + 1) > part {
-                replay.evict();
-            }
-            for (index, id) in
-                (0..).zip(&block.entries).flat_map(|(index, entry)| entry.ids().map(move |id| (index, id)))
-            {
-                let hash = self.hash(id);
-                if self.segments.get(part).is_some_and(|segment| !segment.may_contain(hash)) {
-                    return Err(self.corrupt(height, "has a filter that lacks a request id"));
-                }
-                sums[part] = sums[part].wrapping_add(fingerprint(hash, Position::new(height, index).0));
-            }
-        }
-        for (kind, sums) in [(keys::HOLD, &mut holds), (keys::DRAWN, &mut draws)] {
-            self.each_version(kind, self.height(), |id, height, row| {
-                sums[part_of(height)] = sums[part_of(height)].wrapping_sub(row_print(kind, &id, height, row));
-                Ok(())
-            })?;
-        }
-        // In slices of the buckets, so that memory stays small however many ids there are.
-        let step = keys::STRIPE_BUCKETS;
-        for first in (0..keys::BUCKETS).step_by(step) {
-            if !should_continue() {
-                return Ok(false);
-            }
-            let (start, end, mut ids) = (keys::bucket(first), keys::bucket(first + step), Vec::new());
-            self.scan(
-                &Scan { keys: &start[..]..=&end[..], heights: 0..=self.height(), is_reverse: false },
-                |(_, row)| {
-                    ids.extend(keys::ids_in(&row).filter(|(_, position)| Position(*position).height() < self.blocks));
-                    Ok::<_, Error>(true)
-                },
-            )?;
-            for (hash, position) in &ids {
-                let part = part_of(Position(*position).height());
-                sums[part] = sums[part].wrapping_sub(fingerprint(*hash, *position));
-            }
-            ids.sort_unstable();
-            ids.chunk_by(|one, other| one.0 == other.0)
-                .filter(|same| same.len() > 1)
-                .try_for_each(|same| self.check_distinct(same))?;
-        }
-        for (sums, what) in [
-            (sums, "lacks a request id"),
-            (holds, "has other finished holds than the blocks"),
-            (draws, "has other draws than the blocks"),
-        ] {
-            if let Some(part) = sums.iter().position(|sum| *sum != 0) {
-                let first = self.segments.get(part).map_or(self.height(), |segment| segment.span.first);
-                return Err(self.corrupt(first, &format!("or of a later one {what}")));
-            }
-        }
-        Ok(true)
+    /// The last block of the segment, or of the memtable, that has this block.
+    fn end_of_part(&self, height: u64) -> u64 {
+        self.segment_at(height).map_or(self.height(), |segment| segment.span.last)
     }
 
-    fn check_distinct(&self, same_hash: &[(u64, u64)]) -> Result<(), Error> {
-        let mut seen = Vec::new();
-        for same_entry in same_hash.chunk_by(|one, other| one == other) {
-            let (hash, position) = (same_entry[0].0, Position(same_entry[0].1));
-            for id in self.entry(position)?.1.ids().filter(|id| self.hash(id) == hash) {
-                if seen.contains(id) {
-                    return Err(Error::Chain {
-                        height: position.height(),
-                        violation: Violation::IdTwice(id.to_string()),
-                    });
-                }
-                seen.push(id.clone());
-            }
-        }
-        Ok(())
+    fn wrong_rows(&self, height: u64, kind: u8) -> Error {
+        self.defect(height, &format!("has other {} than the blocks", name_of(kind)))
     }
+}
+
+fn name_of(kind: u8) -> &'static str {
+    KINDS.iter().find(|(other, _)| *other == kind).map_or("rows", |(_, name)| name)
 }

@@ -57,7 +57,7 @@ impl View {
         let (mut bytes, mut index, mut count) = (Vec::new(), 0, 1);
         while index < count {
             let chunk = self.read_chunk(Position::new(height, index))?;
-            chunk.append_to(&mut bytes).ok_or_else(|| self.corrupt(height, "does not decompress"))?;
+            chunk.append_to(&mut bytes).ok_or_else(|| self.corrupt(height, "is malformed"))?;
             (index, count) = (index + CHUNK_ENTRIES, chunk.header.request_count);
         }
         Ok(bytes)

@@ -87,12 +87,20 @@ impl Chunk {
         Entry::decode(entries_in(self.unpack(frame)?).nth((position.0 - frame.positions.start) as usize)?).ok()
     }
 
-    /// Appends its part of the block's bytes.
+    /// Appends its part of the block's bytes. Fails unless a reader of a single entry would see the same header and entry.
     pub fn append_to(&self, block: &mut Vec<u8>) -> Option<()> {
+        let prefix = &self.row[self.prefix.clone()];
         if self.first.index() == 0 {
-            block.extend_from_slice(&self.row[self.prefix.clone()]);
+            block.extend_from_slice(prefix);
         }
-        self.frames.iter().try_for_each(|frame| self.unpack(frame).map(|bytes| block.extend_from_slice(bytes)))
+        let mut next = self.first.0;
+        for frame in &self.frames {
+            let bytes = self.unpack(frame)?;
+            next += entries_in(bytes).count() as u64;
+            (next == frame.positions.end).then(|| block.extend_from_slice(bytes))?;
+        }
+        let entries = CHUNK_ENTRIES.min(self.header.request_count.checked_sub(self.first.index())?);
+        (block.starts_with(prefix) && next - self.first.0 == u64::from(entries)).then_some(())
     }
 
     fn unpack<'a>(&self, frame: &'a Frame) -> Option<&'a [u8]> {

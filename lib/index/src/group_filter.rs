@@ -48,7 +48,7 @@ fn swapped(hash: u64) -> u64 {
     hash.rotate_left(32)
 }
 
-fn path_of(dir: &Path, id: u64) -> PathBuf {
+pub fn path_of(dir: &Path, id: u64) -> PathBuf {
     dir.join(format!("group-filter-{id:012}"))
 }
 

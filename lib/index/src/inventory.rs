@@ -4,7 +4,8 @@
 use std::cmp::Reverse;
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
-use std::path::Path;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use raftbank_os::file::sync_dir;
@@ -24,7 +25,31 @@ pub struct Inventory {
     pub drops_blocks: bool,
 }
 
+/// The directories that are named like segments, in chain order. A merged segment comes before its inputs, which are
+/// used only if it is unusable.
+pub(crate) fn segment_dirs(dir: &Path) -> Result<Vec<(RangeInclusive<u64>, PathBuf)>, Error> {
+    let blocks_of = |path: &Path| {
+        let (first, last) = path.file_name()?.to_str()?.split_once('-')?;
+        Some(first.parse::<u64>().ok()?..=last.parse().ok()?)
+    };
+    let mut found = Vec::from_iter(list(dir)?.into_iter().filter_map(|path| Some((blocks_of(&path)?, path))));
+    found.sort_by_key(|(blocks, _)| (*blocks.start(), Reverse(*blocks.end())));
+    Ok(found)
+}
+
 impl Inventory {
+    /// Opens an index in which every segment must be usable.
+    ///
+    /// # Errors
+    /// `Corrupt` with the first segment that is not; `Io`.
+    pub fn of_complete(dir: &Path, owner: u64) -> Result<Self, Error> {
+        let inventory = Self::of(dir, owner, &mut |_| Ok(true), &mut drop, &mut Vec::new())?;
+        let view = &inventory.view;
+        let Some((_, path)) = segment_dirs(dir)?.into_iter().nth(view.segments.len()) else { return Ok(inventory) };
+        view.tables.open(&path, &view.segments)?;
+        Err(Error::Corrupt(format!("{} is misnamed or from another index", path.display())))
+    }
+
     /// Opens the segments that cover the blocks from 0 on without a gap, as far as `is_committed` accepts their last
     /// height. `owner` identifies the data directory. `notes` names the unusable segments.
     ///
@@ -39,16 +64,11 @@ impl Inventory {
     ) -> Result<Self, Error> {
         fs::create_dir_all(dir).map_err(Error::io("creating", dir))?;
         let tables = Arc::new(Tables::new(dir.to_owned(), owner));
-        let span = |path: &Path| {
-            let (first, last) = path.file_name()?.to_str()?.split_once('-')?;
-            Some((first.parse::<u64>().ok()?, Reverse(last.parse::<u64>().ok()?)))
-        };
-        // A merged segment comes before its inputs, which are used only if it is unusable.
-        let mut found: Vec<_> = list(dir)?.into_iter().filter_map(|path| Some((span(&path)?, path))).collect();
-        found.sort();
-        let last_on_disk = found.iter().map(|((_, Reverse(last)), _)| *last).max();
+        let found = segment_dirs(dir)?;
+        let last_on_disk = found.iter().map(|(blocks, _)| *blocks.end()).max();
         let mut segments: Vec<Arc<Segment>> = Vec::new();
-        for ((first, Reverse(last)), path) in found {
+        for (blocks, path) in found {
+            let (first, last) = blocks.into_inner();
             if first != segments.last().map_or(0, |before| before.span.last + 1) {
                 continue;
             }

@@ -93,18 +93,18 @@ impl Writer {
 }
 
 /// A row whose mentions are still encoded.
-struct Parsed<'a> {
+pub struct Parsed<'a> {
     digest: Option<Digest<'a>>,
-    opening: Option<AccountState>,
+    pub opening: Option<AccountState>,
     /// The position at which its memtable first saw the account.
-    first: Position,
+    pub first: Position,
     /// The lines from `first` up to this row.
-    lines: u64,
-    day: Day,
-    mentions: &'a [u8],
+    pub lines: u64,
+    pub day: Day,
+    pub mentions: &'a [u8],
 }
 
-fn parse(position: Position, mut row: &[u8]) -> Option<Parsed<'_>> {
+pub fn parse(position: Position, mut row: &[u8]) -> Option<Parsed<'_>> {
     let (digest, opening) = (digest::take(&mut row)?, mention::take_state(&mut row)?);
     let first = Position(position.0.checked_sub(varint::take(&mut row)?)?);
     let (lines, day) = (varint::take(&mut row)?, Day::of_number(varint::take(&mut row)?)?);

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use raftbank_os::file::sync_dir;
 
@@ -135,7 +135,8 @@ impl Seal {
     }
 }
 
-pub(crate) fn unreadable(path: &Path, error: io::Error) -> Error {
+/// Converts an error of reading a file that must exist.
+pub fn unreadable(path: &Path, error: io::Error) -> Error {
     match error.kind() {
         ErrorKind::NotFound | ErrorKind::NotADirectory | ErrorKind::IsADirectory => {
             Error::Corrupt(format!("{} is missing", path.display()))
@@ -155,6 +156,8 @@ fn parse(dir: &Path, bytes: &[u8]) -> Option<Seal> {
     let file = |line: &str| {
         let (length, rest) = line.split_once(' ')?;
         let (crc, name) = rest.split_once(' ')?;
+        // The seal may come from another machine, and its names are joined to paths.
+        Path::new(name).components().all(|part| matches!(part, Component::Normal(_))).then_some(())?;
         Some((name.to_owned(), length.parse().ok()?, u32::from_str_radix(crc, 16).ok()?))
     };
     Some(Seal { dir: dir.to_owned(), fields, files: lines.map(file).collect::<Option<_>>()? })

@@ -23,7 +23,7 @@ use crate::seal::{self, Seal};
 use crate::{Error, keys, os_error};
 
 /// Raised when the rows change. Segments of another version are discarded and rebuilt.
-const VERSION: u64 = 4;
+pub const VERSION: u64 = 4;
 /// 2.5 bytes of memory for each id, and about one false positive in 2,500 probes.
 const FILTER_BITS_PER_KEY: usize = 20;
 const CACHE_LINE_BYTES: usize = 64;
@@ -46,6 +46,16 @@ pub struct SegmentInfo {
     pub level: u64,
     pub requests: u64,
     pub salt: u64,
+}
+
+impl SegmentInfo {
+    /// Reads a seal of this version and owner. Also returns the checksum of its tables' ends, and its group's id and keys.
+    pub fn of_seal(seal: &Seal, expected_owner: u64) -> Option<(Self, u64, Option<[u64; 2]>)> {
+        let [VERSION, owner, first, last, level, requests, salt, ends, ref group @ ..] = seal.fields[..] else {
+            return None;
+        };
+        (owner == expected_owner).then(|| (Self { first, last, level, requests, salt }, ends, group.try_into().ok()))
+    }
 }
 
 /// The resources that all segments of an index share.
@@ -169,12 +179,8 @@ impl Tables {
     /// Opens a sealed segment. It shares its group's filter with the `others` that have it.
     pub fn open(&self, dir: &Path, others: &[Arc<Segment>]) -> Result<Segment, Error> {
         let seal = Seal::read(dir)?;
-        let (span, ends, group) = match seal.fields[..] {
-            [VERSION, owner, first, last, level, requests, salt, ends, ref group @ ..] if owner == self.owner => {
-                (SegmentInfo { first, last, level, requests, salt }, ends, <[u64; 2]>::try_from(group).ok())
-            }
-            _ => return Err(Error::Corrupt(format!("{} belongs to another version or node", dir.display()))),
-        };
+        let foreign = || Error::Corrupt(format!("{} belongs to another version or node", dir.display()));
+        let (span, ends, group) = SegmentInfo::of_seal(&seal, self.owner).ok_or_else(foreign)?;
         let group = group.map(|[id, keys]| self.group(id, keys, span.salt, others)).transpose()?;
         let mut filter = Filter::new(1, 0);
         for (name, length) in seal.files() {

@@ -20,7 +20,7 @@ const NEWEST_KEPT: usize = 2;
 pub const KEPT_BYTES_PER_STEP: u64 = if cfg!(test) { 2 } else { 8 };
 /// A replay evicts after this much work, which bounds the finished holds and refund totals in memory. In tests it is
 /// small, so that short chains evict too.
-const WORK_PER_EVICTION: u64 = if cfg!(test) { 16 } else { 65_536 };
+pub const WORK_PER_EVICTION: u64 = if cfg!(test) { 16 } else { 65_536 };
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Snapshot {
@@ -89,7 +89,7 @@ impl Snapshot {
     }
 
     /// `None` if it is gone, torn, corrupt, or not that of the block at its height.
-    fn load(&self, view: &View, genesis: &Block) -> Result<Option<Replay>, Error> {
+    pub fn load(&self, view: &View, genesis: &Block) -> Result<Option<Replay>, Error> {
         let bytes = match fs::read(&self.path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             read => read.map_err(Error::io("reading", &self.path))?,
@@ -161,6 +161,14 @@ impl View {
             }
         }
         Ok(Restored { replay, work, snapshot_work })
+    }
+
+    /// The state after the last block, which must be in a segment.
+    ///
+    /// # Errors
+    /// `Chain` if it lacks that block's state root; `Corrupt`, `Io`.
+    pub fn checked_state(&self) -> Result<State, Error> {
+        self.finish(self.restore(self.height(), &mut |_, _| Ok::<_, Error>(()))?.replay, &mut drop)
     }
 
     /// Fetches the evicted holds and payments that a block refers to.

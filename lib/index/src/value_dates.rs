@@ -80,7 +80,7 @@ fn put_correction(out: &mut Vec<u8>, height: u64, day: u32, change: Balance) {
     varint::put_signed(out, change);
 }
 
-fn corrections(mut row: &[u8], mut each: impl FnMut(u64, u32, Balance)) -> Result<(), Error> {
+pub fn corrections(mut row: &[u8], mut each: impl FnMut(u64, u32, Balance)) -> Result<(), Error> {
     while !row.is_empty() {
         let mut read = || Some((varint::take(&mut row)?, varint::take(&mut row)?, varint::take_signed(&mut row)?));
         let (height, day, change) = read().ok_or_else(|| Error::malformed("value date"))?;

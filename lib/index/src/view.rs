@@ -101,13 +101,17 @@ impl View {
         }
     }
 
+    /// Names the segment that has this block, and marks it for a rebuild at the next start.
+    pub fn defect(&self, height: u64, what: &str) -> Error {
+        match self.segment_at(height) {
+            Some(segment) => segment.condemn(Error::Corrupt(format!("{} {what}", segment.seal.dir.display()))),
+            None => Error::Corrupt(format!("the index in memory {what}")),
+        }
+    }
+
     /// Reports a contradiction in the rows of a block, and marks them for a rebuild at the next start.
     pub(crate) fn corrupt(&self, height: u64, what: &str) -> Error {
-        let error = Error::Corrupt(format!("the index of block {height} {what}"));
-        match self.segment_at(height) {
-            Some(segment) => segment.condemn(error),
-            None => error,
-        }
+        self.defect(height, &format!("is corrupt: the index of block {height} {what}"))
     }
 
     /// The parts of the index that may have rows of a scan, in its order.

@@ -113,6 +113,19 @@ impl Worker {
         self.queue(Job::Flush)
     }
 
+    /// [`Worker::flush`], and waits until a segment has this queued block.
+    ///
+    /// # Errors
+    /// The error that stopped the index.
+    pub fn flush_through(&self, height: u64) -> Result<(), Error> {
+        self.flush()?;
+        let mut current = self.index.lock();
+        while current.view.archived() < Some(height) && current.failure.is_none() {
+            current = self.index.wait(current);
+        }
+        current.failure.as_ref().map_or(Ok(()), |failure| Err(failure.duplicate()))
+    }
+
     fn queue(&self, job: Job) -> Result<(), Error> {
         let bytes = job.bytes();
         let mut current = self.index.lock();

@@ -48,8 +48,11 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<(Vec<KeyValue>, Vec<stri
         for id in entry.related_holds().into_iter().filter(|_| inherits) {
             prefixes.extend(of_this_block.get(id).into_iter().flatten().copied());
             let of_hold = prefix(HOLD_METADATA_KEY, id.as_str());
-            view.scan_prefix(&of_hold, view.height(), |(_, row)| {
-                prefixes.extend(row.as_chunks().0.iter().copied::<MetadataPrefix>());
+            view.scan_prefix(&of_hold, view.height(), |(key, row)| {
+                // During an audit, the index already has the rows of later blocks.
+                if Position(keys::suffix(&key)).height() < block.header.height {
+                    prefixes.extend(row.as_chunks().0.iter().copied::<MetadataPrefix>());
+                }
                 Ok(())
             })?;
         }
