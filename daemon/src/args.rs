@@ -53,8 +53,13 @@ pub struct Args {
     pub init: bool,
 
     /// The join file printed by `bankctl member add`.
-    #[arg(long, value_name = "FILE", requires = "init", conflicts_with_all = actions_except("init"))]
+    #[arg(long, value_name = "FILE", group = "adopting", requires = "init", conflicts_with_all = actions_except("init"))]
     pub join: Option<PathBuf>,
+
+    /// With --join or --restore: start from this copy of one member's ranges/ and index/, instead of executing every
+    /// block again. The copy is checked first, and is never changed.
+    #[arg(long, value_name = "DIR", requires = "adopting")]
+    pub from: Option<PathBuf>,
 
     /// Internal: `bankctl cluster install` knows whether the cluster uses its tokens, and configures the gateway itself.
     #[arg(long, hide = true, requires = "join")]
@@ -80,7 +85,7 @@ pub struct Args {
 
     /// Create the data directory from a backup, as the only member of a cluster with a new identity, and exit.
     /// `bankctl restore` runs this.
-    #[arg(long, value_name = "DIR", groups = ["action", "printing"])]
+    #[arg(long, value_name = "DIR", groups = ["action", "printing", "adopting"])]
     pub restore: Option<PathBuf>,
 
     /// Restore only up to this block.
@@ -184,6 +189,9 @@ mod tests {
             assert!(Args::try_parse_from(line).is_err(), "{other:?}");
         }
         assert!(Args::try_parse_from(["raftbankd", "--join", "f"]).is_err());
+        for action in ["--init", "--refound", "--rejoin", "--check-config"] {
+            assert!(Args::try_parse_from(["raftbankd", action, "--from", "d"]).is_err(), "{action}");
+        }
         let error = Args::try_parse_from(["raftbankd", "--bogus"]).expect_err("unknown flag");
         assert_eq!(error.exit_code(), 2);
     }

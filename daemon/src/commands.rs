@@ -62,7 +62,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
     if let Some(file) = data_dir::join_file(args, &config, &keys[0])? {
-        let genesis = data_dir::join(&config, &file, &keys).map_err(in_data_dir)?;
+        let genesis = data_dir::join(&config, &file, &keys, args.from.as_deref()).map_err(in_data_dir)?;
         report_created(&config, &genesis)?;
         let has_settings = data_dir::joined(&config)?.is_some_and(|join| join.level >= LEVEL_SETTINGS);
         if args.init && has_settings && !args.keep_gateway_config {

@@ -12,7 +12,7 @@ use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin};
 use super::relays::placement::{self, Arrival};
 use super::relays::{Cluster, members};
-use super::{next_steps, one_machine};
+use super::{copy, next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::tokens::{GATEWAY_CONFIG, cluster_has_tokens, gateway_tokens};
@@ -124,13 +124,19 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, lear
     file.write(&bundle.to_text())?;
 
     let (path, expires) = (path.display().to_string(), bundle.expires());
-    let mut next = vec![
-        format!("copy {path} to {}, and run there as root: bankctl cluster install {path}", address.host),
-        format!("delete the original, which holds a private key and must never be installed twice: rm {path}"),
-    ];
-    if bundle.shares_machine() {
-        next = vec![one_machine::install_step(&path)];
-    } else if bundle.runs_relay() {
+    let arguments = if is_member(name) { format!("{path} --rebuild") } else { path.clone() };
+    let install = format!("bankctl cluster install {arguments}");
+    let mut next = match bundle.shares_machine() {
+        true => vec![one_machine::install_step(&arguments)],
+        false => vec![format!("copy {path} to {}, and run there as root: {install}", address.host)],
+    };
+    next.extend(copy::advice(node, &bundle, &install).await);
+    if !bundle.shares_machine() {
+        next.push(format!(
+            "delete the original, which holds a private key and must never be installed twice: rm {path}"
+        ));
+    }
+    if bundle.runs_relay() && !bundle.shares_machine() {
         next.insert(0, format!("{name} runs a relay: make sure that every member can reach {} by TCP", member.address));
     }
     next.extend(afterwards);

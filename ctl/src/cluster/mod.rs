@@ -4,6 +4,7 @@ mod add;
 mod address;
 mod bundle;
 mod config;
+pub mod copy;
 mod install;
 mod new;
 mod one_machine;
@@ -61,6 +62,8 @@ pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
 
 /// Formats the steps that follow a command.
 fn next_steps(steps: &[String]) -> String {
-    let lines = steps.iter().map(|step| format!("\n  - {}", raftbank_client::text::visible(step)));
+    // A step's further lines are commands.
+    let indented = |step: &str| Vec::from_iter(step.split('\n').map(raftbank_client::text::visible)).join("\n      ");
+    let lines = steps.iter().map(|step| format!("\n  - {}", indented(step)));
     format!("Next:{}", lines.collect::<String>())
 }

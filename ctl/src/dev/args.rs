@@ -72,6 +72,9 @@ Examples:
         /// Add a standby that replicates the ledger but does not vote.
         #[arg(long)]
         learner: bool,
+        /// Start from this copy of one member's ranges/ and index/, instead of executing every block again.
+        #[arg(long, value_name = "DIR")]
+        from: Option<PathBuf>,
         /// The directory of the running `dev up`.
         #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
         dir: PathBuf,

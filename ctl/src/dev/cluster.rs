@@ -112,7 +112,7 @@ impl Cluster {
         let joined = async {
             cluster.wait_until_ready().await;
             for node in &missing {
-                add::run(&layout.dir, node, true, None, JOIN_TIMEOUT).await?;
+                add::run(&layout.dir, node, true, None, JOIN_TIMEOUT, None).await?;
             }
             Ok(())
         };

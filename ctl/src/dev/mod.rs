@@ -45,8 +45,9 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
         DevAction::Init(cluster) => init::run(context, &cluster.dir, cluster.options()?).await,
         DevAction::Down { dir } => down::run(&dir).await,
         DevAction::Health { dir } => health::run(context, &dir).await,
-        DevAction::Add { node, learner, dir } => {
-            add::run(&dir, &node, !learner, context.by.as_deref(), context.timeout).await
+        DevAction::Add { node, learner, from, dir } => {
+            let from = from.as_deref().map(|from| (from, context.out));
+            add::run(&dir, &node, !learner, context.by.as_deref(), context.timeout, from).await
         }
         DevAction::Kill { node, dir } => {
             control::command(&dir, &format!("kill {node}"), context.timeout).await?;

@@ -266,7 +266,7 @@ fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
             }
             let next = [
                 format!("see the reason: cat {}/corrupt", dir.display()),
-                format!("move the directory aside and keep it as evidence; then {}", paths.rejoin_advice()),
+                paths.rebuild_advice(),
                 AFTER_FULL_DISK.to_owned(),
             ];
             Err(Absence::new("corrupt", message, next))

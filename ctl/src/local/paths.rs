@@ -151,13 +151,20 @@ impl NodePaths {
     pub fn rejoin_advice(&self) -> String {
         // An instance may have peers on other machines, and then no bundle can set it up.
         let (add, join) = match (&self.unit, &self.instance) {
-            (Some(_), None) => ("cluster add", "bankctl cluster install NAME.bundle".to_owned()),
+            (Some(_), None) => ("cluster add", "bankctl cluster install NAME.bundle --rebuild".to_owned()),
             _ => ("member add", self.data_dir_command("join", "--init --join FILE")),
         };
         format!(
             "run bankctl {add} on another member, and on this one: {join} (runbook.md, Lost or corrupt disk); if it is \
              the only member, restore a backup"
         )
+    }
+
+    /// [`NodePaths::rejoin_advice`] for a node whose old data directory is still there.
+    pub fn rebuild_advice(&self) -> String {
+        let has_bundles = self.unit.is_some() && self.instance.is_none();
+        let first = if has_bundles { "" } else { "move the directory aside and keep it as evidence; then " };
+        format!("{first}{}", self.rejoin_advice())
     }
 
     /// The steps for a missing or empty data directory, in order. A new or unmounted disk looks like a node that has

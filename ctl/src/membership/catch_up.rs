@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raftbank_api::catch_up::{CatchUp, Sample};
-use raftbank_api::{FailKind, MemberPart};
+use raftbank_api::{FailKind, MemberPart, StatusReply};
 use raftbank_client::NodeClient;
 use raftbank_ledger::NodeName;
 use tokio::time::{Instant, sleep};
@@ -26,19 +26,44 @@ pub async fn wait_until_caught_up(
     limit: Option<Duration>,
     consequence: &str,
 ) -> Result<(), Failure> {
+    wait(|| leader_status(node), node.timeout(), name, limit, consequence).await
+}
+
+/// [`wait_until_caught_up`] with a client of the new member itself, which cannot serve a read until then.
+pub async fn wait_on_own_node(node: &NodeClient, name: &NodeName, consequence: &str) -> Result<(), Failure> {
+    let own_view = || async {
+        let mut status = node.status().await?;
+        let has_leader = status.leader.is_some();
+        let target = status.members.iter().filter(|other| other.reachable).map(|other| other.height).fold(0, u64::max);
+        status.height = status.height.max(target);
+        status.members.iter_mut().filter(|own| own.id == name.as_str()).for_each(|own| own.reachable = has_leader);
+        Ok(status)
+    };
+    wait(own_view, node.timeout(), name, None, consequence).await
+}
+
+async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
+    view: impl Fn() -> F,
+    timeout: Duration,
+    name: &NodeName,
+    limit: Option<Duration>,
+    consequence: &str,
+) -> Result<(), Failure> {
     let begun = Instant::now();
     let mut reported = begun;
     let mut goal = None;
     let mut catch_up = None;
     loop {
-        let status = leader_status(node).await?;
+        let status = view().await?;
         let new = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
-        goal.take_if(|(since, _): &mut (Instant, u64)| since.elapsed() >= REPORT_DELAY.max(node.timeout() / 3));
+        goal.take_if(|(since, _): &mut (Instant, u64)| since.elapsed() >= REPORT_DELAY.max(timeout / 3));
         let (_, goal_height) = *goal.get_or_insert((Instant::now(), status.height));
         let is_ready = new.part == MemberPart::Learner && new.height >= goal_height;
         if new.reachable && (new.part == MemberPart::Voter || is_ready) {
             return Ok(());
         }
+        // A member that has heard from nobody does not know the goal yet.
+        goal.take_if(|_| !new.reachable);
         let time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         let now = Sample { time_ms, height: new.height, target: status.height };
         let catch_up = catch_up.get_or_insert(CatchUp::new(now));
@@ -50,7 +75,7 @@ pub async fn wait_until_caught_up(
             (true, false) => catch_up.describe(),
         };
         let progress = format!("{name} is at block {} of {}, and {state}", new.height, status.height);
-        if limit.map_or(is_stalled && begun.elapsed() >= node.timeout(), |limit| begun.elapsed() >= limit) {
+        if limit.map_or(is_stalled && begun.elapsed() >= timeout, |limit| begun.elapsed() >= limit) {
             let hint = match new.reachable {
                 true => "rerun this command later, or wait longer with --timeout 10m".to_owned(),
                 false => format!("start {name}, and rerun this command"),

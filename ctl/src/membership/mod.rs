@@ -17,7 +17,7 @@ use raftbank_ledger::{
 use raftbank_proofs::is_key;
 use tokio::time::Instant;
 
-pub use self::catch_up::wait_until_caught_up;
+pub use self::catch_up::{wait_on_own_node, wait_until_caught_up};
 use self::signatures::has_left;
 pub use self::signatures::{require_signed, wait_until_signed};
 pub use self::view::{leader_status, removed_first};

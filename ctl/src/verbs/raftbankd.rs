@@ -20,9 +20,17 @@ pub fn run(out: Out, arguments: &[&OsStr], code: &str) -> Result<(), Failure> {
 
 /// As [`run`], but returns JSON output instead of printing it.
 pub fn finish(out: Out, mut command: Command, code: &str) -> (Vec<u8>, Result<(), Failure>) {
-    let (format, stream): (_, fn() -> Stdio) =
-        if out.is_json() { ("json", Stdio::piped) } else { ("table", Stdio::inherit) };
-    command.args(["--output", format]).stdout(stream()).stderr(stream());
+    command.args(["--output", if out.is_json() { "json" } else { "table" }]).stdout(stream(out));
+    wait(out, command, code)
+}
+
+fn stream(out: Out) -> Stdio {
+    if out.is_json() { Stdio::piped() } else { Stdio::inherit() }
+}
+
+/// As [`finish`], for a command whose standard output is set up already.
+pub fn wait(out: Out, mut command: Command, code: &str) -> (Vec<u8>, Result<(), Failure>) {
+    command.stderr(stream(out));
     let output = match command.env("BANKCTL_PID", std::process::id().to_string()).output() {
         Ok(output) => output,
         Err(error) => {

@@ -22,6 +22,7 @@ machine that is not configured yet, use `bankctl cluster install --restore`.
 Examples:
   bankctl restore /var/backups/raftbank --dry-run
   bankctl restore /var/backups/raftbank --keys keys.txt
+  bankctl restore /var/backups/raftbank --keys keys.txt --from /var/lib/raftbank/copy
   bankctl restore backup --config n1.toml --to \"2026-11-30 18:00\" --keys keys.txt")]
 pub struct RestoreArgs {
     /// The backup, or a directory of backups for its newest.
@@ -37,7 +38,7 @@ pub struct RestoreArgs {
     source: Source,
 }
 
-/// How much of a backup is restored, and who must vouch for it.
+/// How much of a backup is restored, who must vouch for it, and which files save work.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Source {
     /// Restore only up to this block height or time, and list the requests that are dropped. A time, such as 09:28 or
@@ -48,6 +49,10 @@ pub struct Source {
     /// Restore only if these keys vouch for the backup.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
+    /// Start from this copy of one member's ranges/ and index/, which is several times faster than executing every block
+    /// again. The copy is checked first, and is never changed.
+    #[arg(long, value_name = "DIR")]
+    pub from: Option<PathBuf>,
 }
 
 impl Source {
@@ -55,6 +60,7 @@ impl Source {
     pub fn flags(&self, dir: &Path) -> Result<Vec<OsString>, Failure> {
         let mut flags = vec![flag("--restore", dir)];
         flags.extend(self.keys.iter().map(|keys| flag("--keys", keys)));
+        flags.extend(self.from.iter().map(|copy| flag("--from", copy)));
         match self.to.map(|to| when::in_blocks(to, false)).transpose()? {
             Some(When::Height(height)) => flags.push(format!("--to-height={height}").into()),
             Some(When::Time(time_ms)) => flags.push(format!("--to-time-ms={time_ms}").into()),
@@ -66,12 +72,14 @@ impl Source {
 
     /// These options for a shell, each after a space. They mean the same later, and in another directory.
     pub fn for_shell(&self) -> Result<String, Failure> {
-        let keys = self.keys.as_ref().map(|keys| format!(" --keys {}", shell_path(keys))).unwrap_or_default();
+        let options = [("--keys", &self.keys), ("--from", &self.from)];
+        let paths: String =
+            options.iter().filter_map(|(name, path)| Some(format!(" {name} {}", shell_path(path.as_ref()?)))).collect();
         Ok(match self.to.map(|to| when::in_blocks(to, false)).transpose()? {
-            Some(When::Height(height)) => format!("{keys} --to {height}"),
-            Some(When::Time(time_ms)) => format!("{keys} --to {}", when::utc(time_ms)),
+            Some(When::Height(height)) => format!("{paths} --to {height}"),
+            Some(When::Time(time_ms)) => format!("{paths} --to {}", when::utc(time_ms)),
             Some(When::Day(_)) => unreachable!("a day was turned into a time"),
-            None => keys,
+            None => paths,
         })
     }
 }
@@ -84,7 +92,7 @@ pub fn shell_path(path: &Path) -> String {
 }
 
 /// Joined by `=`, so that a path may begin with a hyphen.
-fn flag(name: &str, path: &Path) -> OsString {
+pub fn flag(name: &str, path: &Path) -> OsString {
     [name.as_ref(), path.as_os_str()].join(OsStr::new("="))
 }
 

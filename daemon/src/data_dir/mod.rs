@@ -6,17 +6,19 @@
 pub mod corruption_flag;
 pub mod fence_flag;
 pub mod fork_flag;
+pub mod unverified;
 
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use raftbank_ledger::{Block, MemberKey, MemberNumber};
+use raftbank_backup::Staged;
+use raftbank_ledger::{Block, Hash, MemberKey, MemberNumber};
 use raftbank_os::file::read_prefix;
 use raftbank_os::write::{Owner, replace_private};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
-use raftbank_service::Failure;
-use raftbank_store::{Meta, SledStore, StoreError};
+use raftbank_service::{Failure, disk, output};
+use raftbank_store::{Adopted, Meta, SledStore, StoreError};
 use raftbank_wire::inquiry::NO_INCARNATION;
 
 use crate::args::Args;
@@ -24,6 +26,8 @@ use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
 use crate::failure::of_store;
+use crate::format::grouped;
+use crate::offline::{adoption, staging};
 use crate::random;
 
 /// The copy of the join file, on a member that was added later.
@@ -62,8 +66,8 @@ pub fn join_file(args: &Args, config: &Config, key: &SignerKey) -> Result<Option
     )))
 }
 
-/// Creates the data directory of a joining member.
-pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<GenesisBlock, Failure> {
+/// Creates the data directory of a joining member, from a `copy` of another member's files if there is one.
+pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path>) -> Result<GenesisBlock, Failure> {
     let join = read(path)?.ok_or_else(|| Failure::Usage(format!("{}: no such file", path.display())))?;
     if join.node != config.node.id {
         let (path, node, id) = (path.display(), &join.node, &config.node.id);
@@ -75,6 +79,19 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<GenesisB
         check_key(keys, &member.key, "the join file")?;
     }
     let (genesis, dir) = (GenesisBlock::of_block(join.genesis.clone())?, &config.node.data_dir);
+    // Without a copy, this clears away what an interrupted run with one has left.
+    if copy.is_some() || Staged::find(dir).is_some() {
+        staging::create(dir, "joining", |staged| {
+            match copy {
+                Some(copy) => adopt(staged, config, &join, copy)?,
+                None => create(staged, config, &genesis, join.number)?,
+            }
+            write_new(staged, JOIN_NAME, join.to_string().as_bytes())?;
+            // Before the directory counts as complete, because nothing repeats this step afterwards.
+            disk::hand_over(staged).map_err(|source| Failure::of_setting("node.data_dir", staged, source))
+        })?;
+        return Ok(genesis);
+    }
     // An interrupted run may have created the store, but not yet copied the join file.
     let is_this_member =
         |meta: Meta| (meta.cluster_id, &meta.node, meta.number) == (genesis.cluster_id, &join.node, join.number);
@@ -84,6 +101,23 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<GenesisB
     }
     write_new(dir, JOIN_NAME, join.to_string().as_bytes())?;
     Ok(genesis)
+}
+
+fn adopt(staged: &Path, config: &Config, join: &Join, copy: &Path) -> Result<(), Failure> {
+    let meta = new_meta(config, join.genesis.hash(), join.number)?;
+    let adopted = adoption::run(staged, config, &meta, adoption::donor(config, copy), || true)?;
+    let Adopted { identity, height, .. } = adopted.expect("no height limits a join");
+    // A restore or --refound renumbers the log's records, so the member could not follow its leader.
+    let expected = join.members.identity(meta.cluster_id);
+    if identity != expected {
+        let why = format!(
+            "it belongs to cluster {identity}, but this node joins cluster {expected}. After a restore or --refound, copy a \
+             member of the new cluster"
+        );
+        return Err(adoption::refusal(copy, &why));
+    }
+    output::note(format_args!("took the blocks up to {} from {}", grouped(height), copy.display()));
+    Ok(())
 }
 
 pub(crate) fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
@@ -153,9 +187,13 @@ fn check_key(keys: &[SignerKey], wanted: &MemberKey, what: &str) -> Result<(), F
 /// Creates the store at `dir`, with a new incarnation.
 pub(crate) fn create(dir: &Path, config: &Config, genesis: &GenesisBlock, number: MemberNumber) -> Result<(), Failure> {
     corruption_flag::check(dir)?;
-    let (cluster_id, node) = (genesis.cluster_id, config.node.id.clone());
-    let meta = Meta { cluster_id, node, number, incarnation: random::number()?.max(NO_INCARNATION + 1) };
-    SledStore::create(dir, &meta, &genesis.block).map_err(of_store)
+    SledStore::create(dir, &new_meta(config, genesis.cluster_id, number)?, &genesis.block).map_err(of_store)
+}
+
+/// The identity of a new data directory.
+pub(crate) fn new_meta(config: &Config, cluster_id: Hash, number: MemberNumber) -> Result<Meta, Failure> {
+    let incarnation = random::number()?.max(NO_INCARNATION + 1);
+    Ok(Meta { cluster_id, node: config.node.id.clone(), number, incarnation })
 }
 
 /// Returns true if anything exists at `path`, including a dangling link.

@@ -80,7 +80,7 @@ fn joining_member_is_created_from_its_join_file() {
         genesis: genesis.block.clone(),
     };
     let refused = |config: &Config, member: u8, word: &str| {
-        let failure = join(config, &file, &[key(member)]).expect_err("refused");
+        let failure = join(config, &file, &[key(member)], None).expect_err("refused");
         assert!(failure.exit_code() == 2 && failure.to_string().contains(word), "{failure}");
         assert!(!config.node.data_dir.exists(), "nothing was created");
     };
@@ -92,13 +92,13 @@ fn joining_member_is_created_from_its_join_file() {
     refused(&config, 2, "--key");
 
     assert_eq!(joined(&config).expect("nothing is there"), None);
-    assert_eq!(join(&config, &file, &[key(3)]).expect("created").cluster_id, genesis.cluster_id);
+    assert_eq!(join(&config, &file, &[key(3)], None).expect("created").cluster_id, genesis.cluster_id);
     assert_eq!(SledStore::meta(&config.node.data_dir).expect("readable").number, 3);
     assert_eq!(joined(&config).expect("readable"), Some(issued.clone()));
-    join(&config, &file, &[key(3)]).expect_err("an existing directory is refused");
+    join(&config, &file, &[key(3)], None).expect_err("an existing directory is refused");
 
     // A run that was killed before it copied the join file is completed.
     std::fs::remove_file(config.node.data_dir.join("join")).expect("removed");
-    join(&config, &file, &[key(3)]).expect("completed");
+    join(&config, &file, &[key(3)], None).expect("completed");
     assert_eq!(joined(&config).expect("readable"), Some(issued));
 }

@@ -42,12 +42,19 @@ impl ChainWriter {
     /// [`data_dir::keep_genesis`].
     pub fn create(dir: &Path, config: &Config, genesis: &GenesisBlock) -> Result<Self, Failure> {
         data_dir::create(dir, config, genesis, 1)?;
+        Self::resume(dir, config, genesis)
+    }
+
+    /// Continues in a directory that was just created or adopted.
+    pub fn resume(dir: &Path, config: &Config, genesis: &GenesisBlock) -> Result<Self, Failure> {
         let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
         let (store, reader, opened) =
             SledStore::open_watched(dir, &expected, config.storage.limits(), |_| ()).map_err(of_store)?;
         let (dir, mut state) = (dir.to_owned(), opened.state);
         state.set_secret(Seed(rand::random()));
-        Ok(Self { dir, store, reader, state, records: Vec::new(), applied: Vec::new(), bytes: 0, index: 0, term: 0 })
+        let index = opened.durable.last_index;
+        let term = opened.durable.hard.term;
+        Ok(Self { dir, store, reader, state, records: Vec::new(), applied: Vec::new(), bytes: 0, index, term })
     }
 
     /// The state after the last block. Old request ids, finished holds and refund totals may have been evicted.
@@ -106,6 +113,10 @@ impl ChainWriter {
     /// Syncs and closes the directory as that of the member with this number. Returns the final state.
     pub fn finish(mut self, number: MemberNumber) -> Result<State, Failure> {
         self.flush()?;
+        // A member can join from a copy of these files only if they reach the block that gives the cluster its identity.
+        if self.reader.sealed_records() > 0 {
+            self.store.flush_index().map_err(of_store)?;
+        }
         drop(self.reader);
         self.store.close().map_err(of_store)?;
         SledStore::renumber(&self.dir, number).map_err(of_store)?;

@@ -1,9 +1,11 @@
 //! Tools that run while the node is stopped, and exit when they are done.
 //!
 //! [`check_config`], [`verify`] and [`dump`] only read. [`import`], [`restore`], [`migrate`] and [`refound`] build a new
-//! data directory: each executes every block through a [`chain_writer`], in a [`staging`] area that is moved into place
-//! once it is complete. An interrupted run therefore leaves nothing that a node would start from.
+//! data directory: each executes the blocks that no [`adoption`] supplies through a [`chain_writer`], in a [`staging`]
+//! area that is moved into place once it is complete.
+//! An interrupted run therefore leaves nothing that a node would start from.
 
+pub mod adoption;
 mod chain_writer;
 pub mod check_config;
 pub mod dump;

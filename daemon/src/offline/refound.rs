@@ -1,14 +1,17 @@
 //! `--refound`: after permanent quorum loss, forces a new cluster with this node as its only member.
 //!
 //! The whole log is kept, including blocks that this node does not know to be committed, because a quorum may have
-//! acknowledged them. All of it is re-executed into a new data directory. The old one is kept beside it as evidence.
+//! acknowledged them. A new data directory adopts the sealed files, and executes the blocks after them again. The old
+//! directory is kept beside it as evidence, and shares those files through hard links.
 
+use std::fs::File;
 use std::path::Path;
 
-use raftbank_ledger::{Block, Hash, MemberChange, Operation, Outcome, Request, RequestId, State};
+use raftbank_consensus::Entry;
+use raftbank_ledger::{Block, Hash, MemberChange, MemberNumber, Operation, Outcome, Request, RequestId, State};
 use raftbank_os::time::now_ms;
-use raftbank_service::Failure;
-use raftbank_store::{Expected, Reader, SledStore, Store};
+use raftbank_service::{Failure, output};
+use raftbank_store::{Donor, Expected, Limits, Reader, SledStore, Store, StoreError};
 
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
@@ -16,12 +19,9 @@ use crate::data_dir;
 use crate::data_dir::corruption_flag;
 use crate::failure::{invalid, of_store};
 use crate::offline::chain_writer::ChainWriter;
-use crate::offline::progress::ProgressLine;
-use crate::offline::staging;
+use crate::offline::progress::{self, ProgressLine};
+use crate::offline::{adoption, repair, staging};
 use crate::random;
-
-/// The bytes of records that are read at a time.
-const READ_BYTES: usize = 1 << 20;
 
 /// Forces the new cluster. Returns the text for standard output.
 pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
@@ -32,7 +32,17 @@ pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failur
         return Err(Failure::Usage(text));
     }
     corruption_flag::check(dir)?;
-    let (state, identity) = staging::build(&new, |new| fill(config, genesis, new))?;
+    let survivor = match staging::build(&new, |new| Survivor::adopt(config, genesis, new)) {
+        Err(Failure::Corrupt(why)) => {
+            output::note(format_args!("repairing this node's files first, because {why}"));
+            repair::sealed_files(config, genesis).map_err(of_store)?;
+            staging::build(&new, |new| Survivor::adopt(config, genesis, new))
+        }
+        adopted => adopted,
+    };
+    let survivor = survivor?;
+    let (state, identity) =
+        fill(config, genesis, &survivor, &new).or_else(|failure| staging::remove(&new).and(Err(failure)))?;
     staging::rename(dir, &old)?;
     staging::rename(&new, dir)?;
     let (node, height, old) = (&config.node.id, state.tip().height, old.display());
@@ -44,19 +54,63 @@ pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failur
     ))
 }
 
-/// Fills a new data directory with the old chain, followed by the block that forces the new cluster.
-fn fill(config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<(State, Hash), Failure> {
-    let dir = &config.node.data_dir;
-    let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
-    let (old_store, reader, found) = SledStore::open(dir, &expected).map_err(of_store)?;
-    let (number, committed) = (found.meta.number, found.state.tip().height);
-    let (mut writer, mut progress) =
-        (ChainWriter::create(new, config, genesis)?, ProgressLine::new("copied", Some(committed)));
-    for record in reader.walk(1, READ_BYTES) {
-        let Some(entry) = record.map_err(of_store)?.entry else { continue };
-        let block = Block::decode(&entry).map_err(|error| invalid(&error.clone().into(), error.to_string()))?;
+/// What the new directory needs from the old one, besides the sealed files.
+struct Survivor {
+    number: MemberNumber,
+    /// The height of the last block that is known to be committed.
+    committed: u64,
+    /// The blocks after the sealed files. A running node has as many in memory.
+    tail: Vec<Entry>,
+    /// Keeps the node from starting on the old directory.
+    _lock: File,
+}
+
+impl Survivor {
+    /// Creates the new directory with the sealed files of the old one.
+    fn adopt(config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<Self, Failure> {
+        let (survivor, sealed) = Self::read(config, genesis).map_err(of_store)?;
+        let Some(height_max) = sealed else {
+            return data_dir::create(new, config, genesis, survivor.number).map(|()| survivor);
+        };
+        let dir = &config.node.data_dir;
+        let donor = Donor { is_own: true, height_max, ..adoption::donor(config, dir) };
+        let meta = data_dir::new_meta(config, genesis.cluster_id, survivor.number)?;
+        match adoption::run(new, config, &meta, donor, || true)? {
+            Some(adopted) if adopted.height == height_max => Ok(survivor),
+            _ => Err(Failure::Corrupt(format!("the index in {} ends before block {height_max}", dir.display()))),
+        }
+    }
+
+    /// Also returns the last block in the sealed files, if there are any. It closes the store, to halve the memory.
+    fn read(config: &Config, genesis: &GenesisBlock) -> Result<(Self, Option<u64>), StoreError> {
+        let dir = &config.node.data_dir;
+        let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
+        let (store, reader, found) =
+            SledStore::open_watched(dir, &expected, Limits::default(), progress::of_opening())?;
+        store.close()?;
+        let committed = found.state.tip().height;
+        let sealed = reader.archived().filter(|_| reader.sealed_records() > 0);
+        let mut tail = Vec::new();
+        for height in sealed.unwrap_or(0) + 1..=committed {
+            tail.extend(reader.block(height)?);
+        }
+        tail.extend(found.durable.tail.into_iter().filter_map(|record| record.entry));
+        drop(reader);
+        let lock = File::open(dir).map_err(|error| StoreError::io("opening", dir, error))?;
+        lock.try_lock().map_err(|_| StoreError::InUse { dir: dir.clone() })?;
+        Ok((Self { number: found.meta.number, committed, tail, _lock: lock }, sealed))
+    }
+}
+
+/// Appends the rest of the old chain to the new data directory, followed by the block that forces the new cluster.
+fn fill(config: &Config, genesis: &GenesisBlock, survivor: &Survivor, new: &Path) -> Result<(State, Hash), Failure> {
+    let Survivor { number, committed, ref tail, .. } = *survivor;
+    let mut writer = ChainWriter::resume(new, config, genesis)?;
+    let mut progress = ProgressLine::new("executed", Some(tail.len() as u64));
+    for (done, entry) in (1..).zip(tail) {
+        let block = Block::decode(entry).map_err(|error| invalid(&error.clone().into(), error.to_string()))?;
         match writer.append(&block) {
-            Ok(()) => progress.set(block.header.height),
+            Ok(()) => progress.set(done),
             // Stored but never validated, so this node has not acknowledged it.
             Err(Failure::Corrupt(_)) if block.header.height > committed => break,
             Err(failure) => return Err(failure),
@@ -78,8 +132,7 @@ fn fill(config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<(State, H
     let term = writer.state().tip().term;
     force(&mut writer, config, term, vec![MemberChange::Refound { number, identity }])?;
     let state = writer.finish(number)?;
-    data_dir::copy_origin(dir, new)?;
-    old_store.close().map_err(of_store)?;
+    data_dir::copy_origin(&config.node.data_dir, new)?;
     Ok((state, identity))
 }
 

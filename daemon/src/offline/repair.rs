@@ -2,7 +2,9 @@
 
 use raftbank_api::corruption::{BEYOND_REPAIR, is_repairable};
 use raftbank_service::{Failure, output};
-use raftbank_store::{Damage, Expected, Reader, SledStore, Store, StoreError};
+use raftbank_store::{
+    Damage, Expected, Reader, ScrubPosition, SledReader, SledStore, Store, StoreError, is_index_corrupt,
+};
 
 use super::progress::ProgressLine;
 use crate::config::Config;
@@ -65,9 +67,41 @@ fn repair(config: &Config, genesis: &GenesisBlock) -> Result<u64, StoreError> {
         next = reader.damage().iter().find(|damage| damage.records.contains(&next)).ok_or(error)?.records.end;
     }
     drop(progress);
+    let rewritten = rewrite_damaged(&reader, limits.range_bytes)?;
+    store.close()?;
+    Ok(rewritten)
+}
+
+/// Compares all sealed files with their checksums, and rewrites the damaged ranges. The next opening of the store
+/// rebuilds a damaged index segment.
+pub(super) fn sealed_files(config: &Config, genesis: &GenesisBlock) -> Result<(), StoreError> {
+    let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
+    let (store, reader, _) = SledStore::open(&config.node.data_dir, &expected)?;
+    let mut progress = ProgressLine::counting("searched", "MiB for damage", None);
+    let mut bytes = 0;
+    let mut pace = |read| {
+        bytes += read;
+        progress.set(bytes >> 20);
+        true
+    };
+    let mut position = ScrubPosition::default();
+    while let Err(error) = reader.scrub_from(position, &mut |reached| position = reached, &mut pace) {
+        match error {
+            // The range is marked now, so the next round skips it.
+            StoreError::Corrupt { .. } => {}
+            error if is_index_corrupt(&error) => break,
+            error => return Err(error),
+        }
+    }
+    drop(progress);
+    rewrite_damaged(&reader, config.storage.range_bytes)?;
+    store.close()
+}
+
+fn rewrite_damaged(reader: &SledReader, range_bytes: u64) -> Result<u64, StoreError> {
     let mut rewritten = 0;
     let mut repaired_from = u64::MAX;
-    while let Some(Damage { records, cause }) = reader.repair_next(limits.range_bytes, &mut |_| true)? {
+    while let Some(Damage { records, cause }) = reader.repair_next(range_bytes, &mut |_| true)? {
         // Repairs go from new to old, so this range was intact a moment ago.
         if records.start >= repaired_from {
             let what = "the disk damages files as fast as they are repaired".to_owned();
@@ -77,6 +111,5 @@ fn repair(config: &Config, genesis: &GenesisBlock) -> Result<u64, StoreError> {
         rewritten += records.end - records.start;
         repaired_from = records.start;
     }
-    store.close()?;
     Ok(rewritten)
 }

@@ -144,7 +144,8 @@ pub fn beside(dir: &Path, suffix: &str) -> Result<PathBuf, Failure> {
     Ok(dir.with_file_name(name))
 }
 
-fn remove(dir: &Path) -> Result<(), Failure> {
+/// Removes a staging area, if it exists.
+pub fn remove(dir: &Path) -> Result<(), Failure> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             Err(Failure::io(format!("removing {}", dir.display()))(error))

@@ -26,6 +26,7 @@ pub mod scrub;
 mod space;
 pub mod supervisor;
 pub mod sync_times;
+pub mod verification;
 mod worker_event;
 
 pub use self::worker_event::{WORKER_EVENTS_MAX, WorkerEvent};

@@ -150,14 +150,14 @@ impl Ports for Runtime {
         }
         if let Some(status) = reply.status_mut() {
             status.findings.extend(self.relay_findings());
-            status.findings.extend(self.scrubber.damage_findings());
+            status.findings.extend(self.scrubber.history_findings());
             // A diagnosis has the figures instead, which `doctor` judges itself.
             status.findings.extend(self.scrubber.space_finding());
             status.findings.extend(index_lag::finding(self.reader.index().lag()));
         }
         if let NodeReply::Diagnosis(mut diagnosis) = reply {
             diagnosis.findings.extend(self.relay_findings());
-            diagnosis.findings.extend(self.scrubber.damage_findings());
+            diagnosis.findings.extend(self.scrubber.history_findings());
             diagnosis.findings.extend(index_lag::finding(self.reader.index().lag()));
             diagnosis.round_trips_us = self.paths.round_trips_us();
             let Some(responder) = self.clients.take(token) else { return false };

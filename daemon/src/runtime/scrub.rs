@@ -42,6 +42,7 @@ struct Health {
     damage: Vec<Finding>,
     space: Option<Finding>,
     obstacle: Option<Obstacle>,
+    verification: Option<Finding>,
 }
 
 struct Worker {
@@ -96,9 +97,15 @@ impl Scrubber {
         Ok(Self { reader, data_dir: data_dir.to_owned(), status, health, range_bytes: settings.range_bytes, _stop })
     }
 
-    /// The findings about damaged and repaired ranges.
-    pub fn damage_findings(&self) -> Vec<Finding> {
-        lock(&self.health).damage.clone()
+    /// The findings about damaged, repaired and unverified history.
+    pub fn history_findings(&self) -> Vec<Finding> {
+        let health = lock(&self.health);
+        health.damage.iter().chain(&health.verification).cloned().collect()
+    }
+
+    /// Replaces the finding about unverified history.
+    pub(super) fn set_verification(&self, finding: Option<Finding>) {
+        lock(&self.health).verification = finding;
     }
 
     /// The finding about a lack of space.
@@ -228,7 +235,9 @@ impl Worker {
         let obstacle = lock(&self.health).obstacle.clone();
         let damage = repair::findings(&self.reader, obstacle.as_ref(), &self.data_dir);
         let space = space::finding(&self.data_dir);
-        *lock(&self.health) = Health { damage, space, obstacle };
+        let mut health = lock(&self.health);
+        health.damage = damage;
+        health.space = space;
     }
 
     /// A callback for each read, which keeps their rate, and returns false when the node stops. `report` gets their sum.

@@ -40,7 +40,7 @@ use crate::runtime::relay_list::Relays;
 use crate::runtime::relays::roster;
 use crate::runtime::scrub::Scrubber;
 use crate::runtime::supervisor::Supervisor;
-use crate::runtime::{WorkerEvent, clock, event_loop};
+use crate::runtime::{WorkerEvent, clock, event_loop, verification};
 
 /// The capacity of the queue of client requests.
 const INCOMING_MAX: usize = 1_024;
@@ -116,6 +116,8 @@ pub async fn run_node(
         Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
     let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())
         .map_err(Failure::io("starting the scrub thread"))?;
+    verification::start_if_due(reader.clone(), scrubber.clone(), to_loop.clone())
+        .map_err(Failure::io("starting the verification thread"))?;
     let workers = Workers::new(reader.clone(), scrubber.clone(), node.state(), to_loop.clone());
     let clients = Clients::new(workers, join, rights, server.old_clients());
     let runtime = Runtime {

@@ -122,13 +122,8 @@ fn walk<R: Reader>(
     if let Some(ended) = ended {
         return ended;
     }
-    // Evicted ids were not looked up one by one. This finds any that occurs twice.
-    let mut steps = 0_u64;
-    let mut keep_going = || {
-        steps += 1;
-        !steps.is_multiple_of(PROGRESS_EVERY) || progress(report.blocks, total)
-    };
-    if !reader.audit(&mut keep_going)? || !progress(report.blocks, total) {
+    // Evicted ids were not looked up one by one. This finds any that occurs twice, and checks the rest of the index.
+    if !reader.audit(&mut || progress(report.blocks, total))? || !progress(report.blocks, total) {
         return Ok(false);
     }
     report.contradicted = verifier.is_some() && against.is_some_and(|against| against.size > report.blocks);

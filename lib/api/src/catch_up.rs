@@ -60,11 +60,18 @@ impl CatchUp {
         let [gap_before, gap] = [start, self.advanced].map(|sample| sample.target.saturating_sub(sample.height));
         let left = match gap.saturating_mul(elapsed_ms).checked_div(gap_before.saturating_sub(gap)) {
             None => "but new blocks arrive at least as fast".to_owned(),
-            Some(ms @ 0..120_000) => format!("about {} s left", ms.div_ceil(1_000)),
-            Some(ms @ 120_000..7_200_000) => format!("about {} min left", ms.div_ceil(60_000)),
-            Some(ms) => format!("about {} h left", ms.div_ceil(3_600_000)),
+            Some(ms) => time_left(ms),
         };
         format!("catching up at {rate:.0$} blocks/s, {left}", if rate < 10.0 { 2 } else { 0 })
+    }
+}
+
+/// As in `about 4 min left`.
+pub fn time_left(ms: u64) -> String {
+    match ms {
+        0..120_000 => format!("about {} s left", ms.div_ceil(1_000)),
+        120_000..7_200_000 => format!("about {} min left", ms.div_ceil(60_000)),
+        _ => format!("about {} h left", ms.div_ceil(3_600_000)),
     }
 }
 

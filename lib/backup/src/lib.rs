@@ -23,7 +23,7 @@ pub use directory::{Backup, Increment};
 pub use error::Error;
 pub use manifest::Manifest;
 pub use prune::{Surplus, mark_damaged, prune, surplus, verify_kept};
-pub use set::backups;
+pub use set::{backups, claimed_height};
 pub use staged::Staged;
 pub use survey::{Mark, Survey};
 pub use writer::{CHUNK_BYTES, Writer};

@@ -29,6 +29,11 @@ pub fn backups(dir: &Path) -> Result<Vec<PathBuf>, Error> {
     Ok(members(dir)?.into_iter().map(|member| member.dir).collect())
 }
 
+/// The height at which the backup in `dir` ends according to its last manifest, if that is intact.
+pub fn claimed_height(dir: &Path) -> Option<u64> {
+    Some(member(None, dir.to_owned(), 0)?.last?.height)
+}
+
 pub(crate) fn members(dir: &Path) -> Result<Vec<Member>, Error> {
     let mut members = Vec::from_iter(member(None, dir.to_owned(), 0));
     for name in list(dir)? {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-/// The work of a restore, import or migration that is running or was interrupted.
+/// The work of a restore, import, migration or join from a copy that is running or was interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Staged {
     /// The operation, as in "the restore".
@@ -23,7 +23,8 @@ impl Staged {
             ("restore", beside("restoring")),
             ("import", beside("importing")),
             ("migration", beside("migrating")),
-            ("restore, import or migration", data_dir.join(Self::INSIDE)),
+            ("join", beside("joining")),
+            ("restore, import, migration or join", data_dir.join(Self::INSIDE)),
         ];
         areas.into_iter().find(|(_, dir)| dir.is_dir()).map(|(operation, dir)| Self { operation, dir })
     }

@@ -123,14 +123,19 @@ impl Survey {
         Err(Error::Untrusted(why.unwrap_or_else(|| none.to_owned())))
     }
 
-    /// Reads the blocks again, in order, each with its encoding. Up to the last intact one, they are those that were
-    /// surveyed. After it follow the blocks of every chunk that matches its manifest, so there may be gaps.
+    /// Reads the blocks from height `from` on again, each with its encoding. Up to the last intact one, they are those
+    /// that were surveyed. After it follow the blocks of every chunk that matches its manifest, so there may be gaps.
     ///
     /// # Errors
     /// `Corrupt` or `Io` if an intact file has changed since; that of `each`.
-    pub fn read<E: From<Error>>(&self, mut each: impl FnMut(Block, Vec<u8>) -> Result<(), E>) -> Result<(), E> {
-        let mut next = 0;
-        for (dir, file) in &self.chunks {
+    pub fn read<E: From<Error>>(
+        &self,
+        from: u64,
+        mut each: impl FnMut(Block, Vec<u8>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut next = from;
+        let is_before = |file: &FileEntry| chunk::span(&file.name).is_some_and(|span| *span.end() < from);
+        for (dir, file) in self.chunks.iter().skip_while(|(_, file)| is_before(file)) {
             let is_intact = self.intact.is_some_and(|intact| next <= intact.height);
             // `Some`: the error is that of `each`.
             let mut failed = None;

@@ -347,6 +347,16 @@ mutants! {
         "A range is rewritten with blocks that do not lead into the rest of the log."
     LastCopyDeleted "last-copy-deleted"
         "A rebuild deletes index files although the log's copy of their blocks is damaged."
+    CopyTrusted "copy-trusted"
+        "A copy of another member's files is adopted on its checksums alone."
+    CopyNotSynced "copy-not-synced"
+        "An adoption finishes before its seals are durable."
+    FilterNotAudited "filter-not-audited"
+        "The audit accepts a filter that hides an old id, which could then pay twice."
+    PostingsNotAudited "postings-not-audited"
+        "A verification passes although a past balance is wrong."
+    SnapshotNotAudited "snapshot-not-audited"
+        "The audit replays from a copied snapshot without checking it."
 
     // Conditional writes.
     ConditionIgnored "condition-ignored"

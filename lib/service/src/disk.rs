@@ -123,21 +123,28 @@ fn inode_advice(path: &Path) -> Option<String> {
     })
 }
 
-/// Recursively gives `dir` to the owner of its parent directory, so that a service running as that user can open it.
-/// Does nothing unless the process runs as root.
+/// The user and group that a service's directory is meant for: those of its parent, or else its own. `None` if both belong
+/// to root, or unless the process runs as root.
+pub fn service_owner(dir: &Path) -> Option<(u32, u32)> {
+    let dir = std::path::absolute(dir).ok().filter(|_| rustix::process::geteuid().is_root())?;
+    let found = [dir.parent()?, &dir].into_iter().filter_map(|path| fs::metadata(path).ok());
+    found.map(|dir| (dir.uid(), dir.gid())).find(|(uid, _)| *uid != 0)
+}
+
+/// Recursively gives `dir` to its [`service_owner`], so that the service can open it.
 ///
 /// # Errors
 /// Any I/O error.
 pub fn hand_over(dir: &Path) -> io::Result<()> {
-    let dir = std::path::absolute(dir)?;
-    let parent = fs::metadata(dir.parent().unwrap_or(&dir))?;
-    if !rustix::process::geteuid().is_root() || parent.uid() == 0 {
-        return Ok(());
-    }
-    let mut remaining = vec![dir];
+    let Some((uid, gid)) = service_owner(dir) else { return Ok(()) };
+    let mut remaining = vec![dir.to_owned()];
     while let Some(path) = remaining.pop() {
-        lchown(&path, Some(parent.uid()), Some(parent.gid()))?;
-        if fs::symlink_metadata(&path)?.is_dir() {
+        let file = fs::symlink_metadata(&path)?;
+        // It may be a hard link to somebody's copy, which must keep its group.
+        if file.uid() != uid {
+            lchown(&path, Some(uid), Some(gid))?;
+        }
+        if file.is_dir() {
             let entries = fs::read_dir(&path)?.map(|entry| Ok(entry?.path()));
             remaining.extend(entries.collect::<io::Result<Vec<_>>>()?);
         }

@@ -1,6 +1,7 @@
 //! The store's integration tests, in one binary.
 #![allow(clippy::unwrap_used)]
 
+mod adoption;
 mod aged;
 mod common;
 mod compression;

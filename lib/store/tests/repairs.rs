@@ -20,13 +20,13 @@ const LAST: Index = 24;
 /// Enough for one sealed range.
 const SHORT: Index = 8;
 
-fn flip(path: &Path) {
+pub fn flip(path: &Path) {
     let mut bytes = fs::read(path).unwrap();
     bytes[30] ^= 4;
     fs::write(path, bytes).unwrap();
 }
 
-fn halve(path: &Path) {
+pub fn halve(path: &Path) {
     let file = fs::OpenOptions::new().write(true).open(path).unwrap();
     file.set_len(file.metadata().unwrap().len() / 2).unwrap();
 }

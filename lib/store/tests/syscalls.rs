@@ -128,6 +128,7 @@ interpose! {
     (Op::Write) copy_file_range(from: i32, at: *mut i64, to: i32, to_at: *mut i64, count: usize, flags: u32) -> isize, of_file(to);
     (if flags & O_CREAT == 0 { Op::Open } else { Op::Create }) open64(name: *const c_char, flags: i32, mode: u32) -> i32, of_name(name);
     (Op::Create) mkdir(name: *const c_char, mode: u32) -> i32, of_name(name);
+    (Op::Create) linkat(at: i32, from: *const c_char, to_at: i32, to: *const c_char, flags: i32) -> i32, of_name(to);
     (Op::Sync) fsync(file: i32) -> i32, of_file(file);
     (Op::Sync) fdatasync(file: i32) -> i32, of_file(file);
     (Op::Rename) rename(from: *const c_char, to: *const c_char) -> i32, of_name(to);

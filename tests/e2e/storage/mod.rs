@@ -1,5 +1,6 @@
 //! The data directory: fsync order, power cuts, corruption, scrubs and evicted history.
 
+mod adoption;
 pub mod aging;
 mod damage;
 mod growth;

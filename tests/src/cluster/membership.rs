@@ -1,6 +1,7 @@
 //! Adding, re-adding and retiring members.
 
 use std::fs;
+use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use raftbank_api::MemberPart;
@@ -18,12 +19,18 @@ impl Cluster {
 
     /// Adds a new member through node `via`, starts it and waits until it is a voter. Returns its index.
     pub async fn add_member(&mut self, via: usize) -> Result<usize> {
-        let node = self.nodes.len();
-        self.nodes.push(None);
-        self.write_node_files(node)?;
+        let node = self.add_machine()?;
         self.admit(node, via).await?;
         self.start_node(node)?;
         self.wait_until_voter(node).await?;
+        Ok(node)
+    }
+
+    /// Writes the configuration and the key of a further node. Returns its index.
+    pub fn add_machine(&mut self) -> Result<usize> {
+        let node = self.nodes.len();
+        self.nodes.push(None);
+        self.write_node_files(node)?;
         Ok(node)
     }
 
@@ -35,6 +42,11 @@ impl Cluster {
 
     /// Adds a node without a data directory through node `via`, and initializes one from the join file.
     pub async fn admit(&self, node: usize, via: usize) -> Result<()> {
+        self.init_with(node, &["--join".as_ref(), self.invite(node, via).await?.as_ref()])
+    }
+
+    /// Adds a node through node `via`, and returns its join file.
+    pub async fn invite(&self, node: usize, via: usize) -> Result<PathBuf> {
         let (name, key) = (members::name(node as u64 + 1), members::public(node as u64 + 1));
         let change = Operation::Member(MemberChange::Add { name: name.clone(), key, votes: true });
         let request = Request::new(RequestId::parse(&format!("add-{name}"))?, change)?;
@@ -48,7 +60,7 @@ impl Cluster {
         .await?;
         let file = self.node_file(node, "join");
         fs::write(&file, client.invite(name.as_str()).await?)?;
-        self.init_with(node, &["--join".as_ref(), file.as_ref()])
+        Ok(file)
     }
 
     /// Waits until a node reports itself as a voter.

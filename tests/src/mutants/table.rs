@@ -164,6 +164,13 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
             vec![Named("node", "new_leader_applies_a_setting_before_it_checks_a_condition")]
         }
         Mutant::PromotedWithoutSignature => vec![Named("node", "learner_that_has_just_died_is_not_promoted")],
+        Mutant::CopyTrusted => vec![Named("store", "bad_copy_is_refused_by_name")],
+        Mutant::CopyNotSynced => vec![Named("store", "crash_at_any_step_of_an_adoption_leaves_all_or_nothing")],
+        Mutant::FilterNotAudited => vec![Named("index", "audit_finds_a_blank_filter")],
+        Mutant::PostingsNotAudited => {
+            vec![Named("index", "verification_finds_a_wrong_past_balance_digest_or_copy_of_a_header")]
+        }
+        Mutant::SnapshotNotAudited => vec![Named("index", "audit_finds_any_wrong_byte_of_a_snapshot")],
         Mutant::RepairNotAnchored => vec![Named("store", "index_that_does_not_lead_into_the_log_repairs_nothing")],
         Mutant::LastCopyDeleted => vec![Named("store", "rebuild_deletes_no_index_file_while_a_range_is_damaged")],
         Mutant::FinalizeTooEarly => vec![Named("node", "finalize_waits_for_the_last_member")],

@@ -5,6 +5,7 @@
 mod instances;
 mod network;
 mod plan;
+mod rebuild;
 mod record;
 mod report;
 mod restore;
@@ -18,6 +19,7 @@ use std::time::Duration;
 
 use clap::Args;
 use raftbank_api::codes;
+use raftbank_backup::Staged;
 use raftbank_client::NodeClient;
 use raftbank_os::time;
 use raftbank_wire::inquiry::Inquiry;
@@ -31,6 +33,7 @@ use self::record::{Record, Stage};
 use self::restore::Restore;
 use super::bundle::Bundle;
 use super::config::ETC;
+use super::copy;
 use super::relays::members;
 use super::systemd::{self, GATEWAY, RELAY};
 use crate::context::Context;
@@ -47,12 +50,14 @@ const LOCK_WAIT: Duration = Duration::from_secs(30);
 #[command(mut_arg("to", |to| to.requires("restore")), mut_arg("keys", |keys| keys.requires("restore")))]
 #[command(after_help = "\
 Run it as root, after installing the package. It enables the node, a relay if this machine has one, the gateway on \
-loopback and hourly backups, and then deletes the bundle. If it is interrupted, run it again.
+loopback and scheduled backups, and then deletes the bundle. If it is interrupted, run it again.
 
 Examples:
   bankctl cluster install n1.bundle
   bankctl cluster install bank/*.bundle            # a cluster on one machine
   ssh root@10.0.0.11 bankctl cluster install - < bank/n1.bundle
+  bankctl cluster install n3.bundle --rebuild      # in place of a broken member
+  bankctl cluster install n4.bundle --from /var/lib/raftbank/copy
   bankctl cluster install restored/n1.bundle --restore backup --keys keys.txt")]
 pub struct InstallArgs {
     /// This machine's bundle, or - for standard input. A cluster on one machine takes those of all its members.
@@ -66,6 +71,10 @@ pub struct InstallArgs {
     /// gateway is not started.
     #[arg(long, value_name = "DIR")]
     restore: Option<PathBuf>,
+    /// Replace this machine's old member: stop it, set its data aside without deleting anything, and wait until the new
+    /// member has caught up. A healthy member is never replaced.
+    #[arg(long)]
+    rebuild: bool,
     #[command(flatten)]
     source: Source,
 }
@@ -78,12 +87,19 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     bundles.iter().zip(&records).try_for_each(|(bundle, record)| check_time(bundle, record))?;
     let first = &bundles[0];
     let restore = args.restore.as_deref().map(|dir| Restore::new(first, dir, &args.source)).transpose()?;
+    check_options(args, &bundles)?;
     let mut relay_sockets = Vec::new();
     for bundle in &bundles {
         relay_sockets.push(network::relay_socket(bundle, args.nat).await?);
     }
     systemd::require_package().await?;
     let lock = lock().await?;
+    let mut old_data = None;
+    // After that stage, the data on this machine is the new member's.
+    if args.rebuild && records[0].stage()? == Stage::Unused {
+        let plan = Plan::unchecked(Path::new("/"), first, relay_sockets[0], Stage::Unused)?;
+        old_data = rebuild::clear(&plan, &inquiries[0]).await?;
+    }
     let mut plans = Vec::new();
     for (index, stage) in record::stages(&records)?.into_iter().enumerate() {
         let plan = Plan::new(Path::new("/"), &bundles[index], relay_sockets[index], stage)?;
@@ -95,7 +111,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     for (plan, record) in plans.iter().zip(&records) {
         if plan.stage < Stage::Initialized {
             record.write(Stage::Started)?;
-            restored = initialize(context.out, plan, restore.as_ref(), &lock).await?;
+            restored = initialize(context.out, plan, restore.as_ref(), args.source.from.as_deref(), &lock).await?;
             // The node may vote only after this is durable.
             record.write(Stage::Initialized)?;
         }
@@ -106,11 +122,28 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
         let node = NodeClient::new(&plans[0].node_socket, systemd::TIMEOUT);
         units.extend(members::installed(&node, first, args.nat).await?.then(|| RELAY.to_owned()));
     }
-    let report = report::observe(&plans, units).await?;
+    if args.rebuild && first.joins {
+        report::wait_until_caught_up(&plans[0]).await?;
+    }
+    let report = report::observe(&plans, units, old_data).await?;
     records.iter().try_for_each(|record| record.write(Stage::Installed))?;
     args.bundles.iter().for_each(|path| delete(path));
     report.print(context.out, restored);
     Ok(())
+}
+
+fn check_options(args: &InstallArgs, bundles: &[Bundle]) -> Result<(), Failure> {
+    let refuse = |message: String| Err(Failure::usage("bad_argument", message));
+    for (option, is_given) in [("--rebuild", args.rebuild), ("--from", args.source.from.is_some())] {
+        if is_given && bundles.len() > 1 {
+            return refuse(format!("{option} installs one bundle at a time"));
+        }
+        if is_given && !bundles[0].joins && args.restore.is_none() {
+            let needs = "a bundle from bankctl cluster add, or --restore";
+            return refuse(format!("this bundle starts a new, empty ledger. {option} needs {needs}"));
+        }
+    }
+    args.source.from.as_deref().map_or(Ok(()), copy::check_layout)
 }
 
 fn read(path: &Path) -> Result<Bundle, Failure> {
@@ -169,6 +202,7 @@ async fn initialize(
     out: Out,
     plan: &Plan<'_>,
     restore: Option<&Restore>,
+    copy: Option<&Path>,
     lock: &File,
 ) -> Result<Option<Value>, Failure> {
     let has_data = plan.has_data();
@@ -183,6 +217,10 @@ async fn initialize(
         note(&format!("creating {}", plan.data_dir.display()));
         match restore {
             Some(restore) => restored = restore.run(out, plan)?,
+            // Only root can clear away what an interrupted run with a copy has left.
+            None if copy.is_some() || plan.bundle.joins && Staged::find(&plan.data_dir).is_some() => {
+                units::join_as_root(out, plan, copy)?;
+            }
             None => units::init(plan, lock).await?,
         }
     }

@@ -9,6 +9,7 @@ use raftbank_os::write::{Owner, replace_private};
 use raftbank_wire::admission::Secret;
 
 use super::instances::PlainNode;
+use super::rebuild;
 use super::record::Stage;
 use crate::cluster::bundle::{Bundle, unwritable};
 use crate::cluster::config::ConfigFile;
@@ -25,7 +26,7 @@ pub struct Plan<'a> {
     /// As it was configured before this installation.
     pub plain: PlainNode,
     etc: PathBuf,
-    key_file: PathBuf,
+    pub key_file: PathBuf,
     /// The node's comes first.
     configs: Vec<ConfigFile>,
     pub data_dir: PathBuf,
@@ -38,6 +39,22 @@ pub struct Plan<'a> {
 impl<'a> Plan<'a> {
     /// Reads the configuration and checks the machine, without changing it. `root` is `/` except in tests.
     pub fn new(root: &Path, bundle: &'a Bundle, relay: Option<SocketAddr>, stage: Stage) -> Result<Self, Failure> {
+        let plan = Self::unchecked(root, bundle, relay, stage)?;
+        plan.check_use(stage)?;
+        if stage == Stage::Unused {
+            plan.check_no_data(root, &root.join("var/lib/raftbank"))?;
+        }
+        plan.check_no_other_cluster(root)?;
+        Ok(plan)
+    }
+
+    /// Only reads the configuration.
+    pub fn unchecked(
+        root: &Path,
+        bundle: &'a Bundle,
+        relay: Option<SocketAddr>,
+        stage: Stage,
+    ) -> Result<Self, Failure> {
         let (etc, state) = (root.join("etc/raftbank"), root.join("var/lib/raftbank"));
         let (mut node, gateway) = (ConfigFile::node(&etc)?, ConfigFile::gateway(&etc)?);
         // Any other place is the operator's choice.
@@ -75,7 +92,7 @@ impl<'a> Plan<'a> {
             config.set("relay", "secret", in_etc("relay.secret"))?;
             configs.push(config);
         }
-        let plan = Self {
+        Ok(Self {
             bundle,
             stage,
             unit,
@@ -87,13 +104,7 @@ impl<'a> Plan<'a> {
             node_socket,
             relay_socket,
             gateway_socket,
-        };
-        plan.check_use(stage)?;
-        if stage == Stage::Unused {
-            plan.check_no_data(root, &state)?;
-        }
-        plan.check_no_other_cluster(root)?;
-        Ok(plan)
+        })
     }
 
     /// Whether the data directory is complete.
@@ -133,10 +144,17 @@ impl<'a> Plan<'a> {
     /// The refusal for a machine that has another node, which may well be a voter in production.
     pub fn occupied(&self, message: String) -> Failure {
         let Bundle { node, address, .. } = self.bundle;
+        let clear = match self.bundle.joins {
+            true => {
+                "add --rebuild, which stops the node and sets its data directory aside. Move any other data yourself"
+            }
+            false => "stop the node and move its data elsewhere. With --restore, --rebuild does that for you",
+        };
+        let clear = format!("only if it is no longer needed, {clear}");
         if self.bundle.shares_machine() {
             let next = vec![
                 "see with bankctl status whether that is a member in use. If so, leave it alone".to_owned(),
-                "only if it is no longer needed, stop its unit, and move its data elsewhere".to_owned(),
+                clear,
             ];
             return Failure { next, ..Failure::usage("other_data", message) };
         }
@@ -146,14 +164,12 @@ impl<'a> Plan<'a> {
                  other than {}, and a new bundle for that one",
                 address.host
             ),
-            "only if it is no longer needed, run systemctl stop raftbankd, and move its data elsewhere".to_owned(),
+            clear,
         ];
         Failure { next, ..Failure::usage("other_data", message) }
     }
 
     fn check_no_data(&self, root: &Path, state: &Path) -> Result<(), Failure> {
-        // An empty directory may be a mount point.
-        let is_data = |path: &PathBuf| !path.is_dir() || entries(path).next().is_some();
         // The nodes of its own cluster are no obstacle to an instance.
         let has_siblings = self.bundle.shares_machine() && self.has_same_secret() == Some(true);
         let is_plain_in_use = self.plain.is_replaced_by(self.bundle) && self.plain.has_data();
@@ -174,7 +190,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Whether the machine's relay secret is the bundle's; `None` if it has none.
-    fn has_same_secret(&self) -> Option<bool> {
+    pub fn has_same_secret(&self) -> Option<bool> {
         let secret: Secret = fs::read_to_string(self.etc.join("relay.secret")).ok()?.parse().ok()?;
         Some(self.bundle.secret.parse() == Ok(secret))
     }
@@ -233,6 +249,16 @@ impl<'a> Plan<'a> {
     }
 }
 
+/// Whether an entry of the state directory could be a node's. An empty directory may be a mount point, and one with only
+/// `ranges` and `index` is a copy for `--from`.
+fn is_data(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_retired =
+        name.contains(rebuild::ASIDE) || name.ends_with(".before-refounding") || name.ends_with(".joining");
+    let has_more_than_a_copy = || entries(path).any(|entry| !entry.ends_with("ranges") && !entry.ends_with("index"));
+    !is_retired && (!path.is_dir() || has_more_than_a_copy())
+}
+
 fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
     // Running instances share some of these files, and could not read a new one until it has its owner.
     if fs::read_to_string(path).is_ok_and(|found| found == text) {
@@ -242,7 +268,7 @@ fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
 }
 
 /// The entries of a directory, except for the one that a new file system has.
-fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> {
+pub fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> {
     let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
     paths.filter(|path| !path.ends_with("lost+found"))
 }

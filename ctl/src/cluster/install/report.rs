@@ -1,5 +1,6 @@
 //! The end of an installation: the cluster's state and the next steps.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use raftbank_api::{MemberPart, StatusReply};
@@ -11,7 +12,8 @@ use super::plan::Plan;
 use crate::cluster::next_steps;
 use crate::failure::Failure;
 use crate::membership;
-use crate::output::{Out, table};
+use crate::output::{Out, note, table};
+use crate::verbs::restore::shell_path;
 use crate::verbs::status;
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,10 +32,19 @@ pub struct Report {
     units: Vec<String>,
     summary: String,
     next: Vec<String>,
+    old_data: Option<PathBuf>,
 }
 
-/// Waits briefly for the new nodes to settle.
-pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, Failure> {
+/// Waits until a new member votes, or until a learner has the leader's blocks.
+pub async fn wait_until_caught_up(plan: &Plan<'_>) -> Result<(), Failure> {
+    let name = &plan.bundle.node;
+    note(&format!("waiting for {name} to catch up. If you interrupt this, {name} continues"));
+    let node = NodeClient::new(&plan.node_socket, STATUS_TIMEOUT);
+    membership::wait_on_own_node(&node, name, &format!("{name} is installed, but has not caught up")).await
+}
+
+/// Waits briefly for the new nodes to settle. `old_data` is where `--rebuild` has put the previous data directory.
+pub async fn observe(plans: &[Plan<'_>], units: Vec<String>, old_data: Option<PathBuf>) -> Result<Report, Failure> {
     let plan = &plans[0];
     let bundle = plan.bundle;
     let names: Vec<&str> = plans.iter().map(|plan| plan.bundle.node.as_str()).collect();
@@ -89,6 +100,11 @@ pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, F
         true => "delete any copies of the bundles".to_owned(),
         false => format!("delete the original of {}.bundle, and any other copy", bundle.node),
     });
+    next.extend(
+        old_data
+            .iter()
+            .map(|dir| format!("once you no longer need the old data as evidence: rm -r {}", shell_path(dir))),
+    );
     if plan.is_restored() {
         next.extend(AFTER_RESTORE.map(str::to_owned));
     } else if missing.is_empty() && !bundle.joins {
@@ -96,7 +112,7 @@ pub async fn observe(plans: &[Plan<'_>], units: Vec<String>) -> Result<Report, F
         next.push("create a token for the web UI and the HTTP API: raftbank-httpd token add NAME --role pay".into());
         next.push("copy /var/backups/raftbank off-site (backup.md)".to_owned());
     }
-    Ok(Report { status, units, summary, next })
+    Ok(Report { status, units, summary, next, old_data })
 }
 
 fn has_quorum(status: &StatusReply) -> bool {
@@ -107,9 +123,12 @@ fn has_quorum(status: &StatusReply) -> bool {
 impl Report {
     /// `restored` is the JSON report of a restore.
     pub fn print(&self, out: Out, restored: Option<Value>) {
-        let Self { status, units, summary, next } = self;
+        let Self { status, units, summary, next, old_data } = self;
         let mut object =
             json!({ "id": status.node, "units": units, "status": status::as_json(status, None), "next": next });
+        if let Some(dir) = old_data {
+            object["old_data"] = dir.to_string_lossy().into();
+        }
         if let Some(restored) = restored {
             object["restore"] = restored;
         }

@@ -1,20 +1,24 @@
 //! Creates a node's data directory, and enables and starts the machine's units.
 
-use std::fs::File;
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::{DirBuilderExt, chown};
 use std::path::Path;
 
 use nix::unistd::User;
 use raftbank_client::NodeClient;
 use raftbank_ledger::LEVEL_SETTINGS;
+use raftbank_os::file::parent_dir;
 
 use super::instances;
 use super::plan::Plan;
+use crate::cluster::bundle::unwritable;
 use crate::cluster::config::{ConfigFile, ETC};
-use crate::cluster::retired_relay;
 use crate::cluster::systemd::{self, BACKUP_TIMER, GATEWAY, RELAY};
+use crate::cluster::{copy, retired_relay};
 use crate::failure::Failure;
 use crate::local::command;
-use crate::output::note;
+use crate::local::paths::NodePaths;
+use crate::output::{Out, note};
 
 /// Runs `raftbankd --init` as the service's user, so that even an interrupted run leaves no files that belong to root.
 pub async fn init(plan: &Plan<'_>, lock: &File) -> Result<(), Failure> {
@@ -24,9 +28,7 @@ pub async fn init(plan: &Plan<'_>, lock: &File) -> Result<(), Failure> {
         // The unit outlives a killed `bankctl`, so that of an earlier run may just have done the work.
         return if plan.has_data() { Ok(()) } else { result };
     }
-    let user = User::from_name("raftbank").ok().flatten();
-    let user =
-        user.ok_or_else(|| Failure::internal("the user raftbank does not exist").hint("reinstall the package"))?;
+    let user = service_user()?;
     let mut init = command::prepare(&command::binary("raftbankd")?, plan.init_arguments(), &[]);
     // The child shares the lock, because it outlives a killed `bankctl`.
     let lock = lock.try_clone().map_err(|error| Failure::internal(error.to_string()))?;
@@ -38,6 +40,30 @@ pub async fn init(plan: &Plan<'_>, lock: &File) -> Result<(), Failure> {
         _ => Failure::internal(format!("raftbankd --init failed: {}", output.stderr.trim())),
     };
     Err(failure.hint("fix the cause, and run this command again"))
+}
+
+/// Runs `raftbankd --init --join` as root, because the service can rarely read a copy. It hands the result to the service.
+pub fn join_as_root(out: Out, plan: &Plan<'_>, copy: Option<&Path>) -> Result<(), Failure> {
+    let mut environment = Vec::new();
+    if plan.bundle.shares_machine() {
+        environment = NodePaths::of_instance(plan.bundle.node.as_str(), Path::new("/")).environment;
+    }
+    // systemd creates an instance's state directory only when it starts the unit.
+    let state = parent_dir(&plan.data_dir);
+    if !state.exists() {
+        let user = service_user()?;
+        let created = DirBuilder::new().mode(0o750).create(state);
+        let owned = created.and_then(|()| chown(state, Some(user.uid.as_raw()), Some(user.gid.as_raw())));
+        owned.map_err(|error| unwritable(state, &error))?;
+    }
+    let init = command::prepare(&command::binary("raftbankd")?, plan.init_arguments(), &environment);
+    copy::join(out, init.into_std(), copy)
+        .inspect_err(|_| note("nothing was started. You can repeat this command, with or without --from"))
+}
+
+fn service_user() -> Result<User, Failure> {
+    let user = User::from_name("raftbank").ok().flatten();
+    user.ok_or_else(|| Failure::internal("the user raftbank does not exist").hint("reinstall the package"))
 }
 
 /// Enables and starts this machine's units, and returns them. After a restore, the operator lets clients in, because

@@ -1,7 +1,7 @@
 //! `cluster relays`: sets the cluster's relay list, and adapts this machine to it.
 
 mod list;
-mod machine;
+pub mod machine;
 pub mod members;
 pub mod placement;
 

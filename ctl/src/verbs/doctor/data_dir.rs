@@ -175,9 +175,9 @@ fn corruption_flag(view: &HostView, dir: &Path) -> Option<Finding> {
     let reason = String::from_utf8_lossy(&reason).split_whitespace().collect::<Vec<_>>().join(" ");
     let remedy = format!(
         "first compare the nodes: bankctl verify on each of the others, raftbankd --verify {} here; if this node \
-         is the corrupt one, move its directory aside as evidence, then {}; {AFTER_FULL_DISK}",
+         is the corrupt one, {}; {AFTER_FULL_DISK}",
         dir.display(),
-        view.paths.rejoin_advice()
+        view.paths.rebuild_advice()
     );
     let remedy = view.paths.repair_advice(dir).unwrap_or(remedy);
     Some(Finding::problem(check, format!("an earlier run detected corruption: {}", Private(reason)), remedy))

@@ -3,8 +3,6 @@
 
 use std::fs;
 
-use raftbank_ledger::MemberNumber;
-
 use super::*;
 use crate::offline::import::import;
 use crate::offline::import::tests::{chain, fixture, write_export};

@@ -15,7 +15,8 @@ use std::sync::mpsc;
 
 use raftbank_backup::Error;
 use raftbank_ledger::{Hash, MemberChange, MemberKey, MemberNumber, Members, NodeName, State, Totals};
-use raftbank_service::{EXIT_DISK, Failure};
+use raftbank_service::{EXIT_DISK, Failure, output};
+use raftbank_store::{Adopted, Donor};
 
 pub use self::drill::drill;
 use self::dropped::Dropped;
@@ -26,6 +27,8 @@ use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
 use crate::data_dir;
+use crate::format::grouped;
+use crate::offline::adoption;
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::progress::ProgressLine;
 use crate::offline::refound;
@@ -66,20 +69,30 @@ fn replay(
     mut dropped: Dropped,
     proceed: impl Fn() -> Result<(), Failure>,
 ) -> Result<(ChainWriter, Replayed), Failure> {
-    let (survey, mut requests) = (&plan.survey, 0);
+    let survey = &plan.survey;
+    let (mut writer, mut requests) = begin(config, staged, &plan, &proceed)?;
+    let start = writer.state().tip().clone();
     let mut last_read = (0, 0);
     let mut revoked_later = BTreeSet::new();
-    let writer = std::thread::scope(|scope| {
+    std::thread::scope(|scope| {
         let (sender, blocks) = mpsc::sync_channel(READ_AHEAD);
         // `None`: the receiver has failed, and reports why.
-        let reader = scope
-            .spawn(move || survey.read::<Option<Error>>(|block, bytes| sender.send((block, bytes)).map_err(|_| None)));
-        let (mut writer, mut next) = (None::<ChainWriter>, 0);
-        let mut progress = ProgressLine::new("executed", Some(plan.height));
+        let reader = scope.spawn(move || {
+            survey.read::<Option<Error>>(start.height, |block, bytes| sender.send((block, bytes)).map_err(|_| None))
+        });
+        let mut blocks = blocks.into_iter().peekable();
+        // A block's hash covers all blocks before it, so this makes the backup the authority on the whole copy.
+        if let Some(copy) = &plan.copy
+            && blocks.peek().is_none_or(|(block, _)| block.hash() != start.hash)
+        {
+            return Err(adoption::refusal(copy, &format!("its block {} is not the backup's", start.height)));
+        }
+        let mut next = start.height;
+        let mut progress = ProgressLine::new("executed", Some(plan.height - start.height));
         for (block, bytes) in blocks {
             proceed()?;
             let height = block.header.height;
-            progress.set(height.min(plan.height));
+            progress.set(height.min(plan.height) - start.height);
             dropped.skip(next, height);
             last_read = (height, block.header.time_ms);
             next = height.saturating_add(1);
@@ -88,25 +101,51 @@ fn replay(
                 revoked_later.extend(tokens::revoked_by(&block));
                 continue;
             }
-            requests += block.entries.len() as u64;
-            match &mut writer {
-                Some(writer) => writer.append_checked(&block, bytes)?,
-                None => {
-                    writer = Some(ChainWriter::create(staged, config, &GenesisBlock::of_block(block.clone())?)?);
-                    data_dir::keep_genesis(staged, &block)?;
-                }
+            if height > start.height {
+                requests += block.entries.len() as u64;
+                writer.append_checked(&block, bytes)?;
             }
         }
         let read = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         read.map_err(|error| of_backup(error.expect("every block was received")))?;
         dropped.skip(next, survey.end.saturating_add(1));
-        Ok::<_, Failure>(writer.expect("block 0 is intact"))
+        Ok(())
     })?;
     let (state, mut totals) = (writer.state(), Totals::default());
     state.accounts().for_each(|(_, account)| totals.add(account));
     let (tip, level, dropped) = (state.tip().clone(), state.level(), dropped.finish()?);
     let tokens = tokens::valid(state, &revoked_later);
     Ok((writer, Replayed { plan, tip, level, requests, totals, dropped, last_read, tokens }))
+}
+
+/// Creates the directory with the blocks of the copy, or else with block 0. Also returns the number of requests in it.
+fn begin(
+    config: &Config,
+    staged: &Path,
+    plan: &Plan,
+    proceed: &impl Fn() -> Result<(), Failure>,
+) -> Result<(ChainWriter, u64), Failure> {
+    let genesis = GenesisBlock::of_block(plan.genesis.clone())?;
+    let mut adopted = None;
+    if let Some(copy) = &plan.copy {
+        let donor = Donor { height_max: plan.height, ..adoption::donor(config, copy) };
+        let meta = data_dir::new_meta(config, genesis.cluster_id, 1)?;
+        let result = adoption::run(staged, config, &meta, donor, || proceed().is_ok());
+        proceed()?;
+        adopted = result?;
+        output::note(match adopted {
+            Some(Adopted { height, .. }) => {
+                format!("took the blocks up to {} from {}", grouped(height), copy.display())
+            }
+            None => format!("{} is not used, because its first index segment ends after the cut", copy.display()),
+        });
+    }
+    if adopted.is_none() {
+        data_dir::create(staged, config, &genesis, 1)?;
+    }
+    data_dir::keep_genesis(staged, &genesis.block)?;
+    let requests = adopted.map_or(genesis.block.entries.len() as u64, |adopted| adopted.requests);
+    Ok((ChainWriter::resume(staged, config, &genesis)?, requests))
 }
 
 /// Appends the block that makes this node the only member, and closes the directory.

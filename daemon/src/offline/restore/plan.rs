@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use raftbank_backup::{Backup, Error, Mark, Survey};
+use raftbank_ledger::Block;
 use raftbank_os::file::read_prefix;
 use raftbank_os::time::utc_seconds;
 use raftbank_proofs::{KEYS_BYTES_MAX, Keys, normalize, read_limit};
 use raftbank_service::Failure;
 
 use crate::args::{Args, CONFIG_PATH};
+use crate::offline::adoption;
 use crate::offline::progress::ProgressLine;
 
 /// The last block to restore.
@@ -27,6 +29,9 @@ pub struct Plan {
     /// The number of backups in the directory that was named. This is the newest.
     pub backups: usize,
     pub survey: Survey,
+    pub genesis: Block,
+    /// A copy of a member's files, which saves executing the blocks in it.
+    pub copy: Option<PathBuf>,
     pub cut: Option<Cut>,
     /// The last block to restore.
     pub height: u64,
@@ -40,8 +45,15 @@ impl Plan {
         let trusted = args.keys.as_deref().map(read_keys).transpose()?;
         let dir = Backup::newest(named).map_err(of_backup)?;
         let all = raftbank_backup::backups(named).map_err(of_backup)?;
-        let (mut progress, mut at_time) = (ProgressLine::new("verified", None), None);
+        // A mistyped path should not cost the time of reading the backup.
+        if let Some(copy) = args.from.as_ref().filter(|copy| !copy.is_dir()) {
+            return Err(adoption::refusal(copy, "it is not a directory"));
+        }
+        let mut progress = ProgressLine::new("verified", raftbank_backup::claimed_height(&dir));
+        let mut at_time = None;
+        let mut genesis = None;
         let survey = Survey::of(&dir, |block| {
+            genesis.get_or_insert_with(|| block.clone());
             progress.set(block.header.height);
             if matches!(cut, Some(Cut::Time(time_ms)) if block.header.time_ms <= time_ms) {
                 at_time = Some(block.header.height);
@@ -106,7 +118,9 @@ impl Plan {
             };
             return Err(refuse(format!("{}\n{cause}", limit(intact).unwrap_or_default())));
         }
-        Ok(Self { dir, backups: all.len(), survey, cut, height, is_trusted: vouched.is_some() })
+        let genesis = genesis.expect("block 0 is intact");
+        let copy = args.from.clone();
+        Ok(Self { dir, backups: all.len(), survey, genesis, copy, cut, height, is_trusted: vouched.is_some() })
     }
 }
 
@@ -114,6 +128,7 @@ impl Plan {
 fn command(args: &Args, dir: &Path, height: u64, keys: bool) -> String {
     let mut command = format!("bankctl restore {} --to {height}", quoted(dir));
     command.extend(args.keys.iter().filter(|_| keys).map(|keys| format!(" --keys {}", quoted(keys))));
+    command.extend(args.from.iter().map(|copy| format!(" --from {}", quoted(copy))));
     command.extend((args.config != Path::new(CONFIG_PATH)).then(|| format!(" --config {}", quoted(&args.config))));
     command.extend(args.dry_run.then_some(" --dry-run"));
     command

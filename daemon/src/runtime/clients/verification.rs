@@ -1,19 +1,14 @@
-//! Serves `bankctl verify`. At a damaged sealed range it waits for the repair and continues, but still reports the damage.
-
-use std::cell::Cell;
-use std::time::Duration;
+//! Serves `bankctl verify`. It reports damage even if the node has repaired it on the way.
 
 use raftbank_api::{FailKind, NODE_KEEPS_RUNNING, NodeReply, VerifiedReply};
 use raftbank_query::{Error, Sink};
-use raftbank_store::{SledReader, StoreError};
+use raftbank_store::{SledReader, is_index_corrupt};
 
 use super::response::{Response, failed};
 use crate::runtime::WorkerEvent;
-use crate::runtime::repair::Obstacle;
 use crate::runtime::scrub::Scrubber;
-use crate::verify::{self, ExpectedCheckpoint};
-
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+use crate::runtime::verification::{self, Verdict};
+use crate::verify::ExpectedCheckpoint;
 
 pub(super) fn run(
     reader: &SledReader,
@@ -21,44 +16,24 @@ pub(super) fn run(
     against: Option<&ExpectedCheckpoint>,
     client: &impl Sink,
 ) -> Result<Response, Error> {
-    let position = Cell::new((0, 1));
-    let mut progress = |done, total| {
-        position.set((done, total));
+    let progress = |done, total| {
         client.send(&NodeReply::Progress { done, total });
         !client.is_closed()
     };
-    let keep_alive = progress;
-    let mut damage = None;
-    let mut unrepaired = None;
-    let mut await_repair = |record: u64, error: StoreError| {
-        let StoreError::Corrupt { what, .. } = &error else { return Err(error) };
-        if record >= reader.sealed_records() {
-            return Err(error);
+    let verdict = match verification::run(reader, scrubber, against, &progress) {
+        Err(error) if is_index_corrupt(&error) => {
+            let reply = failed(FailKind::Corruption, "corruption", error.to_string());
+            return Ok(Response { last: Some(reply), failure: Some(WorkerEvent::ReadFailed(error)) });
         }
-        damage.get_or_insert_with(|| what.clone());
-        loop {
-            std::thread::sleep(POLL_INTERVAL);
-            let (done, total) = position.get();
-            let is_wanted = keep_alive(done, total);
-            let is_damaged = reader.damage().iter().any(|damage| damage.records.contains(&record));
-            unrepaired = Some(match scrubber.obstacle() {
-                _ if !is_wanted => String::new(),
-                _ if !is_damaged => return Ok(()),
-                None => continue,
-                Some(Obstacle::Postponed(why)) => {
-                    format!("{what}. It is not repaired yet: {why}. {NODE_KEEPS_RUNNING}")
-                }
-                Some(Obstacle::Fatal(why)) => why,
-            });
-            return Err(error);
-        }
+        verdict => verdict.map_err(|error| Error::Storage(Box::new(error)))?,
     };
-    let report = verify::chain_with_recovery(reader, against, &mut progress, &mut await_repair);
-    // The scrub's thread decides whether the node must stop.
-    if let Some(problem) = unrepaired {
-        return Ok(Response { last: Some(failed(FailKind::Corruption, "corruption", problem)), failure: None });
-    }
-    let report = report.map_err(|error| Error::Storage(Box::new(error)))?.ok_or(Error::Disconnected)?;
+    let (report, damage) = match verdict {
+        Verdict::Finished { report, repaired } => (report, repaired),
+        Verdict::Unrepaired(problem) => {
+            return Ok(Response { last: Some(failed(FailKind::Corruption, "corruption", problem)), failure: None });
+        }
+        Verdict::Cancelled => return Err(Error::Disconnected),
+    };
     // The client's checkpoint may be forged, so a mismatch with it is no reason to stop this node.
     let corruption = report.problem.clone().filter(|_| !report.contradicted);
     let repaired =

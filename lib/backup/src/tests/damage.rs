@@ -13,7 +13,7 @@ fn three_increments() -> (TempDir, Ledger) {
 /// The last intact block, the last one that the ledger's keys vouch for, and the heights that can be read.
 fn reach(survey: &Survey, ledger: &Ledger) -> (Option<u64>, Option<u64>, Vec<u64>) {
     let mut heights = Vec::new();
-    let read = survey.read(|block, _| {
+    let read = survey.read(0, |block, _| {
         assert_eq!(block, ledger.blocks[block.header.height as usize]);
         heights.push(block.header.height);
         Ok::<_, Error>(())
@@ -90,5 +90,5 @@ fn file_that_changes_after_the_survey_is_not_read() {
     let survey = Survey::of(dir.path(), |_| ()).unwrap();
     let files = files(dir.path());
     fs::write(&files[1].0, &files[0].1).unwrap();
-    assert_eq!(corrupt_path(survey.read(|_, _| Ok::<_, Error>(())).unwrap_err()), files[1].0);
+    assert_eq!(corrupt_path(survey.read(0, |_, _| Ok::<_, Error>(())).unwrap_err()), files[1].0);
 }

@@ -89,7 +89,7 @@ impl Ledger {
 fn read(dir: &Path, keys: Option<&Keys>) -> Result<(Vec<Block>, Survey), Error> {
     let mut blocks = Vec::new();
     let survey = Backup::open(dir)?.verify(keys, |_| ())?;
-    survey.read(|block, bytes| {
+    survey.read(0, |block, bytes| {
         assert_eq!(block.encode(), bytes);
         blocks.push(block);
         Ok::<_, Error>(())

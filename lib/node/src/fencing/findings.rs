@@ -103,8 +103,8 @@ fn describe(cause: FenceCause, name: &str) -> String {
 
 fn rebuild(name: &str) -> String {
     format!(
-        "rebuild it: stop its node and move its data directory aside, run bankctl cluster add {name}=ADDRESS on another \
-         member, and bankctl cluster install {name}.bundle on its machine"
+        "rebuild it: run bankctl cluster add {name}=ADDRESS on another member, and bankctl cluster install \
+         {name}.bundle --rebuild on its machine"
     )
 }
 

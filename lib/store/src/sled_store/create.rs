@@ -9,55 +9,82 @@ use crate::{
     sled_db::SledDb,
     watermark::{Watermark, WatermarkFile},
 };
-use raftbank_consensus::{Entry, HardState, Record};
-use raftbank_ledger::Block;
+use raftbank_consensus::{Entry, HardState, Record, Term};
+use raftbank_ledger::{Block, Hash};
 use raftbank_log::{Meta, StoreError, format_for, summary::Incarnations};
 use std::{fs, io::ErrorKind, path::Path};
 
 pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
     let level = meta.check_genesis(dir, genesis)?;
+    begin(&layout)?;
+    let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
+    finish(&layout, meta, format_for(level), 0, [Ok(record)].into_iter(), meta.cluster_id)
+}
+
+/// Leaves a directory that has only the marker.
+pub(super) fn begin(layout: &Layout) -> Result<(), StoreError> {
     match layout.state()? {
-        DirState::Complete | DirState::Foreign => return Err(StoreError::AlreadyThere { dir: dir.to_owned() }),
-        DirState::Unfinished => clear(&layout)?,
+        DirState::Complete | DirState::Foreign => return Err(StoreError::AlreadyThere { dir: layout.shown.clone() }),
+        DirState::Unfinished => clear(layout)?,
         DirState::Empty => {}
     }
-    crashsafe::create_dir_all(dir)?;
-    crashsafe::replace_file(&layout.creating(), b"")?;
+    crashsafe::create_dir_all(layout.root())?;
+    crashsafe::replace_file(&layout.creating(), b"")
+}
 
-    let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
-    let Some((digest, parts)) = record::rows_of(&record, 0) else {
-        return Err(StoreError::corrupt("the genesis block is too long to store"));
-    };
-    {
-        let mut sled = SledDb::open(&layout.sled(), dir)?;
-        parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
-        sled.insert(&[rows::OWNER], rows::encode_owner(meta.incarnation))?;
-        sled.insert(&[rows::HARD], rows::encode_hard(&HardState::default()))?;
-        sled.insert(&[rows::INCARNATIONS], rows::encode_incarnations(&Incarnations::default()))?;
-        sled.sync()?;
-    }
-    crashsafe::sync_tree(&layout.sled())?;
-    let watermark = Watermark {
+/// Writes committed records as the active range, without a vote or peers, and removes the marker. `prev_term` is the
+/// term before the first record, and `head` is the hash of the last block.
+pub(super) fn finish<E: From<StoreError>>(
+    layout: &Layout,
+    meta: &Meta,
+    format: u32,
+    prev_term: Term,
+    records: impl Iterator<Item = Result<Record, E>>,
+    head: Hash,
+) -> Result<(), E> {
+    let mut watermark = Watermark {
         incarnation: meta.incarnation,
-        term: 0,
+        term: prev_term,
         vote: None,
         peers_version: 0,
         last_index: 0,
-        last_digest: digest,
+        last_digest: [0; 32],
         committed: 0,
-        head: meta.cluster_id.0,
+        head: head.0,
         closed: true,
     };
+    let mut sled = SledDb::open(&layout.sled(), &layout.shown)?;
+    let mut first = None;
+    for record in records {
+        let record = record?;
+        let too_long = || StoreError::corrupt(format!("the block in record {} is too long to store", record.index));
+        let (digest, parts) = record::rows_of(&record, watermark.term).ok_or_else(too_long)?;
+        parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
+        first.get_or_insert(record.index);
+        watermark.term = record.term;
+        watermark.last_index = record.index;
+        watermark.last_digest = digest;
+        watermark.committed = record.index;
+    }
+    if let Some(first @ 1..) = first {
+        sled.insert(&[rows::FIRST], rows::encode_first(first))?;
+    }
+    sled.insert(&[rows::OWNER], rows::encode_owner(meta.incarnation))?;
+    sled.insert(&[rows::HARD], rows::encode_hard(&HardState { term: watermark.term, vote: None }))?;
+    sled.insert(&[rows::INCARNATIONS], rows::encode_incarnations(&Incarnations::default()))?;
+    sled.sync()?;
+    drop(sled);
+    crashsafe::sync_tree(&layout.sled())?;
     WatermarkFile::create(&layout.watermark(), watermark)?;
-    meta::write(&layout.meta(), meta, format_for(level))?;
+    meta::write(&layout.meta(), meta, format)?;
     remove_file(&layout.creating())?;
-    crashsafe::sync_dir(dir)
+    Ok(crashsafe::sync_dir(layout.root())?)
 }
 
 /// Removes the leftovers of an interrupted creation, except for the marker.
 fn clear(layout: &Layout) -> Result<(), StoreError> {
-    crashsafe::remove_dir_all(&layout.sled())?;
+    [layout.sled(), layout.ranges(), layout.index()].iter().try_for_each(|dir| crashsafe::remove_dir_all(dir))?;
     for path in [layout.watermark(), layout.meta()] {
         remove_file(&path)?;
         remove_file(&path.with_extension("new"))?;

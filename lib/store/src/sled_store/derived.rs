@@ -42,7 +42,7 @@ pub(super) fn note(summary: &LogSummary, record: &Record) -> Option<Vec<u8>> {
 }
 
 /// Reconstructs the log's summary up to the last block of a view.
-fn read_notes(view: &View) -> Result<(LogSummary, MemberChanges), IndexError> {
+pub(super) fn read_notes(view: &View) -> Result<(LogSummary, MemberChanges), IndexError> {
     let mut summary = LogSummary::default();
     let mut changes = MemberChanges::new();
     let mut positions = Vec::new();
@@ -75,6 +75,11 @@ pub fn of_index(error: IndexError) -> StoreError {
             source: std::io::Error::new(std::io::ErrorKind::InvalidData, other.to_string()),
         },
     }
+}
+
+/// Whether [`of_index`] has made this error of a corrupt index.
+pub fn is_index_corrupt(error: &StoreError) -> bool {
+    matches!(error, StoreError::Io { source, .. } if source.kind() == std::io::ErrorKind::InvalidData)
 }
 
 /// The state derived from the committed records.

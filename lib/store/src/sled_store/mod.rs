@@ -4,6 +4,7 @@
 //! `writer` is the write and fsync path, `reader` serves reads, and `open` recovers and checks a directory at startup.
 
 mod active;
+mod adopt;
 mod compress;
 mod copy;
 mod create;
@@ -26,8 +27,9 @@ mod seal;
 mod tests;
 mod writer;
 
+pub use adopt::{Adopted, AdoptionError, AdoptionStep, Donor, OnAdoption};
 pub use copy::DataDirCopy;
-pub use derived::of_index;
+pub use derived::{is_index_corrupt, of_index};
 pub use evidence::Repairs;
 pub use raw::RawRows;
 pub use reader::SledReader;
@@ -54,6 +56,21 @@ impl SledStore {
     /// `genesis` does not execute, `Io`.
     pub fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
         create::create(dir, meta, genesis)
+    }
+
+    /// Like [`create`](SledStore::create), but with a donor's blocks. Returns `None`, and creates nothing, if the donor's
+    /// first index segment reaches beyond its `height_max`.
+    ///
+    /// # Errors
+    /// See [`AdoptionError`]. The directory is then unfinished.
+    pub fn adopt(
+        dir: &Path,
+        meta: &Meta,
+        donor: Donor<'_>,
+        limits: Limits,
+        on_progress: OnAdoption<'_>,
+    ) -> Result<Option<Adopted>, AdoptionError> {
+        adopt::adopt(dir, meta, donor, limits, on_progress)
     }
 
     /// Opens a data directory, and checks it for consistency and against its watermark.

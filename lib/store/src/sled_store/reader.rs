@@ -141,6 +141,20 @@ impl SledReader {
         }
     }
 
+    /// Followers that catch up get a sealed record's number, term and members from the index, so it must agree.
+    fn check_notes(&self, record: &Record) -> Result<(), StoreError> {
+        let Contents { summary, changes, .. } = &*self.contents();
+        let is_same = summary.term_at(record.index) == record.term
+            && summary.block_map.height_at(record.index).is_some() == record.entry.is_some()
+            && changes.get(&record.index) == record.members.as_deref();
+        if is_same {
+            return Ok(());
+        }
+        // The index is rebuilt from the last block on which both agree.
+        let height = (0..record.index).rev().find_map(|index| summary.block_map.height_at(index)).unwrap_or(0);
+        Err(of_index(self.index.view().defect(height, &format!("and the log disagree on record {}", record.index))))
+    }
+
     fn indexed_block(&self, height: u64) -> Result<Entry, StoreError> {
         self.index.view_through(height).and_then(|view| view.block(height)).map(Entry::from).map_err(of_index)
     }
@@ -174,7 +188,10 @@ impl Reader for SledReader {
             let contents = self.contents();
             if let Some(range) = contents.ranges.iter().find(|range| next < range.last).cloned() {
                 drop(contents);
-                let read = range.each(&self.layout, next, &mut |record| Ok(each(record)));
+                let read = range.each(&self.layout, next, &mut |record| {
+                    self.check_notes(&record)?;
+                    Ok(each(record))
+                });
                 let wants_more = read.map_err(|error| self.note_damage(&range, error))?;
                 if !wants_more {
                     break;

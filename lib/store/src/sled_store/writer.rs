@@ -67,6 +67,14 @@ impl Default for Limits {
 }
 
 impl SledStore {
+    /// Writes all applied blocks to the index's files, and waits until they are there.
+    ///
+    /// # Errors
+    /// `Io`.
+    pub fn flush_index(&self) -> Result<(), StoreError> {
+        self.worker.flush_through(self.reader.applied().1 - 1).map_err(of_index)
+    }
+
     /// Runs `work`, unless an earlier call has failed.
     fn attempt(&mut self, work: impl FnOnce(&mut SledStore) -> Result<(), StoreError>) -> Result<(), StoreError> {
         if self.failed {

@@ -1,0 +1,59 @@
+//! Builds a data directory from the sealed files of another one: for a join or a restore with `--from`, and for
+//! `--refound`.
+
+use std::path::Path;
+
+use raftbank_service::{Failure, disk};
+use raftbank_store::{Adopted, AdoptionError, AdoptionStep, Donor, Meta, SledStore};
+
+use super::progress::ProgressLine;
+use crate::config::Config;
+use crate::data_dir::unverified;
+use crate::failure::of_store;
+
+/// Describes a copy of another member's files, for the data directory of this node.
+pub fn donor<'a>(config: &Config, dir: &'a Path) -> Donor<'a> {
+    let owner = disk::service_owner(&config.node.data_dir);
+    let uid = owner.map_or(rustix::process::geteuid().as_raw(), |(uid, _)| uid);
+    Donor { dir, is_own: false, height_max: u64::MAX, uid }
+}
+
+/// Adopts the files into a staging area, shows the progress, and has the node verify them after its start. It stops once
+/// `may_continue` returns false. For `None`, see [`SledStore::adopt`].
+pub fn run(
+    staged: &Path,
+    config: &Config,
+    meta: &Meta,
+    donor: Donor<'_>,
+    may_continue: impl Fn() -> bool,
+) -> Result<Option<Adopted>, Failure> {
+    let mut line = None::<(AdoptionStep, ProgressLine)>;
+    let mut show = |step, done, total| {
+        let (verb, unit, scale) = match step {
+            AdoptionStep::Files => ("compared the checksums of", "MiB", 1 << 20),
+            AdoptionStep::Blocks => ("checked the copy's index against", "blocks", 1),
+        };
+        line.take_if(|(shown, _)| *shown != step);
+        let (_, line) = line.get_or_insert_with(|| (step, ProgressLine::counting(verb, unit, Some(total / scale))));
+        line.set(done / scale);
+        may_continue()
+    };
+    let adopted = SledStore::adopt(staged, meta, donor, config.storage.limits(), &mut show);
+    let adopted = adopted.map_err(|error| match error {
+        AdoptionError::Store(error) => of_store(error),
+        error if donor.is_own => Failure::Corrupt(error.to_string()),
+        AdoptionError::Damaged(why) => Failure::Corrupt(format!(
+            "cannot use the copy in {}: {why}. Repeat the rsync with --checksum and --delete, and then this command. If \
+             the error stays, run `bankctl verify` on the member that you copied, and copy another member",
+            donor.dir.display()
+        )),
+        error => refusal(donor.dir, &error.to_string()),
+    })?;
+    adopted.iter().try_for_each(|_| unverified::set(staged))?;
+    Ok(adopted)
+}
+
+/// The error for a copy that is intact, but not the right one.
+pub fn refusal(copy: &Path, why: &str) -> Failure {
+    Failure::Usage(format!("cannot use the copy in {}: {why}", copy.display()))
+}
