@@ -69,3 +69,38 @@ lose_data() { as_root "$1" "systemctl stop raftbankd; rm -r /var/lib/raftbank/$1
 
 # has_balance AT ACCOUNT AMOUNT
 has_balance() { ctl "$1" balance "$2" | grep -F "\"balance\":\"$3\"" >/dev/null; }
+
+use_small_ranges() {
+  # shellcheck disable=SC2016 # expanded on the host
+  as_root "$1" 'for dir in /etc/systemd/system/raftbankd{,@}.service.d; do
+      mkdir -p "$dir"
+      printf "%s\n" [Service] Environment=RAFTBANKD_STORAGE__{RANGE_BYTES=32768,SCRUB_INTERVAL_S=2,SCRUB_MIB_PER_S=500} \
+        >"$dir/ranges.conf"
+    done
+    systemctl daemon-reload'
+}
+
+# seal_ranges AT: writes enough for four small ranges, and moves no money.
+# shellcheck disable=SC2016 # expanded on the host
+seal_ranges() { quietly as_root "$1" 'for n in $(seq 32); do bankctl put filler "$(printf %05000d "$n")"; done'; }
+
+# copy_files NAME DIR: copies a member's sealed files to a directory of this machine. The hosts have no rsync.
+copy_files() {
+  until_true as_root "$1" "! ls /var/lib/raftbank/$1/ranges/*/db" >/dev/null 2>&1 &&
+    rsync -aL --delete "$(disk "$1")/$1"/{ranges,index} "$2/"
+}
+
+# rebuild_member AT NAME [OPTION...]: adds the member again at AT, and rebuilds it on its machine.
+rebuild_member() {
+  local at=$1 name=$2
+  until_true as_root "$at" "bankctl cluster add $name=10.77.0.$(octet "$name") >advice" >/dev/null &&
+    copy "$at" "$name" "/root/$name.bundle" && as_root "$at" "rm $name.bundle" &&
+    quietly as_root "$name" "bankctl cluster install $name.bundle --rebuild ${*:3}" && is_voter "$name" "$name"
+}
+
+# rebuild_is_refused NAME ARGUMENTS: and the node keeps running.
+rebuild_is_refused() {
+  local said
+  said=$(as_root "$1" "bankctl -o json cluster install --rebuild $2" 2>&1)
+  [[ $said == *'"code":"member_in_use"'* ]] && on "$1" systemctl is-active --quiet raftbankd || { echo "$said"; return 1; }
+}

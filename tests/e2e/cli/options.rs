@@ -58,7 +58,7 @@ bankctl export: format from to
 bankctl blocks: from to limit
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat restore
-bankctl cluster install n1.bundle --restore copy: nat to keys
+bankctl cluster install n1.bundle --restore copy: nat rebuild to keys from
 bankctl cluster add n9=a: learner force expires-in
 bankctl cluster replace n8 n9=a: force expires-in
 bankctl cluster relays 127.0.0.1: force
@@ -77,7 +77,7 @@ bankctl backup copy --local:
 bankctl backup copy --rotate 30d: keep state
 bankctl backup prune copy --keep 1:
 bankctl backup verify copy: keys record
-bankctl restore copy --config node.toml: to keys dry-run
+bankctl restore copy --config node.toml: to keys from dry-run
 bankctl import chain --config node.toml:
 bankctl keys: history since out
 bankctl keys --history: out
@@ -99,7 +99,7 @@ bankctl dev up --no-http: nodes relays dir asset accounts engine time-zone level
 bankctl dev init: nodes relays dir asset accounts engine time-zone level listen token no-http slow
 bankctl dev down: dir
 bankctl dev health: dir
-bankctl dev add n4: learner dir
+bankctl dev add n4: learner from dir
 bankctl dev kill n1: dir
 bankctl dev start n1: dir
 bankctl dev messages: between all for dir
@@ -114,7 +114,7 @@ raftbankd --init: join rejoin
 raftbankd --rejoin: init
 raftbankd --verify data: against output
 raftbankd --import chain: output
-raftbankd --restore copy: to-height to-time-ms keys dry-run output
+raftbankd --restore copy: to-height to-time-ms from keys dry-run output
 raftbankd --restore copy --to-height 1: keys dry-run output
 raftbankd --migrate old: inspect checkpoint output
 raftbankd --refound:

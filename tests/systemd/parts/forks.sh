@@ -51,9 +51,6 @@ for row in json.load(sys.stdin)["only_on_one_side"]:
     if row["side"] == 1: print(row["request"]["id"])' <"$STAGE/diff.json" >"$STAGE/retired"
   [ $status = 6 ] && [ -s "$STAGE/retired" ] && echo "$(wc -l <"$STAGE/retired") payments only on n1"
 }
-lone_member_is_rebuilt() {
-  as_root n1 'mv /var/lib/raftbank/n1 /root/n1.old' && add_member n2 n1 add n1=10.77.0.11
-}
 retired_payments_are_repeated() { local id; while read -r id; do until_true pay_balanced "$id" >/dev/null || return 1; done <"$STAGE/retired"; }
 fork_is_cleared() {
   local name
@@ -89,8 +86,7 @@ refound_on_n1() {
 }
 pair_is_added_again() {
   local name
-  each_host 'rm -rf NODE.old; mv /var/lib/raftbank/NODE NODE.old' n2 n3 || return 1
-  for name in n2 n3; do add_member n1 "$name" add "$name=10.77.0.$(octet "$name")" >/dev/null || return 1; done
+  for name in n2 n3; do rebuild_member n1 "$name" || return 1; done
   until_true readiness_is 200 n1 n2 n3
 }
 boots_again() { up_again "$1" && host near "$1" ip address replace "10.0.0.$(octet "$1")/24" dev eth0; }
@@ -123,7 +119,7 @@ forks_suite() {
   check "payments go on" payments_go_on
   check "some acknowledged ones are missing there" eval 'refused nothing_lost n2'
   must "diff lists them" fork_is_listed
-  must "n1 is rebuilt" lone_member_is_rebuilt
+  must "n1 is rebuilt" rebuild_member n2 n1
   check "the finding lasts" tells n2 cluster.forked
   check "the listed payments are repeated" retired_payments_are_repeated
   check "nothing is lost" between_payments 'nothing_lost n2'

@@ -39,8 +39,28 @@ n3_is_added_despite_kills() {
 }
 voters_are() { diff <(members "$1" | awk '$2 == "voter" { print $1 }' | sort) <(printf '%s\n' "${@:2}"); }
 
+bundle_spares_another_member() {
+  quietly as_root n1 'bankctl cluster add n9=10.77.0.13 --learner' && copy n1 n3 /root/n9.bundle &&
+    rebuild_is_refused n3 n9.bundle && as_root n3 'rm n9.bundle' && quietly as_root n1 'bankctl member remove n9'
+}
+corrupt_member_is_rebuilt_from_a_copy() {
+  seal_ranges n1 && copy_files n1 "$(disk n3)/copy" &&
+    as_root n3 'echo damage >/var/lib/raftbank/n3/corrupt; ! systemctl restart raftbankd' 2>/dev/null &&
+    rebuild_member n1 n3 --from /var/lib/raftbank/copy &&
+    as_root n3 'test -f /var/lib/raftbank/n3.old-*/corrupt; find /var/lib/raftbank/copy -type f -links 2 | grep -c .'
+}
+advice_has_the_commands() {
+  as_root n1 'grep -Fq "rsync -aL --delete 10.77.0.11:/var/lib/raftbank/n1/{ranges,index} /var/lib/raftbank/copy/" advice &&
+    grep -Fq "install n3.bundle --rebuild --from /var/lib/raftbank/copy" advice || { cat advice; false; }'
+}
+member_on_a_mount_point_is_rebuilt() {
+  as_root n3 'systemctl stop raftbankd; mount --bind /var/lib/raftbank/n3{,}' &&
+    rebuild_member n1 n3 --from /var/lib/raftbank/copy && as_root n3 'ls /var/lib/raftbank/n3/lost+found/*/meta'
+}
+
 growth_suite() {
   must "four blank hosts boot" blank_with_package n1 n2 n3 n4
+  must "they get small log ranges" in_parallel use_small_ranges n1 n2 n3 n4
   must "they get names and IPv6 addresses" name_the_hosts
   must "a cluster of one is defined by host name" new_cluster growth n1=db1.test --asset EUR
   check "another machine refuses the bundle" install_is_refused n2 growth/n1.bundle other_machine
@@ -55,6 +75,11 @@ growth_suite() {
 
   must "n3 loses its disk" lose_data n3
   must "n3 is added again on the same machine" add_member n1 n3 add n3=10.77.0.13
+  must "--rebuild spares a member that the bundle does not replace" bundle_spares_another_member
+  must "n3 is corrupt, and is rebuilt from a copy of n1" corrupt_member_is_rebuilt_from_a_copy
+  check "cluster add has printed the commands" advice_has_the_commands
+  check "n3 verifies its history" until_true refused tells n3 storage.unverified
+  must "n3 is rebuilt on a mount point" member_on_a_mount_point_is_rebuilt
 
   must "n1 and its relay are lost" host lose n1
   check "the others serve through the relay of n2" until_true has_balance n3 alice 12.50

@@ -75,6 +75,13 @@ failed_restore_can_be_repeated() {
   as_root n2 "$install /mnt/old.keys" 2>/dev/null | grep -o '"trusted_keys":true' && until_true has_balance n2 alice 12.50
 }
 
+IN_PLACE="third/n1.bundle --restore /mnt/vault/raftbank --keys /mnt/new.keys --from /mnt/files"
+restores_in_place() {
+  on n2 systemctl stop raftbankd && on n1 systemctl stop raftbankd || return 1
+  as_root n1 "bankctl cluster install --rebuild $IN_PLACE" 2>&1 | grep 'took the blocks' &&
+    until_true has_balance n1 alice 20.00 && refused on n1 systemctl is-active --quiet raftbank-httpd
+}
+
 offsite_suite() {
   local old
   must "three blank hosts boot" blank_with_package n1 n2 n3
@@ -88,15 +95,24 @@ offsite_suite() {
   check "production has not noticed" doctor_is_content
 
   must "every machine is lost" blank_with_package n1 n2 n3
+  must "n3 gets small log ranges" use_small_ranges n3
   must "the guide restores the first member" restores old 12.50
   check "its gateway waits for the operator" gateway_waits_for_the_operator
   check "a retry of a restored payment pays nothing" retry_pays_nothing
   must "the cluster grows to three" restored_cluster_grows
+  must "n3 seals some ranges" seal_ranges n3
+  must "its files are copied off-site" copy_files n3 "$STAGE/files"
   must "two members back up and copy to the same place" second_cluster_is_backed_up
   check "doctor finds no problem" doctor_is_content
   check "the old off-site backup is unchanged" old_copy_is_unchanged
   check "it verifies and passes a dry run" copy_restores "$old" old 12.50
   check "so does the new one" copy_restores "" new 20.00
+
+  must "a restore on the same machines is prepared" quietly as_root n1 'bankctl cluster new third n1=10.77.0.11'
+  check "--rebuild spares a healthy member" rebuild_is_refused n1 "$IN_PLACE"
+  must "n1 is restored in place, from the backup and the files" restores_in_place
+  check "n2 is rebuilt for the new cluster" rebuild_member n1 n2
+  check "so is n3, whose old node still runs" rebuild_member n1 n3
 
   must "every machine is lost again" eval 'host lose n3 && blank_with_package n1 n2'
   check "the guide restores the new backup" restores new 20.00

@@ -3,13 +3,6 @@
 
 OLDEST_RANGE=ranges/000000000000
 
-use_small_ranges() {
-  as_root "$1" 'mkdir -p /etc/systemd/system/raftbankd.service.d
-    printf "%s\n" [Service] Environment=RAFTBANKD_STORAGE__{RANGE_BYTES=32768,SCRUB_INTERVAL_S=2} \
-      >/etc/systemd/system/raftbankd.service.d/ranges.conf
-    systemctl daemon-reload'
-}
-
 has_compressed_range() { as_root "$1" "grep -qs db.lz4 /var/lib/raftbank/$1/$OLDEST_RANGE/seal"; }
 
 damage_history() {
