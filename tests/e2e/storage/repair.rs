@@ -36,6 +36,8 @@ async fn verify_reports_the_damage_that_a_single_node_survives() {
     assert_eq!(ctl.json(&["verify"]).unwrap()["blocks"], report["blocks"]);
     ctl.json(&["transfer", "a0", "a1", "1"]).unwrap();
     eventually("the finding", || status(&cluster).contains("storage.repaired"));
+    let (_, doctor) = ctl.object(&["doctor", "--config", cluster.config(0).to_str().unwrap()]).unwrap();
+    assert!(doctor.to_string().contains("storage.repaired"), "{doctor}");
     let gateway = Gateway::start(&cluster).await.unwrap();
     let metrics = || gateway.ask("", "GET /metrics", &[], None).unwrap().text;
     eventually("the metric", || metrics().contains("raftbank_node_repairs_total{node=\"n1\"} 1"));
