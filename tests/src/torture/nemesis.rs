@@ -320,6 +320,8 @@ impl Nemesis {
     /// Heals all faults and restarts everything that is down.
     pub async fn heal_all(&mut self) -> Result<()> {
         for (node, before) in std::mem::take(&mut self.limited) {
+            // Its store may just have run out of files, and then it is about to exit.
+            self.failing.insert(node, None);
             if let Some(pid) = self.cluster.pid(node) {
                 rustix::process::prlimit(Some(process(pid)?), rustix::process::Resource::Nofile, before)?;
             }
