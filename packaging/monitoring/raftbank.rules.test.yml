@@ -659,6 +659,14 @@ tests:
         eval_time: 92m
         exp_samples:
           - { labels: '{alertname="RaftbankBackupOverdue"}', value: 1 }
+  # A new cluster keeps its two hours, even while its gateway is down.
+  - name: RaftbankBackupOverdue
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_backup_timestamp_seconds{node="n1"}', values: "_x1800 0x10 stale _x20 0x120" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 30h25m }
+      - { expr: *firing, eval_time: 32h7m, exp_samples: [{ labels: '{alertname="RaftbankBackupOverdue"}', value: 1 }] }
   # n4 is slow, and n5 stands still.
   - name: RaftbankJoinStalled
     interval: 1m

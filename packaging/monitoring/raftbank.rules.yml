@@ -260,7 +260,7 @@ groups:
             or last_over_time(raftbank_node_backup_timestamp_seconds[2h]) + 26 * 3600
           )
           unless (
-            max by (job) (raftbank_node_backup_timestamp_seconds) == 0
+            max by (job) (last_over_time(raftbank_node_backup_timestamp_seconds[2h])) == 0
             unless max by (job) (raftbank_node_backup_timestamp_seconds offset 2h)
           )
         for: 5m
