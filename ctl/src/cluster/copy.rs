@@ -43,7 +43,7 @@ pub async fn advice(node: &NodeClient, bundle: &Bundle, install: &str) -> Option
 /// Catches a wrong path before anything is changed. `raftbankd` checks the files.
 pub fn check_layout(copy: &Path) -> Result<(), Failure> {
     let why = match ["ranges", "index"].into_iter().find(|name| !copy.join(name).is_dir()) {
-        _ if !copy.is_dir() => "it is not a directory".to_owned(),
+        _ if !copy.is_dir() => "there is no such directory".to_owned(),
         _ if copy.join("meta").exists() => "it is a node's data directory".to_owned(),
         Some(name) => format!("it has no directory {name}"),
         None => return Ok(()),

@@ -53,6 +53,7 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
     let mut reported = begun;
     let mut goal = None;
     let mut catch_up = None;
+    let mut previous_height = 0;
     loop {
         let status = view().await?;
         let new = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
@@ -66,6 +67,9 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
         goal.take_if(|_| !new.reachable);
         let time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         let now = Sample { time_ms, height: new.height, target: status.height };
+        // Before its first report, a member that joins from a copy seems to be at block 0 too.
+        catch_up.take_if(|_| previous_height == 0 && new.height > 0);
+        previous_height = new.height;
         let catch_up = catch_up.get_or_insert(CatchUp::new(now));
         catch_up.observe(now);
         let is_stalled = catch_up.is_stalled(time_ms, PATIENCE_MS);

@@ -51,7 +51,7 @@ pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool
         member.key == key.0 && member.part == part && !member.reachable && member.height == 0 && !has_joined
     };
     if member(&status, name).is_some_and(is_awaited) {
-        note(&format!("{name} was already added but has not joined yet; printing its join file again"));
+        note(&format!("{name} was already added but has not joined yet, so it gets its join file again"));
         return Ok(());
     }
     change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await.map(drop)

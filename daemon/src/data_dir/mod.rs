@@ -26,7 +26,6 @@ use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
 use crate::failure::of_store;
-use crate::format::grouped;
 use crate::offline::{adoption, staging};
 use crate::random;
 
@@ -81,6 +80,7 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path
     let (genesis, dir) = (GenesisBlock::of_block(join.genesis.clone())?, &config.node.data_dir);
     // Without a copy, this clears away what an interrupted run with one has left.
     if copy.is_some() || Staged::find(dir).is_some() {
+        copy.iter().try_for_each(|copy| staging::check_outside(dir, "joining", copy))?;
         staging::create(dir, "joining", |staged| {
             match copy {
                 Some(copy) => adopt(staged, config, &join, copy)?,
@@ -116,7 +116,7 @@ fn adopt(staged: &Path, config: &Config, join: &Join, copy: &Path) -> Result<(),
         );
         return Err(adoption::refusal(copy, &why));
     }
-    output::note(format_args!("took the blocks up to {} from {}", grouped(height), copy.display()));
+    output::note(format_args!("took the blocks up to {height} from {}", copy.display()));
     Ok(())
 }
 

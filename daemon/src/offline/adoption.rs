@@ -43,8 +43,8 @@ pub fn run(
         AdoptionError::Store(error) => of_store(error),
         error if donor.is_own => Failure::Corrupt(error.to_string()),
         AdoptionError::Damaged(why) => Failure::Corrupt(format!(
-            "cannot use the copy in {}: {why}. Repeat the rsync with --checksum and --delete, and then this command. If \
-             the error stays, run `bankctl verify` on the member that you copied, and copy another member",
+            "cannot use the copy in {}: {why}. Repeat the rsync with --checksum and --delete, or repeat this command without \
+             --from. If a fresh copy fails in the same way, run `bankctl verify` on the member that it came from",
             donor.dir.display()
         )),
         error => refusal(donor.dir, &error.to_string()),

@@ -42,6 +42,7 @@ impl Imported {
 
 /// Creates the node's data directory from an export.
 pub fn import(config: &Config, genesis: &GenesisBlock, export: &Path) -> Result<Imported, Failure> {
+    staging::check_outside(&config.node.data_dir, "importing", export)?;
     staging::create(&config.node.data_dir, "importing", |staged| {
         let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
         fill(config, genesis, staged, Export::new(BufReader::new(file)))

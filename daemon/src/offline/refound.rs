@@ -11,7 +11,7 @@ use raftbank_consensus::Entry;
 use raftbank_ledger::{Block, Hash, MemberChange, MemberNumber, Operation, Outcome, Request, RequestId, State};
 use raftbank_os::time::now_ms;
 use raftbank_service::{Failure, output};
-use raftbank_store::{Donor, Expected, Limits, Reader, SledStore, Store, StoreError};
+use raftbank_store::{Donor, Expected, Reader, SledStore, Store, StoreError};
 
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
@@ -32,15 +32,18 @@ pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failur
         return Err(Failure::Usage(text));
     }
     corruption_flag::check(dir)?;
-    let survivor = match staging::build(&new, |new| Survivor::adopt(config, genesis, new)) {
+    let mut survivor = Survivor::read(config, genesis).map_err(of_store)?;
+    match staging::build(&new, |new| survivor.adopt(config, genesis, new)) {
         Err(Failure::Corrupt(why)) => {
-            output::note(format_args!("repairing this node's files first, because {why}"));
-            repair::sealed_files(config, genesis).map_err(of_store)?;
-            staging::build(&new, |new| Survivor::adopt(config, genesis, new))
+            output::note(format_args!("warning: {why}. Repairing that first; check this disk for faults"));
+            drop(survivor);
+            survivor = repair::sealed_files(config, genesis)
+                .and_then(|()| Survivor::read(config, genesis))
+                .map_err(of_store)?;
+            staging::build(&new, |new| survivor.adopt(config, genesis, new))?;
         }
-        adopted => adopted,
-    };
-    let survivor = survivor?;
+        adopted => adopted?,
+    }
     let (state, identity) =
         fill(config, genesis, &survivor, &new).or_else(|failure| staging::remove(&new).and(Err(failure)))?;
     staging::rename(dir, &old)?;
@@ -59,6 +62,8 @@ struct Survivor {
     number: MemberNumber,
     /// The height of the last block that is known to be committed.
     committed: u64,
+    /// The height of the last block in the sealed files, if there are any.
+    sealed: Option<u64>,
     /// The blocks after the sealed files. A running node has as many in memory.
     tail: Vec<Entry>,
     /// Keeps the node from starting on the old directory.
@@ -67,27 +72,25 @@ struct Survivor {
 
 impl Survivor {
     /// Creates the new directory with the sealed files of the old one.
-    fn adopt(config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<Self, Failure> {
-        let (survivor, sealed) = Self::read(config, genesis).map_err(of_store)?;
-        let Some(height_max) = sealed else {
-            return data_dir::create(new, config, genesis, survivor.number).map(|()| survivor);
-        };
+    fn adopt(&self, config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<(), Failure> {
+        let Some(height_max) = self.sealed else { return data_dir::create(new, config, genesis, self.number) };
         let dir = &config.node.data_dir;
         let donor = Donor { is_own: true, height_max, ..adoption::donor(config, dir) };
-        let meta = data_dir::new_meta(config, genesis.cluster_id, survivor.number)?;
+        let meta = data_dir::new_meta(config, genesis.cluster_id, self.number)?;
         match adoption::run(new, config, &meta, donor, || true)? {
-            Some(adopted) if adopted.height == height_max => Ok(survivor),
+            Some(adopted) if adopted.height == height_max => Ok(()),
             _ => Err(Failure::Corrupt(format!("the index in {} ends before block {height_max}", dir.display()))),
         }
     }
 
-    /// Also returns the last block in the sealed files, if there are any. It closes the store, to halve the memory.
-    fn read(config: &Config, genesis: &GenesisBlock) -> Result<(Self, Option<u64>), StoreError> {
+    /// Closes the old store again, so that it is never in memory beside the new one.
+    fn read(config: &Config, genesis: &GenesisBlock) -> Result<Self, StoreError> {
         let dir = &config.node.data_dir;
         let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
         let (store, reader, found) =
-            SledStore::open_watched(dir, &expected, Limits::default(), progress::of_opening())?;
+            SledStore::open_watched(dir, &expected, config.storage.limits(), progress::of_opening())?;
         store.close()?;
+        found.notes.iter().for_each(|note| output::note(format_args!("warning: {note}")));
         let committed = found.state.tip().height;
         let sealed = reader.archived().filter(|_| reader.sealed_records() > 0);
         let mut tail = Vec::new();
@@ -98,7 +101,7 @@ impl Survivor {
         drop(reader);
         let lock = File::open(dir).map_err(|error| StoreError::io("opening", dir, error))?;
         lock.try_lock().map_err(|_| StoreError::InUse { dir: dir.clone() })?;
-        Ok((Self { number: found.meta.number, committed, tail, _lock: lock }, sealed))
+        Ok(Self { number: found.meta.number, committed, sealed, tail, _lock: lock })
     }
 }
 

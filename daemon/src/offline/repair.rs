@@ -107,7 +107,7 @@ fn rewrite_damaged(reader: &SledReader, range_bytes: u64) -> Result<u64, StoreEr
             let what = "the disk damages files as fast as they are repaired".to_owned();
             return Err(StoreError::Io { what, source: std::io::Error::other(cause) });
         }
-        output::note(format_args!("repaired records {} to {}: {cause}", records.start, records.end - 1));
+        output::note(format_args!("repaired records {} to {}. The cause: {cause}", records.start, records.end - 1));
         rewritten += records.end - records.start;
         repaired_from = records.start;
     }

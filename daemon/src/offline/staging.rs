@@ -42,6 +42,21 @@ pub fn create<T>(dir: &Path, suffix: &str, fill: impl FnOnce(&Path) -> Result<T,
     Ok(result)
 }
 
+/// Fails if an input of the command lies in the data directory, or in the staging area that [`create`] clears.
+pub fn check_outside(dir: &Path, suffix: &str, input: &Path) -> Result<(), Failure> {
+    // Reading the input reports why it cannot be resolved.
+    let Ok(resolved) = input.canonicalize() else { return Ok(()) };
+    let areas = [Ok(dir.to_owned()), beside(dir, suffix)];
+    match areas.iter().flatten().find(|area| area.canonicalize().is_ok_and(|area| resolved.starts_with(area))) {
+        Some(area) => Err(Failure::Usage(format!(
+            "cannot use {}, because the new data directory is built in {}. Move it elsewhere first",
+            input.display(),
+            area.display()
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// Creates the staging area ahead of the store, so that an interruption before the first block leaves a trace too.
 pub fn begin(staged: &Path) -> Result<(), Failure> {
     match DirBuilder::new().mode(0o750).create(staged).and_then(|()| sync_dir(parent_dir(staged))) {

@@ -231,7 +231,7 @@ impl<F: FnMut(&Block)> Reader<F> {
                 true => Error::Newer(path.to_owned()),
                 false => Error::corrupt(path, format!("block {}: {violation}", block.header.height)),
             })?;
-            self.log.push(block.hash());
+            self.log.push(self.chain.tip.expect("it has this block").hash);
             self.survey.requests += block.entries.len() as u64;
             let mark = Mark { height: block.header.height, time_ms: block.header.time_ms };
             if size == Some(self.log.size()) {

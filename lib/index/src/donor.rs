@@ -85,3 +85,12 @@ pub fn select(dir: &Path, owner: u64, height_max: u64) -> Result<Selection, Erro
     selection.files.dedup();
     Ok(selection)
 }
+
+/// The last block of an index's sealed segments, going by their names.
+///
+/// # Errors
+/// `Io`.
+pub fn last_height(dir: &Path) -> Result<u64, Error> {
+    let sealed = segment_dirs(dir)?.into_iter().filter(|(_, path)| path.join(seal::NAME).exists());
+    Ok(sealed.map(|(blocks, _)| *blocks.end()).fold(0, u64::max))
+}

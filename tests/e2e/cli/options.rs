@@ -57,7 +57,7 @@ bankctl find: account amount meta from to
 bankctl export: format from to
 bankctl blocks: from to limit
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
-bankctl cluster install n1.bundle: nat restore
+bankctl cluster install n1.bundle: nat rebuild restore from
 bankctl cluster install n1.bundle --restore copy: nat rebuild to keys from
 bankctl cluster add n9=a: learner force expires-in
 bankctl cluster replace n8 n9=a: force expires-in
@@ -115,7 +115,7 @@ raftbankd --rejoin: init
 raftbankd --verify data: against output
 raftbankd --import chain: output
 raftbankd --restore copy: to-height to-time-ms from keys dry-run output
-raftbankd --restore copy --to-height 1: keys dry-run output
+raftbankd --restore copy --to-height 1: from keys dry-run output
 raftbankd --migrate old: inspect checkpoint output
 raftbankd --refound:
 raftbankd --repair:

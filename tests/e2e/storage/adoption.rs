@@ -139,6 +139,10 @@ async fn refound_shares_its_files_survives_damage_and_outdates_earlier_copies() 
     let join = |copy: &Path| join_command(&cluster, new, &file, copy).output().unwrap();
     assert_says(&join(&earlier), 2, "copy a member of the new cluster");
     assert_says(&join(&cluster.data(0)), 2, "it is a node's data directory");
+    let staging = cluster.data(new).with_extension("joining");
+    fs::rename(&later, &staging).unwrap();
+    assert_says(&join(&staging), 2, "Move it elsewhere");
+    fs::rename(&staging, &later).unwrap();
     assert_says(&join(&later), 0, "took the blocks up to 31");
 }
 
@@ -149,17 +153,20 @@ async fn restore_from_a_copy_gives_what_the_backup_alone_gives() {
     let ctl = cluster.ctl(0);
     let backup = cluster.file("backup").display().to_string();
     ctl.json(&["backup", &backup]).unwrap();
+    (0..3).for_each(|_| drop(ctl.json(&["put", "later", &"x".repeat(4_000)]).unwrap()));
     wait_until_compressed(&cluster.data(0));
     cluster.stop_node(0).await.unwrap();
     let copy = copy_files(&cluster, 0, "copy").display().to_string();
     for height in ["1", "20", "30"] {
         let drill = ["restore", &backup, "--dry-run", "--to", height];
-        assert_eq!(ctl.json(&[&drill[..], &["--from", &copy]].concat()).unwrap(), ctl.json(&drill).unwrap());
+        let mut report = ctl.json(&[&drill[..], &["--from", &copy]].concat()).unwrap();
+        assert_eq!(report["copy"].take()["used_height"] == 0, height == "1");
+        assert_eq!(report, ctl.json(&drill).unwrap());
     }
     fs::remove_dir_all(cluster.data(0)).unwrap();
     let config = cluster.config(0).display().to_string();
-    let restored = ctl.run(&["restore", &backup, "--config", &config, "--to", "20", "--from", &copy]).unwrap();
-    assert_says(&restored, 0, "took the blocks up to");
+    let restored = ctl.text(&["restore", &backup, "--config", &config, "--to", "20", "--from", &copy]).unwrap();
+    assert!(restored.contains("took the blocks up to") && restored.contains("but the copy continues"), "{restored}");
     let diverged = copy_files(&cluster, 0, "diverged").display().to_string();
     let refused = ctl.run(&["restore", &backup, "--dry-run", "--from", &diverged]).unwrap();
     assert_says(&refused, 2, "its block 21 is not the backup's");

@@ -50,7 +50,8 @@ const LOCK_WAIT: Duration = Duration::from_secs(30);
 #[command(mut_arg("to", |to| to.requires("restore")), mut_arg("keys", |keys| keys.requires("restore")))]
 #[command(after_help = "\
 Run it as root, after installing the package. It enables the node, a relay if this machine has one, the gateway on \
-loopback and scheduled backups, and then deletes the bundle. If it is interrupted, run it again.
+loopback and scheduled backups, and then deletes the bundle. If it is interrupted, run it again. --to and \
+--keys need --restore. --from and --rebuild need either --restore or a bundle from `cluster add`.
 
 Examples:
   bankctl cluster install n1.bundle
@@ -67,14 +68,14 @@ pub struct InstallArgs {
     /// one of this machine's own.
     #[arg(long)]
     nat: bool,
-    /// Take the ledger from this backup, as `bankctl restore` does. The bundle must be for a new cluster of one. The
-    /// gateway is not started.
-    #[arg(long, value_name = "DIR")]
-    restore: Option<PathBuf>,
     /// Replace this machine's old member: stop it, set its data aside without deleting anything, and wait until the new
     /// member has caught up. A healthy member is never replaced.
     #[arg(long)]
     rebuild: bool,
+    /// Take the ledger from this backup, as `bankctl restore` does. The bundle must be for a new cluster of one. The
+    /// gateway is not started.
+    #[arg(long, value_name = "DIR")]
+    restore: Option<PathBuf>,
     #[command(flatten)]
     source: Source,
 }

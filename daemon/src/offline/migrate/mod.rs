@@ -51,6 +51,7 @@ pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
         )));
     }
     setup::check_target(&config, &args.config, old)?;
+    staging::check_outside(dir, "migrating", old)?;
     let report = staging::create(dir, "migrating", |staged| migrate(&config, old, checkpoint.as_ref(), staged));
     let report = report.map_err(|failure| failure.at("node.data_dir", dir))?;
     disk::hand_over(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))?;

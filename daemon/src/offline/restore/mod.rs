@@ -16,18 +16,17 @@ use std::sync::mpsc;
 use raftbank_backup::Error;
 use raftbank_ledger::{Hash, MemberChange, MemberKey, MemberNumber, Members, NodeName, State, Totals};
 use raftbank_service::{EXIT_DISK, Failure, output};
-use raftbank_store::{Adopted, Donor};
+use raftbank_store::Donor;
 
 pub use self::drill::drill;
 use self::dropped::Dropped;
 use self::plan::{Plan, of_backup};
-use self::report::{Replayed, Restored};
+use self::report::{CopyUse, Replayed, Restored};
 use crate::args::Args;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
 use crate::data_dir;
-use crate::format::grouped;
 use crate::offline::adoption;
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::progress::ProgressLine;
@@ -40,6 +39,9 @@ const READ_AHEAD: usize = 4;
 
 /// Restores the backup in `dir`. Creates the node's key if it has none.
 pub fn restore(args: &Args, config: &Config, dir: &Path) -> Result<Restored, Failure> {
+    for input in args.from.as_deref().into_iter().chain([dir]) {
+        staging::check_outside(&config.node.data_dir, "restoring", input)?;
+    }
     staging::create(&config.node.data_dir, "restoring", |staged| {
         staging::begin(staged)?;
         let path = &config.node.key;
@@ -85,7 +87,12 @@ fn replay(
         if let Some(copy) = &plan.copy
             && blocks.peek().is_none_or(|(block, _)| block.hash() != start.hash)
         {
-            return Err(adoption::refusal(copy, &format!("its block {} is not the backup's", start.height)));
+            let why = format!(
+                "its block {} is not the backup's, so the two have parted at a restore, a --refound or a fork. Repeat this \
+                 command without --from",
+                start.height
+            );
+            return Err(adoption::refusal(copy, &why));
         }
         let mut next = start.height;
         let mut progress = ProgressLine::new("executed", Some(plan.height - start.height));
@@ -115,7 +122,8 @@ fn replay(
     state.accounts().for_each(|(_, account)| totals.add(account));
     let (tip, level, dropped) = (state.tip().clone(), state.level(), dropped.finish()?);
     let tokens = tokens::valid(state, &revoked_later);
-    Ok((writer, Replayed { plan, tip, level, requests, totals, dropped, last_read, tokens }))
+    let copy = plan.copy.as_deref().map(|dir| CopyUse::new(dir, start.height)).transpose()?;
+    Ok((writer, Replayed { plan, copy, tip, level, requests, totals, dropped, last_read, tokens }))
 }
 
 /// Creates the directory with the blocks of the copy, or else with block 0. Also returns the number of requests in it.
@@ -133,12 +141,13 @@ fn begin(
         let result = adoption::run(staged, config, &meta, donor, || proceed().is_ok());
         proceed()?;
         adopted = result?;
-        output::note(match adopted {
-            Some(Adopted { height, .. }) => {
-                format!("took the blocks up to {} from {}", grouped(height), copy.display())
-            }
-            None => format!("{} is not used, because its first index segment ends after the cut", copy.display()),
-        });
+        if adopted.is_none() {
+            let copy = copy.display();
+            output::note(format_args!(
+                "every block is executed, because {copy} cannot be cut as early as block {}",
+                plan.height
+            ));
+        }
     }
     if adopted.is_none() {
         data_dir::create(staged, config, &genesis, 1)?;

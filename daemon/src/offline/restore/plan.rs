@@ -47,7 +47,7 @@ impl Plan {
         let all = raftbank_backup::backups(named).map_err(of_backup)?;
         // A mistyped path should not cost the time of reading the backup.
         if let Some(copy) = args.from.as_ref().filter(|copy| !copy.is_dir()) {
-            return Err(adoption::refusal(copy, "it is not a directory"));
+            return Err(adoption::refusal(copy, "there is no such directory"));
         }
         let mut progress = ProgressLine::new("verified", raftbank_backup::claimed_height(&dir));
         let mut at_time = None;

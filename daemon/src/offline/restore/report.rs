@@ -3,8 +3,12 @@
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
+use raftbank_index::donor;
 use raftbank_ledger::{Hash, Tip, Total, Totals};
 use raftbank_os::time::utc_seconds;
+use raftbank_service::Failure;
+use raftbank_store::of_index;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::dropped::{Control, FILE_NAME, Listed, Summary};
@@ -13,6 +17,7 @@ use super::tokens::{self, ValidToken};
 use crate::args::Output;
 use crate::config::Config;
 use crate::data_dir;
+use crate::failure::of_store;
 use crate::format::grouped;
 
 /// The most damaged files that are named.
@@ -22,6 +27,7 @@ const DAMAGE_MAX: usize = 20;
 #[derive(Debug)]
 pub struct Replayed {
     pub(super) plan: Plan,
+    pub(super) copy: Option<CopyUse>,
     /// The last block that came from the backup.
     pub(super) tip: Tip,
     pub(super) level: u32,
@@ -31,6 +37,23 @@ pub struct Replayed {
     /// The height and time of the backup's last readable block, where the list of dropped requests ends.
     pub(super) last_read: (u64, u64),
     pub(super) tokens: Vec<ValidToken>,
+}
+
+/// What the copy of `--from` has contributed.
+#[derive(Debug, Serialize)]
+pub(super) struct CopyUse {
+    dir: String,
+    /// The last block that was taken from the copy, or 0.
+    used_height: u64,
+    /// The last block in the copy.
+    height: u64,
+}
+
+impl CopyUse {
+    pub fn new(dir: &Path, used_height: u64) -> Result<Self, Failure> {
+        let height = donor::last_height(&dir.join("index")).map_err(|error| of_store(of_index(error)))?;
+        Ok(Self { dir: dir.display().to_string(), used_height, height })
+    }
 }
 
 /// A finished restore.
@@ -54,7 +77,7 @@ impl Replayed {
 
     /// `data_dir` is absent in a dry run.
     fn json(&self, data_dir: Option<&Path>) -> Value {
-        let Self { plan, tip, level, requests, totals, dropped, last_read, tokens } = self;
+        let Self { plan, copy, tip, level, requests, totals, dropped, last_read, tokens } = self;
         let total = |Total { asset, accounts, positive, negative }: &Total| {
             let mut row =
                 json!({ "accounts": accounts, "positive": asset.show(*positive), "negative": asset.show(*negative) });
@@ -80,6 +103,7 @@ impl Replayed {
             "dropped_periods": controls(&dropped.periods, "date"), "dropped_period_count": dropped.periods.count,
             "dropped_unreadable": dropped.unreadable.first, "dropped_file": file.as_deref().map(Path::to_string_lossy),
             "dropped_through_height": last_read.0, "dropped_through_time_ms": last_read.1, "tokens": tokens,
+            "copy": copy,
         })
     }
 
@@ -110,6 +134,9 @@ impl Replayed {
 
         let among = if plan.backups > 1 { format!(", the newest of {}", plan.backups) } else { String::new() };
         lines.push(format!("backup    {}{among}", plan.dir.display()));
+        for CopyUse { dir, used_height, .. } in self.copy.iter().filter(|copy| copy.used_height > 0) {
+            lines.push(format!("copy      took the blocks up to {used_height} from {dir}"));
+        }
         lines.push(format!("cluster   {}", survey.cluster));
         lines.push(match plan.is_trusted {
             true => "signed    by a quorum of the keys file".to_owned(),
@@ -141,6 +168,13 @@ impl Replayed {
         );
         let more = self.damage().skip(DAMAGE_MAX).count();
         lines.extend((more > 0).then(|| format!("warning: and {more} more damaged files")));
+        for CopyUse { dir, height, .. } in self.copy.iter().filter(|copy| copy.height > survey.end) {
+            lines.push(format!(
+                "warning: the backup ends at block {}, but the copy continues to block {height}. Those later payments are \
+                 not restored: look for a newer backup, and keep {dir}, which may be their only record",
+                survey.end
+            ));
+        }
         if survey.local {
             lines.push(
                 "warning: the last increment was taken with --local, so acknowledged payments may be missing".into(),

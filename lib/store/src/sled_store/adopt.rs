@@ -188,7 +188,13 @@ impl IndexedLog {
     /// sled keeps the whole active range in memory.
     fn check_fits_one_range(&self, layout: &Layout, first: Index, limits: Limits) -> Result<(), AdoptionError> {
         let mut room = limits.range_bytes.max(Limits::default().range_bytes).saturating_mul(2);
-        let missing = || AdoptionError::Damaged(format!("{} is missing", super::ranges::path(layout, first).display()));
+        let missing = || {
+            let range = super::ranges::path(layout, first);
+            AdoptionError::Damaged(format!(
+                "{} is missing, unless its member has a larger storage.range_bytes",
+                range.display()
+            ))
+        };
         for index in first..=self.summary.applied {
             room = room.checked_sub(log::weight(&self.record(index)?)).ok_or_else(missing)?;
         }

@@ -19,10 +19,13 @@ impl Source {
         let layout = Layout::new(donor.dir);
         let unsuitable = |why: &str| Err(AdoptionError::Unsuitable(why.to_owned()));
         if !file_type(donor.dir)?.is_some_and(|kind| kind.is_dir()) {
-            return unsuitable("it is not a directory");
+            return unsuitable("there is no such directory");
         }
         if !donor.is_own && file_type(&layout.meta())?.is_some() {
             return unsuitable("it is a node's data directory. Copy only its ranges/ and index/ to a new directory");
+        }
+        if file_type(&layout.ranges())?.is_none() && file_type(&layout.index())?.is_none() {
+            return unsuitable("it has neither ranges/ nor index/. Name the directory that contains both");
         }
         let ranges = list_ranges(&layout)?;
         let Some(oldest) = ranges.first() else {
