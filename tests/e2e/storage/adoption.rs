@@ -139,7 +139,7 @@ async fn refound_shares_its_files_survives_damage_and_outdates_earlier_copies() 
     let join = |copy: &Path| join_command(&cluster, new, &file, copy).output().unwrap();
     assert_says(&join(&earlier), 2, "copy a member of the new cluster");
     assert_says(&join(&cluster.data(0)), 2, "it is a node's data directory");
-    let staging = cluster.data(new).with_extension("joining");
+    let staging = cluster.data(new).with_extension("data.joining");
     fs::rename(&later, &staging).unwrap();
     assert_says(&join(&staging), 2, "Move it elsewhere");
     fs::rename(&staging, &later).unwrap();

@@ -74,6 +74,14 @@ instance_is_added_again() {
   on_machine 'systemctl stop raftbankd@n3; rm -r /var/lib/raftbank-n3/n3' && until_true is_unreachable n3 >/dev/null &&
     on_machine 'bankctl cluster add n3=127.0.0.1; bankctl cluster install n3.bundle' && until_true is_voter n1 n3
 }
+instance_is_rebuilt_from_a_copy() {
+  use_small_ranges n1 && on n1 systemctl restart raftbankd@n1 && instances_serve n1 && seal_ranges n1 &&
+    until_true as_root n1 '! ls /var/lib/raftbank-n1/n1/ranges/*/db' >/dev/null 2>&1 || return 1
+  on_machine 'mkdir copy; cp -a /var/lib/raftbank-n1/n1/{ranges,index} copy; systemctl stop raftbankd@n2' &&
+    until_true is_unreachable n2 >/dev/null &&
+    on_machine 'bankctl cluster add n2=127.0.0.1; bankctl cluster install n2.bundle --rebuild --from copy' &&
+    on_machine 'test -f /var/lib/raftbank-n2/n2.old-*/meta' && until_true is_voter n1 n2
+}
 is_unreachable() { on n1 bankctl status | grep -E "^$1 +unreachable " >/dev/null; }
 instance_is_replaced() {
   on_machine 'bankctl cluster replace n1 n4=127.0.0.1; bankctl cluster install n4.bundle' &&
@@ -128,6 +136,7 @@ machine_suite() {
 
   check "a member on another machine is refused" machine_refuses bad_relay 'add n4=10.77.0.14'
   must "n3 loses its disk and is added again" under_load instance_is_added_again
+  must "n2 is rebuilt from a copy of n1" instance_is_rebuilt_from_a_copy
   must "n4 replaces n1" under_load instance_is_replaced
   check "gateway and backups work without n2" works_without n2
   check "doctor is content" until_true machine_is_healthy
