@@ -53,7 +53,7 @@ fn runs_with_archives_are_deterministic() {
 fn regression_seeds_pass() {
     let failed_once = [9_912_793, 61_400_569, 61_402_838, 73_100_001, 92_000_130, 92_001_197, 301_523_871, 301_524_670];
     let on_raft = SEEDS_WITHOUT_ARCHIVE.into_iter().chain(failed_once).map(|seed| (Engine::Raft, seed));
-    let on_paxos = [122_259_666, 122_265_003, 733_105_146].map(|seed| (Engine::Paxos, seed));
+    let on_paxos = [122_259_666, 122_265_003, 733_105_146, 862_655_460].map(|seed| (Engine::Paxos, seed));
     for (engine, seed) in on_raft.chain(on_paxos) {
         run_seed::<World>(engine, seed, false).unwrap_or_else(|failure| panic!("{failure}"));
     }

@@ -41,6 +41,8 @@ pub(crate) struct Peer {
     pub refuses_us: Option<(DropReason, u64)>,
     /// The exchange that exposes an old copy.
     pub promises: PromiseCheck,
+    /// Whether its connection was lost since the last session began.
+    was_disconnected: bool,
     /// The exchange that exposes another chain.
     pub comparison: Comparison,
 }
@@ -48,6 +50,7 @@ pub(crate) struct Peer {
 impl Peer {
     fn disconnected(&mut self) {
         self.heard_ms = None;
+        self.was_disconnected = true;
         // A machine that is reverted together with its memory notices nothing but its broken connections.
         self.promises.has_passed = false;
         self.comparison.restart();
@@ -272,6 +275,18 @@ impl Peers {
     pub fn disconnected(&mut self, id: NodeId) {
         if let Some(peer) = self.all.get_mut(&id) {
             peer.disconnected();
+        }
+    }
+
+    /// A late frame of the peer's previous process may have passed the checks since its connection was lost. That says
+    /// nothing about the process at the other end of a new session.
+    pub fn session_begun(&mut self, id: NodeId) {
+        if let Some(peer) = self.all.get_mut(&id)
+            && std::mem::take(&mut peer.was_disconnected)
+            && peer.comparison.is_trusted()
+        {
+            peer.promises.has_passed = false;
+            peer.comparison.restart();
         }
     }
 

@@ -67,6 +67,19 @@ fn revert_pair(cluster: &mut Cluster, lost_blocks: u64, new_blocks: u64) -> u64 
 }
 
 #[test]
+fn late_frames_of_a_lost_process_do_not_vouch_for_its_successor() {
+    let (mut cluster, _) = Cluster::pipelined(3);
+    let peer = NodeId::at(1);
+    cluster.event(0, Event::Link(LinkChange::Down(peer)));
+    for is_renewal in [false, true] {
+        cluster.run_ms(1_000);
+        assert!(cluster.node(0).peers.works_with(peer));
+        cluster.event(0, Event::Link(LinkChange::Up(peer)));
+        assert_eq!(cluster.node(0).peers.works_with(peer), is_renewal);
+    }
+}
+
+#[test]
 fn reverted_quorum_and_intact_member_both_name_the_fork() {
     for (lost_blocks, new_blocks) in [(20, 3), (3, 20), (5, 5), (5, 0)] {
         for is_restarted in [false, true] {
