@@ -102,5 +102,6 @@ rebuild_member() {
 rebuild_is_refused() {
   local said
   said=$(as_root "$1" "bankctl -o json cluster install --rebuild $2" 2>&1)
-  [[ $said == *'"code":"member_in_use"'* ]] && on "$1" systemctl is-active --quiet raftbankd || { echo "$said"; return 1; }
+  [[ $said == *'"code":"member_in_use"'* ]] || { echo "$said"; return 1; }
+  on "$1" systemctl is-active --quiet raftbankd
 }
