@@ -90,10 +90,10 @@ copy_files() {
     rsync -aL --delete "$(disk "$1")/$1"/{ranges,index} "$2/"
 }
 
-# rebuild_member AT NAME [OPTION...]: adds the member again at AT, and rebuilds it on its machine.
+# [ADDRESS=IP] rebuild_member AT NAME [OPTION...]: adds the member again at AT, and rebuilds it on its machine.
 rebuild_member() {
   local at=$1 name=$2
-  until_true as_root "$at" "bankctl cluster add $name=10.77.0.$(octet "$name") >advice" >/dev/null &&
+  until_true as_root "$at" "bankctl cluster add $name=${ADDRESS:-10.77.0.$(octet "$name")} >advice" >/dev/null &&
     copy "$at" "$name" "/root/$name.bundle" && as_root "$at" "rm $name.bundle" &&
     quietly as_root "$name" "bankctl cluster install $name.bundle --rebuild ${*:3}" && is_voter "$name" "$name"
 }

@@ -63,7 +63,7 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
         if new.reachable && (new.part == MemberPart::Voter || is_ready) {
             return Ok(());
         }
-        // A member that has heard from nobody does not know the goal yet.
+        // A member that has not heard from a peer does not know the goal yet.
         goal.take_if(|_| !new.reachable);
         let time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         let now = Sample { time_ms, height: new.height, target: status.height };

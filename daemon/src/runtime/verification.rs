@@ -18,7 +18,7 @@ use crate::verify::{self, ExpectedCheckpoint, VerifyReport};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const CHECK: &str = "storage.unverified";
 const UNVERIFIED: &str = "this node took its history from existing files, and has not verified all of it yet";
-/// The lowest priority. Nobody waits for the result.
+/// The lowest priority, because no client waits for the result.
 const NICENESS: i32 = 19;
 const RETRY_AFTER: Duration = Duration::from_secs(600);
 

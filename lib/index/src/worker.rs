@@ -1,6 +1,7 @@
 //! Runs the indexer and the merges on threads of their own, behind a bounded queue.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::PoisonError;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -12,6 +13,8 @@ use crate::{Error, Index, Indexer, Limits, merge};
 const QUEUED_BYTES_MAX: usize = 32 << 20;
 /// Unless a reader waits, the indexer is woken only for this much: a wake-up for each small block would delay commits.
 const WAKE_BYTES: usize = 128 << 10;
+/// A full queue and a flush take seconds. The bound is generous, because giving up fails a whole restore.
+const FLUSH_WAIT_MAX: Duration = Duration::from_secs(3_600);
 
 type Bytes = Box<dyn AsRef<[u8]> + Send>;
 
@@ -116,12 +119,14 @@ impl Worker {
     /// [`Worker::flush`], and waits until a segment has this queued block.
     ///
     /// # Errors
-    /// The error that stopped the index.
+    /// `Behind`, or the error that stopped the index.
     pub fn flush_through(&self, height: u64) -> Result<(), Error> {
         self.flush()?;
+        let deadline = Instant::now() + FLUSH_WAIT_MAX;
         let mut current = self.index.lock();
         while current.view.archived() < Some(height) && current.failure.is_none() {
-            current = self.index.wait(current);
+            let left = deadline.checked_duration_since(Instant::now()).ok_or(Error::Behind(height))?;
+            current = self.index.0.changed.wait_timeout(current, left).unwrap_or_else(PoisonError::into_inner).0;
         }
         current.failure.as_ref().map_or(Ok(()), |failure| Err(failure.duplicate()))
     }

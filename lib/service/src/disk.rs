@@ -140,7 +140,7 @@ pub fn hand_over(dir: &Path) -> io::Result<()> {
     let mut remaining = vec![dir.to_owned()];
     while let Some(path) = remaining.pop() {
         let file = fs::symlink_metadata(&path)?;
-        // It may be a hard link to somebody's copy, which must keep its group.
+        // It may be a hard link to the operator's copy, which must keep its group.
         if file.uid() != uid {
             lchown(&path, Some(uid), Some(gid))?;
         }

@@ -144,7 +144,7 @@ fn bad_copy_is_refused_by_name() {
 /// A block's record number, the terms that begin before it, and its members.
 type Note = (Index, Vec<(Index, u64)>, Option<(Vec<u16>, Vec<u16>)>);
 
-/// Writes the index anew, with one note changed.
+/// Rewrites the index with one note changed.
 fn alter_note(dir: &Path, height: u64, alter: fn(&mut Note)) {
     let owner = common::meta().incarnation;
     fs::rename(dir.join("index"), dir.join("old")).unwrap();

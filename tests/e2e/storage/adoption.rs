@@ -57,7 +57,7 @@ fn assert_knows_the_oldest_id(ctl: &Ctl) {
 }
 
 /// Starts the only node after its identity has changed.
-async fn start_anew(cluster: &mut Cluster) {
+async fn start_new_cluster(cluster: &mut Cluster) {
     cluster.start_node(0).unwrap();
     cluster.leader_among(&[0]).await.unwrap();
     assert_knows_the_oldest_id(&cluster.ctl(0));
@@ -130,7 +130,7 @@ async fn refound_shares_its_files_survives_damage_and_outdates_earlier_copies() 
     assert_says(&cluster.node_command(0).unwrap().arg("--refound").output().unwrap(), 0, "repaired records 0 to");
     assert_eq!(cluster.data(0).join(OLDEST_RANGE).join("conf").metadata().unwrap().nlink(), 2);
     let later = copy_files(&cluster, 0, "later");
-    start_anew(&mut cluster).await;
+    start_new_cluster(&mut cluster).await;
     assert_eq!(cluster.ctl(0).json(&["balance", "a0"]).unwrap()["balance"], "1000030");
     wait_until_verified(&cluster, 0);
 
@@ -170,7 +170,7 @@ async fn restore_from_a_copy_gives_what_the_backup_alone_gives() {
     let diverged = copy_files(&cluster, 0, "diverged").display().to_string();
     let refused = ctl.run(&["restore", &backup, "--dry-run", "--from", &diverged]).unwrap();
     assert_says(&refused, 2, "its block 21 is not the backup's");
-    start_anew(&mut cluster).await;
+    start_new_cluster(&mut cluster).await;
     assert_eq!(ctl.json(&["balance", "a0"]).unwrap()["balance"], "1000020");
     wait_until_verified(&cluster, 0);
 }

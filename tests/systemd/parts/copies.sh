@@ -72,7 +72,7 @@ resumes_after_a_pause() {
 }
 revert_n3() { switch_off n3 && boot_snapshot n3 && until_true status_says n3 'runs from an old copy of n3'; }
 rebuild_n3() {
-  as_root n3 'systemctl stop raftbankd; mv /var/lib/raftbank/n3 /root/n3.old' && add_member n1 n3 add n3=10.77.0.23
+  on n3 systemctl is-active --quiet raftbankd && ADDRESS=10.77.0.23 rebuild_member n1 n3
 }
 
 copies_suite() {

@@ -119,6 +119,7 @@ forks_suite() {
   check "payments go on" payments_go_on
   check "some acknowledged ones are missing there" eval 'refused nothing_lost n2'
   must "diff lists them" fork_is_listed
+  must "n1 runs its side again" eval 'on n1 systemctl start --no-block raftbankd && until_true tells n1 cluster.forked'
   must "n1 is rebuilt" rebuild_member n2 n1
   check "the finding lasts" tells n2 cluster.forked
   check "the listed payments are repeated" retired_payments_are_repeated

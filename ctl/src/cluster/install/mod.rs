@@ -191,6 +191,7 @@ async fn check_machine(
     let was_restoring = command_file(etc).exists();
     // Before the last check, which takes long enough to be interrupted.
     restore.iter().try_for_each(|restore| restore.remember(etc, bundle, args))?;
+    note(&format!("asking the running members whether {} has run before", bundle.node));
     let checked = network::check_unknown(bundle, inquiry, relay_listener.as_ref()).await;
     if checked.is_err() && !was_restoring {
         restore::forget(etc)?;

@@ -10,7 +10,6 @@ use raftbank_wire::inquiry::{Inquiry, Verdict};
 use crate::cluster::bundle::Bundle;
 use crate::cluster::systemd;
 use crate::failure::Failure;
-use crate::output::note;
 
 /// A running node tries each relay within this time: it waits up to 2 s for a connection, and 2 s between attempts.
 const RECONNECT_WAIT: Duration = Duration::from_secs(5);
@@ -54,7 +53,6 @@ pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option
         );
         Failure { next: bundle.renewal(), ..Failure::usage("member_known", message) }
     };
-    note(&format!("asking the running members whether {node} has run before"));
     let (mut is_answered, mut unreachable) = (false, Vec::new());
     for relay in bundle.relays.iter().filter(|relay| own_relay.is_none() || **relay != bundle.address) {
         match inquiry.ask(&relay.to_string()).await {

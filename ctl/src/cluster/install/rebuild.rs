@@ -45,6 +45,7 @@ pub async fn clear(plan: &Plan<'_>, inquiry: &Inquiry) -> Result<Option<PathBuf>
         return Ok(None);
     }
     let old = OldMember::of(plan);
+    note("checking that this machine can be rebuilt from the bundle");
     old.check_not_in_use(plan, is_other_cluster).await?;
     network::check_port(plan.gateway_socket, GATEWAY).await?;
     let listener = network::check_port(plan.relay_socket, RELAY).await?;
