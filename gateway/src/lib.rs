@@ -28,6 +28,7 @@ pub mod caller;
 pub mod config;
 pub mod events;
 mod freshness;
+mod identity;
 pub mod keys;
 pub mod leader;
 pub mod limits;

@@ -17,6 +17,7 @@ use tower_service::Service;
 use crate::access_log::{self, Line};
 use crate::app::App;
 use crate::caller::{Peer, bearer_secret};
+use crate::identity::{self, Identity};
 use crate::monitoring::OperationIds;
 use crate::problem::Problem;
 use crate::{api, monitoring, ui};
@@ -27,6 +28,7 @@ pub struct Routes {
     app: Arc<App>,
     router: Router,
     operation_ids: OperationIds,
+    identity: Identity,
 }
 
 impl Routes {
@@ -45,7 +47,12 @@ impl Routes {
                 Problem::new(StatusCode::METHOD_NOT_ALLOWED, "wrong_method", why)
             })
             .with_state(Arc::clone(app));
-        Self { app: Arc::clone(app), router, operation_ids: OperationIds::of(&description) }
+        Self {
+            app: Arc::clone(app),
+            router,
+            identity: Identity::default(),
+            operation_ids: OperationIds::of(&description),
+        }
     }
 
     /// Runs a request's handler, adds the default headers, and counts, times and logs the response. As layers of the
@@ -64,13 +71,21 @@ impl Routes {
         request.extensions_mut().insert(Peer(peer));
         let follower = &self.app.token_follower;
         let secret = if follower.is_current() { None } else { secret_of(&request) };
-        let mut response = match secret {
-            None => self.handle(request).await,
-            Some(secret) => {
+        let mismatch = match request.headers().get(identity::HEADER) {
+            Some(expected) => self.identity.check(&self.app.client, expected).await.err().map(Box::new),
+            None => None,
+        };
+        let mut response = match (mismatch, secret) {
+            (Some(problem), _) => problem.into_response(),
+            (None, None) => self.handle(request).await,
+            (None, Some(secret)) => {
                 let is_read = request.method().is_safe();
                 Box::pin(follower.guard(&secret, is_read, self.handle(request))).await.into_response()
             }
         };
+        if let Some(id) = self.identity.get(&self.app.client) {
+            response.headers_mut().insert(identity::HEADER, id.clone());
+        }
         response.headers_mut().entry(CACHE_CONTROL).or_insert(const { HeaderValue::from_static("no-store") });
         response.headers_mut().entry(X_CONTENT_TYPE_OPTIONS).or_insert(const { HeaderValue::from_static("nosniff") });
         self.app.metrics.response(verb.cloned(), response.status().as_u16(), start.elapsed());
@@ -161,7 +176,8 @@ mod tests {
         let cached = get(async || ([(CACHE_CONTROL, "max-age=1")], ""));
         let router = Router::new().route("/bug", get(buggy)).route("/cached", cached);
         let router = router.merge(monitoring::router()).with_state(Arc::clone(&app));
-        let routes = Routes { app, router, operation_ids: OperationIds::of(&OpenApi::default()) };
+        let routes =
+            Routes { app, router, identity: Identity::default(), operation_ids: OperationIds::of(&OpenApi::default()) };
         for (path, status, cache) in [("/bug", 500, "no-store"), ("/cached", 200, "max-age=1")] {
             let response = routes.respond(Request::get(path).body(Body::empty()).unwrap(), [10, 0, 0, 1].into()).await;
             assert_eq!(response.status(), status);

@@ -119,11 +119,12 @@ async fn batch(
     }
     caller.send_many(rows.len())?;
     let notation = &body.notation()?;
-    if mode == Mode::DryRun {
+    if mode.is_dry_run {
         let mut requests = Vec::new();
         let mut warnings = build(&app, &caller, &rows, notation, &mut |request| requests.push(request)).await?;
         let mut results = Box::pin(dry_run(&caller, &rows, requests)).await?;
         results.iter_mut().enumerate().for_each(|(row, result)| result.warn(warnings.remove(&row)));
+        results.iter_mut().for_each(|result| result.warn(mode.warning()));
         return Ok(json(&Results { results }, Some(permit)));
     }
     let Encoded { parts, rejections, mut warnings } = encode(&app, &caller, &rows, notation).await?;
@@ -142,6 +143,7 @@ async fn batch(
         let outcome = rejection.map_or_else(|| outcome(row), |problem| Err(*problem));
         let mut result = outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done);
         result.warn(warnings.remove(&statuses.len()));
+        result.warn(mode.warning());
         if !statuses.is_empty() {
             bytes.push(b',');
         }
@@ -308,7 +310,7 @@ fn depends_on_balances(problem: &Problem) -> bool {
 impl RowResult {
     fn warn(&mut self, warning: Option<String>) {
         if let (Self::Done(written), Some(warning)) = (self, warning) {
-            written.warnings = Some(vec![warning]);
+            written.warnings.get_or_insert_default().push(warning);
         }
     }
 

@@ -143,7 +143,14 @@ async fn request(
     let is_refused = body.request.entry.operation.failure.is_some();
     let lines = if is_refused { row.lines() } else { Vec::new() };
     caller.token.rights.redact_request(&mut body.request, caller.wrote(&shown.found), &lines);
-    Ok(json(&MaybeStale { body, stale: freshness.is_stale() }, None))
+    let body = MaybeStale { body, stale: freshness.is_stale() };
+    let Some(author) = shown.hold.and_then(|hold| hold.pending.not_by) else { return Ok(json(&body, None)) };
+    // The hold's released type cannot gain a field.
+    let mut body = serde_json::to_value(body).expect("it is JSON");
+    if let Some(hold) = body.get_mut("hold") {
+        hold["not_by"] = author.as_str().into();
+    }
+    Ok(json(&body, None))
 }
 
 /// Spares most lookups a round trip: a payment's day is in the chain, and no zone makes yesterday a future day.

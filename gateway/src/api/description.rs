@@ -26,6 +26,8 @@ const LINK: &str = "Opens the receipt in the gateway's verifier, without a login
     set. `null` if the receipt or its request is too long for a link.";
 const HISTORY: &str = "The keys file with every change of voters, and with the gateway's witnesses. `null` until the \
     gateway has read it after its start or a change of the members: retry.";
+const HOLD_METADATA: &str = "The metadata of the request that placed the hold, if it has any. Only in \
+    `GET /v1/holds/{id}`, and in the event that ends the hold.";
 const STALE: &str = "Present and true if no quorum has confirmed this answer, so later changes may be missing.";
 
 /// The part of the document that belongs to no route.
@@ -35,7 +37,9 @@ const STALE: &str = "Present and true if no quorum has confirmed this answer, so
         title = "raftbank",
         description = "HTTP API of raftbank, a replicated double-entry ledger with verifiable receipts.\n\nEvery \
              write carries an idempotency key that you choose and store. A key executes at most once and \
-             never expires. Amounts are decimal strings, such as \"12.50\"."
+             never expires. Amounts are decimal strings, such as \"12.50\".\n\nThe response header `Raftbank-Cluster` \
+             has the id of the cluster. Send it back with each request, and a gateway of another cluster responds with \
+             503 `other_cluster` instead of executing the request."
     ),
     components(schemas(Problem, WrittenBody, OriginalBody, BalanceThenBody)),
     modifiers(&Security),
@@ -103,6 +107,9 @@ pub fn document(description: &OpenApi) -> String {
     for (schema, field, description) in [("ReceiptBody", "link", LINK), ("KeysBody", "history", HISTORY)] {
         schemas[schema]["properties"][field] = json!({ "type": ["string", "null"], "description": description });
     }
+    schemas["HoldBody"]["properties"]["metadata"] =
+        json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": HOLD_METADATA });
+    schemas["HeldBody"]["properties"]["not_by"] = schemas["HoldBody"]["properties"]["not_by"].clone();
     for object in ["/AssetsBody", "/KeysBody", "/RequestBody/allOf/1"] {
         let object = schemas.pointer_mut(object).expect("the schema exists");
         object["properties"]["stale"] = json!({ "type": "boolean", "description": STALE });

@@ -1,10 +1,11 @@
 //! Holds: funds are reserved first, and captured, adjusted or released later.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Query;
-use raftbank_client::bodies::{HoldBody, HoldsBody, NewMetadata, NewStep, null_as_default};
+use raftbank_client::bodies::{HoldBody, HoldsBody, NewMetadata, NewStep, null_as_default, pairs};
 use raftbank_client::ledger::{Account, RequestId};
 use raftbank_client::{Form, Held, account, request_id};
 use serde::{Deserialize, Serialize};
@@ -119,6 +120,15 @@ pub struct HoldsPage {
     pub next: Option<String>,
 }
 
+/// Adds `metadata` to a body whose released type cannot gain a field.
+#[derive(Serialize)]
+struct HoldWithMetadata {
+    #[serde(flatten)]
+    hold: HoldBody,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metadata: Option<BTreeMap<String, String>>,
+}
+
 /// Create a hold.
 ///
 /// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
@@ -162,9 +172,10 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
 #[utoipa::path(get, path = "/v1/holds/{id}", tag = "holds",
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The hold.", body = HoldBody), Lookups))]
-async fn get_hold(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<HoldBody>, Problem> {
+async fn get_hold(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<HoldWithMetadata>, Problem> {
     let id = request_id(&id)?;
-    Ok(Json(HoldBody::new(&id, &caller.current_hold(&id).await?)))
+    let (hold, metadata) = caller.current_hold(&id).await?;
+    Ok(Json(HoldWithMetadata { hold: HoldBody::new(&id, &hold), metadata: pairs(&metadata) }))
 }
 
 /// One page of the open holds that the caller may see, after a cursor.

@@ -17,6 +17,7 @@ const MEANINGFUL: &str = "\
     decimals dry dryrun expires expiresin expiresins force format foureyes from height hold id idempotencykey idprefix \
     lasteventid leg limit local memo meta metadata minheight offset output overdraft page pending prefix preview proof \
     reverses simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate";
+const PRECONDITIONS: [&str; 3] = ["If-Match", "If-None-Match", "If-Unmodified-Since"];
 
 /// Rejects a query string with any meaningful parameter.
 pub struct NoQuery;
@@ -29,13 +30,22 @@ impl<S: Send + Sync> FromRequestParts<S> for NoQuery {
     }
 }
 
-/// Whether a write is to be recorded: `?dry_run=true` says no.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
-    /// Execute and record it.
-    Commit,
-    /// Only report its outcome.
-    DryRun,
+/// What the query string and the headers say about how to execute a write.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Mode {
+    /// Only report its outcome, and record nothing.
+    pub is_dry_run: bool,
+    /// A conditional header, which has no effect. Released gateways accept it, so it cannot become an error.
+    precondition: Option<&'static str>,
+}
+
+impl Mode {
+    /// The warning for a caller who believes that the write is conditional.
+    pub fn warning(self) -> Option<String> {
+        let advice = "To make sure that funds are available, place a hold";
+        self.precondition
+            .map(|name| format!("the header {name} has no effect, because writes are unconditional. {advice}"))
+    }
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Mode {
@@ -43,7 +53,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Mode {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
         let [dry_run] = only(parts, ["dry_run"])?;
-        Ok(if flag("dry_run", dry_run)? { Self::DryRun } else { Self::Commit })
+        let precondition = PRECONDITIONS.into_iter().find(|name| parts.headers.contains_key(*name));
+        Ok(Self { is_dry_run: flag("dry_run", dry_run)?, precondition })
     }
 }
 

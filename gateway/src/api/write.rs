@@ -133,7 +133,11 @@ impl<'a> Write<'a> {
     /// # Errors
     /// As [`Write::send`].
     pub async fn run(&self, mode: Mode) -> Result<Done, Problem> {
-        Ok(Done(WrittenBody::from(&self.execute(mode == Mode::DryRun).await?)))
+        let mut body = WrittenBody::from(&self.execute(mode.is_dry_run).await?);
+        if let Some(warning) = mode.warning() {
+            body.warnings.get_or_insert_default().push(warning);
+        }
+        Ok(Done(body))
     }
 
     /// [`Write::run`] for a body with amounts, which warns of those that are JSON numbers.
@@ -153,7 +157,7 @@ impl<'a> Write<'a> {
     /// # Errors
     /// The ledger refuses it, or there is no outcome.
     pub async fn send(&self) -> Result<Done, Problem> {
-        self.run(Mode::Commit).await
+        self.run(Mode::default()).await
     }
 
     /// The report that [`Write::send`] would lead to.

@@ -6,7 +6,9 @@
 use axum::http::StatusCode;
 use raftbank_client::api::{FactsQuery, codes};
 use raftbank_client::bodies::NewStep;
-use raftbank_client::ledger::{Account, AmountLimit, Entry, Operation, Pending, RelatedHold, RequestId, Step};
+use raftbank_client::ledger::{
+    Account, AmountLimit, Entry, Metadata, Operation, Pending, RelatedHold, RequestId, Step,
+};
 use raftbank_client::{Draft, Facts, Form, Freshness, Prepared, RecordedEntry, request_id};
 
 use super::Caller;
@@ -156,20 +158,22 @@ impl Caller {
         rights.sees_request(request, &lines)
     }
 
-    /// The current state of a hold. It fails where a capture would, so that it discloses no more.
+    /// The current state of a hold, and its metadata. It fails where a capture would, so that it discloses no more.
     ///
     /// # Errors
     /// It does not exist, the caller has no access to it, or no node responds.
-    pub async fn current_hold(&self, id: &RequestId) -> Result<Pending, Problem> {
+    pub async fn current_hold(&self, id: &RequestId) -> Result<(Pending, Metadata), Problem> {
         let _turn = self.short_read().await?;
         let mut query = FactsQuery::default();
         query.holds.push(id.to_string());
         query.entries.push(id.to_string());
         let facts = self.client().facts(query, Freshness::Current).await?;
-        self.visible_hold(id, &facts).cloned().map_err(|problem| match problem.status == StatusCode::FORBIDDEN {
+        let hold = self.visible_hold(id, &facts).map_err(|problem| match problem.status == StatusCode::FORBIDDEN {
             true => Denied::Id(format!("request {id} involves only accounts that your token has no access to")).into(),
             false => problem,
-        })
+        })?;
+        let metadata = facts.entries.get(id).map(|placing| placing.entry.request.metadata.clone());
+        Ok((hold.clone(), metadata.unwrap_or_default()))
     }
 
     fn visible_hold<'a>(&self, id: &RequestId, facts: &'a Facts) -> Result<&'a Pending, Problem> {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use raftbank_client::api::When;
 use raftbank_client::bodies::pairs;
-use raftbank_client::ledger::{Account, Block, Hash, Pending, Prefix, RequestId};
-use raftbank_client::{ApiError, NodeClient};
+use raftbank_client::ledger::{Account, Block, Day, Hash, Outcome, Pending, Prefix, RequestId};
+use raftbank_client::{ApiError, Calendar, NodeClient};
 use serde_json::json;
 
 use super::body::{self, Described, EventBody, Private};
@@ -42,6 +42,8 @@ struct Event {
     data: String,
     /// The JSON of a transaction's metadata, which belongs into `data`. Its steps share one copy.
     metadata: Option<Arc<str>>,
+    /// The same for the metadata of the hold that it changes.
+    hold_metadata: Option<Arc<str>>,
     accounts: Vec<Account>,
     private: Option<Box<Private>>,
     /// The prefix of an attestation. Tokens that cover it receive the event.
@@ -50,11 +52,22 @@ struct Event {
     steps_after: Option<usize>,
     /// It is a step that opens an account, so `metadata` is that account's.
     opens: bool,
-    /// Of `data` and `metadata`, which may stay in the cache for long.
+    /// Of its JSON, which may stay in the cache for long.
     checksum: u32,
 }
 
 impl Event {
+    fn shared_json(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.metadata.iter().chain(&self.hold_metadata)
+    }
+
+    fn compute_checksum(&self) -> u32 {
+        let mut hasher = crc32fast::Hasher::new();
+        hasher.update(self.data.as_bytes());
+        self.shared_json().for_each(|json| hasher.update(json.as_bytes()));
+        hasher.finalize()
+    }
+
     fn is_for(&self, rights: &Rights, only: Option<&Account>) -> bool {
         let sees = rights.sees_all()
             || self.accounts.iter().any(|account| rights.sees(account))
@@ -75,19 +88,24 @@ impl Event {
 
 impl Events {
     /// Reads a block and its holds from one node. `before_ms` is the time of the previous block, if known.
-    pub async fn read(node: &NodeClient, height: u64, before_ms: Option<u64>) -> Result<Self, ApiError> {
+    pub async fn read(
+        node: &NodeClient,
+        height: u64,
+        before_ms: Option<u64>,
+        calendar: &Calendar,
+    ) -> Result<Self, ApiError> {
         let block = node.block(height).await?;
         let before_ms = match before_ms {
             Some(time_ms) => time_ms,
             None => node.block(height.saturating_sub(1)).await?.header.time_ms,
         };
         let expired = holds::expired(node, before_ms, block.header.time_ms).await?;
-        Ok(events(&block, &expired, &holds::of_block(node, &block).await?))
+        Ok(events(&block, &expired, &holds::of_block(node, &block, &expired).await?, calendar))
     }
 
     /// Reads some of the blocks after this one, up to height `last`. For small blocks, a round trip each would cost more
     /// than reading them.
-    pub async fn read_ahead(&self, node: &NodeClient, last: u64) -> Result<Vec<Self>, ApiError> {
+    pub async fn read_ahead(&self, node: &NodeClient, last: u64, calendar: &Calendar) -> Result<Vec<Self>, ApiError> {
         let last = last.min(self.height + READ_AHEAD as u64);
         // On a connection of its own, because only closing that cancels the unread blocks.
         let connection = node.sibling(node.socket().await, node.timeout());
@@ -111,7 +129,7 @@ impl Events {
             }
             let due;
             (due, expired) = expired.split_at(expired.partition_point(|(_, hold)| hold.expires_ms <= time_ms));
-            all.push(events(block, due, &holds::of_block(node, block).await?));
+            all.push(events(block, due, &holds::of_block(node, block, due).await?, calendar));
         }
         Ok(all)
     }
@@ -139,12 +157,16 @@ impl Events {
             if !event.is_for(rights, only) {
                 continue;
             }
-            if checksum_of(&event.data, event.metadata.as_deref()) != event.checksum {
+            if event.compute_checksum() != event.checksum {
                 return None;
             }
             let cursor =
                 Cursor { position: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
-            let data = event.data_for(rights);
+            let mut data = event.data_for(rights);
+            if let Some(metadata) = &event.hold_metadata {
+                // A caller's text cannot match, because its quotes are escaped.
+                data = data.replacen(",\"hold\":{", &format!(",\"hold\":{{\"metadata\":{metadata},"), 1).into();
+            }
             let _ = write!(part, "id: {cursor}\ndata: {}", data.strip_suffix('}').unwrap_or(&data));
             if let Some(count) = event.steps_after {
                 let later = &self.all[index as usize + 1..][..count];
@@ -152,6 +174,9 @@ impl Events {
             }
             if let Some(metadata) = event.metadata.as_ref().filter(|_| !(event.opens && rights.is_confined())) {
                 let _ = write!(part, ",\"metadata\":{metadata}");
+            }
+            if let Some(metadata) = &event.hold_metadata {
+                let _ = write!(part, ",\"hold_metadata\":{metadata}");
             }
             part.push_str("}\n\n");
         }
@@ -161,7 +186,7 @@ impl Events {
     /// Their approximate size in memory.
     pub fn bytes(&self) -> usize {
         let each = |event: &Event| {
-            let shared = event.metadata.as_ref().map_or(0, |metadata| metadata.len() / Arc::strong_count(metadata));
+            let shared = event.shared_json().map(|json| json.len() / Arc::strong_count(json)).sum::<usize>();
             // It may hold a copy of the request.
             let private = event.private.as_ref().map_or(0, |_| size_of::<Private>() + event.data.len());
             size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts) + private
@@ -186,38 +211,45 @@ impl Events {
                 prefix: None,
                 steps_after: None,
                 opens: false,
-                checksum: checksum_of(&"x".repeat(bytes), None),
+                checksum: crc32fast::hash("x".repeat(bytes).as_bytes()),
+                hold_metadata: None,
             }],
         }
     }
 }
 
 /// The expiries that the block's time caused, then its requests.
-fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Events {
+fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds, calendar: &Calendar) -> Events {
     let header = &block.header;
+    // What moves no money has no value date, and histories list it on this day. Without a date, clients assume UTC.
+    let local_day = Some(calendar.day_of(header.time_ms)).filter(|day| *day != Day::of(header.time_ms));
     let mut all = Vec::with_capacity(expired.len() + block.entries.len());
-    let mut push = |Described { body, accounts, private }, metadata: Option<Arc<str>>, prefix| {
+    let mut push = |described, metadata: Option<Arc<str>>, prefix, day: Option<Day>| {
+        let Described { mut body, accounts, private, hold_metadata } = described;
+        if let Some(day) = day {
+            body.entry.operation.date.get_or_insert_with(|| day.to_string());
+        }
         let data = serde_json::to_string(&body).unwrap_or_default();
         let private = (private != Private::default()).then(|| Box::new(private));
         let steps_after = body.step.zip(body.step_count).map(|(step, count)| count - step - 1);
         let opens = body.entry.operation.verb == "open";
-        let checksum = checksum_of(&data, metadata.as_deref());
-        all.push(Event { data, metadata, accounts, private, prefix, steps_after, opens, checksum });
+        let mut event =
+            Event { data, metadata, hold_metadata, accounts, private, prefix, steps_after, opens, checksum: 0 };
+        event.checksum = event.compute_checksum();
+        all.push(event);
     };
-    expired.iter().for_each(|(id, hold)| push(body::of_expiry(header, id, hold), None, None));
+    expired.iter().for_each(|(id, hold)| push(body::of_expiry(header, id, hold, holds), None, None, local_day));
     for entry in &block.entries {
         let (request, events) = (&entry.request, body::of_entry(header, entry, holds));
         let has_steps = events.iter().any(|event| event.body.step.is_some());
         let metadata = has_steps.then(|| pairs(&request.metadata)).flatten();
         let metadata: Option<Arc<str>> = metadata.map(|pairs| json!(pairs).to_string().into());
         let prefix = request.attestation().map(|attestation| Box::new(attestation.prefix.clone()));
-        events.into_iter().for_each(|event| push(event, metadata.clone(), prefix.clone()));
+        let has_moved = entry.outcome == Outcome::Committed && request.operation.moves_money();
+        let day = local_day.filter(|_| !has_moved);
+        events.into_iter().for_each(|event| push(event, metadata.clone(), prefix.clone(), day));
     }
     Events { height: header.height, time_ms: header.time_ms, hash: block.hash(), previous: header.previous, all }
-}
-
-fn checksum_of(data: &str, metadata: Option<&str>) -> u32 {
-    crc32fast::hash(data.as_bytes()) ^ metadata.map_or(0, |metadata| crc32fast::hash(metadata.as_bytes()))
 }
 
 #[cfg(test)]

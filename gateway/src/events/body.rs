@@ -7,7 +7,8 @@
 //! An event must be the same whenever it is read, but the state has a hold only as it is now. So only the events that
 //! place or end a hold describe it. Those of partial captures and adjustments say what the entry records.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
@@ -38,6 +39,9 @@ pub struct EventBody {
     /// The hold as it was created, or as it ended: posted, voided or expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<HoldBody>,
+    /// For a capture, an adjustment, a void or an expiry: the metadata of the request that placed the hold, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hold_metadata: Option<BTreeMap<String, String>>,
     /// Id of the transaction that this is a step of.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transaction: Option<String>,
@@ -61,6 +65,8 @@ pub(super) struct Described {
     /// The accounts that it concerns.
     pub accounts: Vec<Account>,
     pub private: Private,
+    /// The JSON of `hold_metadata`. `accounts` are then those of the hold, so whoever gets the event may read the hold.
+    pub hold_metadata: Option<Arc<str>>,
 }
 
 /// The parts of an event that not every restricted token may read.
@@ -80,7 +86,9 @@ impl EventBody {
         if let Some(Private { inheriting, drawn, refused }) = private {
             if let Some(mut entry) = refused.clone() {
                 rights.redact_control(&mut entry.request);
+                let date = self.entry.operation.date.take();
                 self.entry = EntryBody::from(&entry);
+                self.entry.operation.date = date;
             }
             inheriting.iter().for_each(|index| rights.redact_hold_memo(&mut self.movements[*index]));
             let movements = std::mem::take(&mut self.movements).into_iter().enumerate();
@@ -94,15 +102,20 @@ impl EventBody {
 }
 
 /// The event of a hold that expired.
-pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending) -> Described {
+pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending, holds: &Holds) -> Described {
     let body = EventBody { hold: Some(HoldBody::new(id, hold)), ..plain(header, bare_entry(id, "expire")) };
-    Described { body, accounts: vec![hold.from.clone(), hold.to.clone()], private: Private::default() }
+    Described {
+        body,
+        accounts: vec![hold.from.clone(), hold.to.clone()],
+        private: Private::default(),
+        hold_metadata: holds.metadata.get(id).cloned(),
+    }
 }
 
 /// The events of an entry. Those of steps lack the transaction's metadata and `last`.
 pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Described> {
     let (request, is_committed) = (&entry.request, entry.outcome == Outcome::Committed);
-    let find = |id: &RequestId| holds.get(id).filter(|_| is_committed);
+    let find = |id: &RequestId| holds.states.get(id).filter(|_| is_committed);
     let mut lines = Vec::new();
     entry.for_each_line(|id| find(id).map(HoldRef::from), |line| lines.push(line));
     // The event of a refused transaction goes only to the accounts that its steps spell out.
@@ -129,6 +142,8 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Des
                 _ => None,
             }
         });
+        let changes_hold = |kind: LineKind| kind.captures() || matches!(kind, LineKind::Void | LineKind::Adjust);
+        let changed = lines.first().filter(|line| is_committed && changes_hold(line.kind)).and_then(|line| line.hold);
         let moved = || lines.iter().filter(|line| line.moved);
         let indexes = |is_wanted: &dyn Fn(&EntryLine<'_>) -> bool| {
             Vec::from_iter(moved().enumerate().filter(|(_, line)| is_wanted(line)).map(|(index, _)| index))
@@ -139,6 +154,7 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Des
             body: EventBody { movements, hold, step_count, ..plain(header, body) },
             accounts: lines.iter().flat_map(EntryLine::accounts).cloned().collect(),
             private: Private { inheriting: indexes(&inherits), drawn, refused: None },
+            hold_metadata: changed.and_then(|id| holds.metadata.get(id)).cloned(),
         }
     };
     let Some(transaction) = request.transaction().filter(|_| is_committed) else {
@@ -221,5 +237,17 @@ fn bare_entry(id: &RequestId, verb: &str) -> EntryBody {
 
 fn plain(&Header { height, time_ms, .. }: &Header, entry: EntryBody) -> EventBody {
     let (movements, hold, transaction, step, step_count, last, forced) = Default::default();
-    EventBody { entry, height, time_ms, movements, hold, transaction, step, step_count, last, forced }
+    EventBody {
+        entry,
+        height,
+        time_ms,
+        movements,
+        hold,
+        transaction,
+        step,
+        step_count,
+        last,
+        forced,
+        hold_metadata: None,
+    }
 }

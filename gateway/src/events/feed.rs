@@ -11,8 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use raftbank_client::api::settings::UNKNOWN_TIME_ZONE;
 use raftbank_client::api::{FailKind, Interest, WatchEvent};
-use raftbank_client::{ApiError, NodeClient};
+use raftbank_client::{ApiError, Calendar, NodeClient};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
 
@@ -123,16 +124,31 @@ impl Feed {
         }
         let before_ms = height.checked_sub(1).and_then(|before| self.cache().get(before)).map(|before| before.time_ms);
         let at = self.node_with(height)?;
-        let events = Events::read(&self.nodes[at], height, before_ms).await;
-        let events = events.inspect_err(|_| self.preferred.store((at + 1) % self.nodes.len(), Ordering::Relaxed))?;
+        let move_on = |_: &ApiError| self.preferred.store((at + 1) % self.nodes.len(), Ordering::Relaxed);
+        let calendar = self.calendar(at).await.inspect_err(move_on)?;
+        let events = Events::read(&self.nodes[at], height, before_ms, &calendar).await.inspect_err(move_on)?;
         let last_old = self.head.borrow().saturating_sub(NEW_BLOCKS);
         if height < last_old && events.count() < READ_AHEAD / 4 && self.cache().get(height + 1).is_none() {
             // After an error, the subscriber reads these blocks one by one and gets the error then.
-            for later in events.read_ahead(&self.nodes[at], last_old).await.unwrap_or_default() {
+            for later in events.read_ahead(&self.nodes[at], last_old, &calendar).await.unwrap_or_default() {
                 self.cache().insert(later);
             }
         }
         Ok(self.cache().insert(events))
+    }
+
+    /// Reads the ledger's time zone, and drops the events that were dated in another one.
+    async fn calendar(&self, at: usize) -> Result<Calendar, ApiError> {
+        let calendar = match self.nodes[at].calendar().await {
+            // Payments carry their own dates, so this must not hold back their events.
+            Err(error) if error.code == UNKNOWN_TIME_ZONE => Calendar::default(),
+            read => read?,
+        };
+        let mut cache = self.cache();
+        if cache.time_zone.as_deref() != calendar.time_zone() {
+            *cache = Cache { time_zone: calendar.time_zone().map(str::to_owned), ..Cache::default() };
+        }
+        Ok(calendar)
     }
 
     /// Chooses a watched node that has this block. Any other node might serve a block of another chain.
@@ -228,6 +244,7 @@ struct Cache {
     /// Height and bytes of each, in the order in which they were read.
     order: VecDeque<(u64, usize)>,
     bytes: usize,
+    time_zone: Option<String>,
 }
 
 impl Cache {

@@ -1,43 +1,59 @@
 //! Reads the holds that a block's events describe.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 
 use raftbank_client::api::{FailKind, HELD_ROWS_MAX};
+use raftbank_client::bodies::pairs;
 use raftbank_client::ledger::{Block, LineKind, Outcome, Pending, RequestId};
 use raftbank_client::{ApiError, NodeClient};
+use serde_json::json;
 
-/// Holds by id, each with its memo if a movement inherits that.
-pub(super) type Holds = HashMap<RequestId, (Pending, String)>;
+/// The holds that the events of a block refer to.
+#[derive(Default)]
+pub(super) struct Holds {
+    /// Each with its memo. Expired holds are not among them.
+    pub states: HashMap<RequestId, (Pending, String)>,
+    /// The metadata as JSON, if a hold has any. Holds with equal metadata, as from one transaction, share one copy.
+    pub metadata: HashMap<RequestId, Arc<str>>,
+}
 
-/// The holds that a block captures, adjusts, voids or refunds.
-pub(super) async fn of_block(node: &NodeClient, block: &Block) -> Result<Holds, ApiError> {
+/// The holds that a block expires, captures, adjusts, voids or refunds.
+pub(super) async fn of_block(
+    node: &NodeClient,
+    block: &Block,
+    expired: &[(RequestId, Pending)],
+) -> Result<Holds, ApiError> {
     let committed = || block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed);
     let mut ids = BTreeSet::new();
     for entry in committed() {
         ids.extend(entry.request.operation.ended_hold_of_single_verb());
         entry.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind != LineKind::Hold)));
     }
-    let mut holds = Holds::new();
+    let mut holds = Holds::default();
     for part in Vec::from_iter(ids).chunks(HELD_ROWS_MAX) {
         let found = node.held_by_id(part.iter().map(ToString::to_string).collect()).await?;
         // The node has restarted since it sent the block.
         if found.height < block.header.height {
             return Err(behind());
         }
-        holds.extend(found.rows.into_iter().map(|(id, pending)| (id, (pending, String::new()))));
+        holds.states.extend(found.rows.into_iter().map(|(id, pending)| (id, (pending, String::new()))));
     }
-    // A memo costs the read of an older block.
-    let mut inherited = BTreeSet::new();
-    for entry in committed() {
-        entry.for_each_line(
-            |id| holds.get(id).map(Into::into),
-            |line| inherited.extend(line.hold.filter(|_| line.moved && line.memo.is_empty()).cloned()),
-        );
-    }
-    let mut placed = node.placed_holds(inherited.clone()).await?;
-    for id in inherited {
-        let memo = placed.remove(&id).ok_or_else(behind)?.memo;
-        holds.entry(id).and_modify(|hold| hold.1 = memo);
+    // The memo and the metadata are in the older block that placed the hold.
+    let all = Vec::from_iter(holds.states.keys().chain(expired.iter().map(|(id, _)| id)).cloned());
+    let mut texts: HashSet<Arc<str>> = HashSet::new();
+    for part in all.chunks(HELD_ROWS_MAX) {
+        let mut found = node.placed_holds(part.iter().cloned().collect()).await?;
+        for id in part {
+            let placed = found.remove(id).ok_or_else(behind)?;
+            holds.states.entry(placed.id).and_modify(|hold| hold.1 = placed.memo);
+            if let Some(pairs) = pairs(&placed.metadata) {
+                let text: Arc<str> = json!(pairs).to_string().into();
+                let shared = texts.get(&text).cloned().unwrap_or(text);
+                texts.insert(Arc::clone(&shared));
+                holds.metadata.insert(id.clone(), shared);
+            }
+        }
     }
     Ok(holds)
 }

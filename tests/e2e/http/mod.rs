@@ -11,6 +11,8 @@ mod description;
 mod disclosure;
 mod events;
 mod gateway;
+mod headers;
+mod hold_events;
 mod input;
 mod limits;
 mod mistakes;

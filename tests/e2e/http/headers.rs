@@ -1,0 +1,38 @@
+//! The headers that make a write conditional, or only seem to.
+
+use raftbank_tests::cluster::Plan;
+use serde_json::{Value, json};
+
+use super::{Api, transfer, with};
+
+#[tokio::test]
+async fn only_the_cluster_header_makes_a_write_conditional() {
+    let mut api = Api::start(Plan::new(1)).await;
+    let own = api.get("/v1/status").json["cluster"].as_str().unwrap().to_owned();
+    let other = "0".repeat(64);
+    let pay = |api: &Api, header: (&str, &str)| {
+        let headers = [("idempotency-key", "p"), header];
+        api.gateway.ask(&api.token, "POST /v1/transfers", &headers, Some(&transfer("a0", "a1", "1"))).unwrap()
+    };
+    for wrong in [&other, &own[..16], ""] {
+        let refused = pay(&api, ("raftbank-cluster", wrong));
+        assert_eq!((refused.status, refused.code()), (503, "other_cluster"));
+        assert_eq!(refused.headers["raftbank-cluster"], own);
+    }
+    let paid = pay(&api, ("raftbank-cluster", &own.to_uppercase()));
+    assert_eq!((paid.status, &paid.json["warnings"]), (201, &Value::Null));
+    assert!(api.get_as("", "/keys.txt").text.contains(&own), "the header tells a stranger nothing new");
+
+    let batch = json!({ "transfers": [with(transfer("a0", "a1", "1"), "id", "row")] });
+    let rows = api.gateway.ask(&api.token, "POST /v1/transfers/batch", &[("if-match", "*")], Some(&batch)).unwrap();
+    for result in [&pay(&api, ("if-match", "\"7\"")).json, &rows.json["results"][0]] {
+        assert!(result["warnings"][0].as_str().unwrap().contains("If-Match has no effect"), "{result}");
+    }
+
+    // A gateway that has not reached a node cannot vouch for any cluster.
+    api.cluster.stop_node(0).await.unwrap();
+    api.gateway.restart().await.unwrap();
+    let unchecked = pay(&api, ("raftbank-cluster", &other));
+    assert!(unchecked.status == 503 && unchecked.text.contains("not reached a node"), "{}", unchecked.text);
+    assert!(!unchecked.headers.contains_key("raftbank-cluster"));
+}
