@@ -97,17 +97,13 @@ func (b *batch) send(ctx context.Context) {
 		}
 	}
 	for _, row := range slices.Concat(parts...) {
-		row.again(&Error{Code: "not_sent", Message: "an earlier part of the batch failed", ID: row.id}, false)
+		row.again(&Error{Code: "not_sent", Message: "an earlier part of the batch failed", ID: row.id})
 	}
 }
 
 // sendPart returns a number of rows if the part must be split into parts of that size.
 func (b *batch) sendPart(ctx context.Context, part []*operation) (smaller int) {
-	var sent []*operation
-	isOfRows := false
 	build := func(open []*operation) request {
-		sent = open
-		isOfRows = false
 		rows := make([][]byte, len(open))
 		for at, each := range open {
 			rows[at] = each.row
@@ -115,9 +111,9 @@ func (b *batch) sendPart(ctx context.Context, part []*operation) (smaller int) {
 		body := slices.Concat([]byte(`{"transfers":[`), bytes.Join(rows, []byte(",")), []byte("]}"))
 		return request{target: b.client.writeTarget(batchPath, nil), body: body}
 	}
-	intercept := func(response *response) bool {
+	intercept := func(sent []*operation, response *response) bool {
 		isTooLarge := response.status == http.StatusRequestEntityTooLarge
-		isOfRows = len(response.reply.Results) > 0 || (isTooLarge && len(sent) == 1)
+		sent[0].hasOwnResult = sent[0].hasOwnResult || (isTooLarge && len(sent) == 1)
 		if !isTooLarge || len(sent) == 1 || b.client.isDryRun {
 			return false
 		}
@@ -129,8 +125,10 @@ func (b *batch) sendPart(ctx context.Context, part []*operation) (smaller int) {
 		return true
 	}
 	b.client.settle(ctx, part, build, intercept)
-	if len(sent) > 0 && sent[0].isSettled && sent[0].err != nil && !isOfRows {
-		b.bystander = sent[0]
+	for _, row := range part {
+		if row.isSettled && row.err != nil && !row.hasOwnResult {
+			b.bystander = cmp.Or(b.bystander, row)
+		}
 	}
 	return smaller
 }

@@ -10,15 +10,23 @@ package raftbank
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
+	"maps"
 	"net"
+	"net/http"
 	"net/url"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 )
 
 const defaultTimeout = 30 * time.Second
+
+var (
+	headerName     = regexp.MustCompile(`^[\w.-]+$`)
+	reservedHeader = regexp.MustCompile(`(?i)^(accept|accept-encoding|authorization|connection|content-.*|expect|host|` +
+		`event-stream-version|idempotency-key|last-event-id|raftbank-cluster|transfer-encoding|upgrade)$`)
+)
 
 // Options configure a [Client]. URLs and Token are required.
 type Options struct {
@@ -36,6 +44,9 @@ type Options struct {
 	Dialer *net.Dialer
 	// InsecurePlaintext allows http:// beyond loopback, which exposes the token. It is for a development container.
 	InsecurePlaintext bool
+	// Cluster is the id that `bankctl status` shows. Gateways of any other cluster execute nothing for this client.
+	// Default: the first cluster that the client reaches.
+	Cluster string
 }
 
 // Client is safe for concurrent use. Share one between all calls, so that it knows which gateway has failed.
@@ -44,6 +55,9 @@ type Client struct {
 	streams  *streams
 	timeout  time.Duration
 	isDryRun bool
+	headers  http.Header
+	// badHeader fails every call of a view that was given an invalid header.
+	badHeader *Error
 }
 
 // New checks the options. It does not connect.
@@ -68,10 +82,28 @@ func (c *Client) DryRun() *Client {
 	return &view
 }
 
+// WithHeaders returns a view of the client whose calls also send these HTTP headers, such as traceparent. A view is
+// cheap, because it shares the client's connections. An invalid header makes its calls fail with [WrongUsage].
+func (c *Client) WithHeaders(headers map[string]string) *Client {
+	view := *c
+	view.headers = http.Header{}
+	maps.Copy(view.headers, c.headers)
+	for name, value := range headers {
+		// The error shows no value, because a value may be a secret.
+		if !headerName.MatchString(name) || !isPrintable(value) {
+			view.badHeader = invalid("bad_argument", "the header %s has an invalid name or value", quoted(name))
+		} else if reservedHeader.MatchString(name) {
+			view.badHeader = invalid("bad_argument", "the header %s is reserved for the client", quoted(name))
+		}
+		view.headers.Set(name, value)
+	}
+	return &view
+}
+
 // Close ends every [Client.Events] and closes the idle connections. Calls in flight finish, and a later one reconnects.
-// It does nothing to the view that [Client.DryRun] returns.
+// It does nothing to the views that [Client.DryRun] and [Client.WithHeaders] return.
 func (c *Client) Close() {
-	if c.isDryRun {
+	if c.isDryRun || c.headers != nil {
 		return
 	}
 	c.streams.stopAll()
@@ -92,7 +124,7 @@ type Call struct {
 }
 
 // Call reaches the routes that have no method, with the same retries and errors. It decodes the response into result,
-// as [json.Unmarshal] does. For /v1/export, result is a *string; a download that breaks off is repeated.
+// as [encoding/json.Unmarshal] does. For /v1/export, result is a *string; a download that breaks off is repeated.
 func (c *Client) Call(ctx context.Context, call Call, result any) error {
 	path, isAPI := strings.CutPrefix(call.Path, "/v1/")
 	switch {
@@ -117,7 +149,7 @@ func (c *Client) Call(ctx context.Context, call Call, result any) error {
 	if result == nil {
 		return nil
 	}
-	if err := json.Unmarshal(done.body, result); err != nil {
+	if err := decode(done.body, result); err != nil {
 		if c.isDryRun {
 			return invalid("bad_argument", "the dry run's response does not fit the result: %v", err).of(call.ID)
 		}
@@ -145,7 +177,7 @@ func (c *Client) read(ctx context.Context, path string, query url.Values, result
 	case isText:
 		*text = string(read.body)
 	case result != nil:
-		if err := json.Unmarshal(read.body, result); err != nil {
+		if err := decode(read.body, result); err != nil {
 			return &Error{Kind: WrongUsage, Code: "malformed", Message: "unexpected response: " + err.Error(), cause: err}
 		}
 	}

@@ -33,6 +33,10 @@ func serve(t *testing.T, handlers ...http.HandlerFunc) *raftbank.Client {
 	var count atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		must(io.ReadAll(r.Body))
+		if r.URL.Path == "/v1/status" {
+			fmt.Fprintf(w, `{"cluster":"%064d"}`, 1)
+			return
+		}
 		handlers[count.Add(1)-1](w, r)
 	}))
 	t.Cleanup(func() {
@@ -69,8 +73,10 @@ func TestZeroValuesSendNothing(t *testing.T) {
 	} {
 		failure(t, err, raftbank.WrongUsage, "bad_argument")
 	}
-	for _, err := range bank.Events(ctx, raftbank.EventOptions{After: "\n", UntilCaughtUp: true}) {
-		failure(t, err, raftbank.WrongUsage, "bad_cursor")
+	for _, options := range []raftbank.EventOptions{{After: "\n"}, {Resume: true}} {
+		for _, err := range bank.Events(ctx, options) {
+			failure(t, err, raftbank.WrongUsage, "bad_cursor")
+		}
 	}
 	equal(t, strings.Contains(fmt.Sprintf("%+v %#v", bank, *bank), "s3cret"), false)
 }
@@ -80,7 +86,7 @@ func TestUnknownFieldsCodesAndStepsAreNoError(t *testing.T) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		fmt.Fprint(w, "event: novel\ndata: 1\n\nid: 1-0\r\ndata: {\"verb\":\"novel\",\"x\":1}\r\n\r\nevent: caught_up\ndata: {}\n\n")
 	}
-	bank := serve(t, respond(201, committed), respond(422, `{"code":"novel","detail":"no","more":1}`),
+	bank := serve(t, respond(201, committed), respond(422, `{"status":422,"id":"a","code":"novel","detail":"no","more":1}`),
 		respond(200, `{"id":"a","verb":"transaction","steps":[{"op":"novel","x":{}}]}`), events)
 	equal(t, must(bank.Transfer(ctx, "a", pay("1"))).Height, 1)
 	failure(t, second(bank.Transfer(ctx, "a", pay("1"))), raftbank.Refused, "novel")
@@ -92,7 +98,7 @@ func TestUnknownFieldsCodesAndStepsAreNoError(t *testing.T) {
 func TestTransportRepeatsNoPostByItself(t *testing.T) {
 	drop := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 	// The transport repeats only on a connection that it has used before.
-	bank := serve(t, respond(201, committed), drop, respond(401, `{"code":"unauthorized"}`))
+	bank := serve(t, respond(201, committed), drop, respond(401, `{"status":401,"code":"unauthorized","detail":"no"}`))
 	must(bank.Transfer(ctx, "a", pay("1")))
 	failure(t, second(bank.Transfer(ctx, "b", pay("1"))), raftbank.Unknown, "unauthorized")
 }
@@ -100,7 +106,7 @@ func TestTransportRepeatsNoPostByItself(t *testing.T) {
 func TestProxyNeitherConfirmsNorRefuses(t *testing.T) {
 	bank := serve(t, respond(200, "<html>"), respond(502, ""), respond(200, committed), respond(422, "<html>"))
 	must(bank.Transfer(ctx, "a", pay("1")))
-	failure(t, second(bank.Transfer(ctx, "b", pay("1"))), raftbank.WrongUsage, "http_422")
+	failure(t, second(bank.Transfer(ctx, "b", pay("1"))), raftbank.Unknown, "http_422")
 }
 
 func TestCancelledWriteIsUnknownOnlyOnceItIsSent(t *testing.T) {

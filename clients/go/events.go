@@ -3,7 +3,6 @@ package raftbank
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -36,6 +35,8 @@ type Event struct {
 	Step        *int   `json:"step"`
 	// Last is false if more events of its request follow in this stream.
 	Last bool `json:"last"`
+	// HoldMetadata is that of the hold that it captures, adjusts, voids or expires.
+	HoldMetadata map[string]string `json:"hold_metadata,omitempty"`
 }
 
 // RequestID returns the id to pass to [Client.Request], [Client.Receipt] or a [Refund].
@@ -58,6 +59,9 @@ type EventOptions struct {
 	UntilCaughtUp bool
 	// Silence is how long a connection may be silent before it is replaced. Default: 30 seconds.
 	Silence time.Duration
+	// Resume makes an empty After an error. Set it whenever After comes from storage: a file that was cut off must
+	// not deliver every event again.
+	Resume bool
 }
 
 // Events iterates over events, each once and in the order of the chain. It reconnects as needed, and logs why at
@@ -74,8 +78,8 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[Eve
 	return func(yield func(Event, error) bool) {
 		cursor := strings.TrimSpace(options.After)
 		// As from a truncated file. Starting over would deliver every event again.
-		if cursor == "" && options.After != "" {
-			yield(Event{}, invalid("bad_cursor", "After has only white space; leave it empty to start at From"))
+		if cursor == "" && (options.After != "" || options.Resume) {
+			yield(Event{}, invalid("bad_cursor", "the stored cursor in After is blank"))
 			return
 		}
 		running, stop := context.WithCancel(ctx)
@@ -84,7 +88,7 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[Eve
 		if clientOpen.Err() != nil {
 			stop()
 		}
-		stream := &stream{client: c, options: options, cursor: cursor, yield: yield}
+		stream := &stream{client: c, options: options, cursor: cursor, yield: yield, schedule: newSchedule(c.gateways)}
 		err := stream.run(running)
 		isClosed := err != nil && err.Code == "aborted" && ctx.Err() == nil
 		// A regular end of a finite stream would say that the caller has seen everything.
@@ -101,36 +105,40 @@ type stream struct {
 	cursor  string
 	yield   func(Event, error) bool
 
+	schedule     *schedule
 	fatal        *Error
-	failures     int
 	failingSince time.Time
-	retryAfter   time.Duration
 }
 
 func (s *stream) run(ctx context.Context) *Error {
 	if strings.ContainsFunc(s.cursor, func(each rune) bool { return each <= ' ' || each > '~' }) {
 		return invalid("bad_cursor", "%s is not an event's cursor", quoted(s.cursor))
 	}
+	if s.client.badHeader != nil {
+		return s.client.badHeader
+	}
 	for ctx.Err() == nil {
-		s.retryAfter = 0
-		_, failed := s.client.gateways.firstTrusted(func(link *link) *failure { return s.connect(ctx, link) })
-		switch {
-		case failed == nil:
+		slot := s.schedule.next()
+		s.schedule.started(slot)
+		failed := s.connect(ctx, slot.link)
+		if failed == nil {
 			return s.fatal
-		case failed.isUntrusted():
-			return &Error{Kind: WrongUsage, Code: "untrusted_certificate", Message: failed.Error(), cause: failed.cause}
-		case ctx.Err() != nil:
-			continue
-		case s.failures == 0:
+		}
+		if err := s.reschedule(slot, failed); err != nil {
+			return err
+		}
+		if s.failingSince.IsZero() {
 			s.failingSince = time.Now()
 		}
-		if s.options.UntilCaughtUp && time.Since(s.failingSince)+s.retryAfter >= s.client.timeout {
+		due := s.schedule.next().due
+		pause := max(0, time.Until(due))
+		isLate := !due.IsZero() && time.Since(s.failingSince)+pause >= s.client.timeout
+		if s.options.UntilCaughtUp && isLate && ctx.Err() == nil {
 			message := "the event stream did not catch up: " + failed.Error()
 			return &Error{Kind: NotExecuted, Code: "unreachable", Message: message, cause: failed.cause}
 		}
 		slog.Debug("raftbank: reconnecting the event stream", "error", failed)
-		sleep(ctx, max(backoff(s.failures), min(s.retryAfter, s.options.Silence)))
-		s.failures++
+		sleep(ctx, pause)
 	}
 	return &Error{Kind: NotExecuted, Code: "aborted", Message: "the event stream was stopped", cause: ctx.Err()}
 }
@@ -141,34 +149,56 @@ func (s *stream) connect(ctx context.Context, link *link) *failure {
 	patience := s.options.Silence
 	if s.options.UntilCaughtUp {
 		query.Set("follow", "false")
-		patience = min(patience, s.client.timeout/time.Duration(len(s.client.gateways.links)))
+		patience = min(patience, s.client.timeout)
 	}
-	get := request{target: target("events", query), cursor: s.cursor, isStream: true}
+	gateways := s.client.gateways
+	get := request{target: target("events", query), cursor: s.cursor, isStream: true, headers: s.client.headers}
 	attempt, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watchdog := time.AfterFunc(patience, func() { cancel(errors.New("the connection is silent")) })
 	defer watchdog.Stop()
-	return link.exchange(attempt, get, func(incoming *http.Response) error {
-		if incoming.StatusCode != http.StatusOK || mediaType(incoming) != eventStream {
-			return s.turnedAway(incoming, get)
+	return link.exchange(attempt, gateways.pinned(get), time.Time{}, func(incoming *http.Response) error {
+		cluster := clusterID(incoming.Header.Get(clusterHeader))
+		if mismatch := gateways.checkCluster(link, incoming.StatusCode, cluster); mismatch != nil {
+			return turnedAway{mismatch}
 		}
-		return s.deliver(ctx, &watched{incoming.Body, watchdog, s.options.Silence})
+		if incoming.StatusCode == http.StatusOK && mediaType(incoming) == eventStream {
+			return s.deliver(ctx, &watched{body: incoming.Body, watchdog: watchdog, silence: s.options.Silence})
+		}
+		response, err := readResponse(incoming, incoming.Body, get)
+		if err != nil {
+			return err
+		}
+		return turnedAway{response}
 	})
 }
 
-func (s *stream) turnedAway(incoming *http.Response, get request) error {
-	response, err := readResponse(incoming, get)
-	if err != nil {
-		return err
+// turnedAway is a response that is not an event stream.
+type turnedAway struct{ *response }
+
+func (t turnedAway) Error() string { return t.reply.asError(t.status).Message }
+
+// reschedule returns an error that no gateway will mend.
+func (s *stream) reschedule(slot *slot, failed *failure) *Error {
+	response, hasResponse := failed.cause.(turnedAway)
+	switch {
+	case failed.isUntrusted():
+		if s.schedule.rejected(slot, failed) {
+			return &Error{Kind: WrongUsage, Code: "untrusted_certificate", Message: failed.Error(), cause: failed.cause}
+		}
+	case !hasResponse:
+		s.schedule.failed(slot, 0)
+	case response.reply.Code == otherCluster:
+		if s.schedule.rejected(slot, nil) {
+			return &Error{Kind: NotExecuted, Code: otherCluster, Message: response.Error()}
+		}
+	case isTemporaryStatus(response.status):
+		s.schedule.failed(slot, min(response.retryAfter, s.options.Silence))
+	case (response.status >= 400 && !response.isRejection()) || s.schedule.rejected(slot, nil):
+		problem := response.reply.asError(response.status)
+		problem.Kind = WrongUsage
+		return problem
 	}
-	problem := response.reply.asError(response.status)
-	if status := response.status; status == http.StatusRequestTimeout || status == http.StatusTooManyRequests ||
-		status >= 500 {
-		s.retryAfter = response.retryAfter
-		return errors.New(problem.Message)
-	}
-	problem.Kind = WrongUsage
-	s.fatal = problem
 	return nil
 }
 
@@ -185,7 +215,7 @@ func (s *stream) deliver(ctx context.Context, body *watched) error {
 			why = fmt.Errorf("the gateway is unavailable: %s", message.data)
 		case "":
 			event := Event{Last: true}
-			if err := json.Unmarshal(message.data, &event); err != nil {
+			if err := decode(message.data, &event); err != nil {
 				// Another connection would bring the same event.
 				s.fatal = &Error{Kind: WrongUsage, Code: "malformed", Message: "unexpected event: " + err.Error(), cause: err}
 				return nil
@@ -193,7 +223,8 @@ func (s *stream) deliver(ctx context.Context, body *watched) error {
 			event.Cursor = message.id
 			// The gateway leaves out a value date that is the day of the block in UTC.
 			event.Date = cmp.Or(event.Date, event.Time.Time().UTC().Format(time.DateOnly))
-			s.failures = 0
+			s.schedule.reset()
+			s.failingSince = time.Time{}
 			if !s.yield(event, nil) {
 				return nil
 			}

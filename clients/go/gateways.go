@@ -1,17 +1,25 @@
 package raftbank
 
 import (
+	"cmp"
 	"context"
-	"log/slog"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
 
-// gateways uses one gateway until it fails, then the next. Retrying elsewhere is safe because the ledger keeps the ids.
+// gateways keeps a client with one cluster. Retrying at another gateway is safe only there, because each ledger keeps
+// its own ids.
 type gateways struct {
-	links   []*link
-	current atomic.Int32
+	links []*link
+	// current is where the next call starts.
+	current atomic.Pointer[link]
+	cluster atomic.Pointer[string]
 }
 
 func newGateways(options Options) (*gateways, *Error) {
@@ -26,48 +34,92 @@ func newGateways(options Options) (*gateways, *Error) {
 		}
 		all.links = append(all.links, link)
 	}
+	all.current.Store(all.links[0])
+	if id := clusterID(strings.TrimSpace(options.Cluster)); id != "" {
+		all.cluster.Store(&id)
+	} else if options.Cluster != "" {
+		return nil, invalid("bad_argument", "Cluster must be the 64 hexadecimal digits that `bankctl status` shows")
+	}
 	return all, nil
 }
 
-// send makes one attempt. The timeout includes reading the body.
-func (g *gateways) send(ctx context.Context, request request, timeout time.Duration) (*response, *failure) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	var result *response
-	used, failed := g.firstTrusted(func(link *link) *failure {
-		return link.exchange(ctx, request, func(incoming *http.Response) (err error) {
-			result, err = readResponse(incoming, request)
-			return err
-		})
-	})
+// send makes one attempt.
+func (g *gateways) send(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
+	link := attempt.slot.link
+	isWrite := request.body != nil
+	rejectedWith := 0
+	if isWrite && !link.isIntroduced.Load() {
+		probe, failed := g.probe(ctx, request.headers, attempt)
+		if failed != nil {
+			return nil, failed
+		}
+		// A proxy may forward only some routes or methods, so its rejection does not stop the write.
+		isUnavailable := isTemporaryStatus(probe.status) && probe.status != http.StatusNotImplemented
+		if isUnavailable || (probe.isFromGateway && probe.status == http.StatusUnauthorized) {
+			return probe, nil
+		}
+		if probe.isRejection() {
+			rejectedWith = probe.status
+		}
+	}
+	response, failed := link.ask(ctx, g.pinned(request), attempt)
 	if failed != nil {
 		return nil, failed
 	}
-	if result.isServerError() {
-		g.leave(used)
+	if mismatch := g.checkCluster(link, response.status, response.cluster); mismatch != nil {
+		if isWrite && response.reply.Code != otherCluster {
+			return nil, &failure{host: link.host, wasSent: true, cause: errors.New(mismatch.reply.Detail)}
+		}
+		return mismatch, nil
 	}
-	return result, nil
+	if isWrite && response.isFromGateway && response.status < 300 {
+		link.isIntroduced.Store(true)
+	}
+	if blocksAll := response.isRejection() && response.status == rejectedWith; blocksAll {
+		attempt.isSent.Store(false)
+	}
+	return response, nil
 }
 
-// firstTrusted passes over gateways with an expired or unknown certificate, unless all have one.
-func (g *gateways) firstTrusted(use func(*link) *failure) (int, *failure) {
-	first := int(g.current.Load())
-	for offset := 0; ; offset++ {
-		at := (first + offset) % len(g.links)
-		failed := use(g.links[at])
-		if failed == nil {
-			return at, nil
-		}
-		// Also after a cancellation: with short-lived contexts, a gateway that hangs would otherwise get every call.
-		g.leave(at)
-		if !failed.isUntrusted() || offset == len(g.links)-1 {
-			return at, failed
-		}
-		g.links[at].warnOnce.Do(func() { slog.Warn("raftbank: trying the next gateway", "error", failed) })
+// probe learns the gateway's cluster before the first write, whose reply may be lost.
+func (g *gateways) probe(ctx context.Context, headers http.Header, attempt *attempt) (*response, *failure) {
+	link := attempt.slot.link
+	response, failed := link.ask(ctx, g.pinned(request{target: "/v1/status", headers: headers}), attempt)
+	if failed != nil {
+		failed.wasSent = false
+		return nil, failed
 	}
+	var status struct{ Cluster string }
+	if response.cluster == "" && json.Unmarshal(response.body, &status) == nil {
+		response.cluster = clusterID(status.Cluster)
+	}
+	return cmp.Or(g.checkCluster(link, response.status, response.cluster), response), nil
+}
+
+func (g *gateways) pinned(request request) request {
+	if cluster := g.cluster.Load(); cluster != nil {
+		request.cluster = *cluster
+	}
+	return request
+}
+
+// checkCluster stays with the first cluster that accepts the token. For any other, it returns the error of its gateway.
+func (g *gateways) checkCluster(link *link, status int, cluster string) *response {
+	if cluster == "" || status == http.StatusUnauthorized || status == http.StatusTooManyRequests {
+		return nil
+	}
+	g.cluster.CompareAndSwap(nil, &cluster)
+	expected := *g.cluster.Load()
+	link.isIntroduced.Store(cluster == expected)
+	if cluster == expected {
+		return nil
+	}
+	detail := fmt.Sprintf("%s serves cluster %s, but this client uses cluster %s", link.base, cluster, expected)
+	problem := reply{Code: otherCluster, Detail: detail}
+	return &response{status: http.StatusServiceUnavailable, retryAfter: time.Second, isFromGateway: true, reply: problem}
 }
 
 // leave moves on only once, so that concurrent calls that see the same failure do not skip a healthy gateway.
-func (g *gateways) leave(failed int) {
-	g.current.CompareAndSwap(int32(failed), int32((failed+1)%len(g.links)))
+func (g *gateways) leave(failed *link) {
+	g.current.CompareAndSwap(failed, g.links[(slices.Index(g.links, failed)+1)%len(g.links)])
 }

@@ -8,12 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 type request struct {
@@ -25,6 +28,16 @@ type request struct {
 	// cursor resumes a stream.
 	cursor           string
 	isFile, isStream bool
+	// cluster is the id that the gateway must have.
+	cluster string
+	headers http.Header
+	// onConnected is called before the first byte can leave.
+	onConnected func()
+}
+
+func (r request) isDownload() bool {
+	path, _, _ := strings.Cut(r.target, "?")
+	return r.isFile || strings.HasSuffix(path, "/statement")
 }
 
 // failure is an attempt without a complete response.
@@ -58,6 +71,8 @@ type link struct {
 	authorization func() string
 	pool          *pool
 	warnOnce      sync.Once
+	// isIntroduced means that a write needs no probe for the cluster.
+	isIntroduced atomic.Bool
 }
 
 func newLink(address string, options Options) (*link, *Error) {
@@ -72,7 +87,7 @@ func newLink(address string, options Options) (*link, *Error) {
 		return nil, invalid("bad_argument", "%s would get the token in cleartext: "+advice, address)
 	}
 	token := strings.TrimSpace(options.Token)
-	if token == "" || strings.ContainsFunc(token, func(each rune) bool { return each < ' ' || each > '~' }) {
+	if token == "" || !isPrintable(token) {
 		return nil, invalid("bad_argument", "the token is empty, or is not one printed by `raftbank-httpd token add`")
 	}
 	authorization := "Bearer " + token
@@ -84,15 +99,35 @@ func newLink(address string, options Options) (*link, *Error) {
 	}, nil
 }
 
+// ask sends a request and reads its whole response, within the attempt's time.
+func (l *link) ask(ctx context.Context, request request, attempt *attempt) (result *response, failed *failure) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(time.Until(attempt.deadline), func() { cancel(context.DeadlineExceeded) })
+	defer watchdog.Stop()
+	request.onConnected = func() { attempt.isSent.Store(request.body != nil) }
+	failed = l.exchange(ctx, request, attempt.deadline, func(incoming *http.Response) (err error) {
+		var body io.Reader = incoming.Body
+		if request.isDownload() && incoming.StatusCode == http.StatusOK {
+			body = &watched{body: body, watchdog: watchdog, silence: attempt.silence, onRead: attempt.markActive}
+		}
+		result, err = readResponse(incoming, body, request)
+		return err
+	})
+	return result, failed
+}
+
 // exchange sends a request and lets read have its response, both until ctx ends. It follows no redirect.
-func (l *link) exchange(ctx context.Context, request request, read func(*http.Response) error) *failure {
+func (l *link) exchange(ctx context.Context, request request, sendBy time.Time, read func(*http.Response) error) *failure {
 	var used net.Conn
 	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
 		used = got.Conn
 		// Another goroutine writes the request, and it may run after this call has given up. The error of a closed
 		// connection recurs in that write.
-		deadline, _ := ctx.Deadline()
-		_ = used.SetWriteDeadline(deadline)
+		_ = used.SetWriteDeadline(sendBy)
+		if request.onConnected != nil {
+			request.onConnected()
+		}
 	}}
 	err := l.roundTrip(httptrace.WithClientTrace(ctx, trace), request, read)
 	if err == nil {
@@ -127,6 +162,10 @@ func (l *link) roundTrip(ctx context.Context, request request, read func(*http.R
 		"Content-Type":  {"application/json"},
 		"User-Agent":    {"raftbank-go"},
 	}
+	maps.Copy(outgoing.Header, request.headers)
+	if request.cluster != "" {
+		outgoing.Header.Set(clusterHeader, request.cluster)
+	}
 	if request.id != "" {
 		outgoing.Header.Set("Idempotency-Key", request.id)
 	}
@@ -143,4 +182,8 @@ func (l *link) roundTrip(ctx context.Context, request request, read func(*http.R
 	}
 	defer incoming.Body.Close()
 	return read(incoming)
+}
+
+func isPrintable(text string) bool {
+	return !strings.ContainsFunc(text, func(each rune) bool { return each < ' ' || each > '~' })
 }

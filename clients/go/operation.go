@@ -1,71 +1,13 @@
 package raftbank
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"slices"
-	"time"
 )
-
-const (
-	// An attempt without a response ends after this time, so that there is another one.
-	attemptMax = 10 * time.Second
-	pauseMin   = 50 * time.Millisecond
-	pauseMax   = 2 * time.Second
-)
-
-// settle makes attempts until every operation is settled or time is up. build makes the request for those that are
-// not. If intercept returns true for a response, settle returns and the operations do not see it.
-func (c *Client) settle(
-	ctx context.Context, open []*operation, build func([]*operation) request, intercept func(*response) bool,
-) {
-	deadline := time.Now().Add(c.timeout)
-	if own, hasOwn := ctx.Deadline(); hasOwn && own.Before(deadline) {
-		deadline = own
-	}
-	timeout := time.Until(deadline)
-	// An attempt that begins shortly before the end would only make unknown what was not executed.
-	lastStart := deadline.Add(-min(timeout/4, time.Second))
-	for failures := 0; ctx.Err() == nil; failures++ {
-		request := build(open)
-		// A gateway that hangs must leave time for the others, but a second attempt at a file would be no quicker.
-		share := min(attemptMax, timeout/time.Duration(len(c.gateways.links)))
-		if request.isFile {
-			share = timeout
-		}
-		pause := backoff(failures)
-		response, err := c.gateways.send(ctx, request, min(share, time.Until(deadline)))
-		if err == nil && intercept != nil && intercept(response) {
-			return
-		}
-		for at, each := range open {
-			if err != nil {
-				each.lost(err)
-			} else {
-				each.received(response, at)
-			}
-		}
-		if !slices.ContainsFunc(open, isOpen) {
-			return
-		}
-		open = unsettled(open)
-		if response != nil {
-			pause = max(pause, response.retryAfter)
-		}
-		if time.Until(lastStart) <= pause {
-			break
-		}
-		sleep(ctx, pause)
-	}
-	if ctx.Err() != nil {
-		for _, each := range open {
-			each.aborted(ctx)
-		}
-	}
-}
 
 // operation is a read, a write or a row of a batch, with what is known of its outcome.
 type operation struct {
@@ -77,6 +19,10 @@ type operation struct {
 	isInDoubt bool
 	// row is its JSON in a batch.
 	row []byte
+	// hasOwnResult means that the outcome is about this row, and not about the whole batch.
+	hasOwnResult bool
+	// rejection is why a gateway turned it away. Another gateway's outage must not hide that.
+	rejection *Error
 
 	body      []byte
 	committed *Committed
@@ -89,19 +35,22 @@ func unsettled(all []*operation) []*operation {
 	return slices.DeleteFunc(slices.Clone(all), func(o *operation) bool { return o.isSettled })
 }
 
+// doubt notes that an attempt may have been executed. That does not matter for a read.
+func (o *operation) doubt() { o.isInDoubt = o.isWrite }
+
 // received takes the response to a request in which the operation had this position.
-func (o *operation) received(response *response, at int) {
+func (o *operation) received(response *response, at int, wasSent, isFinal bool) {
 	status := response.status
 	reply := &response.reply
+	isOwn := response.isFromGateway
 	// What is said of a whole batch is said of each row.
-	if at < len(reply.Results) {
-		reply = &reply.Results[at]
-		if reply.Status != 0 {
-			status = reply.Status
-		}
+	isRow := at < len(response.rows)
+	if isRow {
+		reply = &response.rows[at]
+		status = cmp.Or(reply.Status, status)
 	}
 	isSuccess := status == http.StatusOK || status == http.StatusCreated
-	if isSuccess && response.isWhole && reply.ID == o.id {
+	if isSuccess && isOwn && reply.ID == o.id {
 		// What an earlier attempt of this call did is no duplicate.
 		reply.Duplicate = reply.Duplicate && !o.isInDoubt
 		o.body = response.body
@@ -110,8 +59,14 @@ func (o *operation) received(response *response, at int) {
 		return
 	}
 	err := reply.asError(status).of(o.id)
-	// Without a code, it comes from a proxy, which knows nothing of payments.
-	isOwn := reply.Code != ""
+	hadNoEffect := (status/100 == 4 && status != http.StatusRequestTimeout) || status == http.StatusServiceUnavailable
+	if !isOwn {
+		// A proxy may have passed the request on, whatever it says, unless it found the request too large.
+		hadNoEffect = status == http.StatusRequestEntityTooLarge
+	}
+	if wasSent && !hadNoEffect {
+		o.doubt()
+	}
 	switch {
 	// A receipt that cannot be issued is also a 422, and must not pass for a declined payment.
 	case isOwn && status == http.StatusUnprocessableEntity && o.id != "":
@@ -125,30 +80,29 @@ func (o *operation) received(response *response, at int) {
 		err.Kind = IDReused
 		err.Message = fmt.Sprintf("the id %s was already used for a different request", o.id)
 		o.end(err)
-	// A proxy that limits the rate has not passed the request on.
-	case status == http.StatusTooManyRequests || (isOwn && status == http.StatusServiceUnavailable):
-		o.again(err, false)
-	case isSuccess || status == http.StatusRequestTimeout || status >= 500:
-		o.again(err, true)
+	case status < 300 || isTemporaryStatus(status):
+		o.again(err)
 	default:
-		o.rejected(err)
+		o.rejected(err, isFinal || isRow)
 	}
+	o.hasOwnResult = o.hasOwnResult || (o.isSettled && isRow)
 }
 
-func (o *operation) lost(failure *failure) {
+func (o *operation) lost(failure *failure, isFinal bool) {
 	err := &Error{Code: "unreachable", Message: failure.Error(), ID: o.id, cause: failure.cause}
 	switch {
 	case failure.isUntrusted():
 		err.Code = "untrusted_certificate"
-		o.rejected(err)
+		o.rejected(err, isFinal)
 	case errors.Is(failure.cause, errTooLong) && !o.isWrite:
 		err.Code = "reply_too_long"
-		o.rejected(err)
+		o.rejected(err, true)
 	default:
 		if failure.wasSent {
 			err.Code = "connection_lost"
+			o.doubt()
 		}
-		o.again(err, failure.wasSent)
+		o.again(err)
 	}
 }
 
@@ -157,15 +111,21 @@ func (o *operation) aborted(ctx context.Context) {
 	if o.err != nil && o.err.Message != message {
 		message += "; the last attempt: " + o.err.Message
 	}
-	o.again(&Error{Code: "aborted", Message: message, ID: o.id, cause: ctx.Err()}, false)
+	o.rejection = nil
+	o.again(&Error{Code: "aborted", Message: message, ID: o.id, cause: ctx.Err()})
 }
 
 // rejected is for an attempt that would fail in the same way again. That says nothing of earlier ones.
-func (o *operation) rejected(err *Error) {
+func (o *operation) rejected(err *Error, isFinal bool) {
+	if !isFinal {
+		o.rejection = err
+		o.again(err)
+		return
+	}
 	err.Kind = WrongUsage
 	if o.isInDoubt {
 		err.Kind = Unknown
-		err.Message += "; however, an earlier attempt may have been executed"
+		err.Message += "; however, the request may have been executed"
 	}
 	o.end(err)
 }
@@ -175,24 +135,19 @@ func (o *operation) end(err *Error) {
 	o.isSettled = true
 }
 
-func (o *operation) again(err *Error, mayBeExecuted bool) {
-	o.isInDoubt = o.isInDoubt || (mayBeExecuted && o.isWrite)
+func (o *operation) again(err *Error) {
+	if err.Code == otherCluster {
+		o.rejection = err
+	}
+	if o.rejection != nil && o.rejection.Code != err.Code {
+		err.Message += "; another attempt was rejected: " + o.rejection.Message
+		if o.rejection.Code == otherCluster {
+			err.Code = otherCluster
+		}
+	}
 	err.Kind = NotExecuted
 	if o.isInDoubt {
 		err.Kind = Unknown
 	}
 	o.err = err
-}
-
-// backoff is the pause after so many earlier failures in a row: exponential, with jitter.
-func backoff(failures int) time.Duration {
-	pause := min(pauseMin<<min(failures, 10), pauseMax)
-	return pause - rand.N(pause/2)
-}
-
-func sleep(ctx context.Context, duration time.Duration) {
-	select {
-	case <-time.After(duration):
-	case <-ctx.Done():
-	}
 }

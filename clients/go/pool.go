@@ -38,7 +38,7 @@ func poolFor(host string, options Options) *pool {
 	calls := &http.Transport{
 		DialContext:         dialer.dial,
 		TLSClientConfig:     options.TLS.Clone(),
-		TLSHandshakeTimeout: attemptMax,
+		TLSHandshakeTimeout: silentPause,
 		MaxConnsPerHost:     connectionsMax,
 		MaxIdleConnsPerHost: connectionsMax,
 		IdleConnTimeout:     idleMax,
@@ -115,7 +115,7 @@ func (d *dialer) addresses(ctx context.Context, name string) ([]string, error) {
 
 func (d *dialer) dial(ctx context.Context, network, name string) (net.Conn, error) {
 	// The transport lets a dial outlive its request.
-	ctx, cancel := context.WithTimeout(ctx, attemptMax)
+	ctx, cancel := context.WithTimeout(ctx, silentPause)
 	defer cancel()
 	waiting, err := d.addresses(ctx, name)
 	if err != nil {

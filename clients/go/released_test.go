@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"raftbank"
 )
 
 var record = flag.String("record", "", "write today's interface to this file")
@@ -81,3 +83,10 @@ func TestReleasedInterfaceHasOnlyGrown(t *testing.T) {
 		}
 	}
 }
+
+// Released programs may compare these, or use them as keys.
+var (
+	_ map[raftbank.HoldState]bool
+	_ map[raftbank.Account]bool
+	_ map[raftbank.EventOptions]bool
+)

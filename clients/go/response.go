@@ -2,13 +2,16 @@ package raftbank
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -17,34 +20,45 @@ const (
 	fileBytesMax = 500 << 20
 	frameBegin   = "; raftbank begin "
 	frameEnd     = "; raftbank end "
+
+	clusterHeader = "Raftbank-Cluster"
+	otherCluster  = "other_cluster"
 )
 
 var (
 	errTooLong = errors.New("the response is too long")
 	errCutOff  = errors.New("the response was cut off")
+	// These identify a gateway's error even without the cluster header or the request's id.
+	distinctCodes = []string{"id_reused", "no_leader", "no_quorum", otherCluster, "too_many_requests"}
 )
 
 type response struct {
 	status     int
 	retryAfter time.Duration
 	body       []byte
-	// isWhole is false if something other than a gateway has responded, such as a proxy with a page of its own.
-	isWhole bool
-	// reply is empty for a read that succeeded.
+	cluster    string
+	// isFromGateway is false if something else has responded, such as a proxy with a page of its own.
+	isFromGateway bool
+	// reply is empty for a read that succeeded. It has a code only if it is a gateway's error.
 	reply reply
+	// rows are the results of a batch.
+	rows []reply
 }
 
 // reply is the outcome of a write, a problem, or a batch of them.
 type reply struct {
 	Committed
-	Status       int     `json:"status"`
-	Code         string  `json:"code"`
-	Detail       string  `json:"detail"`
-	Account      string  `json:"account"`
-	Step         *int    `json:"step"`
-	Leg          *int    `json:"leg"`
-	TransfersMax int     `json:"transfers_max"`
-	Results      []reply `json:"results"`
+	Status       int               `json:"status"`
+	Code         string            `json:"code"`
+	Detail       string            `json:"detail"`
+	Account      string            `json:"account"`
+	Step         *int              `json:"step"`
+	Leg          *int              `json:"leg"`
+	TransfersMax int               `json:"transfers_max"`
+	Results      []json.RawMessage `json:"results"`
+	// Only proxies send these.
+	Type    any    `json:"type"`
+	Message string `json:"message"`
 }
 
 func (r *reply) asError(status int) *Error {
@@ -56,24 +70,65 @@ func (r *reply) asError(status int) *Error {
 		err.Code = fmt.Sprintf("http_%d", status)
 	}
 	if err.Message == "" {
-		err.Message = fmt.Sprintf("HTTP %d, not from a raftbank gateway", status)
+		err.Message = fmt.Sprintf("HTTP %d, without a result for this request", status)
 	}
 	return err
 }
 
-// isServerError also sees a gateway whose node is cut off from the quorum, which answers a batch with 200.
-func (r *response) isServerError() bool {
-	for at := range r.reply.Results {
-		if r.reply.Results[at].Status >= 500 {
-			return true
-		}
+// decode returns false unless data is JSON. After a field of an unexpected type, the others are still decoded.
+func (r *reply) decode(data []byte) bool {
+	var syntax *json.SyntaxError
+	r.Raw = string(data)
+	return !errors.As(json.Unmarshal(data, r), &syntax)
+}
+
+func isTemporaryStatus(status int) bool {
+	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500
+}
+
+// isTemporary reports whether another attempt at the same URL may succeed.
+func (r *response) isTemporary() bool {
+	if r.status >= 300 {
+		return isTemporaryStatus(r.status)
 	}
-	return r.status >= 500
+	// A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row.
+	return !r.isFromGateway || slices.ContainsFunc(r.rows, func(row reply) bool { return row.Status >= 500 })
+}
+
+// isRejection reports whether this URL does not take the request, although another one may.
+func (r *response) isRejection() bool {
+	if r.isFromGateway {
+		return r.status == http.StatusUnauthorized || r.reply.Code == "not_found"
+	}
+	return !r.isTemporary() && r.status != http.StatusRequestEntityTooLarge
+}
+
+// hasGatewayReply tells a gateway's JSON from a proxy's.
+func (r *response) hasGatewayReply(request request) bool {
+	isRead := request.body == nil
+	hasID := request.id != "" && r.reply.ID == request.id
+	if r.status == http.StatusOK || r.status == http.StatusCreated {
+		return isRead || hasID || (request.id == "" && r.reply.Results != nil)
+	}
+	if r.status < 400 || r.reply.Status != r.status || r.reply.Code == "" || r.reply.Detail == "" || r.reply.Type != nil {
+		return false
+	}
+	// Proxies also write problem details, so a verdict on a payment needs more than the right shape.
+	isVerdict := !isRead && slices.Contains([]int{409, 422, 429, 503}, r.status)
+	return !isVerdict || r.cluster != "" || hasID || slices.Contains(distinctCodes, r.reply.Code)
+}
+
+// clusterID is empty unless the text is an id.
+func clusterID(text string) string {
+	if id := strings.ToLower(text); len(id) == 64 && strings.Trim(id, "0123456789abcdef") == "" {
+		return id
+	}
+	return ""
 }
 
 // readResponse reads a whole response, up to a limit, and detects one that was cut off.
-func readResponse(incoming *http.Response, request request) (*response, error) {
-	result := &response{status: incoming.StatusCode}
+func readResponse(incoming *http.Response, reader io.Reader, request request) (*response, error) {
+	result := &response{status: incoming.StatusCode, cluster: clusterID(incoming.Header.Get(clusterHeader))}
 	if seconds, err := strconv.ParseUint(incoming.Header.Get("Retry-After"), 10, 31); err == nil {
 		result.retryAfter = time.Duration(seconds) * time.Second
 	}
@@ -82,7 +137,7 @@ func readResponse(incoming *http.Response, request request) (*response, error) {
 	if request.isFile && isOK {
 		limit = fileBytesMax
 	}
-	body, err := io.ReadAll(io.LimitReader(incoming.Body, int64(limit)+1))
+	body, err := io.ReadAll(io.LimitReader(reader, int64(limit)+1))
 	if err != nil {
 		return nil, err
 	}
@@ -90,25 +145,37 @@ func readResponse(incoming *http.Response, request request) (*response, error) {
 		return nil, fmt.Errorf("%w: it exceeds %d MiB", errTooLong, limit>>20)
 	}
 	result.body = body
+	isJSON := false
 	switch {
 	case request.isFile && isOK:
-		result.isWhole = true
+		result.isFromGateway = true
 		result.body, err = unframe(body)
 		return result, err
 	case request.body == nil && isOK:
-		result.isWhole = bytes.HasPrefix(body, []byte("{")) && json.Valid(body)
+		isJSON = bytes.HasPrefix(body, []byte("{")) && json.Valid(body)
 	default:
-		// After a field of an unexpected type, the others are still decoded, and they decide.
-		var syntax *json.SyntaxError
-		result.isWhole = !errors.As(json.Unmarshal(body, &result.reply), &syntax)
+		isJSON = result.reply.decode(body)
 	}
-	if !result.isWhole && isOK && mediaType(incoming) == "application/json" {
+	if !isJSON && isOK && mediaType(incoming) == "application/json" {
 		return nil, errCutOff
 	}
-	if result.status >= 300 && result.status < 400 {
-		result.reply.Detail = "redirected to " + incoming.Header.Get("Location") + ": check the gateway URL"
+	result.isFromGateway = isJSON && result.hasGatewayReply(request)
+	if !result.isFromGateway {
+		result.reply = reply{Detail: describeForeign(incoming, cmp.Or(result.reply.Detail, result.reply.Message))}
+	}
+	result.rows = make([]reply, len(result.reply.Results))
+	for at, row := range result.reply.Results {
+		result.rows[at].decode(row)
 	}
 	return result, nil
+}
+
+func describeForeign(incoming *http.Response, said string) string {
+	if incoming.StatusCode/100 == 3 {
+		return "redirected to " + incoming.Header.Get("Location") + ": check the gateway URL"
+	}
+	text := fmt.Sprintf("HTTP %d, apparently not from a raftbank gateway: %.200s", incoming.StatusCode, said)
+	return strings.TrimSuffix(text, ": ")
 }
 
 // unframe checks an export's first and last line. A journal that is cut off would still look valid.

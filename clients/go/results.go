@@ -24,6 +24,8 @@ type Committed struct {
 	// Totals are those that an attestation recorded, of the state at the height AsOf.
 	Totals []Total `json:"totals"`
 	AsOf   uint64  `json:"as_of"`
+	// Raw is the JSON of a call's result, including fields that this client does not know.
+	Raw string `json:"-"`
 }
 
 // Movement is money that went from one account to another. Asset is empty in a ledger without assets.
@@ -58,6 +60,8 @@ type Account struct {
 	Overdraft Amount `json:"overdraft"`
 	Frozen    bool   `json:"frozen"`
 	Closed    bool   `json:"closed"`
+	// Raw is the JSON of a call's result, including fields that this client does not know.
+	Raw string `json:"-"`
 }
 
 // Balance is the current state of an account.
@@ -69,6 +73,8 @@ type Balance struct {
 	Held     Amount            `json:"held"`
 	Metadata map[string]string `json:"metadata"`
 	Height   uint64            `json:"height"`
+	// Raw is the JSON of a call's result, including fields that this client does not know.
+	Raw string `json:"-"`
 }
 
 // Millis is a time in Unix milliseconds.
@@ -102,6 +108,12 @@ type HoldState struct {
 	// Amount is what it reserves, or did when it ended.
 	Amount  Amount `json:"amount"`
 	Expires Millis `json:"expires_ms"`
+	// NotBy is the author of a four-eyes hold, who may not capture it.
+	NotBy string `json:"not_by,omitempty"`
+	// Metadata is set by [Client.GetHold], and in the event that ends the hold.
+	Metadata Pairs `json:"metadata,omitempty"`
+	// Raw is the JSON of a call's result, including fields that this client does not know.
+	Raw string `json:"-"`
 }
 
 // Verb is the kind of a request or an event. There are more than these, and later versions may add some.
@@ -142,6 +154,8 @@ type Record struct {
 	// HoldID is the hold that it captures, adjusts or voids, and RefundOf the payment that it refunds.
 	HoldID   string `json:"pending"`
 	RefundOf string `json:"reverses"`
+	// Raw is the JSON of a call's result, including fields that this client does not know.
+	Raw string `json:"-"`
 }
 
 // IsCommitted is false for a request that the ledger refused.
@@ -189,6 +203,15 @@ type Request struct {
 	Hold *HoldState `json:"hold"`
 	// Refundable lists the steps that can be refunded one by one.
 	Refundable []Refundable `json:"refundable"`
+	// Refunds lists its refunds.
+	Refunds []RecordedRefund `json:"reversals,omitempty"`
+}
+
+// RecordedRefund is one refund of a payment.
+type RecordedRefund struct {
+	ID string `json:"id"`
+	// Amount is empty if the refund has several assets.
+	Amount Amount `json:"returned_amount"`
 }
 
 // Payment is a request's state and amounts, as the web UI shows them.
@@ -241,6 +264,8 @@ type Statement struct {
 	Out      Amount    `json:"out"`
 	Closing  Amount    `json:"closing"`
 	Postings []Posting `json:"postings"`
+	// Raw is the JSON of a call's result, including fields that this client does not know.
+	Raw string `json:"-"`
 }
 
 // Receipt proves a request offline, to `bankctl verify-receipt` or another verifier. A refusal has one too.
@@ -256,4 +281,6 @@ type Receipt struct {
 	// RequestApart means that Text has only the hash of a long request, so a verifier also needs Request.
 	RequestApart bool            `json:"request_apart"`
 	Request      json.RawMessage `json:"request"`
+	// Raw is the JSON of a call's result, including fields that this client does not know.
+	Raw string `json:"-"`
 }

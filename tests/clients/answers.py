@@ -46,8 +46,7 @@ class Answers(Harness):
         proxy.stalls = True
 
         def stalls_in_time() -> bool:
-            proxy.statuses.clear()
-            return self.pay("a") == {"error": "Unknown", "id": self.key("a")} and bool(proxy.statuses)
+            return self.pay("a") == {"error": "Unknown", "id": self.key("a")} and 201 in proxy.statuses
 
         wait_for("an unknown outcome", stalls_in_time)
         self.assert_received(1)

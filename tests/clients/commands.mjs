@@ -1,12 +1,12 @@
 // What the scenarios do with the TypeScript client, in any runtime. The protocol is described in driver.py.
 import { Bank, BankError } from "raftbank";
 
-let options, bank, events;
+let options, bank, events, cluster;
 
 export const commands = {
   connect(url, token, timeoutS) {
     bank?.close();
-    options = { url, token, timeout_ms: timeoutS * 1000 };
+    options = { url, token, cluster, timeout_ms: timeoutS * 1000 };
     bank = new Bank(options);
   },
   pay: async (id, to, amount) => (await bank.transfer({ id, from: "payer", to, amount })).duplicate,
@@ -17,7 +17,7 @@ export const commands = {
   async checkout(orders, shop, fees) {
     for (const id of orders) {
       await bank.hold({ id, from: "payer", to: shop, amount: "10", expires_in_s: 600 });
-      const steps = [{ op: "post", hold: id, amount: "8" }, { op: "transfer", from: shop, to: fees, amount: "1" }];
+      const steps = [{ op: "capture", hold: id, amount: "8" }, { op: "transfer", from: shop, to: fees, amount: "1" }];
       await bank.transaction({ id: `${id}:capture`, steps });
       await bank.refund({ id: `${id}:refund`, payment: `${id}:capture`, step: 0, amount: "3" });
     }
@@ -43,6 +43,18 @@ export const commands = {
   },
   async read_with_new_clients(count) {
     for (let done = 0; done < count; done++) await new Bank(options).balance("payer");
+  },
+  expect_cluster(id) {
+    cluster = id;
+  },
+  pay_with_headers: (id, to, headers) => bank.transfer({ id, from: "payer", to, amount: "1", headers })
+    .then(JSON.stringify, (error) => (error instanceof TypeError ? null : Promise.reject(error))),
+  statement: async (account) => (await bank.statement(account)).closing,
+  async facts(holdId, payment) {
+    const hold = await bank.getHold(holdId);
+    const { value: event } = await events.next();
+    const [refund] = (await bank.request(payment)).reversals;
+    return [hold.not_by, hold.metadata.order, event.hold_metadata.order, refund.id, refund.returned_amount];
   },
   export: () => bank.export({ format: "csv" }),
   subscribe(account, from) {

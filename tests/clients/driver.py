@@ -51,10 +51,14 @@ async def impatiently(call: Callable[[], Any], seconds: float) -> None:
 
 class Commands:
     bank: Any = None
+    options: dict[str, str] | None = None
+
+    async def expect_cluster(self, id: str) -> None:
+        self.options = {"cluster": id}
 
     async def connect(self, urls: list[str], token: str, timeout_s: float) -> None:
         await self.close()
-        self.new_client = lambda: getattr(raftbank, sys.argv[1])(urls, token, timeout=timeout_s)
+        self.new_client = lambda: getattr(raftbank, sys.argv[1])(urls, token, timeout=timeout_s, **self.options or {})
         self.bank = self.new_client()
 
     async def pay(self, id: str, to: str, amount: str) -> bool:
@@ -67,7 +71,7 @@ class Commands:
     async def checkout(self, orders: list[str], shop: str, fees: str) -> None:
         for order in orders:
             await result(self.bank.hold("payer", shop, 10, 600, id=order))
-            steps = [raftbank.Post(order, 8), raftbank.Transfer(shop, fees, 1)]
+            steps = [raftbank.Capture(order, 8), raftbank.Transfer(shop, fees, 1)]
             await result(self.bank.transaction(steps, id=f"{order}:capture"))
             await result(self.bank.refund(f"{order}:capture", 3, step=0, id=f"{order}:refund"))
 
@@ -125,6 +129,20 @@ class Commands:
         while Path(file).exists():
             time.sleep(0.01)
         return await self.pay(*payment)
+
+    async def pay_with_headers(self, id: str, to: str, headers: dict[str, str]) -> str | None:
+        with suppress(ValueError):
+            return json.dumps((await result(self.bank.with_headers(headers).transfer("payer", to, 1, id=id))).raw)
+        return None
+
+    async def statement(self, account: str) -> str:
+        return str((await result(self.bank.statement(account))).closing)
+
+    async def facts(self, hold_id: str, payment: str) -> list[str]:
+        hold = await result(self.bank.get_hold(hold_id))
+        event = await self.events.__anext__() if IS_ASYNC else next(self.events)
+        [refund] = (await result(self.bank.request(payment))).refunds
+        return [hold.not_by, hold.metadata["order"], event.hold_metadata["order"], refund.id, str(refund.amount)]
 
     async def export(self) -> str:
         return await result(self.bank.export("csv"))

@@ -25,7 +25,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent))
 from launcher import TIMEOUT_S, DevCluster, Process, wait_for  # noqa: E402
 
-__all__ = ["HERE", "Harness", "wait_for"]
+__all__ = ["HERE", "PROGRAMS", "DevCluster", "Harness", "Process", "wait_for"]
 
 PROGRAMS = Path(os.environ["RAFTBANK_BIN"])
 numbers = itertools.count()
@@ -90,22 +90,23 @@ class Harness:
         return forwarder
 
     def without_a_response(self, *command: object) -> Any:
-        """On a busy machine, the timeout can expire before the body is sent. Then it tries again.
-
-        Headers alone execute nothing, and the Java client knows when it has sent no more than those.
-        """
+        """On a busy machine, the timeout can expire before the body is sent. Then it tries again."""
 
         def attempt() -> Any:
-            silent = self.forwarder(None)
-            self.connect(silent.url, timeout_s=0.3)
+            silent = self.through_proxy(self.cluster.url, timeout_s=0.3)
+            silent.swallows_writes = True
             reply = self.call(*command)
-            return reply if silent.has_received_body else None
+            return reply if 0 in silent.statuses else None
 
         return wait_for("a request", attempt)
 
-    def through_proxy(self, url: str, timeout_s: float = 60) -> Proxy:
-        proxy = Proxy(url)
+    def proxy(self, url: str | None = None) -> Proxy:
+        proxy = Proxy(url or self.cluster.url)
         self.addCleanup(proxy.close)
+        return proxy
+
+    def through_proxy(self, url: str, timeout_s: float = 60) -> Proxy:
+        proxy = self.proxy(url)
         self.connect(proxy.url, timeout_s=timeout_s)
         return proxy
 

@@ -21,7 +21,6 @@ class Forwarder:
         self.used: set[socket.socket] = set()
         self.dead_ends: set[socket.socket] = set()
         self.requests = 0
-        self.has_received_body = False
         # No request is forwarded until that many have arrived.
         self.gather = 0
         self._gathered = threading.Event()
@@ -68,9 +67,6 @@ class Forwarder:
     def _forward(self, client: socket.socket, gateway: socket.socket) -> None:
         while data := client.recv(1 << 16):
             self.used.add(client)
-            # Bodies are JSON objects, and no header has a brace.
-            if b"{" in data:
-                self.has_received_body = True
             self.requests += data.startswith(b"POST")
             if len(self.used) >= self.gather:
                 self._gathered.set()

@@ -1,15 +1,21 @@
-"""A proxy in front of a real gateway, which loses responses, cuts them off or stalls them."""
+"""A proxy in front of a real gateway, which loses, delays, cuts off or replaces responses."""
 
 from __future__ import annotations
 
 import http.client
 import http.server
+import json
 import threading
 from contextlib import closing, suppress
 
+Page = tuple[int, dict[str, str], object]
+
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """It speaks HTTP/1.0 without Content-Length, so a response that it cuts off ends like a whole one."""
+    """It speaks HTTP/1.0 without Content-Length, so a response that it cuts off ends like a whole one.
+
+    It strips the cluster header from responses, unless `response_headers` says otherwise.
+    """
 
     def __init__(self, gateway_url: str) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
@@ -17,10 +23,21 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         # What the gateway responded, whether or not the client got it.
         self.statuses: list[int] = []
+        self.requests: list[tuple[str, http.client.HTTPMessage]] = []
+        self.response_headers = ["Content-Type", "Retry-After"]
+        self.strips_request_header = False
+        # Of writes.
         self.replies_to_lose = 0
+        self.swallows_writes = False
+        # A status, headers and JSON: in place of forwarding anything, and in place of the reply to a write.
+        self.page: Page | None = None
+        self.page_after_write: Page | None = None
+        # The pause before each reply but the status, and the time over which its body is spread.
+        self.delay_s = 0.0
+        self.drip_s = 0.0
         # The next response that contains this text ends just before it.
         self.cut_at: str | None = None
-        # Every response stops after its headers and the start of its body.
+        # Every response but the status stops after its headers and the start of its body.
         self.stalls = False
         self.closed = threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
@@ -37,11 +54,26 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def forward(self) -> None:
         proxy = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        is_write = self.command == "POST"
+        proxy.requests.append((self.command, self.headers))
+        if proxy.strips_request_header:
+            del self.headers["Raftbank-Cluster"]
+        if proxy.page:
+            self.send_page(*proxy.page)
+            return
+        if is_write and proxy.swallows_writes:
+            # The Java client knows when it has sent only the headers, which execute nothing.
+            proxy.statuses += [0] if body else []
+            proxy.closed.wait()
+            return
         with closing(http.client.HTTPConnection(proxy.gateway, timeout=120)) as gateway:
             gateway.request(self.command, self.path, body or None, dict(self.headers))
             response = gateway.getresponse()
             proxy.statuses.append(response.status)
-            if proxy.replies_to_lose:
+            if is_write and proxy.page_after_write:
+                self.send_page(*proxy.page_after_write)
+                return
+            if is_write and proxy.replies_to_lose:
                 proxy.replies_to_lose -= 1
                 return
             # Either side may leave a stream.
@@ -50,13 +82,28 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_POST = forward
 
+    def send_page(self, status: int, headers: dict[str, str], body: object) -> None:
+        self.send_response_only(status)
+        for name, value in {"Content-Type": "application/problem+json", **headers}.items():
+            self.send_header(name, value)
+        with suppress(ConnectionError):
+            self.end_headers()
+            self.wfile.write(json.dumps(body).encode())
+
     def relay(self, response: http.client.HTTPResponse) -> None:
+        is_probe = self.path == "/v1/status"
+        self.server.closed.wait(0 if is_probe else self.server.delay_s)
         self.send_response_only(response.status)
-        for name in ("Content-Type", "Retry-After"):
+        for name in self.server.response_headers:
             if name in response.headers:
                 self.send_header(name, response.headers[name])
         self.end_headers()
-        if self.server.stalls:
+        if self.server.drip_s:
+            data = response.read()
+            for byte in data:
+                self.wfile.write(bytes([byte]))
+                self.server.closed.wait(self.server.drip_s / len(data))
+        if self.server.stalls and not is_probe:
             self.wfile.write(response.read(5))
             self.server.closed.wait()
             return

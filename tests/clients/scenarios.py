@@ -6,15 +6,17 @@ import unittest
 from answers import Answers
 from checkout import Checkout
 from connections import Connections, IdleConnections
-from harness import HERE, Harness
+from failover import Failover
+from harness import HERE, Harness, wait_for
+from refound import Refound
 
 
-class TypeScript(Answers, Checkout, Connections, unittest.TestCase):
+class TypeScript(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     # The copy beside the installed package.
     command = ["node", "driver.mjs"]
 
 
-class Workerd(Answers, unittest.TestCase):
+class Workerd(Answers, Failover, Refound, unittest.TestCase):
     command = ["node", "workerd.mjs", "fetch"]
 
 
@@ -25,20 +27,20 @@ class WorkerdImitatingNode(Harness, unittest.TestCase):
     test_no_response = Answers.test_request_without_a_response_is_unknown
 
 
-class Bank(Answers, Checkout, Connections, unittest.TestCase):
+class Bank(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "Bank"]
 
 
-class AsyncBank(Answers, Connections, unittest.TestCase):
+class AsyncBank(Answers, Failover, Refound, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "AsyncBank"]
 
 
-class Go(Answers, Checkout, Connections, unittest.TestCase):
+class Go(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     command = ["go/driver"]
     is_typed = True
 
 
-class Java(Answers, Checkout, Connections, unittest.TestCase):
+class Java(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "--add-opens=java.base/java.net=ALL-UNNAMED",
                "-cp", "java/classes:java/lib/*", "Driver"]
     is_typed = True
@@ -48,6 +50,20 @@ class Java(Answers, Checkout, Connections, unittest.TestCase):
     test_address_that_accepts_and_hangs_is_passed_over = None
     test_distant_address_is_not_given_up_for_an_unreachable_one = None
     test_nothing_is_sent_after_a_slow_handshake = None
+
+    def test_failing_handlers_leak_no_streams(self) -> None:
+        forwarder = self.forwarder(self.cluster.url)
+        self.connect(forwarder.url)
+        self.call("fail_in_handlers", 40)
+        wait_for("all but a few streams to close", lambda: len(forwarder.open) <= 5, 20)
+        wait_for("the rest to close", lambda: self.call("collect_garbage") or not forwarder.open, 20)
+
+    def test_interrupts_leak_no_threads(self) -> None:
+        self.through_proxy(self.cluster.url).swallows_writes = True
+        for _ in range(20):
+            self.call("statement", self.payee)
+            self.call("pay_impatiently", self.key("a"), self.payee, 0.03)
+        self.assertLess(self.call("count_http_clients"), 6)
 
 
 class Gateway(IdleConnections, unittest.TestCase):

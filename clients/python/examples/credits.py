@@ -18,7 +18,7 @@ from decimal import Decimal
 from itertools import count
 from pathlib import Path
 
-from raftbank import Bank, Draw, Event, IdReused, NewHold, Open, Post, Refund, Refused, Step, Sweep, Transfer, Void
+from raftbank import Bank, Capture, Draw, Event, IdReused, NewHold, Open, Refund, Refused, Step, Sweep, Transfer, Void
 
 ISSUED, EXPIRED, POOL = "platform:issued", "platform:expired", "platform:quota"
 # In the order in which they are spent.
@@ -129,7 +129,7 @@ def settle(bank: Bank, call: Call, cost: Decimal) -> None:
         return
     cost = min(cost, call.estimate)
     draw = Draw([account(kind, call.customer) for kind in GRANTS], f"usage:{call.product}", cost)
-    steps: list[Step] = [draw, Post(call.key("total"), cost), Post(call.key("cap"), cost)]
+    steps: list[Step] = [draw, Capture(call.key("total"), cost), Capture(call.key("cap"), cost)]
     for attempt in attempts(call.key("settle")):
         try:
             bank.transaction(steps, id=attempt, metadata={"call": call.id})

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from decimal import Decimal
 from pathlib import Path
 
-from raftbank import Bank, BankError, Post, Refund, Transfer
+from raftbank import Bank, BankError, CaptureAll, Refund, Transfer
 
 BUYER, SELLER, FEES, PAYOUTS = "buyer:ada", "seller:pottery", "platform:fees", "platform:payouts"
 FEE_RATE = Decimal("0.10")
@@ -38,14 +38,14 @@ def month(bank: Bank, approver: Bank) -> Iterator[str]:
     """Books November 2025, and reports each step."""
     for account in (BUYER, SELLER, FEES, PAYOUTS):
         bank.open(account, id=f"open:{account}")
-    bank.credit(BUYER, "150.00", "card payment", id="top-up-1", date="2025-11-03")
+    bank.deposit(BUYER, "150.00", "card payment", id="top-up-1", date="2025-11-03")
     yield "top-up: 150.00"
 
     price = Decimal("100.00")
     bank.hold(BUYER, SELLER, price, 7 * DAY_S, "five mugs", id="order-17", metadata=ORDER)
     yield f"hold: {price}"
 
-    capture = bank.transaction([Post("order-17"), Transfer(SELLER, FEES, fee(price), "commission")],
+    capture = bank.transaction([CaptureAll("order-17"), Transfer(SELLER, FEES, fee(price), "commission")],
                                id="capture-17", date="2025-11-05", metadata=ORDER)
     yield f"capture: {capture.effects[0].amount}, fee {fee(price)}"
 
@@ -57,8 +57,8 @@ def month(bank: Bank, approver: Bank) -> Iterator[str]:
     yield f"refund: {broken}; another 60.01: {excess}"
 
     bank.hold(SELLER, PAYOUTS, "50.00", 3 * DAY_S, "payout", four_eyes=True, id="payout-1")
-    alone = outcome(lambda: bank.post("payout-1", id="payout-1:alone"), "same_author")
-    approved = approver.post("payout-1", id="payout-1:approved", date="2025-11-28")
+    alone = outcome(lambda: bank.capture_all("payout-1", id="payout-1:alone"), "same_author")
+    approved = approver.capture_all("payout-1", id="payout-1:approved", date="2025-11-28")
     yield f"payout: {alone} without approval, then posted by {bank.request(approved.id).by}"
 
     bank.freeze(SELLER, id="freeze-1", metadata={"case": "4711"})
@@ -66,7 +66,7 @@ def month(bank: Bank, approver: Bank) -> Iterator[str]:
     yield f"payout from a frozen seller: {frozen}"
 
     bank.close_period("2025-11-30", id="close-2025-11")
-    late = outcome(lambda: bank.credit(BUYER, "5.00", id="top-up-2", date="2025-11-29"), "period_closed")
+    late = outcome(lambda: bank.deposit(BUYER, "5.00", id="top-up-2", date="2025-11-29"), "period_closed")
     yield f"late entry: {late}"
 
     yield f"order 17: {', '.join(found.id for found in bank.search(metadata=ORDER))}"

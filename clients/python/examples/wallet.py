@@ -32,7 +32,7 @@ def onboard(bank: Bank, name: str) -> None:
     bank.transaction([Open(promo), Open(cash), Transfer(MARKETING, promo, "10.00", "welcome credit")],
                      id=f"onboard:{name}", metadata={"kyc": "pending"})
     bank.annotate(cash, {"kyc": "passed"}, id=f"kyc:{name}")
-    bank.credit(cash, "200.00", "card top-up", id=f"top-up:{name}")
+    bank.deposit(cash, "200.00", "card top-up", id=f"top-up:{name}")
 
 
 def buy(bank: Bank, name: str, price: str, order: str) -> Committed:
@@ -51,9 +51,9 @@ def stay_at_hotel(bank: Bank) -> Iterator[str]:
     raised = bank.adjust("stay", "170.00", seconds=7 * DAY_S, id="stay:longer")
     yield f"hold: 100.00, raised to {raised.effects[0].amount}"
 
-    bank.post("stay", "60.00", "first night", final=False, id="stay:night-1")
-    bank.post("stay", "15.00", "minibar", final=False, id="stay:minibar")
-    bank.post("stay", "90.00", "two more nights", id="stay:check-out")
+    bank.capture("stay", "60.00", "first night", final=False, id="stay:night-1")
+    bank.capture("stay", "15.00", "minibar", final=False, id="stay:minibar")
+    bank.capture("stay", "90.00", "two more nights", id="stay:check-out")
     stay = bank.request("stay").hold
     assert stay is not None
     yield f"captured in three parts: {stay.posted}"

@@ -13,6 +13,7 @@ from .answers import (
     Payment,
     PaymentAmount,
     Posting,
+    RecordedRefund,
     RecordedStep,
     Refundable,
     Request,
@@ -28,13 +29,14 @@ from .bank import Bank
 from .blocking import Events
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
 from .events import AsyncEvents
-from .inputs import Adjust, Amount, Draw, NewHold, Open, Post, Refund, Step, Sweep, Transfer, Void
+from .inputs import Adjust, Amount, Capture, CaptureAll, Draw, NewHold, Open, Post, Refund, Step, Sweep, Transfer, Void
 from .proofs import InvalidProof, ProvenMovement, Verdict, verify
 
 __all__ = [
-    "Account", "Adjust", "Amount", "AsyncBank", "AsyncEvents", "Balance", "Bank", "BankError", "Committed", "Draw",
-    "Effect", "Event", "Events", "Hold", "HoldChange", "IdReused", "InvalidProof", "Match", "Movement", "NewHold",
-    "NotExecuted", "Open", "Page", "Payment", "PaymentAmount", "Post", "Posting", "ProvenMovement", "RecordedStep",
-    "Refund", "Refundable", "Refused", "Request", "Statement", "StatementPage", "Status", "Step", "Sweep", "Total",
-    "Transfer", "TrialBalance", "TurnoverRow", "Unknown", "Verdict", "Void", "WrongUsage", "verify",
+    "Account", "Adjust", "Amount", "AsyncBank", "AsyncEvents", "Balance", "Bank", "BankError", "Capture", "CaptureAll",
+    "Committed", "Draw", "Effect", "Event", "Events", "Hold", "HoldChange", "IdReused", "InvalidProof", "Match",
+    "Movement", "NewHold", "NotExecuted", "Open", "Page", "Payment", "PaymentAmount", "Post", "Posting",
+    "ProvenMovement", "RecordedRefund", "RecordedStep", "Refund", "Refundable", "Refused", "Request", "Statement",
+    "StatementPage", "Status", "Step", "Sweep", "Total", "Transfer", "TrialBalance", "TurnoverRow", "Unknown",
+    "Verdict", "Void", "WrongUsage", "verify",
 ]

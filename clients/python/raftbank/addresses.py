@@ -3,7 +3,6 @@ import ipaddress
 import socket
 import ssl
 import time
-from typing import Optional
 
 from .transport import Connection, Endpoint, Interrupt, Transport
 
@@ -20,7 +19,7 @@ class Addresses:
         self._transport = transport
         self._failed: list[str] = []
 
-    async def connect(self, until: float, interrupt: Optional[Interrupt]) -> Connection:
+    async def connect(self, until: float, interrupt: Interrupt) -> Connection:
         """Raises `OSError` or `Interrupted`."""
         addresses = await self._resolve(_left(until), interrupt)
         limit = min(FIRST_ROUND_S, _left(until) / len(addresses))
@@ -41,7 +40,7 @@ class Addresses:
     def demote(self, address: str) -> None:
         self._failed = [*(each for each in self._failed if each != address), address][-FAILED_MAX:]
 
-    async def _resolve(self, timeout: float, interrupt: Optional[Interrupt]) -> list[str]:
+    async def _resolve(self, timeout: float, interrupt: Interrupt) -> list[str]:
         if _is_address(self._endpoint.host):
             return [self._endpoint.host]
         found = await self._transport.resolve(self._endpoint, timeout, interrupt)

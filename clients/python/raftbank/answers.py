@@ -15,8 +15,15 @@ T = TypeVar("T")
 _hints: Callable[[Any], dict[str, Any]] = functools.cache(typing.get_type_hints)  # slow, and needed for each event
 
 
+class _Result:
+    @property
+    def raw(self) -> Mapping[str, Any]:
+        """The parsed JSON of this result, including fields that this client does not know. Empty if you built it."""
+        return typing.cast(Mapping[str, Any], vars(self).get("_raw", {}))
+
+
 @dataclass(frozen=True)
-class Effect:
+class Effect(_Result):
     """Money that a step of a transaction drew, posted or refunded, that a void released, or that is now held."""
 
     step: int
@@ -30,7 +37,7 @@ class Effect:
 
 
 @dataclass(frozen=True)
-class Total:
+class Total(_Result):
     """The accounts of one asset whose names start with a prefix."""
 
     accounts: int  # how many there are, including empty and closed ones
@@ -40,7 +47,7 @@ class Total:
 
 
 @dataclass(frozen=True)
-class TurnoverRow:
+class TurnoverRow(_Result):
     """Money in and out of one group, in one asset. Only the field that is named after the report's group is set."""
 
     in_: Decimal
@@ -55,7 +62,7 @@ class TurnoverRow:
 
 
 @dataclass(frozen=True)
-class Committed:
+class Committed(_Result):
     """A durably committed request or, if `dry_run` is true, what a request would do."""
 
     id: str
@@ -71,7 +78,7 @@ class Committed:
 
 
 @dataclass(frozen=True)
-class _AccountFields:
+class _AccountFields(_Result):
     account: str  # its name
     balance: Decimal
     asset: Optional[str] = None
@@ -109,7 +116,7 @@ class TrialBalance:
 
 
 @dataclass(frozen=True)
-class _MovementFields:
+class _MovementFields(_Result):
     from_: str
     to: str
     amount: Decimal
@@ -125,7 +132,7 @@ class Movement(_MovementFields):
 
 
 @dataclass(frozen=True)
-class HoldChange:
+class HoldChange(_Result):
     """A capture or an adjustment of a hold."""
 
     id: str  # of its request
@@ -152,10 +159,11 @@ class Hold(Movement, _HoldFields):
     held: Optional[Decimal] = None  # what it reserves now; once it has ended, `amount` is what it reserved last
     changes: list[HoldChange] = field(default_factory=list, hash=False)  # the latest 200; set by `Bank.request`
     more_changes: bool = False  # older ones were omitted
+    metadata: Mapping[str, str] = field(default_factory=dict, compare=False)  # set by `Bank.get_hold` and in events
 
 
 @dataclass(frozen=True)
-class RecordedStep:
+class RecordedStep(_Result):
     """A step of a recorded transaction. Its `op` determines which optional fields are set."""
 
     op: str  # "transfer", "draw", "hold", "adjust", "post", "void", "reverse" or "open"
@@ -178,7 +186,7 @@ class RecordedStep:
 
 
 @dataclass(frozen=True)
-class Refundable:
+class Refundable(_Result):
     """One step or leg of a payment, and how much of it was refunded."""
 
     step: int
@@ -190,7 +198,15 @@ class Refundable:
 
 
 @dataclass(frozen=True)
-class PaymentAmount:
+class RecordedRefund:
+    """One refund of a payment."""
+
+    id: str
+    amount: Optional[Decimal] = None  # None if it has several assets
+
+
+@dataclass(frozen=True)
+class PaymentAmount(_Result):
     """A payment's figures in one asset, without money that is only passed on, like a fee out of the seller's share."""
 
     amount: Decimal  # what the payers pay
@@ -200,7 +216,7 @@ class PaymentAmount:
 
 
 @dataclass(frozen=True)
-class Payment:
+class Payment(_Result):
     """A payment's state and amounts, as the web UI shows them."""
 
     state: str  # "completed", "pending", "captured", "partly_refunded", "refunded", "declined", …
@@ -208,7 +224,7 @@ class Payment:
 
 
 @dataclass(frozen=True)
-class _RequestFields:
+class _RequestFields(_Result):
     id: str
     verb: str  # "transfer", "credit", "pending", "post", "reverse", …
     outcome: str  # "committed", or the refusal code
@@ -249,6 +265,12 @@ class Request(_LaterRequestFields):
     payment: Optional[Payment] = field(default=None, compare=False)
 
     @property
+    def refunds(self) -> list[RecordedRefund]:
+        """The refunds of this payment. Only `Bank.request` reports them."""
+        rows = self.raw.get("reversals") or ()
+        return [RecordedRefund(row["id"], _value(Decimal, row.get("returned_amount"))) for row in rows]
+
+    @property
     def returned_amount(self) -> Optional[Decimal]:
         """`returned` as a number. For linked transfers, the sum of their legs; None if those differ in asset."""
         if self.returned != "all":
@@ -278,6 +300,9 @@ class _LaterEventFields(_LaterRequestFields, _EventFields):
 class Event(Request, _LaterEventFields):
     """A ledger event: a request, a step of a transaction, or the expiry of a hold (`verb` is "expire")."""
 
+    # The metadata of the hold that it captures, adjusts, voids or expires.
+    hold_metadata: Mapping[str, str] = field(default_factory=dict, compare=False)
+
 
 @dataclass(frozen=True)
 class _MatchFields(_RequestFields):
@@ -298,7 +323,7 @@ class Page(Generic[T]):
 
 
 @dataclass(frozen=True)
-class Posting:
+class Posting(_Result):
     """An entry in an account's history."""
 
     id: str
@@ -323,7 +348,7 @@ class Posting:
 
 
 @dataclass(frozen=True)
-class Statement:
+class Statement(_Result):
     """An account statement: opening balance, money in, money out and closing balance."""
 
     account: str
@@ -343,7 +368,7 @@ class StatementPage(Statement):
 
 
 @dataclass(frozen=True)
-class Status:
+class Status(_Result):
     """The status of the responding node."""
 
     node: str
@@ -362,7 +387,9 @@ def read(kind: type[T], body: Mapping[str, Any]) -> T:
         value = body.get(each.name.rstrip("_"))
         if value is not None or each.default is each.default_factory is dataclasses.MISSING:
             values[each.name] = _value(hints[each.name], value)
-    return kind(**values)
+    result = kind(**values)
+    vars(result)["_raw"] = body  # not a field, so that comparisons and `asdict` ignore it
+    return result
 
 
 def _value(hint: Any, value: Any) -> Any:

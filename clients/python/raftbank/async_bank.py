@@ -16,6 +16,7 @@ from .inputs import (
     Sweep,
     Transfer,
     amount_text,
+    captured_amount,
     flag_json,
     leg_json,
     step_json,
@@ -76,7 +77,7 @@ class AsyncBank(Reports):
         A dry run takes up to 128 transfers.
         """
         rows = list(transfers)
-        batch = await self._convert(len(rows), lambda: Batch(rows, dry_run))
+        batch = await self._convert(len(rows), lambda: Batch(rows, dry_run, self._headers))
         await batch.send(self._gateways, self._timeout)
         return await self._convert(len(rows), batch.results)
 
@@ -90,8 +91,8 @@ class AsyncBank(Reports):
                           metadata: Optional[Metadata] = None, dry_run: bool = False) -> Committed:
         """Executes 1 to 128 steps in order, all or none.
 
-        A step is a `Transfer`, `Draw`, `Sweep`, `NewHold`, `Adjust`, `Post`, `Void`, `Refund` or `Open`. An error names
-        the `step` at fault, from 0.
+        A step is a `Transfer`, `Draw`, `Sweep`, `NewHold`, `Adjust`, `Capture`, `CaptureAll`, `Void`, `Refund` or
+        `Open`. An error names the `step` at fault, from 0.
         """
         body = {"steps": [step_json(each) for each in steps]}
         return await self._write("transactions", body, id, metadata, dry_run, date)
@@ -110,37 +111,51 @@ class AsyncBank(Reports):
 
     reverse = refund
 
-    async def credit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
-                     asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
-                     dry_run: bool = False) -> Committed:
+    async def deposit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
+                      asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
+                      dry_run: bool = False) -> Committed:
         """Deposits money into an account from outside the ledger."""
         body = {"account": account, "amount": amount_text(amount), "memo": memo, "asset": asset}
         return await self._write("credits", body, id, metadata, dry_run, date)
 
-    async def debit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
-                    asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
-                    dry_run: bool = False) -> Committed:
+    credit = deposit
+
+    async def withdraw(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
+                       asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
+                       dry_run: bool = False) -> Committed:
         """Withdraws money from an account to outside the ledger."""
         body = {"account": account, "amount": amount_text(amount), "memo": memo, "asset": asset}
         return await self._write("debits", body, id, metadata, dry_run, date)
+
+    debit = withdraw
 
     # Holds
 
     async def hold(self, from_: str, to: str, amount: Amount, seconds: int, memo: str = "", *, four_eyes: bool = False,
                    id: Optional[str] = None, asset: Optional[str] = None, metadata: Optional[Metadata] = None,
                    dry_run: bool = False) -> Committed:
-        """Reserves money until the hold is posted, voided or expires. With `four_eyes`, someone else must post it."""
+        """Reserves money until the hold is captured, voided or expires. `four_eyes` lets only others capture it."""
         body = {**transfer_json(Transfer(from_, to, amount, memo, asset=asset)), "expires_in_s": seconds,
                 "four_eyes": four_eyes}
         return await self._write("holds", body, id, metadata, dry_run)
 
+    async def capture(self, hold: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
+                      asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
+                      final: bool = True, dry_run: bool = False) -> Committed:
+        """Pays an amount of a hold, and releases the remainder. With `final=False`, the remainder stays held."""
+        return await self.post(hold, captured_amount(amount), memo, id=id, asset=asset, date=date, metadata=metadata,
+                               final=final, dry_run=dry_run)
+
+    async def capture_all(self, hold: str, *, memo: str = "", id: Optional[str] = None, asset: Optional[str] = None,
+                          date: Optional[Day] = None, metadata: Optional[Metadata] = None,
+                          dry_run: bool = False) -> Committed:
+        """Pays all that a hold still reserves."""
+        return await self.post(hold, None, memo, id=id, asset=asset, date=date, metadata=metadata, dry_run=dry_run)
+
     async def post(self, hold: str, amount: Optional[Amount] = None, memo: str = "", *, id: Optional[str] = None,
                    asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
                    final: bool = True, dry_run: bool = False) -> Committed:
-        """Posts (captures) a hold in full or in part, and releases the remainder.
-
-        With `final=False`, which needs an amount, the remainder stays held and can be posted later.
-        """
+        """The older name of `capture`. Here, a missing amount means all that the hold still reserves."""
         body = {"amount": amount_text(amount), "memo": memo, "asset": asset, "final": flag_json(final, True)}
         return await self._write(f"holds/{segment(hold)}/post", body, id, metadata, dry_run, date)
 

@@ -8,7 +8,7 @@ from collections import OrderedDict
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from http.client import HTTPException
-from typing import Optional, TypeVar, cast
+from typing import Any, Generic, Optional, TypeVar, cast
 
 from .transport import CHUNK_BYTES, AddressInfo, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
 
@@ -29,12 +29,11 @@ class AsyncioTransport:
         self._tls, self._tls_lock = tls, threading.Lock()
         self._turns: Optional[_Turns] = None
 
-    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> AddressInfo:
+    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Interrupt) -> AddressInfo:
         lookup = asyncio.get_running_loop().getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
         return await _within(timeout, lookup, lambda _: None, interrupt)
 
-    async def connect(self, endpoint: Endpoint, address: str, timeout: float,
-                      interrupt: Optional[Interrupt]) -> Connection:
+    async def connect(self, endpoint: Endpoint, address: str, timeout: float, interrupt: Interrupt) -> Connection:
         async def connect() -> _Connection:
             tls = (self._tls or await self.compute(self._default_tls)) if endpoint.is_tls else None
             _, connection = await asyncio.get_running_loop().create_connection(
@@ -51,6 +50,9 @@ class AsyncioTransport:
     async def compute(self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)
 
+    def tasks(self) -> "_Tasks[Any]":
+        return _Tasks()
+
     def turn(self, timeout: float) -> AbstractAsyncContextManager[bool]:
         turns = self._turns
         if turns is None or turns.loop is not asyncio.get_running_loop():
@@ -62,6 +64,30 @@ class AsyncioTransport:
         with self._tls_lock:
             self._tls = self._tls or ssl.create_default_context()
             return self._tls
+
+
+class _Tasks(Generic[T]):
+    def __init__(self) -> None:
+        self._tasks: set[asyncio.Future[T]] = set()
+
+    def start(self, work: Callable[[], Awaitable[T]]) -> None:
+        self._tasks.add(asyncio.ensure_future(work()))
+
+    async def next(self, timeout: Optional[float]) -> Optional[T]:
+        if not self._tasks:
+            await asyncio.sleep(timeout or 0)
+            return None
+        done, _ = await asyncio.wait(self._tasks, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+        for task in done:
+            self._tasks.remove(task)
+            if not isinstance(task.exception(), Interrupted):
+                return task.result()
+        return None
+
+    async def close(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
 class _Turns:

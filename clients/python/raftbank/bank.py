@@ -1,12 +1,13 @@
 """The blocking client. It has no rules of its own: it runs the methods of `AsyncBank` on blocking sockets."""
+import copy
 import ssl
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Optional, TypeVar, Union, overload
 
 from .answers import Account, Balance
 from .async_bank import AsyncBank
-from .blocking import blocking, finish, iterating, streaming
-from .blocking_transport import BlockingTransport
+from .blocking import blocking, iterating, streaming
+from .blocking_transport import BlockingTransport, finish
 from .inputs import Amount, Transfer, When
 from .transport import Transport
 
@@ -28,14 +29,27 @@ class Bank:
     Methods that move money take a value `date`, and an `asset` such as "EUR". If the amount would be in a different
     asset, nothing is executed.
 
+    `cluster` is the id that `bankctl status` shows. Gateways of any other cluster execute nothing for this client.
+    Without it, the client stays with the first cluster that it reaches.
+
     `insecure_plaintext` allows http:// beyond loopback, for a development ledger in another container.
 
     A Bank is thread-safe. It keeps one connection for each concurrent call.
     """
 
     def __init__(self, url: Union[str, Sequence[str]], token: str, *, timeout: float = 30.0,
-                 tls: Optional[ssl.SSLContext] = None, insecure_plaintext: bool = False) -> None:
-        self._core = _Core(url, token, timeout=timeout, tls=tls, insecure_plaintext=insecure_plaintext)
+                 tls: Optional[ssl.SSLContext] = None, insecure_plaintext: bool = False,
+                 cluster: Optional[str] = None) -> None:
+        self._core = _Core(url, token, timeout=timeout, tls=tls, insecure_plaintext=insecure_plaintext, cluster=cluster)
+
+    def with_headers(self: Self, headers: Mapping[str, str]) -> Self:
+        """Returns a view of this client whose calls also send these HTTP headers, such as `traceparent`.
+
+        A view is cheap, because it shares the client's connections. Closing a view does nothing.
+        """
+        view = copy.copy(self)
+        view._core = self._core.with_headers(headers)
+        return view
 
     def __enter__(self: Self) -> Self:
         return self
@@ -55,9 +69,13 @@ class Bank:
     transaction = blocking(AsyncBank.transaction)
     refund = blocking(AsyncBank.refund)
     reverse = refund
-    credit = blocking(AsyncBank.credit)
-    debit = blocking(AsyncBank.debit)
+    deposit = blocking(AsyncBank.deposit)
+    credit = deposit
+    withdraw = blocking(AsyncBank.withdraw)
+    debit = withdraw
     hold = blocking(AsyncBank.hold)
+    capture = blocking(AsyncBank.capture)
+    capture_all = blocking(AsyncBank.capture_all)
     post = blocking(AsyncBank.post)
     adjust = blocking(AsyncBank.adjust)
     void = blocking(AsyncBank.void)

@@ -1,16 +1,17 @@
 """Batches of transfers. They travel in parts, and a bad row does not keep the others from being paid."""
 import json
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, Optional, Union
 
 from .answers import Committed, read
-from .asking import Asked, Json, attempt_s, retry, retry_after
+from .asking import Asked
 from .client import guarded, write_target
 from .errors import BankError, NotExecuted, Refused, Unknown
 from .gateways import Gateways
 from .inputs import Transfer, transfer_json, unforced
-from .link import Answer, NoAnswer, NotSent
+from .messages import Json, Request, Response
+from .retry import Retries
 
 # The most transfers in one request of a batch, and their size, which leaves room below the gateway's limit of 8 MiB.
 BATCH_MAX = 1_000
@@ -35,10 +36,10 @@ class _SplitError(Exception):
 class Batch:
     """One call of `transfers`. Creating it checks the rows, and sends nothing."""
 
-    def __init__(self, transfers: Sequence[Transfer], dry_run: bool) -> None:
+    def __init__(self, transfers: Sequence[Transfer], dry_run: bool, headers: Mapping[str, str]) -> None:
         self._rows = [_row(at, transfer, dry_run) for at, transfer in enumerate(transfers)]
         self._dry_run = dry_run
-        self._was_sent = False
+        self._headers = headers
         self._rows_per_s: Optional[int] = None
         # A row of the part at which the batch stopped, if the gateway has rejected that part for no row's fault.
         self._bystander: Optional[Asked] = None
@@ -72,26 +73,17 @@ class Batch:
         return decided
 
     async def _send_part(self, gateways: Gateways, timeout: float, part: Sequence[_Row]) -> None:
-        async def attempt(left: float) -> None:
-            rows = _open(part)
-            body = {"transfers": [row.body for row in rows]}
-            try:
-                answer = await gateways.ask("POST", write_target("transfers/batch", self._dry_run), body, {}, left)
-            except (NotSent, NoAnswer) as error:
-                self._was_sent |= isinstance(error, NoAnswer)
-                for row in rows:
-                    row.asked.lost(error)
-                is_of_rows = False
-            else:
-                self._was_sent = True
-                is_of_rows = self._hear(rows, answer)
-            if rows[0].asked.is_settled and not is_of_rows:
-                self._bystander = rows[0].asked
+        bodies = {row.asked: row.body for row in part}
+        path = write_target("transfers/batch", self._dry_run)
 
-        await retry(gateways, timeout, [row.asked for row in part], attempt_s(gateways, timeout), attempt)
+        def build(rows: Sequence[Asked]) -> Request:
+            return Request(path, self._headers, {"transfers": [bodies[row] for row in rows]})
 
-    def _hear(self, rows: Sequence[_Row], answer: Answer) -> bool:
-        """Returns whether the answer is about each row itself, and not about the request."""
+        await Retries(gateways, timeout, build, self._split_if_needed).settle(list(bodies))
+        failed = (row for row in bodies if row.is_settled and isinstance(row.outcome, BankError))
+        self._bystander = next((row for row in failed if not row.has_own_result), None)
+
+    def _split_if_needed(self, rows: Sequence[Asked], answer: Response) -> None:
         # The gateway does not say which row it cannot parse, so halving finds it.
         blames_content = answer.status == 413 or answer.body.get("code") == "bad_json"
         if blames_content and len(rows) > 1 and not self._dry_run:
@@ -100,13 +92,7 @@ class Batch:
                 raise _SplitError((len(rows) + 1) // 2)
             self._rows_per_s = max(int(limit * RATE_SHARE), 1)
             raise _SplitError(self._rows_per_s)
-        results = answer.body.get("results", [])
-        for at, row in enumerate(rows):
-            # What is said of the whole batch is said of each row.
-            result = results[at] if at < len(results) else answer.body
-            row.asked.heard(result.get("status", answer.status), result)
-            row.asked.wait = retry_after(answer)
-        return bool(results) or (blames_content and len(rows) == 1)
+        rows[0].has_own_result |= blames_content and len(rows) == 1
 
     def _error(self, results: list[Union[Committed, BankError]]) -> BankError:
         """A bad row is named only once every good one is decided."""
@@ -124,9 +110,10 @@ class Batch:
         else:
             error = type(cause)(f"transfer {at} ({cause.id}): {cause.message}", cause.code, cause.id)
             error.account = cause.account
-        if self._was_sent:
+        was_sent = any(row.asked.has_made_contact for row in self._rows)
+        if was_sent:
             error.results = results
-        if self._was_sent and not self._dry_run:
+        if was_sent and not self._dry_run:
             committed = sum(isinstance(each, Committed) for each in results)
             unknown = sum(isinstance(each, Unknown) for each in results)
             error.message += (f". In the whole batch, {committed} of the {len(results)} transfers are committed"

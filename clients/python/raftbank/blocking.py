@@ -6,9 +6,10 @@ import inspect
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterator
 from types import GenericAlias
-from typing import TYPE_CHECKING, Any, TypeVar, cast, get_args
+from typing import TYPE_CHECKING, Any, TypeVar, get_args
 
 from .answers import Event
+from .blocking_transport import finish
 from .events import AsyncEvents
 
 if TYPE_CHECKING:
@@ -55,15 +56,6 @@ def iterating(method: Callable[Concatenate[Any, P], AsyncIterator[T]]) -> Callab
 
 def streaming(method: Callable[Concatenate[Any, P], AsyncEvents]) -> Callable[Concatenate[Any, P], Events]:
     return _adapt(method, Events, Events)
-
-
-def finish(call: Awaitable[T]) -> T:
-    """Runs a coroutine that never suspends."""
-    try:
-        next(call.__await__())
-    except StopIteration as end:
-        return cast(T, end.value)
-    raise AssertionError("a blocking call waits for an event loop")
 
 
 def _adapt(method: Callable[..., Any], convert: Callable[[Any], Any], returns: object) -> Callable[..., Any]:

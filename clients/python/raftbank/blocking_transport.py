@@ -1,4 +1,5 @@
 """The transport of `Bank`, on `http.client`. Its coroutines block and never suspend."""
+import contextvars
 import functools
 import http.client
 import io
@@ -8,14 +9,16 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import Any, Optional, TypeVar, cast
+from typing import Any, Generic, Optional, TypeVar, cast
 
 from .transport import CHUNK_BYTES, AddressInfo, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
 
 T = TypeVar("T")
+# An interrupted attempt ends at once, unless it is parsing a large response.
+JOIN_S = 0.5
 
 
 class BlockingTransport:
@@ -24,16 +27,15 @@ class BlockingTransport:
     def __init__(self, tls: Optional[ssl.SSLContext]) -> None:
         self._tls = tls
 
-    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> AddressInfo:
+    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Interrupt) -> AddressInfo:
         lookup = functools.partial(socket.getaddrinfo, endpoint.host, endpoint.port, 0, socket.SOCK_STREAM)
-        return _in_thread(lookup, lambda _: None, timeout, interrupt or Interrupt())
+        return _in_thread(lookup, lambda _: None, timeout, interrupt)
 
-    async def connect(self, endpoint: Endpoint, address: str, timeout: float,
-                      interrupt: Optional[Interrupt]) -> Connection:
+    async def connect(self, endpoint: Endpoint, address: str, timeout: float, interrupt: Interrupt) -> Connection:
         if endpoint.is_tls and self._tls is None:
             self._tls = ssl.create_default_context()
         connect = functools.partial(_Connection, endpoint, address, self._tls, timeout)
-        return connect() if interrupt is None else _in_thread(connect, _Connection.close, timeout, interrupt)
+        return _in_thread(connect, _Connection.close, timeout, interrupt)
 
     async def sleep(self, seconds: float, interrupt: Optional[Interrupt] = None) -> None:
         if interrupt is not None:
@@ -46,8 +48,43 @@ class BlockingTransport:
     async def compute(self, work: Callable[[], T]) -> T:
         return work()
 
+    def tasks(self) -> "_Threads[Any]":
+        return _Threads()
+
     def turn(self, timeout: float) -> AbstractAsyncContextManager[bool]:
         return _Admitted()
+
+
+def finish(call: Awaitable[T]) -> T:
+    """Runs a coroutine that never suspends."""
+    try:
+        next(call.__await__())
+    except StopIteration as end:
+        return cast(T, end.value)
+    raise AssertionError("a blocking call waits for an event loop")
+
+
+class _Threads(Generic[T]):
+    def __init__(self) -> None:
+        self._ended: queue.SimpleQueue[Future[T]] = queue.SimpleQueue()
+        self._running = 0
+
+    def start(self, work: Callable[[], Awaitable[T]]) -> None:
+        self._running += 1
+        _spawn(lambda: finish(work())).add_done_callback(self._ended.put)
+
+    async def next(self, timeout: Optional[float]) -> Optional[T]:
+        try:
+            ended = self._ended.get(timeout=timeout)
+        except queue.Empty:
+            return None
+        self._running -= 1
+        return None if isinstance(ended.exception(), Interrupted) else ended.result()
+
+    async def close(self) -> None:
+        with suppress(queue.Empty):
+            for _ in range(self._running):
+                self._ended.get(timeout=JOIN_S)
 
 
 class _Admitted:
@@ -60,24 +97,30 @@ class _Admitted:
         pass
 
 
-def _in_thread(work: Callable[[], T], undo: Callable[[T], None], timeout: float, interrupt: Interrupt) -> T:
-    """For work that cannot be interrupted, so the caller leaves it behind. `undo` gets a result that nobody takes."""
+def _spawn(work: Callable[[], T]) -> Future[T]:
+    """Runs `work` in a new thread, with the caller's context variables."""
     result: Future[T] = Future()
-    finished: queue.SimpleQueue[bool] = queue.SimpleQueue()
 
     def run() -> None:
         try:
             result.set_result(work())
-        except Exception as error:
+        except BaseException as error:
             result.set_exception(error)
-        finished.put(True)
 
     try:
+        threading.Thread(target=contextvars.copy_context().run, args=(run,), name="raftbank", daemon=True).start()
+    except RuntimeError:  # in an `atexit` handler, or at the limit of threads
+        run()
+    return result
+
+
+def _in_thread(work: Callable[[], T], undo: Callable[[T], None], timeout: float, interrupt: Interrupt) -> T:
+    """For work that cannot be interrupted, so the caller leaves it behind. `undo` gets a result that nobody takes."""
+    finished: queue.SimpleQueue[bool] = queue.SimpleQueue()
+    result = _spawn(work)
+    try:
+        result.add_done_callback(lambda _: finished.put(True))
         with interrupt.calling(lambda: finished.put(False)):
-            try:
-                threading.Thread(target=run, name="raftbank-connect", daemon=True).start()
-            except RuntimeError:  # in an `atexit` handler, or at the limit of threads
-                run()
             if not finished.get(timeout=timeout):
                 raise Interrupted
     except BaseException as error:

@@ -1,4 +1,6 @@
 """The connection that reads and writes share."""
+import copy
+import re
 import secrets
 import ssl
 import weakref
@@ -7,11 +9,13 @@ from typing import Any, Optional, TypeVar, Union
 from urllib.parse import quote, urlencode
 
 from .answers import Committed, read
-from .asking import ask
-from .errors import Unknown
+from .asking import Asked
+from .errors import BankError, Unknown, WrongUsage
 from .events import AsyncEvents
 from .gateways import Gateways
 from .inputs import Day, Metadata, checked_id, metadata_json, present, when_text
+from .messages import Json, Request, extra_headers
+from .retry import Retries
 from .transport import Transport
 
 T = TypeVar("T")
@@ -24,17 +28,33 @@ class Client:
     """Sends requests to the gateways, and retries them."""
 
     def __init__(self, url: Union[str, Sequence[str]], token: str, *, timeout: float = 30.0,
-                 tls: Optional[ssl.SSLContext] = None, insecure_plaintext: bool = False) -> None:
+                 tls: Optional[ssl.SSLContext] = None, insecure_plaintext: bool = False,
+                 cluster: Optional[str] = None) -> None:
         self._transport = self._new_transport(tls)
-        self._gateways = Gateways([url] if isinstance(url, str) else url, token, self._transport, insecure_plaintext)
+        urls = [url] if isinstance(url, str) else url
+        self._gateways = Gateways(urls, token, self._transport, insecure_plaintext, cluster)
+        self._headers: dict[str, str] = {}
+        self._is_view = False
         self._timeout = timeout
         self._streams: set[weakref.ref[AsyncEvents]] = set()
+
+    def with_headers(self: Self, headers: Mapping[str, str]) -> Self:
+        """Returns a view of this client whose calls also send these HTTP headers, such as `traceparent`.
+
+        A view is cheap, because it shares the client's connections. Closing a view does nothing.
+        """
+        view = copy.copy(self)
+        view._headers = {**self._headers, **extra_headers(headers)}
+        view._is_view = True
+        return view
 
     async def close(self) -> None:
         """Closes the connections, and ends every `events()` that follows the ledger.
 
         Other calls in progress run to their end. A later call reconnects.
         """
+        if self._is_view:
+            return
         for reference in self._streams.copy():
             if stream := reference():
                 stream.close()
@@ -58,14 +78,24 @@ class Client:
 
     async def _ask(self, path: str, query: Optional[Mapping[str, Any]] = None, *,
                    is_file: bool = False) -> dict[str, Any]:
-        return await ask(self._gateways, self._timeout, "GET", target(path, query or {}), is_file=is_file)
+        return await self._send(Request(target(path, query or {}), self._headers, is_file=is_file), dry_run=False)
+
+    async def _send(self, request: Request, dry_run: bool) -> Json:
+        asked = Asked(request.id, dry_run)
+        await Retries(self._gateways, self._timeout, lambda _: request).settle([asked])
+        if isinstance(asked.outcome, BankError):
+            raise asked.outcome
+        return asked.outcome
 
     async def _write(self, path: str, body: Mapping[str, Any], id: Optional[str], metadata: Optional[Metadata],
                      dry_run: bool, date: Optional[Day] = None) -> Committed:
         id = secrets.token_hex(16) if id is None else checked_id(id)
         body = present({**body, "date": when_text(date), "metadata": metadata_json(metadata)})
-        answer = await ask(self._gateways, self._timeout, "POST", write_target(path, dry_run), guarded(body, dry_run),
-                           id, dry_run=dry_run)
+        # HTTP strips blanks and the gateway strips quotes: it would pay under another id than the caller keeps.
+        if not re.fullmatch(r"[A-Za-z0-9._:-]{1,64}", id):
+            raise WrongUsage(f"invalid id {id[:80]!r}: use 1 to 64 characters from a-z A-Z 0-9 . _ : -", "bad_id", id)
+        request = Request(write_target(path, dry_run), self._headers, guarded(body, dry_run), id)
+        answer = await self._send(request, dry_run)
         # A 0.4.0 gateway omits the amounts that it fails to read, which would pass for a sweep of nothing.
         if "effects" not in answer and any(step["op"] == "draw" for step in body.get("steps", ())):
             raise Unknown("the response lacks the amounts that moved; retry with the same id", "outcome_unknown", id)

@@ -1,7 +1,6 @@
 """The event stream, resumed across reconnects."""
 import json
 import logging
-import random
 import re
 import time
 from collections import deque
@@ -10,10 +9,11 @@ from http.client import HTTPException
 from typing import Any, Optional
 
 from .answers import Event, read
-from .asking import PAUSE_MAX_S, PAUSE_S
 from .errors import NotExecuted, WrongUsage
 from .gateways import Gateways
-from .link import NoAnswer, NotSent, Untrusted, read_object
+from .link import Link, NoAnswer, NotSent, Untrusted, read_object
+from .messages import CLUSTER_HEADER, OTHER_CLUSTER, Request, Response, cluster_id
+from .schedule import Schedule
 from .transport import Connection, Interrupt, Interrupted
 
 EVENT_BYTES_MAX = 16 << 20
@@ -27,13 +27,16 @@ class AsyncEvents(AsyncIterator[Event]):
     """
 
     def __init__(self, gateways: Gateways, path: str, after: Optional[str], silence: float,
-                 timeout: Optional[float]) -> None:
+                 timeout: Optional[float], headers: Optional[Mapping[str, str]] = None) -> None:
         """A connection is given up after `silence` seconds, and reconnecting after `timeout` without an event."""
-        self._gateways, self._path, self._after, self._silence, self._timeout = gateways, path, after, silence, timeout
+        self._gateways = gateways
+        self._request = Request(path, headers or {})
+        self._after = after
+        self._silence = silence
+        self._timeout = timeout
         self._connection: Optional[Connection] = None
         self._parser = _Parser()
-        # The gateway that has responded to the present attempt.
-        self._gateway: Optional[int] = None
+        self._link = gateways.current
         self._closed = Interrupt()
         self._is_waiting = False
 
@@ -74,26 +77,45 @@ class AsyncEvents(AsyncIterator[Event]):
         self._disconnect()  # after a `break`
 
     async def _next(self) -> Event:
-        pause, failing_since = PAUSE_S, None
+        schedule: Optional[Schedule] = None
+        failing_since = None
+        if self._connection is None:
+            self._link = self._gateways.current
         while not self._closed.is_set:
             try:
                 return await self._receive(self._connection or await self._resume())
-            except Untrusted as error:
-                raise WrongUsage(str(error), "untrusted_certificate") from error
-            except (NotSent, NoAnswer, OSError, HTTPException) as error:
+            except (_TurnedAwayError, NotSent, NoAnswer, OSError, HTTPException) as error:
+                self._disconnect()
+                if self._closed.is_set:
+                    break
+                schedule = schedule or Schedule(self._gateways)
+                self._reschedule(schedule, self._link, error)
                 why = str(error) or type(error).__name__
-            self._disconnect()
-            if self._closed.is_set:
-                break
-            failing_since = failing_since or time.monotonic()
-            if self._timeout is not None and time.monotonic() - failing_since >= self._timeout:
+            now = time.monotonic()
+            failing_since = failing_since or now
+            self._link, due = schedule.next()
+            is_late = self._timeout is not None and max(due, now) - failing_since >= self._timeout
+            if is_late and schedule.has_tried_all():
                 raise NotExecuted(f"the event stream did not catch up: {why}", "unreachable")
-            if self._gateway is not None:
-                self._gateways.leave(self._gateway)
             log.info("reconnecting the event stream: %s", why)
-            await self._gateways.transport.sleep(pause * random.uniform(0.5, 1), self._closed)
-            pause = min(2 * pause, PAUSE_MAX_S)
+            await self._gateways.transport.sleep(max(due - now, 0), self._closed)
+            schedule.started(self._link)
         raise StopAsyncIteration
+
+    def _reschedule(self, schedule: Schedule, link: Link, error: Exception) -> None:
+        """Raises an error that no gateway will mend."""
+        if isinstance(error, Untrusted):
+            if schedule.rejected(link, error):
+                raise WrongUsage(str(error), "untrusted_certificate") from error
+        elif not isinstance(error, _TurnedAwayError):
+            schedule.failed(link)
+        elif error.response.code == OTHER_CLUSTER:
+            if schedule.rejected(link, error):
+                raise NotExecuted(str(error), OTHER_CLUSTER) from None
+        elif error.response.is_temporary and error.response.status >= 400:
+            schedule.failed(link, min(error.response.retry_after_s, self._silence))
+        elif (error.response.status >= 400 and not error.response.is_rejection) or schedule.rejected(link, error):
+            raise WrongUsage(str(error), error.response.code) from None
 
     async def _receive(self, connection: Connection) -> Event:
         why = "the gateway closed the stream"
@@ -118,37 +140,49 @@ class AsyncEvents(AsyncIterator[Event]):
     async def _resume(self) -> Connection:
         try:
             return await self._connect(self._after)
-        except WrongUsage as error:
+        except _TurnedAwayError as error:
             # Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
             hashed = re.fullmatch(r"(\d+-\d+)-[0-9a-f]{64}", self._after or "")
-            if error.code != "bad_cursor" or not hashed:
+            if error.response.code != "bad_cursor" or not hashed:
                 raise
         log.warning("the gateway is too old to check the cursor's block hash: resuming by height alone")
         self._disconnect()
         return await self._connect(hashed[1])
 
     async def _connect(self, cursor: Optional[str]) -> Connection:
-        headers = {"Accept": "text/event-stream", "Event-Stream-Version": "2"}
+        headers = {**self._request.headers, "Accept": "text/event-stream", "Event-Stream-Version": "2"}
         if cursor:
             headers["Last-Event-ID"] = cursor
-        self._gateway = None
-        self._gateway, (head, connection) = await self._gateways.stream(
-            self._path, headers, self._silence, self._closed)
+        request = self._gateways.pinned(self._request._replace(headers=headers))
+        try:
+            head, connection = await self._link.stream(request, self._silence, self._closed)
+        except BaseException:
+            # Also if the caller cancels: with short timeouts, a gateway that hangs would otherwise get every call.
+            self._gateways.leave(self._link)
+            raise
         self._connection, self._parser = connection, _Parser()
+        cluster = cluster_id(head.headers.get(CLUSTER_HEADER.lower()))
+        if mismatch := self._gateways.check_cluster(self._link, head.status, cluster):
+            raise _TurnedAwayError(mismatch)
         if head.status == 200 and head.content_type == "text/event-stream":
             return connection
+        until = time.monotonic() + self._silence
         with self._closed.calling(connection.abort):
-            problem = await read_object(self._gateways.transport, connection, time.monotonic() + self._silence)
-        message = str(problem.get("detail", f"expected an event stream, got HTTP {head.status}"))
-        # Whatever may pass is a lost connection; the rest is for the caller.
-        if head.status in (408, 429) or head.status >= 500:
-            raise NoAnswer(message)
-        raise WrongUsage(message, str(problem.get("code", f"http_{head.status}")))
+            problem = await read_object(self._gateways.transport, connection, lambda: until)
+        raise _TurnedAwayError(Response.of(request, head, problem))
 
     def _disconnect(self) -> None:
         connection, self._connection = self._connection, None
         if connection is not None:
             connection.close()
+
+
+class _TurnedAwayError(Exception):
+    """The response is not an event stream."""
+
+    def __init__(self, response: Response) -> None:
+        super().__init__(response.body.get("detail", f"expected an event stream, got HTTP {response.status}"))
+        self.response = response
 
 
 class _Parser:
@@ -184,5 +218,5 @@ class _Parser:
 
 
 def _day(event: Mapping[str, Any]) -> str:
-    """The value date of a request that states none: the day of its block, in UTC."""
+    """The gateway leaves out a date that is the day of the block in UTC."""
     return time.strftime("%Y-%m-%d", time.gmtime(event.get("time_ms", 0) // 1000))

@@ -1,71 +1,83 @@
-"""Failover between the gateways of one cluster."""
-import logging
-import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, Optional, TypeVar
+"""The gateways of one client, and the one cluster that the client stays with."""
+from collections.abc import Sequence
+from typing import Optional
 
-from .link import Answer, Link, Untrusted
-from .transport import Connection, Head, Interrupt, Transport
-
-T = TypeVar("T")
-log = logging.getLogger("raftbank")
+from .link import Attempt, Link, NoAnswer, NotSent
+from .messages import CLUSTER_HEADER, OTHER_CLUSTER, Request, Response, cluster_id
+from .transport import Transport
 
 
 class Gateways:
-    """Uses one gateway until it fails, then the next. Retrying elsewhere is safe because the ledger keeps the ids."""
+    """Retrying at another gateway is safe only within one cluster, because each ledger keeps its own ids."""
 
-    def __init__(self, urls: Sequence[str], token: str, transport: Transport, insecure_plaintext: bool) -> None:
+    def __init__(self, urls: Sequence[str], token: str, transport: Transport, insecure_plaintext: bool,
+                 cluster: Optional[str]) -> None:
         if not urls:
             raise ValueError("the list of gateway URLs is empty")
         self.transport = transport
-        self._links = [Link(url, token, transport, insecure_plaintext) for url in urls]
-        self._current = 0
+        self.links = [Link(url, token, transport, insecure_plaintext) for url in urls]
+        # Where the next call starts.
+        self.current = self.links[0]
+        # Has the cluster header once the id is known. `setdefault` is atomic, so the first thread's id wins.
+        self._pin: dict[str, str] = {}
+        self._introduced: set[Link] = set()
+        if cluster is not None:
+            if not (id := cluster_id(str(cluster).strip())):
+                raise ValueError("`cluster` must be the 64 hexadecimal digits that `bankctl status` shows")
+            self._pin[CLUSTER_HEADER] = id
 
-    def __len__(self) -> int:
-        return len(self._links)
+    async def send(self, attempt: Attempt) -> Response:
+        """Raises `NotSent` or `NoAnswer`."""
+        link = attempt.link
+        is_write = attempt.request.body is not None
+        probe = None
+        if is_write and link not in self._introduced:
+            probe = await self._probe(attempt)
+            # A proxy may forward only some routes or methods, so its rejection does not stop the write.
+            is_unavailable = probe.is_temporary and probe.status not in (200, 501)
+            if is_unavailable or (probe.is_from_gateway and probe.status == 401):
+                return probe
+        response = await link.ask(self.pinned(attempt.request), attempt)
+        if mismatch := self.check_cluster(link, response.status, response.cluster):
+            if is_write and response.code != OTHER_CLUSTER:
+                raise NoAnswer(mismatch.body["detail"])
+            return mismatch
+        if is_write and response.is_from_gateway and response.status < 300:
+            self._introduced.add(link)
+        if probe and probe.is_rejection and response.is_rejection and probe.status == response.status:
+            attempt.is_sent = False  # nothing gets through this URL
+        return response
 
-    async def ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
-                  timeout: float, *, is_file: bool = False) -> Answer:
-        """One attempt, as `Link.ask`."""
-        until = time.monotonic() + timeout
-        used, answer = await self._first_trusted(
-            lambda link: link.ask(method, path, body, headers, until - time.monotonic(), is_file=is_file))
-        # A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row.
-        statuses = [answer.status, *(row.get("status", 200) for row in answer.body.get("results", []))]
-        if max(statuses) >= 500:
-            self.leave(used)
-        return answer
+    def pinned(self, request: Request) -> Request:
+        return request._replace(headers={**request.headers, **self._pin})
 
-    async def stream(self, path: str, headers: Mapping[str, str], timeout: float,
-                     interrupt: Interrupt) -> tuple[int, tuple[Head, Connection]]:
-        """As `Link.stream`, with the gateway to `leave` if the stream fails."""
-        return await self._first_trusted(lambda link: link.stream(path, headers, timeout, interrupt))
+    def check_cluster(self, link: Link, status: int, cluster: Optional[str]) -> Optional[Response]:
+        """Stays with the first cluster that accepts the token. For any other, returns the error of its gateway."""
+        if cluster is None or status in (401, 429):
+            return None
+        expected = self._pin.setdefault(CLUSTER_HEADER, cluster)
+        if cluster == expected:
+            self._introduced.add(link)
+            return None
+        self._introduced.discard(link)
+        detail = f"{link.url} serves cluster {cluster}, but this client uses cluster {expected}"
+        return Response(503, {"code": OTHER_CLUSTER, "detail": detail}, is_from_gateway=True, retry_after_s=1)
+
+    def leave(self, failed: Link) -> None:
+        # Threads that see the same failure must not skip the healthy gateway between them.
+        if self.current is failed:
+            self.current = self.links[(self.links.index(failed) + 1) % len(self.links)]
 
     def close(self) -> None:
         """As `Link.close`."""
-        for link in self._links:
+        for link in self.links:
             link.close()
 
-    def leave(self, failed: int) -> None:
-        # Threads that see the same failure must not skip the healthy gateway between them.
-        if self._current == failed:
-            self._current = (failed + 1) % len(self._links)
-
-    async def _first_trusted(self, send: Callable[[Link], Awaitable[T]]) -> tuple[int, T]:
-        """Passes over gateways with an expired or unknown certificate. Raises `Untrusted` only if all have one."""
-        first = self._current
-        *others, last = ((first + offset) % len(self._links) for offset in range(len(self._links)))
-        for used in others:
-            try:
-                return await self._use(used, send)
-            except Untrusted as error:
-                log.warning("trying the next gateway: %s", error)
-        return await self._use(last, send)
-
-    async def _use(self, used: int, send: Callable[[Link], Awaitable[T]]) -> tuple[int, T]:
+    async def _probe(self, attempt: Attempt) -> Response:
+        """Learns the gateway's cluster before the first write, whose reply may be lost."""
         try:
-            return used, await send(self._links[used])
-        except BaseException:
-            # Also if the caller cancels: with short timeouts, a gateway that hangs would otherwise get every call.
-            self.leave(used)
-            raise
+            response = await attempt.link.ask(self.pinned(Request("/v1/status", attempt.request.headers)), attempt)
+        except NoAnswer as error:
+            raise NotSent(str(error)) from error
+        cluster = response.cluster or cluster_id(response.body.get("cluster"))
+        return self.check_cluster(attempt.link, response.status, cluster) or response

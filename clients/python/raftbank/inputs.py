@@ -57,7 +57,7 @@ class Sweep:
 
 @dataclass(frozen=True)
 class NewHold:
-    """A step that creates a hold. It is posted or voided by its `id`, which no request may have."""
+    """A step that creates a hold. It is captured or voided by its `id`, which no request may have."""
 
     id: str
     from_: str
@@ -70,8 +70,32 @@ class NewHold:
 
 
 @dataclass(frozen=True)
+class Capture:
+    """A step that pays an amount of a hold. The remainder is released, unless `final` is false."""
+
+    hold: str
+    amount: Amount
+    memo: str = ""
+    asset: Optional[str] = None
+    final: bool = True
+
+
+@dataclass(frozen=True, init=False)
+class CaptureAll:
+    """A step that pays all that a hold still reserves."""
+
+    hold: str
+    memo: str
+    asset: Optional[str]
+
+    # Keywords only, so that an amount cannot end up as the memo.
+    def __init__(self, hold: str, *, memo: str = "", asset: Optional[str] = None) -> None:
+        vars(self).update(hold=hold, memo=memo, asset=asset)
+
+
+@dataclass(frozen=True)
 class Post:
-    """A step that posts (captures) a hold in full or in part. The remainder is released, unless `final` is false."""
+    """The older name of `Capture`. Here, a missing amount means all that the hold still reserves."""
 
     hold: str
     amount: Optional[Amount] = None
@@ -118,7 +142,7 @@ class Open:
     overdraft: Optional[Amount] = None
 
 
-Step = Union[Transfer, Draw, Sweep, NewHold, Adjust, Post, Void, Refund, Open]
+Step = Union[Transfer, Draw, Sweep, NewHold, Adjust, Capture, CaptureAll, Post, Void, Refund, Open]
 
 
 def present(body: Mapping[str, Any]) -> dict[str, Any]:
@@ -158,6 +182,10 @@ def leg_json(transfer: Transfer, method: str) -> dict[str, Any]:
 def step_json(step: Step) -> dict[str, Any]:
     if isinstance(step, Transfer):
         return {"op": "transfer", **leg_json(step, "transaction")}
+    if isinstance(step, Capture):
+        return step_json(Post(step.hold, captured_amount(step.amount), step.memo, step.asset, step.final))
+    if isinstance(step, CaptureAll):
+        return step_json(Post(step.hold, None, step.memo, step.asset))
     if isinstance(step, Void):
         return {"op": "void", "hold": step.hold}
     if isinstance(step, Open):
@@ -177,9 +205,16 @@ def step_json(step: Step) -> dict[str, Any]:
     elif isinstance(step, Refund):
         body = {"op": "reverse", "request": step.payment, "step": step.step, "force": flag_json(step.force, False)}
     else:
-        raise TypeError(f"{reprlib.repr(step)} is not a step: pass a Transfer, Draw, Sweep, NewHold, Adjust, Post, "
-                        "Void, Refund or Open")
+        raise TypeError(f"{reprlib.repr(step)} is not a step: pass a Transfer, Draw, Sweep, NewHold, Adjust, Capture, "
+                        "CaptureAll, Void, Refund or Open")
     return present({**body, "amount": amount_text(step.amount), "memo": step.memo, "asset": step.asset})
+
+
+def captured_amount(amount: Optional[Amount]) -> Amount:
+    if amount is None:  # the gateway would capture everything
+        raise TypeError("a capture needs an amount, so nothing was sent. To capture all that is held, use capture_all "
+                        "or the step CaptureAll")
+    return amount
 
 
 def _draw_json(step: Union[Draw, Sweep]) -> dict[str, Any]:

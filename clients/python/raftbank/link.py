@@ -1,15 +1,15 @@
-"""Requests to one gateway, over pooled connections. It does not interpret requests or responses."""
+"""Requests to one gateway, over pooled connections."""
 import json
 import ssl
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
 from http.client import HTTPException
 from typing import Any, Optional
 from urllib.parse import urlsplit
 
 from .addresses import Addresses
+from .messages import Request, Response
 from .transport import CHUNK_BYTES, Connection, Endpoint, Head, Interrupt, Transport
 
 ANSWER_BYTES_MAX = 64 << 20
@@ -36,13 +36,23 @@ class NoAnswer(Exception):
     """The request may have reached the gateway, but no whole answer came back."""
 
 
-@dataclass(frozen=True)
-class Answer:
-    """What came back: a status, and a JSON object."""
+class Attempt:
+    """One request to one gateway, which another thread or task may abandon by setting `interrupt`."""
 
-    status: int
-    headers: Mapping[str, str]
-    body: dict[str, Any]  # of a file: {"text": …}
+    def __init__(self, link: "Link", request: Request, until: float, silence_s: float) -> None:
+        self.link = link
+        self.request = request
+        self.until = until
+        self.active_at = time.monotonic()
+        # A write may have left. Once `interrupt` is set, a write that has not left never will.
+        self.is_sent = False
+        self.interrupt = Interrupt()
+        self._silence_s = silence_s
+
+    def extend(self) -> float:
+        """Notes that a download is making progress, and returns its new deadline."""
+        self.active_at = time.monotonic()
+        return self.active_at + self._silence_s
 
 
 class Link:
@@ -66,6 +76,7 @@ class Link:
             raise ValueError("the token is empty, or is not one printed by `raftbank-httpd token add`")
         # Without a port, http.client would look for one behind the last colon of an IPv6 address.
         port = parts.port if parts.port is not None else 443 if parts.scheme == "https" else 80
+        self.url = url
         self._endpoint = Endpoint(parts.hostname, port, parts.scheme == "https")
         self._path, self._transport = parts.path.rstrip("/"), transport
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json",
@@ -76,25 +87,21 @@ class Link:
     def __del__(self) -> None:
         self._close_idle()  # an event loop would keep them open for good
 
-    async def ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
-                  timeout: float, *, is_file: bool = False) -> Answer:
-        """Sends a request and reads its answer, both within `timeout` seconds."""
-        until = time.monotonic() + timeout
-        if is_file:
-            framed = f"{path}{'&' if '?' in path else '?'}framed=true"
-            answer = await self._ask(method, framed, body, headers, until, True)
+    async def ask(self, request: Request, attempt: Attempt) -> Response:
+        """Sends a request and reads its answer, within the attempt's time."""
+        if request.is_file:
+            answer = await self._ask(request._replace(path=f"{request.path}&framed=true"), attempt)
             # Gateways up to 0.4.0 reject the parameter. Any other mistake is reported again.
             if answer.status != 400:
                 return answer
-        return await self._ask(method, path, body, headers, until, is_file)
+        return await self._ask(request, attempt)
 
-    async def stream(self, path: str, headers: Mapping[str, str], timeout: float,
-                     interrupt: Interrupt) -> tuple[Head, Connection]:
+    async def stream(self, request: Request, timeout: float, interrupt: Interrupt) -> tuple[Head, Connection]:
         """Begins an answer that has no end, on a connection that the caller must close."""
         connection = await self._connect(time.monotonic() + timeout, interrupt)
         try:
             with interrupt.calling(connection.abort):
-                return await self._send(connection, "GET", path, None, headers, time.monotonic() + timeout), connection
+                return await self._send(connection, request, None, time.monotonic() + timeout), connection
         except BaseException:
             self._give_up(connection)
             raise
@@ -115,39 +122,44 @@ class Link:
         self._close_idle()
         self._addresses.demote(connection.address)
 
-    async def _ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
-                   until: float, is_file: bool) -> Answer:
+    async def _ask(self, request: Request, attempt: Attempt) -> Response:
+        body = request.body
+        until = attempt.until
         # Half of a surrogate pair becomes an escape, which the gateway rejects like any other bad text.
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
         times_closed = self._times_closed
-        connection = self._kept() or await self._connect(until)
+        connection = self._kept() or await self._connect(until, attempt.interrupt)
         if time.monotonic() >= until:
             connection.close()
             raise NotSent(f"timed out before the request was sent to {self._endpoint.host}")
         try:
-            head = await self._send(connection, method, path, data, headers, until)
-            is_text = is_file and head.status == 200 and head.content_type in FILE_TYPES
-            read = _read_file if is_text else read_object
-            answer = Answer(head.status, head.headers, await read(self._transport, connection, until))
-            if (method, head.status, head.content_type) == ("GET", 200, "application/json") and not answer.body:
+            with attempt.interrupt.calling(connection.abort):
+                attempt.is_sent = body is not None
+                head = await self._send(connection, request, data, until)
+                is_text = request.is_file and head.status == 200 and head.content_type in FILE_TYPES
+                read = _read_file if is_text else read_object
+                deadline = attempt.extend if request.is_download and head.status == 200 else lambda: until
+                content = await read(self._transport, connection, deadline)
+            if (body, head.status, head.content_type) == (None, 200, "application/json") and not content:
                 raise HTTPException("the response was cut off")
         except BaseException as error:
             # Also when the caller is interrupted or cancelled: the next request must not read this one's answer.
             self._give_up(connection)
             if isinstance(error, (OSError, HTTPException)):
-                raise NoAnswer(f"connection lost: {str(error) or type(error).__name__}") from error
+                why = str(error) or type(error).__name__
+                raise NoAnswer(f"no complete response from {self.url}: {why}") from error
             raise
-        if 300 <= answer.status < 400:
-            answer.body["detail"] = f"redirected to {head.headers.get('location')}: check the gateway URL"
-        if times_closed == self._times_closed:
+        if times_closed == self._times_closed and not attempt.interrupt.is_set:
             self._idle.append((connection, time.time()))
         else:
             connection.close()
-        return answer
+        return Response.of(request, head, content)
 
-    async def _send(self, connection: Connection, method: str, path: str, data: Optional[bytes],
-                    headers: Mapping[str, str], until: float) -> Head:
-        return await connection.send(method, self._path + path, {**self._headers, **headers}, data, until)
+    async def _send(self, connection: Connection, request: Request, data: Optional[bytes], until: float) -> Head:
+        headers = {**self._headers, **request.headers}
+        if request.id is not None:
+            headers["Idempotency-Key"] = request.id
+        return await connection.send("GET" if data is None else "POST", self._path + request.path, headers, data, until)
 
     def _kept(self) -> Optional[Connection]:
         """An idle connection that is recent, and that the gateway has not closed."""
@@ -160,7 +172,7 @@ class Link:
                 return connection
             connection.close()
 
-    async def _connect(self, until: float, interrupt: Optional[Interrupt] = None) -> Connection:
+    async def _connect(self, until: float, interrupt: Interrupt) -> Connection:
         host = self._endpoint.host
         try:
             return await self._addresses.connect(until, interrupt)
@@ -181,7 +193,7 @@ def _advice(verify_code: int) -> str:
     return ""
 
 
-async def read_object(transport: Transport, connection: Connection, until: float) -> dict[str, Any]:
+async def read_object(transport: Transport, connection: Connection, until: Callable[[], float]) -> dict[str, Any]:
     """Reads a JSON object; an empty one if somebody else has answered, such as a proxy."""
     data = await _read(connection, until, ANSWER_BYTES_MAX)
     if len(data) <= CHUNK_BYTES:
@@ -198,7 +210,7 @@ def _object(data: bytearray, hook: Optional[Callable[[Any], Any]] = None) -> dic
     return value if isinstance(value, dict) else {}
 
 
-async def _read_file(transport: Transport, connection: Connection, until: float) -> dict[str, Any]:
+async def _read_file(transport: Transport, connection: Connection, until: Callable[[], float]) -> dict[str, Any]:
     data = await _read(connection, until, FILE_BYTES_MAX)
     # Unlike JSON, a journal that is cut off still looks valid. A proxy can end such a response regularly, even within
     # its first line.
@@ -211,9 +223,9 @@ async def _read_file(transport: Transport, connection: Connection, until: float)
     return {"text": await transport.compute(lambda: data.decode(errors="replace"))}
 
 
-async def _read(connection: Connection, until: float, bytes_max: int) -> bytearray:
+async def _read(connection: Connection, until: Callable[[], float], bytes_max: int) -> bytearray:
     data = bytearray()
-    while chunk := await connection.read(until):
+    while chunk := await connection.read(until()):
         data += chunk
         if len(data) > bytes_max:
             raise HTTPException("the response is too long")

@@ -252,7 +252,7 @@ class Reports(Client):
         if after == "":  # what a file has that was cut off: all events once more would be a bad surprise
             raise ValueError("`after` is empty: pass a cursor, or None to start at block `from_`")
         path = target("events", {"from": from_, "account": account, "follow": None if follow else "false"})
-        events = AsyncEvents(self._gateways, path, after, silence, None if follow else self._timeout)
+        events = AsyncEvents(self._gateways, path, after, silence, None if follow else self._timeout, self._headers)
         if follow:  # the end of the other kind must mean that it has caught up
             self._streams.add(weakref.ref(events, self._streams.discard))
         return events

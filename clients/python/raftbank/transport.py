@@ -6,7 +6,7 @@ blocks instead, so they run to their end without an event loop.
 import selectors
 import socket
 import ssl
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager
 from typing import Any, NamedTuple, Optional, Protocol, TypeVar
 
@@ -85,16 +85,28 @@ class Connection(Protocol):
         """Releases the socket."""
 
 
+class Tasks(Protocol[T]):
+    """The concurrent attempts of one call."""
+
+    def start(self, work: Callable[[], Awaitable[T]]) -> None:
+        """Runs `work` in the background."""
+
+    async def next(self, timeout: Optional[float]) -> Optional[T]:
+        """The next result, or None after the timeout or an interrupted task. Raises any other error of a task."""
+
+    async def close(self) -> None:
+        """Lets the remaining tasks release their connections. The caller has interrupted them."""
+
+
 class Transport(Protocol):
     """All the ways in which a client waits."""
 
     def __init__(self, tls: Optional[ssl.SSLContext]) -> None: ...
 
-    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Optional[Interrupt]) -> AddressInfo:
+    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Interrupt) -> AddressInfo:
         """Looks up the endpoint's name. Raises `OSError` or `Interrupted`."""
 
-    async def connect(self, endpoint: Endpoint, address: str, timeout: float,
-                      interrupt: Optional[Interrupt]) -> Connection:
+    async def connect(self, endpoint: Endpoint, address: str, timeout: float, interrupt: Interrupt) -> Connection:
         """Connects to one of its IP addresses. Raises `OSError` or `Interrupted`."""
 
     async def sleep(self, seconds: float, interrupt: Optional[Interrupt] = None) -> None:
@@ -102,6 +114,9 @@ class Transport(Protocol):
 
     async def compute(self, work: Callable[[], T]) -> T:
         """Runs work that would hold up an event loop."""
+
+    def tasks(self) -> Tasks[Any]:
+        """An empty group of tasks."""
 
     def turn(self, timeout: float) -> AbstractAsyncContextManager[bool]:
         """Limits concurrent calls. False if this one was not admitted in time."""

@@ -4,6 +4,8 @@ import ssl
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+CLUSTER = "c" * 64
+
 
 def lose(handler):
     """The request arrives, and the connection breaks."""
@@ -25,7 +27,8 @@ def answer(status, body=None, **headers):
 
 def problem(status, code, **headers):
     """A step that answers as the gateway does when it says no."""
-    return answer(status, {"code": code, "status": status, "detail": f"because of {code}"}, **headers)
+    return answer(status, {"code": code, "status": status, "detail": f"because of {code}"},
+                  Raftbank_Cluster=CLUSTER, **headers)
 
 
 def done(id, duplicate=False):
@@ -39,10 +42,11 @@ class _Listener(ThreadingHTTPServer):
 
 
 class Server:
-    """Answers each request with the next step, and the last step for ever. `seen` has all requests."""
+    """Answers each request with the next step, and the last step for ever. `seen` has all but status requests."""
 
     def __init__(self, *steps):
         self.steps, self.seen, self.connections = list(steps), [], 0
+        self.has_status = True
         server = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -55,6 +59,9 @@ class Server:
 
             def serve(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                if server.has_status and self.path.endswith("/v1/status"):
+                    answer(200, {"cluster": CLUSTER})(self)
+                    return
                 server.seen.append((self.command, self.path, dict(self.headers), body))
                 (server.steps.pop(0) if len(server.steps) > 1 else server.steps[0])(self)
 

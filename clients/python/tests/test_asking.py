@@ -115,6 +115,7 @@ class Asking(unittest.TestCase):
 class Connections(unittest.TestCase):
     def test_a_redirect_is_not_followed_and_the_token_stays_here(self):
         with Server(done("order-1")) as other, Server(answer(307, Location=other.url)) as server:
+            server.has_status = False
             with self.assertRaises(WrongUsage) as caught:
                 pay(server)
             self.assertIn(other.url, str(caught.exception))

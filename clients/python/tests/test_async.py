@@ -49,8 +49,8 @@ class Silence:
 class Interface(unittest.TestCase):
     def test_both_clients_have_the_same_methods_and_arguments(self) -> None:
         def methods(kind: type) -> dict[str, object]:
-            return {name: inspect.signature(method).parameters for name, method in inspect.getmembers(kind)
-                    if name == "__init__" or not name.startswith("_")}
+            return {name: list(inspect.signature(method).parameters.values())[1:]
+                    for name, method in inspect.getmembers(kind) if name == "__init__" or not name.startswith("_")}
         self.assertEqual(methods(AsyncBank), methods(Bank))
         self.assertNotIsInstance(mock.create_autospec(Bank).transfer, mock.AsyncMock)
 

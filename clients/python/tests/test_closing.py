@@ -26,7 +26,7 @@ class Closing(unittest.TestCase):
             with Server(silence) as server:
                 yield server.url, lambda begun=silence.begun: begun.wait(TIMEOUT_S)
                 self.assertTrue(silence.ended.wait(TIMEOUT_S))
-        with Server(problem(503, "no_leader")) as server, mock.patch("raftbank.events.PAUSE_S", FOREVER_S), \
+        with Server(problem(503, "no_leader")) as server, mock.patch("raftbank.schedule.PAUSE_S", FOREVER_S), \
                 self.assertLogs("raftbank") as logs:
             yield server.url, lambda: wait_for("the pause", lambda: logs.records)
         with socket.create_server(("127.0.0.1", 0)) as listener, ExitStack() as stack:

@@ -50,7 +50,7 @@ class Sending(unittest.TestCase):
             with listener.accept()[0] as client:
                 client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 client.recv(4096)
-                body = json.dumps({"code": "bad_body", "detail": "too long"}).encode()
+                body = json.dumps({"status": 413, "code": "bad_body", "detail": "too long"}).encode()
                 head = f"HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n"
                 client.sendall(head.encode() + body)
 
@@ -63,7 +63,8 @@ class Sending(unittest.TestCase):
             context.load_cert_chain(certificate, key)
             trusted = ssl.create_default_context(cafile=certificate)
         with context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as listener:
-            threading.Thread(target=refuse, args=(listener,), daemon=True).start()
+            for _request in ("status", "transfer"):
+                threading.Thread(target=refuse, args=(listener,), daemon=True).start()
             bank = Bank(f"https://127.0.0.1:{listener.getsockname()[1]}", "secret", tls=trusted, timeout=10)
             with self.assertRaises(WrongUsage) as caught:
                 bank.transfer("alice", "shop", 1, "x" * 20_000_000)

@@ -10,7 +10,7 @@ import threading
 import unittest
 import unittest.mock
 
-from raftbank import Bank, NotExecuted, Transfer, WrongUsage
+from raftbank import Bank, Capture, CaptureAll, NotExecuted, Transfer, WrongUsage
 from server import Server, answer, done, lose, problem
 from test_events import event, stream
 
@@ -83,6 +83,26 @@ class Safety(unittest.TestCase):
                 self.assertRaises(WrongUsage, bank.void, "hold", dry_run=dry_run)
                 self.assertRaises(WrongUsage, bank.transfers, [Transfer("a", "b", 1, id="x")], dry_run=dry_run)
             self.assertEqual([b'"metadata"' in body for *_, body in server.seen], [True, True, False, False])
+
+    def test_only_capture_all_captures_everything(self):
+        with Server(done("a")) as server, Bank(server.url, "secret") as bank:
+            for mistake in [lambda: bank.capture("h"), lambda: bank.capture("h", None), lambda: CaptureAll("h", "5"),
+                            lambda: bank.transaction([Capture("h", None)]), lambda: bank.capture_all("h", "5")]:
+                self.assertRaises(TypeError, mistake)
+            self.assertEqual(server.seen, [])
+
+    def test_a_silent_gateway_gets_spare_attempts_while_the_first_one_waits(self):
+        released = threading.Event()
+        self.addCleanup(released.set)
+
+        def late(handler):
+            released.wait(60)
+            done("a")(handler)
+
+        with Server(late, lose, lambda _: released.set()) as server, Bank(server.url, "secret", timeout=60) as bank, \
+                unittest.mock.patch("raftbank.schedule.SILENT_S", 0.1), \
+                unittest.mock.patch("raftbank.retry.HEAD_START_MAX_S", 0.1):
+            self.assertEqual(bank.deposit("alice", 1, id="a").height, 7)
 
     def test_a_lost_dry_run_is_not_unknown(self):
         with Server(lose) as server, Bank(server.url, "secret", timeout=0.3) as bank:

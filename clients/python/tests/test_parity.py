@@ -32,8 +32,8 @@ ABILITIES = [
     ("freeze", "POST /accounts/{account}/freeze", "freeze", f"{WRITE}, {ACCOUNT}"),
     ("unfreeze", "POST /accounts/{account}/unfreeze", "unfreeze", f"{WRITE}, {ACCOUNT}"),
     ("annotate", "POST /accounts/{account}/metadata", "annotate", f"{WRITE}, {ACCOUNT}"),
-    ("deposit", "POST /credits", "credit", f"{MONEY}, {ACCOUNT}, - amount amount"),
-    ("withdraw", "POST /debits", "debit", f"{MONEY}, {ACCOUNT}, - amount amount"),
+    ("deposit", "POST /credits", "deposit", f"{MONEY}, {ACCOUNT}, - amount amount"),
+    ("withdraw", "POST /debits", "withdraw", f"{MONEY}, {ACCOUNT}, - amount amount"),
     ("transfer", "POST /transfers", "transfer", f"{MONEY}, {PARTIES}, {FORCE}"),
     ("transfer", "POST /transfers/batch", "transfers",
      "batch transfers transfers, dry-run dry_run dry_run, from - -"),
@@ -48,7 +48,8 @@ ABILITIES = [
     *[(command, "POST /holds", "hold",
        f"{WRITE}, {PARTIES}, memo memo memo, asset asset asset, {expiry} expires_in_s seconds, "
        "four-eyes four_eyes four_eyes") for command, expiry in [("hold", "expires-in"), ("transfer", "pending")]],
-    ("capture", "POST /holds/{id}/post", "post", f"{MONEY}, - id hold, amount amount amount, partial final final"),
+    ("capture", "POST /holds/{id}/post", "capture", f"{MONEY}, - id hold, amount amount amount, partial final final"),
+    ("capture", "POST /holds/{id}/post", "capture_all", f"{MONEY}, - id hold"),
     ("adjust", "POST /holds/{id}/adjust", "adjust",
      f"{WRITE}, - id hold, amount amount amount, asset asset asset, expires-in expires_in_s seconds"),
     ("void", "POST /holds/{id}/void", "void", f"{WRITE}, - id hold"),
@@ -93,7 +94,8 @@ OTHER_COMMANDS = set("""
     time-zone cluster verify-receipt verify-consistency witness partition link dev demo bench version help
 """.split()) | {"asset add"}
 OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
-OTHER_METHODS = {"close", "reverse", "keys"}  # the connections; an alias of refund; see OTHER_ROUTES
+# About the connection; older names; see OTHER_ROUTES.
+OTHER_METHODS = {"close", "with_headers", "credit", "debit", "post", "reverse", "keys"}
 # Options of the medium: local files and the local node; cursors and the event stream's protocol.
 OTHER_OPTIONS = (
     set("""socket relay-socket output excel by timeout help local checkpoint request-out id-prefix columns delimiter

@@ -73,28 +73,28 @@ export class Bank extends Reports {
   }
 
   /** Deposits money into an account from outside the ledger. */
-  credit(...args: Write<WithAmount<Schemas["Cash"]>>): Promise<Committed> {
+  deposit(...args: Write<WithAmount<Schemas["Cash"]>>): Promise<Committed> {
     return this.#write("credits", args, BODIES.Cash);
   }
 
   /** Withdraws money from an account to outside the ledger. */
-  debit(...args: Write<WithAmount<Schemas["Cash"]>>): Promise<Committed> {
+  withdraw(...args: Write<WithAmount<Schemas["Cash"]>>): Promise<Committed> {
     return this.#write("debits", args, BODIES.Cash);
   }
 
-  /** Reserves money until the hold is posted, voided or expires. The `id` becomes the hold's. */
+  /** Reserves money until the hold is captured, voided or expires. The `id` becomes the hold's. */
   hold(...args: Write<WithAmount<Schemas["NewHold"]>>): Promise<Committed> {
     return this.#write("holds", args, BODIES.NewHold);
   }
 
-  /** Posts (captures) an amount of a hold, and releases the remainder unless `final` is false. */
-  post(...args: Write<Steps["post"] & Dated>): Promise<Committed> {
-    return this.#write("holds/{hold}/post", args, { ...STEP_FIELDS.post, ...DATED });
+  /** Pays an amount of a hold, and releases the remainder unless `final` is false. */
+  capture(...args: Write<Steps["capture"] & Dated>): Promise<Committed> {
+    return this.#write("holds/{hold}/post", args, { ...STEP_FIELDS.capture, ...DATED });
   }
 
-  /** Posts (captures) all that a hold still reserves. */
-  postAll(...args: Write<Steps["postAll"] & Dated>): Promise<Committed> {
-    return this.#write("holds/{hold}/post", args, { ...STEP_FIELDS.postAll, ...DATED });
+  /** Pays all that a hold still reserves. */
+  captureAll(...args: Write<Steps["captureAll"] & Dated>): Promise<Committed> {
+    return this.#write("holds/{hold}/post", args, { ...STEP_FIELDS.captureAll, ...DATED });
   }
 
   /** Sets the amount that an open hold still reserves, the seconds from now until it expires, or both. */
@@ -152,6 +152,28 @@ export class Bank extends Reports {
     return this.#write("attestations", args, BODIES.NewAttestation);
   }
 
+  // These bypass overrides, because a released subclass may have a `deposit` of its own that calls `credit`.
+
+  /** The older name of `deposit`. */
+  credit(...args: Write<WithAmount<Schemas["Cash"]>>): Promise<Committed> {
+    return Bank.prototype.deposit.apply(this, args);
+  }
+
+  /** The older name of `withdraw`. */
+  debit(...args: Write<WithAmount<Schemas["Cash"]>>): Promise<Committed> {
+    return Bank.prototype.withdraw.apply(this, args);
+  }
+
+  /** The older name of `capture`. */
+  post(...args: Write<Steps["post"] & Dated>): Promise<Committed> {
+    return Bank.prototype.capture.apply(this, args);
+  }
+
+  /** The older name of `captureAll`. */
+  postAll(...args: Write<Steps["postAll"] & Dated>): Promise<Committed> {
+    return Bank.prototype.captureAll.apply(this, args);
+  }
+
   /** Ends every `events()` and closes the idle connections. Calls in flight finish, and a later one reconnects. */
   close(): void {
     this.client.close();
@@ -167,9 +189,9 @@ export class Bank extends Reports {
 
   async #oneStep(op: "draw" | "sweep", args: unknown[]): Promise<Committed> {
     const input = inputOf(args, { ...STEP_FIELDS[op], ...DATED });
-    const { id, dry_run, signal, timeout_ms, date, metadata, ...step } = input;
+    const { id, dry_run, signal, timeout_ms, headers, date, metadata, ...step } = input;
     const steps = [apiStep({ op, ...step })];
-    return this.client.write("transactions", { id, dry_run, signal, timeout_ms, date, metadata, steps });
+    return this.client.write("transactions", { id, dry_run, signal, timeout_ms, headers, date, metadata, steps });
   }
 }
 

@@ -1,10 +1,11 @@
 // Batches of transfers. They travel in parts, and a bad row does not keep the others from being paid.
+import { Call } from "./call.js";
 import { BankError, NotExecuted, Refused, Unknown } from "./errors.js";
 import type { Gateways } from "./gateways.js";
 import type { Values } from "./inputs.js";
 import { BODY_BYTES_MAX, byteLength, committed, encoded, post } from "./requests.js";
-import { type Response, rowsOf } from "./response.js";
-import { Call, type Limits, settle } from "./retry.js";
+import type { Response } from "./response.js";
+import { isOpen, Retries, type Settings } from "./retry.js";
 import type { Committed } from "./types.js";
 import { sleep } from "./waiting.js";
 
@@ -41,21 +42,23 @@ export class Batch {
   }
 
   /** Each part has the whole timeout, so that a rate limit can slow a long batch down. */
-  async send(gateways: Gateways, limits: Limits): Promise<(Committed | Refused)[]> {
+  async send(gateways: Gateways, settings: Settings): Promise<(Committed | Refused)[]> {
     const calls = [...this.#calls.keys()];
     // One part of a dry run would not see what the parts before it did.
     const parts = this.#isDryRun && calls.length > 0 ? [calls] : this.#parts(calls, BATCH_MAX);
     let bystander: Call | undefined;
     for (let part = parts.shift(); part; part = parts.shift()) {
       try {
-        bystander = await this.#sendPart(gateways, limits, part);
+        bystander = await this.#sendPart(gateways, settings, part);
       } catch (error) {
         if (!(error instanceof Split)) throw error;
         parts.unshift(...this.#parts(part.filter(isOpen), error.rowsMax));
         continue;
       }
       if (bystander || part.some(isOpen)) break;
-      if (parts.length > 0 && this.#rowsPerSecond) await sleep(1000 * part.length / this.#rowsPerSecond, limits.signal);
+      if (parts.length > 0 && this.#rowsPerSecond) {
+        await sleep(1000 * part.length / this.#rowsPerSecond, settings.signal);
+      }
     }
     for (const call of parts.flat()) call.skipped();
     const results = calls.map(({ error, body }) => error ?? committed(body));
@@ -64,16 +67,12 @@ export class Batch {
   }
 
   /** Returns one of the rows if the part was rejected as a whole, for no row's fault. */
-  async #sendPart(gateways: Gateways, limits: Limits, part: Call[]): Promise<Call | undefined> {
-    let sent: readonly Call[] = [];
-    let isOfRows = false;
+  async #sendPart(gateways: Gateways, settings: Settings, part: Call[]): Promise<Call | undefined> {
     const build = (open: readonly Call[]) => {
-      sent = open;
-      isOfRows = false;
       const rows = open.map((call) => this.#calls.get(call));
       return post("transfers/batch", `{"transfers":[${rows.join(",")}]}`, this.#isDryRun);
     };
-    const inspect = (response: Response) => {
+    const inspect = (sent: readonly Call[], response: Response) => {
       // The gateway does not say which row it cannot parse, so halving finds it.
       const blamesContent = response.status === 413 || response.body.code === "bad_json";
       if (blamesContent && sent.length > 1 && !this.#isDryRun) {
@@ -82,10 +81,10 @@ export class Batch {
         this.#rowsPerSecond = Math.max(Math.floor(limit * RATE_SHARE), 1);
         throw new Split(this.#rowsPerSecond);
       }
-      isOfRows = rowsOf(response).length > 0 || (blamesContent && sent.length === 1);
+      sent[0]!.hasOwnResult ||= blamesContent && sent.length === 1;
     };
-    await settle(gateways, part, limits, build, inspect);
-    return sent[0]?.isSettled && !isOfRows ? sent[0] : undefined;
+    await new Retries(gateways, settings, { build, inspect }).settle(part);
+    return part.find((call) => call.isSettled && call.error && !call.hasOwnResult);
   }
 
   #parts(calls: readonly Call[], rowsMax: number): Call[][] {
@@ -119,10 +118,6 @@ export class Batch {
     // Not enumerable, so that a logger does not write out the whole batch.
     return wasSent ? Object.defineProperty(error, "results", { value: results }) : error;
   }
-}
-
-function isOpen(call: Call): boolean {
-  return !call.isSettled;
 }
 
 function hasFailed({ error }: Call): boolean {

@@ -1,12 +1,13 @@
 // What reads and writes share: the gateways, the timeout, and the way from checked values to a result.
 import type { Batch } from "./batch.js";
+import { Call } from "./call.js";
 import { type Refused, Unknown } from "./errors.js";
 import { Subscriptions } from "./events.js";
 import { Gateways } from "./gateways.js";
 import { target, type Values, values } from "./inputs.js";
 import type { Request } from "./link.js";
 import { committed, encoded, post } from "./requests.js";
-import { Call, type Limits, settle } from "./retry.js";
+import { Retries, type Settings } from "./retry.js";
 import { runtime } from "./runtime.js";
 import type { BankOptions, CallOptions, Committed, EventOptions, LedgerEvent, WriteOptions } from "./types.js";
 
@@ -18,7 +19,7 @@ export class Client {
   #subscriptions = new Subscriptions();
 
   constructor(input: BankOptions) {
-    const fields = { url: true, token: true, timeout_ms: false, tls: false, insecure_plaintext: false };
+    const fields = { url: true, token: true, cluster: false, timeout_ms: false, tls: false, insecure_plaintext: false };
     const options = values(input, fields) as unknown as BankOptions;
     this.#gateways = new Gateways(options);
     this.#timeoutMs = options.timeout_ms ?? TIMEOUT_MS;
@@ -31,8 +32,8 @@ export class Client {
   }
 
   read(path: string, options: Values & CallOptions, expects: "json" | "file" = "json"): Promise<Values> {
-    const { signal, timeout_ms, ...query } = options;
-    return this.#send(new Call(), { path: target(path, query), expects }, { signal, timeout_ms });
+    const { signal, timeout_ms, headers, ...query } = options;
+    return this.#send(new Call(), { path: target(path, query), expects }, { signal, timeout_ms, headers });
   }
 
   events(options: EventOptions): AsyncGenerator<LedgerEvent, void> {
@@ -40,9 +41,9 @@ export class Client {
   }
 
   async write(path: string, input: Values & WriteOptions): Promise<Committed> {
-    const { id = runtime.randomId(), dry_run = false, signal, timeout_ms, ...body } = input;
-    const request = { ...post(path, encoded(body, id, dry_run), dry_run), headers: { "Idempotency-Key": id } };
-    const result = await this.#send(new Call(id, dry_run), request, { signal, timeout_ms });
+    const { id = runtime.randomId(), dry_run = false, signal, timeout_ms, headers, ...body } = input;
+    const request = { ...post(path, encoded(body, id, dry_run), dry_run), id };
+    const result = await this.#send(new Call(id, dry_run), request, { signal, timeout_ms, headers });
     // A 0.4.0 gateway omits the amounts that it fails to read, which would pass for a sweep of nothing.
     if (!result.effects && (body.steps as Values[] | undefined)?.some((step) => step.op === "draw")) {
       throw new Unknown("the response lacks the amounts that moved; retry with the same id", "outcome_unknown", { id });
@@ -51,16 +52,16 @@ export class Client {
   }
 
   batch(batch: Batch, options: CallOptions): Promise<(Committed | Refused)[]> {
-    return batch.send(this.#gateways, this.#limits(options));
+    return batch.send(this.#gateways, this.#settings(options));
   }
 
   async #send(call: Call, request: Request, options: CallOptions): Promise<Values> {
-    await settle(this.#gateways, [call], this.#limits(options), () => request);
+    await new Retries(this.#gateways, this.#settings(options), { build: () => request }).settle([call]);
     if (call.error) throw call.error;
     return call.body;
   }
 
-  #limits({ signal, timeout_ms }: CallOptions): Limits {
-    return { signal, timeoutMs: timeout_ms ?? this.#timeoutMs };
+  #settings({ signal, timeout_ms, headers }: CallOptions): Settings {
+    return { signal, headers, timeoutMs: timeout_ms ?? this.#timeoutMs };
   }
 }

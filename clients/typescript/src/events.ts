@@ -3,12 +3,15 @@ import { type ErrorCode, NotExecuted, WrongUsage } from "./errors.js";
 import type { Gateways } from "./gateways.js";
 import { target } from "./inputs.js";
 import type { Link, Request } from "./link.js";
-import { mediaType, readResponse } from "./response.js";
+import {
+  CLUSTER_HEADER, clusterId, isRejection, isTemporary, mediaType, OTHER_CLUSTER, readResponse, type Response,
+} from "./response.js";
 import { runtime } from "./runtime.js";
+import { Schedule } from "./schedule.js";
 import { serverSentEvents } from "./sse.js";
-import { type Incoming, NoResponse, reason, Untrusted } from "./transport.js";
+import { type Incoming, reason, Untrusted } from "./transport.js";
 import type { EventOptions, LedgerEvent } from "./types.js";
-import { backoff, onAbort, sleep } from "./waiting.js";
+import { onAbort, sleep } from "./waiting.js";
 
 const SILENCE_MS = 30_000;
 
@@ -59,76 +62,96 @@ function stoppable(events: Events, stop: AbortController): Events {
 }
 
 async function* resumed(gateways: Gateways, options: Options, signal: AbortSignal): Events {
-  const { from = 0, account, follow = true, silence_ms = SILENCE_MS, timeout_ms } = options;
+  const { from = 0, account, follow = true, silence_ms = SILENCE_MS, timeout_ms, headers } = options;
   const path = target("events", { from, account, follow: follow ? undefined : false });
-  const connectMs = follow ? silence_ms : Math.min(silence_ms, timeout_ms / gateways.count);
+  const connectMs = follow ? silence_ms : Math.min(silence_ms, timeout_ms);
   let cursor = options.after;
-  let failures = 0;
-  let failingSince: number | undefined;
+  let outage: { schedule: Schedule; since: number } | undefined;
+  let link = gateways.current;
   while (!signal.aborted) {
-    let used: Link | undefined;
-    let why = "the gateway closed the stream";
-    let retryAfterMs = 0;
+    let failure: unknown = new Error("the gateway closed the stream");
     try {
-      const response = await gateways.firstTrusted((link) => {
-        used = link;
-        return connect(link, { path, signal, expects: "stream" }, cursor, connectMs);
-      });
+      const response = await connect(gateways, link, { path, headers, signal, expects: "stream" }, cursor, connectMs);
       for await (const { name, id, data } of serverSentEvents(response, silence_ms, signal)) {
         if (signal.aborted) break;
         if (name === "caught_up") return;
         const body = JSON.parse(data);
-        if (name === "unavailable") why = String(body.detail);
+        if (name === "unavailable") failure = new Error(String(body.detail));
         if (name === "message") {
-          [failures, failingSince] = [0, undefined];
+          outage = undefined;
           yield { ...body, date: body.date ?? new Date(body.time_ms ?? 0).toISOString().slice(0, 10), cursor: id };
         }
         cursor = id || cursor;
       }
     } catch (error) {
-      if (error instanceof WrongUsage) throw error;
-      if (error instanceof Untrusted) throw new WrongUsage(error.message, "untrusted_certificate");
-      if (error instanceof Unavailable) retryAfterMs = error.retryAfterMs;
-      why = reason(error);
+      failure = error;
     }
     if (signal.aborted) break;
-    if (used) gateways.leave(used);
-    failingSince ??= performance.now();
-    if (!follow && performance.now() + retryAfterMs - failingSince >= timeout_ms) {
-      throw new NotExecuted(`the event stream did not catch up: ${why}`, "unreachable");
+    const now = performance.now();
+    outage ??= { schedule: new Schedule(gateways), since: now };
+    const { schedule, since } = outage;
+    reschedule(schedule, link, failure, silence_ms);
+    const next = schedule.next();
+    if (!follow && schedule.hasTriedAll() && Math.max(next.due, now) - since >= timeout_ms) {
+      throw new NotExecuted(`the event stream did not catch up: ${reason(failure)}`, "unreachable");
     }
-    runtime.debug(`reconnecting the event stream: ${why}`);
-    await sleep(Math.max(backoff(failures++), Math.min(retryAfterMs, silence_ms)), signal);
+    runtime.debug(`reconnecting the event stream: ${reason(failure)}`);
+    await sleep(Math.max(next.due - now, 0), signal);
+    link = next.link;
+    schedule.started(link);
   }
   // A regular end would say that the caller has seen everything.
   if (follow) return;
   throw new NotExecuted("the event stream was stopped before it caught up", "aborted", { cause: signal.reason });
 }
 
-class Unavailable extends NoResponse {
-  constructor(message: string, readonly retryAfterMs: number) {
-    super(message);
+/** The response is not an event stream. */
+class TurnedAway extends Error {
+  constructor(readonly response: Response) {
+    super(String(response.body.detail ?? `expected an event stream, got HTTP ${response.status}`));
+  }
+}
+
+/** Throws an error that no gateway will mend. */
+function reschedule(schedule: Schedule, link: Link, error: unknown, pauseMsMax: number): void {
+  if (error instanceof Untrusted) {
+    if (schedule.rejected(link, error)) throw new WrongUsage(error.message, "untrusted_certificate");
+    return;
+  }
+  if (!(error instanceof TurnedAway)) return schedule.failed(link);
+  const { response, message } = error;
+  const { status, body, retryAfterMs } = response;
+  if (body.code === OTHER_CLUSTER) {
+    if (schedule.rejected(link, error)) throw new NotExecuted(message, OTHER_CLUSTER);
+  } else if (status >= 400 && isTemporary(response)) {
+    schedule.failed(link, Math.min(retryAfterMs, pauseMsMax));
+  } else if ((status >= 400 && !isRejection(response)) || schedule.rejected(link, error)) {
+    throw new WrongUsage(message, (body.code ?? `http_${status}`) as ErrorCode);
   }
 }
 
 async function connect(
-  link: Link, request: Request, cursor: EventOptions["after"], timeoutMs: number,
+  gateways: Gateways, link: Link, request: Request, cursor: EventOptions["after"], timeoutMs: number,
 ): Promise<Incoming> {
-  const headers: Record<string, string> = { "Accept": "text/event-stream", "Event-Stream-Version": "2" };
-  if (cursor) headers["Last-Event-ID"] = cursor;
-  const read = async (response: Incoming) =>
-    response.status === 200 && mediaType(response) === "text/event-stream" ? response : readResponse(response);
-  const response = await link.send({ ...request, headers }, timeoutMs, read);
+  const own = { "accept": "text/event-stream", "event-stream-version": "2", ...(cursor && { "last-event-id": cursor }) };
+  const read = async (response: Incoming) => {
+    const mismatch = gateways.checkCluster(link, response.status, clusterId(response.header(CLUSTER_HEADER)));
+    const isStream = response.status === 200 && mediaType(response) === "text/event-stream";
+    if (mismatch) response.close();
+    return mismatch ?? (isStream ? response : readResponse(response, request));
+  };
+  const progress = { deadline: performance.now() + timeoutMs, silenceMs: timeoutMs, activeAt: 0, isSent: false };
+  const outgoing = gateways.pinned({ ...request, headers: { ...request.headers, ...own } });
+  const response = await link.send(outgoing, progress, read).catch((error: unknown) => {
+    // Also after an abort: with short-lived signals, a gateway that hangs would otherwise get every call.
+    gateways.leave(link);
+    throw error;
+  });
   if (!("retryAfterMs" in response)) return response;
 
-  const { status, body, retryAfterMs } = response;
-  const message = String(body.detail ?? `expected an event stream, got HTTP ${status}`);
-  if (status === 408 || status === 429 || status >= 500) throw new Unavailable(message, retryAfterMs);
   // Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
   const position = cursor?.match(/^(\d+-\d+)-[0-9a-f]{64}$/)?.[1];
-  if (body.code === "bad_cursor" && position) {
-    runtime.warn("raftbank: the gateway is too old to check the cursor's block hash: resuming by height alone");
-    return connect(link, request, position, timeoutMs);
-  }
-  throw new WrongUsage(message, (body.code ?? `http_${status}`) as ErrorCode);
+  if (response.body.code !== "bad_cursor" || !position) throw new TurnedAway(response);
+  runtime.warn("raftbank: the gateway is too old to check the cursor's block hash: resuming by height alone");
+  return connect(gateways, link, request, position, timeoutMs);
 }

@@ -1,68 +1,88 @@
-// Failover between the gateways of one cluster. Retrying elsewhere is safe because the ledger keeps the ids.
-import { Link, type Request } from "./link.js";
-import { readResponse, type Response, rowsOf } from "./response.js";
-import { runtime } from "./runtime.js";
-import { Untrusted } from "./transport.js";
+// The gateways of one client, and the one cluster that the client stays with.
+import { invalid } from "./inputs.js";
+import { Link, type Progress, type Request } from "./link.js";
+import {
+  CLUSTER_HEADER, clusterId, isRejection, isTemporary, OTHER_CLUSTER, readResponse, type Response,
+} from "./response.js";
+import { NoResponse, NotSent } from "./transport.js";
 import type { BankOptions } from "./types.js";
 
-/** Uses one gateway until it fails, then the next. */
+/** Retrying at another gateway is safe only within one cluster, because each ledger keeps its own ids. */
 export class Gateways {
-  readonly #links: Link[];
-  readonly #warnedOf = new Set<Link>();
-  #current = 0;
+  readonly links: Link[];
+  /** Where the next call starts. */
+  current: Link;
+  readonly #introduced = new Set<Link>();
+  #cluster?: string;
 
   constructor(options: BankOptions) {
-    this.#links = [options.url].flat().map((url) => new Link(url, options));
-    if (this.count === 0) throw new TypeError("the list of gateway URLs is empty");
-  }
-
-  get count(): number {
-    return this.#links.length;
-  }
-
-  /** One attempt. */
-  send(request: Request, timeoutMs: number): Promise<Response> {
-    const deadline = performance.now() + timeoutMs;
-    return this.firstTrusted(async (link) => {
-      const response = await exchange(link, request, deadline);
-      // A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row.
-      if ([response, ...rowsOf(response)].some(({ status }) => Number(status) >= 500)) this.leave(link);
-      return response;
-    });
-  }
-
-  /** Passes over gateways with an expired or unknown certificate. Throws `Untrusted` only if all have one. */
-  async firstTrusted<T>(use: (link: Link) => Promise<T>): Promise<T> {
-    const first = this.#current;
-    for (let offset = 0; ; offset++) {
-      const link = this.#links[(first + offset) % this.count]!;
-      try {
-        return await use(link);
-      } catch (error) {
-        // Also after an abort: with short-lived signals, a gateway that hangs would otherwise get every call.
-        this.leave(link);
-        if (!(error instanceof Untrusted) || offset === this.count - 1) throw error;
-        if (!this.#warnedOf.has(link)) runtime.warn(`raftbank: trying the next gateway: ${error.message}`);
-        this.#warnedOf.add(link);
-      }
+    this.links = [options.url].flat().map((url) => new Link(url, options));
+    if (!this.links[0]) throw new TypeError("the list of gateway URLs is empty");
+    this.current = this.links[0];
+    this.#cluster = clusterId(String(options.cluster).trim());
+    if (options.cluster !== undefined && !this.#cluster) {
+      throw invalid("cluster", "the 64 hexadecimal digits that `bankctl status` shows", options.cluster);
     }
   }
 
-  close(): void {
-    for (const link of this.#links) link.close();
+  /** One attempt. */
+  async send(link: Link, request: Request, progress: Progress): Promise<Response> {
+    const isWrite = request.body !== undefined;
+    const probe = isWrite && !this.#introduced.has(link) ? await this.#probe(link, request, progress) : undefined;
+    if (probe) {
+      // A proxy may forward only some routes or methods, so its rejection does not stop the write.
+      const isUnavailable = isTemporary(probe) && probe.status !== 200 && probe.status !== 501;
+      if (isUnavailable || (probe.isFromGateway && probe.status === 401)) return probe;
+    }
+    const response = await exchange(link, this.pinned(request), progress);
+    const mismatch = this.checkCluster(link, response.status, response.cluster);
+    if (mismatch && isWrite && response.body.code !== OTHER_CLUSTER) throw new NoResponse(String(mismatch.body.detail));
+    if (mismatch) return mismatch;
+    if (isWrite && response.isFromGateway && response.status < 300) this.#introduced.add(link);
+    const blocksAll = probe && isRejection(probe) && isRejection(response) && probe.status === response.status;
+    if (blocksAll) progress.isSent = false;
+    return response;
+  }
+
+  pinned(request: Request): Request {
+    return this.#cluster ? { ...request, headers: { ...request.headers, [CLUSTER_HEADER]: this.#cluster } } : request;
+  }
+
+  /** Stays with the first cluster that accepts the token. For any other, returns the error of its gateway. */
+  checkCluster(link: Link, status: number, cluster: string | undefined): Response | undefined {
+    if (!cluster || status === 401 || status === 429) return undefined;
+    this.#cluster ??= cluster;
+    if (cluster === this.#cluster) {
+      this.#introduced.add(link);
+      return undefined;
+    }
+    this.#introduced.delete(link);
+    const detail = `${link.url} serves cluster ${cluster}, but this client uses cluster ${this.#cluster}`;
+    return { status: 503, body: { code: OTHER_CLUSTER, detail }, isFromGateway: true, retryAfterMs: 1000 };
   }
 
   /** Concurrent calls that see the same failure must not skip the healthy gateway between them. */
   leave(failed: Link): void {
-    if (this.#links[this.#current] === failed) this.#current = (this.#current + 1) % this.count;
+    if (this.current === failed) this.current = this.links[(this.links.indexOf(failed) + 1) % this.links.length]!;
+  }
+
+  close(): void {
+    for (const link of this.links) link.close();
+  }
+
+  /** Learns the gateway's cluster before the first write, whose reply may be lost. */
+  async #probe(link: Link, { headers, signal }: Request, progress: Progress): Promise<Response> {
+    const request = this.pinned({ path: "/v1/status", headers, signal, expects: "json" });
+    const response = await exchange(link, request, progress).catch((error: unknown) => {
+      throw error instanceof NoResponse ? new NotSent(error.message, { cause: error.cause }) : error;
+    });
+    return this.checkCluster(link, response.status, response.cluster ?? clusterId(response.body.cluster)) ?? response;
   }
 }
 
-async function exchange(link: Link, request: Request, deadline: number): Promise<Response> {
-  const isFile = request.expects === "file";
-  const send = (path: string) =>
-    link.send({ ...request, path }, deadline - performance.now(), (response) => readResponse(response, isFile));
-  if (isFile) {
+async function exchange(link: Link, request: Request, progress: Progress): Promise<Response> {
+  const send = (path: string) => link.send({ ...request, path }, progress, (each) => readResponse(each, request));
+  if (request.expects === "file") {
     const response = await send(`${request.path}&framed=true`);
     // Gateways up to 0.4.0 reject the parameter. Any other mistake is reported again.
     if (response.status !== 400) return response;

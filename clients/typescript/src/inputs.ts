@@ -10,7 +10,7 @@ import type { Steps } from "./types.js";
 export type Fields = Readonly<Record<string, boolean>>;
 export type Values = Record<string, unknown>;
 
-export const CALL_FIELDS: Fields = { signal: false, timeout_ms: false };
+export const CALL_FIELDS: Fields = { signal: false, timeout_ms: false, headers: false };
 
 const REFUND_FIELDS = { ...without(STEPS.reverse, "request"), payment: true };
 export const STEP_FIELDS: Record<keyof Steps, Fields> = {
@@ -19,6 +19,8 @@ export const STEP_FIELDS: Record<keyof Steps, Fields> = {
   sweep: without(STEPS.draw, "amount"),
   hold: STEPS.hold,
   adjust: STEPS.adjust,
+  capture: { ...STEPS.post, amount: true },
+  captureAll: without(STEPS.post, "amount", "final"),
   post: { ...STEPS.post, amount: true },
   postAll: without(STEPS.post, "amount", "final"),
   void: STEPS.void,
@@ -27,7 +29,11 @@ export const STEP_FIELDS: Record<keyof Steps, Fields> = {
   open: STEPS.open,
 };
 
-const API_OPS: Record<string, string> = { sweep: "draw", postAll: "post", refund: "reverse", refundAll: "reverse" };
+const API_OPS: Record<string, string> = {
+  sweep: "draw", capture: "post", captureAll: "post", postAll: "post", refund: "reverse", refundAll: "reverse",
+};
+const RESERVED_HEADERS = new RegExp("^(accept|accept-encoding|authorization|connection|content-.*|event-stream-version"
+  + "|expect|host|idempotency-key|last-event-id|raftbank-cluster|transfer-encoding|upgrade)$", "i");
 /** Leaving one of these out changes what is paid, or how often, so `undefined` does not count as left out. */
 const NEVER_UNDEFINED = ["amount", "step", "id", "final"];
 /** Node fires a longer timer at once. */
@@ -127,6 +133,9 @@ function checked(name: string, value: unknown, isRequired: boolean): unknown {
       return Math.min(value as number, TIMER_MS_MAX);
     case "signal":
       return expect(typeof (value as AbortSignal | null)?.aborted === "boolean", "an AbortSignal");
+    case "headers":
+      expect(isObject(value), "a plain object of strings");
+      return Object.fromEntries(Object.entries(value as Values).filter(([, each]) => each !== undefined).map(header));
     case "tls":
       return expect(isObject(value), "an object such as { ca }");
     // The string "false" is truthy.
@@ -151,7 +160,7 @@ function checked(name: string, value: unknown, isRequired: boolean): unknown {
 
 function amount(value: unknown): string {
   if (value === undefined || value === null) {
-    throw new TypeError(`amount is ${value}: pass a string such as "12.50". Only sweep, postAll and refundAll move `
+    throw new TypeError(`amount is ${value}: pass a string such as "12.50". Only sweep, captureAll and refundAll move `
       + "everything. Nothing was sent");
   }
   if (!isString(value)) throw invalid("amount", 'a string such as "12.50"', value);
@@ -166,6 +175,15 @@ function id(value: unknown): string {
   if (/^[A-Za-z0-9._:-]{1,64}$/.test(value)) return value;
   const message = `invalid id ${shown(value)}: use 1 to 64 characters from a-z A-Z 0-9 . _ : -`;
   throw new WrongUsage(message, "bad_id", { id: value });
+}
+
+/** An error shows no value, because a value may be a secret. */
+function header([name, value]: [string, unknown]): [string, string] {
+  const fail = (why: string) => new TypeError(`the header ${shown(name)} ${why}. Nothing was sent`);
+  if (!/^[\w.-]+$/.test(name)) throw fail("has an invalid name");
+  if (!isString(value) || !/^[ -~]*$/.test(value)) throw fail("must be a string of printable ASCII");
+  if (RESERVED_HEADERS.test(name)) throw fail("is reserved for the client");
+  return [name.toLowerCase(), value];
 }
 
 function isString(value: unknown): value is string {

@@ -14,6 +14,11 @@ export interface BankOptions {
   /** A gateway, or several of one cluster to fail over between. */
   url: string | readonly string[];
   token: string;
+  /**
+   * The id that `bankctl status` shows. Gateways of any other cluster execute nothing for this client. Default: the
+   * first cluster that the client reaches.
+   */
+  cluster?: string | undefined;
   /** How long a call retries. Default: 30,000. */
   timeout_ms?: number;
   /** In PEM: a private certificate authority, and a client certificate for a proxy that asks for one. */
@@ -27,6 +32,8 @@ export interface CallOptions {
   signal?: AbortSignal | undefined;
   /** Replaces the client's timeout; of an iterator, for each page. */
   timeout_ms?: number | undefined;
+  /** Extra HTTP headers, such as `traceparent`. */
+  headers?: Record<string, string> | undefined;
 }
 
 export interface WriteOptions extends CallOptions {
@@ -56,6 +63,9 @@ export interface Steps {
   sweep: WithoutAmount<ApiStep<"draw">>;
   hold: WithAmount<ApiStep<"hold">>;
   adjust: Omit<ApiStep<"adjust">, "amount"> & { amount?: Amount };
+  capture: WithAmount<ApiStep<"post">>;
+  captureAll: WithoutAmount<ApiStep<"post">>;
+  /** The older names of `capture` and `captureAll`. */
   post: WithAmount<ApiStep<"post">>;
   postAll: WithoutAmount<ApiStep<"post">>;
   void: ApiStep<"void">;

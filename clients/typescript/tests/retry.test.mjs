@@ -18,10 +18,10 @@ test("the error tells what may have happened in any attempt", async (t) => {
     ["Refused", "insufficient_funds", lost, problem(422, "insufficient_funds")],
     ["IdReused", "id_reused", problem(409, "id_reused")],
     ["WrongUsage", "unauthorized", problem(503, "no_leader"), problem(401, "unauthorized")],
-    ["WrongUsage", "http_422", raw(422, "text/html", "proxy")],
-    ["WrongUsage", "http_307", raw(307, "text/html", "", { location: "/elsewhere" })],
+    ["Unknown", "http_422", raw(422, "text/html", "proxy")],
+    ["Unknown", "http_307", raw(307, "text/html", "", { location: "/elsewhere" })],
     ["NotExecuted", "no_leader", problem(503, "no_leader", LATER)],
-    ["NotExecuted", "http_429", raw(429, "text/html", "proxy", LATER)],
+    ["Unknown", "http_429", raw(429, "text/html", "proxy", LATER)],
     ["Unknown", "http_503", raw(503, "text/html", "proxy", LATER)],
     ["Unknown", "http_200", json(200, { id: "another" }, LATER)],
     ["Unknown", "no_leader", problem(504, "outcome_unknown"), problem(503, "no_leader", LATER)],
@@ -38,7 +38,7 @@ test("reads and dry runs are never unknown, and reads are never declined", async
   const { bank, seen } = await serve(t, unknown, unknown, problem(422, "upgrade_required"));
   await assert.rejects(bank.transfer({ ...PAYMENT, dry_run: true }), { name: "NotExecuted" });
   assert.deepEqual([seen[0].url, seen[0].body.metadata], ["/v1/transfers?dry_run=true", {}]);
-  await assert.rejects(bank.status(), { name: "NotExecuted" });
+  await assert.rejects(bank.period(), { name: "NotExecuted" });
   await assert.rejects(bank.receipt("x"), { name: "WrongUsage" });
 });
 
@@ -55,8 +55,8 @@ test("an abort is unknown only once the write was sent", async (t) => {
 test("a response that never ends times out, and the next gateway takes over", async (t) => {
   const [hung, healthy] = [await serve(t, (response) => response.write("{")), await serve(t, committed)];
   const bank = new Bank({ url: [hung.url, healthy.url], token: "secret" });
-  await assert.rejects(bank.status({ timeout_ms: 40 }), { name: "NotExecuted" });
-  await bank.transfer(PAYMENT);
+  await assert.rejects(hung.bank.period({ timeout_ms: 40 }), { name: "NotExecuted" });
+  await bank.transfer({ ...PAYMENT, timeout_ms: 16_000 });
   hung.stop();
   const unsent = hung.bank.transfer({ ...PAYMENT, timeout_ms: 40 });
   await assert.rejects(unsent, { name: "NotExecuted", code: "unreachable" });
@@ -111,7 +111,7 @@ test("a batch that stops is not blamed on its bad row", async (t) => {
 test("the build for fetch rejects what it cannot honour", () => {
   const program = `import { Bank } from "raftbank";
     const options = { url: "http://127.0.0.1:1", token: "secret" };
-    console.log(await new Bank(options).refundAll({ payment: ".." }).catch(({ code }) => code));
+    console.log(await new Bank(options).request("..").catch(({ code }) => code));
     try { new Bank({ ...options, tls: { ca: "" } }) } catch ({ name }) { console.log(name) }`;
   const printed = execFileSync(process.execPath, ["--conditions=workerd", "--input-type=module", "-e", program]);
   assert.equal(String(printed), "bad_request\nTypeError\n");

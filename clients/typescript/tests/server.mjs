@@ -5,6 +5,7 @@ import { text } from "node:stream/consumers";
 
 import { Bank } from "raftbank";
 
+const CLUSTER = "c".repeat(64);
 export const PAYMENT = { id: "x", from: "ada", to: "shop", amount: "1" };
 
 /** Uses each reply once, and the last one from then on. It stops when the test `t` ends. */
@@ -13,6 +14,7 @@ export async function serve(t, ...replies) {
   const server = createServer(async (request, response) => {
     const { method, url, headers } = request;
     const body = JSON.parse((await text(request)) || "null");
+    if (url.endsWith("/v1/status")) return json(200, { cluster: CLUSTER })(response);
     seen.push({ method, url, headers, body });
     replies[Math.min(seen.length, replies.length) - 1](response, seen.at(-1));
   });
@@ -26,13 +28,14 @@ export async function serve(t, ...replies) {
 export const raw = (status, type, body, headers = {}) => (response) =>
   response.writeHead(status, { "content-type": type, ...headers }).end(body);
 export const json = (status, body, headers) => raw(status, "application/json", JSON.stringify(body), headers);
-export const problem = (status, code, headers) => json(status, { status, code, detail: code }, headers);
+export const problem = (status, code, headers) =>
+  json(status, { status, code, detail: code }, { "raftbank-cluster": CLUSTER, ...headers });
 export const lost = (response) => response.destroy();
 
 export function committed(response, { headers, body }) {
   const result = (id) => ({ id, duplicate: true, effects: [] });
   const key = headers["idempotency-key"];
-  json(200, key ? result(key) : { results: body.transfers.map(({ id }) => result(id)) })(response);
+  json(200, key ? result(key) : { results: body?.transfers.map(({ id }) => result(id)) })(response);
 }
 
 export async function all(iterator) {

@@ -32,15 +32,20 @@ import raftbank.Capture;
 import raftbank.Event;
 import raftbank.EventOptions;
 import raftbank.Hold;
+import raftbank.HoldState;
 import raftbank.Refund;
 import raftbank.RefusedException;
+import raftbank.Request;
+import raftbank.Span;
 import raftbank.Transfer;
+import raftbank.UnknownOutcomeException;
 
 /** Lets scenarios.py use the Java client. The protocol is described in driver.py, and each command is a method. */
 public final class Driver {
   private static final Gson GSON = new GsonBuilder().serializeNulls().create();
 
   private Bank.Builder builder;
+  private String cluster;
   private Bank bank;
   private Iterator<Event> events;
 
@@ -116,7 +121,7 @@ public final class Driver {
       bank.close();
     }
     builder = Bank.builder(urls).token(token).timeout(Duration.ofMillis(millis(timeout)));
-    bank = builder.build();
+    bank = (cluster == null ? builder : builder.cluster(cluster)).build();
   }
 
   boolean pay(String id, String to, long amount) {
@@ -208,6 +213,51 @@ public final class Driver {
       exists = Files.exists(frozen);
     }
     return pay(id, to, amount);
+  }
+
+  void expectCluster(String id) {
+    cluster = id;
+  }
+
+  String payWithHeaders(String id, String to, Map<String, String> headers) {
+    try {
+      return bank.withHeaders(headers).transfer(id, payment(to, 1)).rawJson();
+    } catch (IllegalArgumentException invalid) {
+      return null;
+    }
+  }
+
+  String statement(String account) {
+    return bank.statement(account, Span.ALL).closing().toString();
+  }
+
+  List<String> facts(String holdId, String payment) {
+    HoldState hold = bank.getHold(holdId);
+    Request.RecordedRefund refund = bank.request(payment).refunds().get(0);
+    return List.of(hold.notBy(), hold.metadata().get("order"), events.next().holdMetadata().get("order"), refund.id(),
+        refund.amount().toString());
+  }
+
+  void failInHandlers(int count) {
+    for (int failures = 0; failures < count; ) {
+      try {
+        for (Event event : bank.events(EventOptions.ALL)) {
+          throw new UnknownOutcomeException("the handler fails", "timeout", event.id());
+        }
+      } catch (UnknownOutcomeException expected) {
+        failures++;
+      }
+    }
+  }
+
+  void collectGarbage() {
+    System.gc();
+  }
+
+  /** The JDK numbers its clients, so this also counts those that were garbage collected. */
+  int countHttpClients() {
+    return Thread.getAllStackTraces().keySet().stream().map(Thread::getName).filter(name -> name.startsWith("HttpClient-"))
+        .mapToInt(name -> Integer.parseInt(name.split("-")[1])).max().orElseThrow();
   }
 
   String export() {

@@ -38,7 +38,9 @@ var commands = map[string]any{
 	"read_concurrently": readConcurrently, "read_with_new_clients": readWithNewClients, "resolve": resolve,
 	"delay_connecting": delayConnecting, "skip_time": skipTime, "pay_after_freezing": payAfterFreezing,
 	"export": export, "subscribe": subscribe, "next_event": next,
-	"close_soon": func() { time.AfterFunc(100*time.Millisecond, bank.Close) },
+	"pay_with_headers": payWithHeaders, "statement": statement, "facts": facts,
+	"expect_cluster": func(id string) { options.Cluster = id },
+	"close_soon":     func() { time.AfterFunc(100*time.Millisecond, bank.Close) },
 }
 
 func main() {
@@ -180,7 +182,7 @@ func overdraw(id, to string) []any {
 	return []any{details(err).Duplicate, err.Error()}
 }
 
-// payImpatiently cancels, because the client would divide the time until a deadline between its gateways.
+// payImpatiently cancels, because the client would try its other gateways before a deadline.
 func payImpatiently(id, to string, patience float64) {
 	impatient, cancel := context.WithCancel(ctx)
 	defer time.AfterFunc(seconds(patience), cancel).Stop()
@@ -232,6 +234,34 @@ func payAfterFreezing(file, id, to string, amount raftbank.Amount) (bool, error)
 		exists = err == nil
 	}
 	return pay(id, to, amount)
+}
+
+func payWithHeaders(id, to string, headers map[string]string) any {
+	paid, err := bank.WithHeaders(headers).Transfer(ctx, id, raftbank.Transfer{From: "payer", To: to, Amount: "1"})
+	if errors.Is(err, raftbank.WrongUsage) {
+		return nil
+	}
+	must(err)
+	return paid.Raw
+}
+
+func statement(account string) (raftbank.Amount, error) {
+	found, err := bank.Statement(ctx, account, raftbank.Span{})
+	if err != nil {
+		return "", err
+	}
+	return found.Closing, nil
+}
+
+func facts(holdID, payment string) []any {
+	hold, err := bank.GetHold(ctx, holdID)
+	must(err)
+	event, err, _ := nextEvent()
+	must(err)
+	request, err := bank.Request(ctx, payment)
+	must(err)
+	refund := request.Refunds[0]
+	return []any{hold.NotBy, hold.Metadata.Map()["order"], event.HoldMetadata["order"], refund.ID, refund.Amount}
 }
 
 func export() (text string, err error) {

@@ -10,4 +10,4 @@ import java.math.BigDecimal;
  */
 public record Account(
     @SerializedName("account") String name, String asset, BigDecimal balance, Overdraft overdraft, boolean frozen,
-    boolean closed) {}
+    boolean closed) implements Result {}

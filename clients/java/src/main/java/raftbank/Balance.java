@@ -12,7 +12,7 @@ import java.util.Map;
  */
 public record Balance(
     String account, String asset, BigDecimal balance, BigDecimal available, BigDecimal held, Overdraft overdraft,
-    boolean frozen, boolean closed, Map<String, String> metadata, long height) {
+    boolean frozen, boolean closed, Map<String, String> metadata, long height) implements Result {
   public Balance {
     metadata = Json.orEmpty(metadata);
   }

@@ -11,11 +11,12 @@ import java.security.cert.Certificate;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.time.LocalDate;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.WeakHashMap;
 import java.util.function.Function;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -50,6 +51,7 @@ public final class Bank extends Reports implements AutoCloseable {
   public static final class Builder {
     private final List<String> urls;
     private String token;
+    private String cluster;
     private Duration timeout = Duration.ofSeconds(30);
     private SSLContext tls;
     /** What {@code tls} trusts. Null if that is unknown, so that its connections cannot be shared. */
@@ -63,6 +65,18 @@ public final class Bank extends Reports implements AutoCloseable {
     /** A secret from {@code raftbank-httpd token add}. */
     public Builder token(String token) {
       this.token = token;
+      return this;
+    }
+
+    /**
+     * The id that {@code bankctl status} shows. Gateways of any other cluster execute nothing for this client. Default:
+     * the first cluster that the client reaches.
+     */
+    public Builder cluster(String id) {
+      cluster = Response.clusterId(Fields.require("cluster", id).strip());
+      if (cluster == null) {
+        throw new IllegalArgumentException("cluster must be the 64 hexadecimal digits that `bankctl status` shows");
+      }
       return this;
     }
 
@@ -109,25 +123,43 @@ public final class Bank extends Reports implements AutoCloseable {
       return this;
     }
 
-    /** Checks the options. It does not connect. */
+    /** Checks the options and the version of Gson. It does not connect. */
     public Bank build() {
+      requireGson();
       if (urls.isEmpty()) {
         throw new IllegalArgumentException("the list of gateway URLs is empty");
       }
       List<Link> links = urls.stream()
           .map(url -> new Link(url, token, allowsPlaintext, authority -> Pool.of(authority, tls, trusted))).toList();
-      return new Bank(new Client(new Gateways(links), nanos(timeout), false), ConcurrentHashMap.newKeySet(), false);
+      Client client = new Client(new Gateways(links, cluster), nanos(timeout), false, Map.of());
+      // Weak, so that the garbage collector can release a stream that was never closed.
+      return new Bank(client, Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>())), false);
+    }
+
+    /** An older Gson would fail only at the first response, after the money has moved. */
+    private static void requireGson() {
+      try {
+        JsonObject.class.getMethod("isEmpty");
+      } catch (NoSuchMethodException cause) {
+        throw new IllegalStateException("raftbank needs Gson 2.10.1 or later, but the class path has an older version. "
+            + "With Spring Boot, set the property gson.version", cause);
+      }
     }
   }
 
   /** A view of this client whose writes return or throw what they would, but record nothing and leave their id free. */
   public Bank dryRun() {
-    return new Bank(new Client(client.gateways(), client.timeoutNanos(), true), streams, true);
+    return new Bank(new Client(client.gateways(), client.timeoutNanos(), true, client.headers()), streams, true);
   }
 
   /** A view of this client with another timeout. */
   public Bank withTimeout(Duration timeout) {
-    return new Bank(new Client(client.gateways(), nanos(timeout), client.isDryRun()), streams, true);
+    return new Bank(new Client(client.gateways(), nanos(timeout), client.isDryRun(), client.headers()), streams, true);
+  }
+
+  /** A view of this client whose calls also send these HTTP headers, such as {@code traceparent}. */
+  public Bank withHeaders(Map<String, String> headers) {
+    return new Bank(client.withHeaders(headers), streams, true);
   }
 
   /** Moves money between two accounts. */
@@ -300,7 +332,7 @@ public final class Bank extends Reports implements AutoCloseable {
   @Override
   public void close() {
     if (!isView) {
-      streams.forEach(EventStream::close);
+      List.copyOf(streams).forEach(EventStream::close);
     }
   }
 

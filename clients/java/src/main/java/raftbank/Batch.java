@@ -20,9 +20,6 @@ final class Batch {
   private final Client client;
   private final List<Operation> rows = new ArrayList<>();
   private int rowsPerSecond;
-  /** The rows of the last attempt, and whether its response was about them. */
-  private List<Operation> sent = List.of();
-  private boolean isOfRows;
   /** The size to which the last part must be split, or 0. */
   private int smaller;
   /** A row of a part that was rejected as a whole, for no row's fault. */
@@ -56,16 +53,14 @@ final class Batch {
         client.isDryRun() && !rows.isEmpty() ? new ArrayList<>(List.of(rows)) : split(rows, ROWS_MAX);
     while (!parts.isEmpty()) {
       List<Operation> part = parts.remove(0);
-      sent = List.of();
       smaller = 0;
-      client.settle(part, this::request, this::mustSplit);
+      new Retries(client, this::request, this::mustSplit).settle(part);
       if (smaller > 0) {
         parts.addAll(0, split(Client.unsettled(part), smaller));
         continue;
       }
-      if (!sent.isEmpty() && sent.get(0).isSettled && sent.get(0).problem != null && !isOfRows) {
-        bystander = sent.get(0);
-      }
+      bystander = part.stream().filter(row -> row.isSettled && row.problem != null && !row.hasOwnResult).findFirst()
+          .orElse(null);
       if (bystander != null || !Client.unsettled(part).isEmpty()) {
         break;
       }
@@ -83,8 +78,6 @@ final class Batch {
   }
 
   private Link.Request request(List<Operation> open) {
-    sent = open;
-    isOfRows = false;
     ByteArrayOutputStream body = new ByteArrayOutputStream();
     for (Operation each : open) {
       body.writeBytes((body.size() == 0 ? "{\"transfers\":[" : ",").getBytes(StandardCharsets.UTF_8));
@@ -94,9 +87,9 @@ final class Batch {
     return client.post(null, PATH, Query.NONE, body.toByteArray());
   }
 
-  private boolean mustSplit(Response response) {
+  private boolean mustSplit(List<Operation> sent, Response response) {
     boolean isTooLarge = response.status() == 413;
-    isOfRows = response.body().has("results") || (isTooLarge && sent.size() == 1);
+    sent.get(0).hasOwnResult |= isTooLarge && sent.size() == 1;
     if (!isTooLarge || sent.size() == 1 || client.isDryRun()) {
       return false;
     }

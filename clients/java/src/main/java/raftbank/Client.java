@@ -1,25 +1,39 @@
 package raftbank;
 
 import com.google.gson.JsonObject;
-import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.Locale;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
-import java.util.function.Predicate;
+import java.util.regex.Pattern;
 
-/** Retries: a request is resent under the same id until its outcome is final or the timeout expires. */
-record Client(Gateways gateways, long timeoutNanos, boolean isDryRun) {
-  /** An attempt without a response ends after this time, so that there is another one. */
-  private static final long ATTEMPT_MAX = Duration.ofSeconds(10).toNanos();
-  private static final long PAUSE_MIN = Duration.ofMillis(50).toNanos();
-  private static final long PAUSE_MAX = Duration.ofSeconds(2).toNanos();
-  private static final long SECOND = Duration.ofSeconds(1).toNanos();
+/** The settings of a {@link Bank} or of one of its views, which turn reads and writes into requests. */
+record Client(Gateways gateways, long timeoutNanos, boolean isDryRun, Map<String, String> headers) {
+  private static final Pattern RESERVED_HEADER = Pattern.compile("(?i)accept|accept-encoding|authorization|connection"
+      + "|content-.*|event-stream-version|expect|host|idempotency-key|last-event-id|raftbank-cluster"
+      + "|transfer-encoding|upgrade");
+
+  /** An error shows no value, because a value may be a secret. */
+  Client withHeaders(Map<String, String> extra) {
+    Map<String, String> all = new HashMap<>(headers);
+    extra.forEach((name, value) -> {
+      if (!name.matches("[\\w.-]+") || value == null || !value.matches("[ -~]*")) {
+        throw new IllegalArgumentException("the header " + name + " has an invalid name or value");
+      }
+      if (RESERVED_HEADER.matcher(name).matches()) {
+        throw new IllegalArgumentException("the header " + name + " is reserved for the client");
+      }
+      all.put(name.toLowerCase(Locale.ROOT), value);
+    });
+    return new Client(gateways, timeoutNanos, isDryRun, all);
+  }
 
   <T> T read(String path, Query query, Function<JsonObject, T> decode) {
     boolean isFile = path.equals("export");
     String target = "/v1/" + path + query.with("framed", isFile ? true : null).text();
-    return send(new Operation(null, false, null), new Link.Request(target, null, null, isFile), decode);
+    return send(new Operation(null, false, null), new Link.Request(target, headers, null, null, isFile), decode);
   }
 
   <T> T write(String id, String path, Query query, Fields body, Function<JsonObject, T> decode) {
@@ -27,53 +41,12 @@ record Client(Gateways gateways, long timeoutNanos, boolean isDryRun) {
   }
 
   Link.Request post(String id, String path, Query query, byte[] body) {
-    return new Link.Request("/v1/" + path + query.with("dry_run", isDryRun ? true : null).text(), id, body, false);
-  }
-
-  /**
-   * Makes attempts until every operation is settled or time is up. {@code build} makes the request for those that are
-   * not. If {@code intercept} returns true for a response, this returns and the operations do not see it.
-   */
-  void settle(List<Operation> all, Function<List<Operation>, Link.Request> build, Predicate<Response> intercept) {
-    long deadline = System.nanoTime() + timeoutNanos;
-    // An attempt that begins shortly before the end would only make unknown what was not executed.
-    long lastStart = deadline - Math.min(timeoutNanos / 4, SECOND);
-    List<Operation> open = all;
-    for (int failures = 0; !Thread.currentThread().isInterrupted(); failures++) {
-      Link.Request request = build.apply(open);
-      // A gateway that hangs must leave time for the others, but a second attempt at a file would be no quicker.
-      long share = request.isFile() ? timeoutNanos : Math.min(ATTEMPT_MAX, timeoutNanos / gateways.count());
-      long pause = backoff(failures);
-      try {
-        long now = System.nanoTime();
-        Response response = gateways.send(request, now + Math.min(share, deadline - now));
-        if (intercept.test(response)) {
-          return;
-        }
-        response.deliverTo(open);
-        pause = Math.max(pause, response.retryAfterNanos());
-      } catch (Link.Failure failure) {
-        open.forEach(each -> each.lost(failure));
-      }
-      open = unsettled(open);
-      if (open.isEmpty() || lastStart - System.nanoTime() <= pause) {
-        break;
-      }
-      sleep(pause);
-    }
-    if (Thread.currentThread().isInterrupted()) {
-      open.forEach(each -> each.abandoned("aborted", "the thread was interrupted"));
-    }
+    String target = "/v1/" + path + query.with("dry_run", isDryRun ? true : null).text();
+    return new Link.Request(target, headers, id, body, false);
   }
 
   static List<Operation> unsettled(List<Operation> all) {
     return all.stream().filter(each -> !each.isSettled).toList();
-  }
-
-  /** The pause after so many earlier failures in a row: exponential, with jitter. */
-  static long backoff(int failures) {
-    long pause = Math.min(PAUSE_MIN << Math.min(failures, 10), PAUSE_MAX);
-    return pause - ThreadLocalRandom.current().nextLong(pause / 2);
   }
 
   /** Ends early on an interrupt, and keeps that for the caller to see. */
@@ -86,7 +59,7 @@ record Client(Gateways gateways, long timeoutNanos, boolean isDryRun) {
   }
 
   private <T> T send(Operation operation, Link.Request request, Function<JsonObject, T> decode) {
-    settle(List.of(operation), open -> request, response -> false);
+    new Retries(this, open -> request, (sent, response) -> false).settle(List.of(operation));
     return operation.result(decode);
   }
 }

@@ -16,7 +16,7 @@ import java.util.Map;
  */
 public record Committed(
     String id, long height, int index, boolean duplicate, boolean dryRun, Map<String, BigDecimal> balances,
-    List<Movement> effects, List<String> warnings, List<Total> totals, long asOf) {
+    List<Movement> effects, List<String> warnings, List<Total> totals, long asOf) implements Result {
   public Committed {
     balances = Json.orEmpty(balances);
     effects = Json.orEmpty(effects);

@@ -17,16 +17,28 @@ import java.util.Map;
  * @param hold the hold that it placed or ended
  * @param transaction the request of which it is a step
  * @param last false if more events of its request follow in this stream
+ * @param holdMetadata that of the hold that it captures, adjusts, voids or expires
  */
 public record Event(
     String cursor, String id, String by, String verb, String outcome, long height,
     @SerializedName("time_ms") Instant time, LocalDate date, String asset, String memo, Map<String, String> metadata,
     @SerializedName("pending") String holdId, @SerializedName("reverses") String refundOf, String from, String to,
     String account, BigDecimal amount, List<Movement> movements, HoldState hold, String transaction, Integer step,
-    boolean last) {
+    boolean last, Map<String, String> holdMetadata) implements Result {
   public Event {
     metadata = Json.orEmpty(metadata);
     movements = Json.orEmpty(movements);
+    holdMetadata = Json.orEmpty(holdMetadata);
+  }
+
+  /** The constructor of 0.7.0. */
+  public Event(
+      String cursor, String id, String by, String verb, String outcome, long height, Instant time, LocalDate date,
+      String asset, String memo, Map<String, String> metadata, String holdId, String refundOf, String from, String to,
+      String account, BigDecimal amount, List<Movement> movements, HoldState hold, String transaction, Integer step,
+      boolean last) {
+    this(cursor, id, by, verb, outcome, height, time, date, asset, memo, metadata, holdId, refundOf, from, to, account,
+        amount, movements, hold, transaction, step, last, null);
   }
 
   /** False if the ledger refused the request. */

@@ -5,6 +5,7 @@ import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
 import java.io.IOException;
 import java.lang.System.Logger.Level;
+import java.lang.ref.Cleaner;
 import java.net.http.HttpResponse;
 import java.time.Instant;
 import java.time.LocalDate;
@@ -17,6 +18,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /**
@@ -27,19 +29,25 @@ import java.util.stream.Stream;
  * restore. It throws a {@link NotExecutedException} if the thread is interrupted, or a stream cannot catch up.
  */
 public final class EventStream implements Iterable<Event>, AutoCloseable {
+  private static final Cleaner CLEANER = Cleaner.create();
+
   private final Client client;
   private final EventOptions options;
   private final Set<EventStream> open;
   private final CountDownLatch closed = new CountDownLatch(1);
   private volatile Future<?> connecting;
-  private volatile Body body;
+  /** Closes the connection, at the latest when this stream is garbage collected. */
+  private volatile Cleaner.Cleanable release;
+  private Body body;
   private Link link;
   private ServerSentEvents messages;
   private String cursor;
   private boolean hasCaughtUp;
-  private int failures;
+  /** Null unless an attempt has failed since the last event. */
+  private Schedule schedule;
   private long failingSince;
-  private long retryAfterNanos;
+  /** The response to the last attempt, if that was not a stream. */
+  private Response refusal;
 
   EventStream(Client client, EventOptions options, Set<EventStream> open) {
     this.client = client;
@@ -52,6 +60,16 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
   @Override
   public Iterator<Event> iterator() {
     return Stream.generate(this::next).takeWhile(Objects::nonNull).iterator();
+  }
+
+  /** Closes the stream at its end, and also if the action throws. */
+  @Override
+  public void forEach(Consumer<? super Event> action) {
+    try {
+      iterator().forEachRemaining(action);
+    } finally {
+      close();
+    }
   }
 
   /** Ends the iteration, even while it waits. */
@@ -67,13 +85,19 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
   }
 
   private Event next() {
+    if (body == null) {
+      IdleStreams.trim();
+      link = client.gateways().current.get();
+    }
+    IdleStreams.remove(body);
     while (!hasCaughtUp && !isClosed() && !Thread.currentThread().isInterrupted()) {
       try {
         if (messages == null) {
-          messages = client.gateways().firstTrusted(this::connect);
+          messages = connect();
         }
         Event event = read();
         if (event != null) {
+          IdleStreams.add(body);
           return event;
         }
       } catch (Link.Failure failure) {
@@ -92,30 +116,37 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
     return null;
   }
 
-  private ServerSentEvents connect(Link candidate) throws Link.Failure {
-    link = candidate;
+  private ServerSentEvents connect() throws Link.Failure {
+    Gateways gateways = client.gateways();
+    refusal = null;
     long silence = options.silence.toNanos();
-    long patience = options.follows ? silence : Math.min(silence, client.timeoutNanos() / client.gateways().count());
+    long patience = options.follows ? silence : Math.min(silence, client.timeoutNanos());
     Query query = Query.NONE.with("from", options.height).with("account", options.account)
         .with("follow", options.follows ? null : false);
-    body = new Body();
-    Future<HttpResponse<Body>> attempt = link.subscribe("/v1/events" + query.text(), cursor, body, patience);
+    Link.Request request = new Link.Request("/v1/events" + query.text(), client.headers(), null, null, false);
+    // The cleaner must not refer to this stream.
+    Body opened = new Body();
+    body = opened;
+    release = CLEANER.register(this, () -> {
+      IdleStreams.remove(opened);
+      opened.close();
+    });
+    Future<HttpResponse<Body>> attempt = link.subscribe(request, gateways.cluster.get(), cursor, body, patience);
     connecting = attempt;
     try {
       if (isClosed()) {
         disconnect();
       }
       HttpResponse<Body> incoming = attempt.get();
-      if (incoming.statusCode() == 200 && Response.hasType(incoming, "text/event-stream")) {
+      refusal = gateways.checkCluster(link, incoming.statusCode(), Response.clusterOf(incoming));
+      if (refusal == null && incoming.statusCode() == 200 && Response.hasType(incoming, "text/event-stream")) {
         return new ServerSentEvents(body, silence);
       }
-      Response response = Response.read(incoming, false, System.nanoTime() + patience);
-      Problem problem = Response.problem(response.status(), response.body());
-      if (response.status() != 408 && response.status() != 429 && response.status() < 500) {
-        throw new WrongUsageException(problem);
+      if (refusal == null) {
+        long deadline = System.nanoTime() + patience;
+        refusal = Response.read(incoming, request, () -> deadline - System.nanoTime());
       }
-      retryAfterNanos = response.retryAfterNanos();
-      throw new IOException(problem.message());
+      throw new IOException(refusal.problem().message());
     } catch (ExecutionException failed) {
       throw link.failure(failed.getCause(), false);
     } catch (IOException | InterruptedException | CancellationException cause) {
@@ -132,13 +163,10 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       }
       hasCaughtUp = message.name().equals("caught_up");
       Event event = message.name().isEmpty() ? decode(message) : null;
-      failures = event == null ? failures : 0;
+      schedule = event == null ? schedule : null;
       cursor = message.id() == null ? cursor : message.id();
       return event;
     } catch (IOException | InterruptedException | JsonParseException cause) {
-      if (!isClosed()) {
-        client.gateways().leave(link);
-      }
       throw link.failure(cause, true);
     }
   }
@@ -159,33 +187,59 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
 
   private void recover(Link.Failure failure) {
     disconnect();
-    messages = null;
-    failingSince = failures == 0 ? System.nanoTime() : failingSince;
-    if (failure.isUntrusted) {
-      close();
-      throw new WrongUsageException(Problem.of("untrusted_certificate", failure.getMessage(), failure.getCause()));
+    // A stream that was closed while it worked is no reason to leave its gateway.
+    if (isClosed() && messages != null) {
+      return;
     }
-    if (!options.follows && System.nanoTime() - failingSince + retryAfterNanos >= client.timeoutNanos()) {
-      close();
+    messages = null;
+    if (schedule == null) {
+      schedule = new Schedule(client.gateways());
+      failingSince = System.nanoTime();
+    }
+    BankException fatal = reschedule(failure);
+    long pause = schedule.pauseNanos();
+    boolean isLate = schedule.haveAllFailed() && System.nanoTime() - failingSince + pause >= client.timeoutNanos();
+    if (fatal == null && !options.follows && isLate) {
       String message = "the event stream did not catch up: " + failure.getMessage();
-      throw new NotExecutedException(Problem.of("unreachable", message, failure.getCause()));
+      fatal = new NotExecutedException(Problem.of("unreachable", message, failure.getCause()));
+    }
+    if (fatal != null) {
+      close();
+      throw fatal;
     }
     Gateways.LOG.log(Level.DEBUG, "reconnecting the event stream: {0}", failure.getMessage());
-    long pause = Math.max(Client.backoff(failures++), Math.min(retryAfterNanos, options.silence.toNanos()));
-    retryAfterNanos = 0;
     try {
       closed.await(pause, TimeUnit.NANOSECONDS);
     } catch (InterruptedException interrupt) {
       Thread.currentThread().interrupt();
     }
+    link = schedule.next();
+    schedule.started(link);
+  }
+
+  /** Returns an error that no gateway will mend, or null. */
+  private BankException reschedule(Link.Failure failure) {
+    if (failure.isUntrusted) {
+      Problem problem = Problem.of("untrusted_certificate", failure.getMessage(), failure.getCause());
+      return schedule.rejected(link, failure) ? new WrongUsageException(problem) : null;
+    }
+    if (refusal != null && refusal.isOtherCluster()) {
+      return schedule.rejected(link, null) ? new NotExecutedException(refusal.problem()) : null;
+    }
+    if (refusal == null || Response.isTemporary(refusal.status())) {
+      schedule.failed(link, refusal == null ? 0 : Math.min(refusal.retryAfterNanos(), options.silence.toNanos()));
+      return null;
+    }
+    boolean isFinal = (refusal.status() >= 400 && !refusal.isRejection()) || schedule.rejected(link, null);
+    return isFinal ? new WrongUsageException(refusal.problem()) : null;
   }
 
   private void disconnect() {
     if (connecting != null) {
       connecting.cancel(true);
     }
-    if (body != null) {
-      body.close();
+    if (release != null) {
+      release.clean();
     }
   }
 }

@@ -1,62 +1,94 @@
 package raftbank;
 
-import java.lang.System.Logger.Level;
+import com.google.gson.JsonObject;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 
-/** Uses one gateway until it fails, then the next. Retrying elsewhere is safe because the ledger keeps the ids. */
+/**
+ * The gateways of one client, and the one cluster that the client stays with. Retrying at another gateway is safe only
+ * within that cluster, because each ledger keeps its own ids.
+ */
 final class Gateways {
   static final System.Logger LOG = System.getLogger("raftbank");
 
-  private final List<Link> links;
-  private final AtomicInteger current = new AtomicInteger();
+  final List<Link> links;
+  /** Where the next call starts. */
+  final AtomicReference<Link> current;
+  /** Null until it is known. */
+  final AtomicReference<String> cluster;
+  /** Further calls wait in their own threads, which may be virtual. */
+  final Semaphore turns = new Semaphore(Pool.REQUESTS_MAX, true);
+  private final Set<Link> introduced = ConcurrentHashMap.newKeySet();
 
-  interface Attempt<T> {
-    T at(Link link) throws Link.Failure;
-  }
-
-  Gateways(List<Link> links) {
+  Gateways(List<Link> links, String cluster) {
     this.links = links;
+    this.current = new AtomicReference<>(links.get(0));
+    this.cluster = new AtomicReference<>(cluster);
   }
 
-  int count() {
-    return links.size();
-  }
-
-  /** One attempt. */
-  Response send(Link.Request request, long deadline) throws Link.Failure {
-    return firstTrusted(link -> {
-      Response response = link.exchange(request, deadline);
-      if (response.isServerError()) {
-        leave(link);
-      }
-      return response;
-    });
-  }
-
-  /** Passes over gateways with an expired or unknown certificate, unless all have one. */
-  <T> T firstTrusted(Attempt<T> attempt) throws Link.Failure {
-    int first = current.get();
-    for (int offset = 0; ; offset++) {
-      Link link = links.get((first + offset) % count());
-      try {
-        return attempt.at(link);
-      } catch (Link.Failure failure) {
-        // Also after an interrupt: with impatient callers, a gateway that hangs would otherwise get every call.
-        leave(link);
-        if (!failure.isUntrusted || offset == count() - 1) {
-          throw failure;
-        }
-        if (!link.wasWarnedOf.getAndSet(true)) {
-          LOG.log(Level.WARNING, "trying the next gateway: {0}", failure.getMessage());
-        }
+  Response send(Attempt attempt) throws Link.Failure {
+    Link link = attempt.link;
+    boolean isWrite = attempt.request.body() != null;
+    Response probe = isWrite && !introduced.contains(link) ? probe(attempt) : null;
+    if (probe != null) {
+      // A proxy may forward only some routes or methods, so its rejection does not stop the write.
+      boolean isUnavailable = Response.isTemporary(probe.status()) && probe.status() != 501;
+      if (isUnavailable || (probe.isFromGateway() && probe.status() == 401)) {
+        return probe;
       }
     }
+    Response response = link.exchange(attempt.request, cluster.get(), attempt);
+    Response mismatch = checkCluster(link, response.status(), response.cluster());
+    if (mismatch != null && isWrite && !response.isOtherCluster()) {
+      throw new Link.Failure(mismatch.problem().message(), null, true, false);
+    }
+    if (mismatch != null) {
+      return mismatch;
+    }
+    if (isWrite && response.isFromGateway() && response.status() < 300) {
+      introduced.add(link);
+    }
+    // Then nothing gets through this URL.
+    if (probe != null && probe.isRejection() && response.isRejection() && probe.status() == response.status()) {
+      attempt.isSent = false;
+    }
+    return response;
+  }
+
+  /** Stays with the first cluster that accepts the token. For any other, returns the error of its gateway. */
+  Response checkCluster(Link link, int status, String found) {
+    if (found == null || status == 401 || status == 429) {
+      return null;
+    }
+    cluster.compareAndSet(null, found);
+    if (found.equals(cluster.get())) {
+      introduced.add(link);
+      return null;
+    }
+    introduced.remove(link);
+    JsonObject problem = new JsonObject();
+    problem.addProperty("code", Response.OTHER_CLUSTER);
+    problem.addProperty("detail",
+        link.base + " serves cluster " + found + ", but this client uses cluster " + cluster.get());
+    return new Response(503, TimeUnit.SECONDS.toNanos(1), problem, true, null);
   }
 
   /** Moves on only once, so that concurrent calls that see the same failure do not skip a healthy gateway. */
   void leave(Link failed) {
-    int at = links.indexOf(failed);
-    current.compareAndSet(at, (at + 1) % count());
+    current.compareAndSet(failed, links.get((links.indexOf(failed) + 1) % links.size()));
+  }
+
+  /** Learns the gateway's cluster before the first write, whose reply may be lost. */
+  private Response probe(Attempt attempt) throws Link.Failure {
+    Link.Request request = new Link.Request("/v1/status", attempt.request.headers(), null, null, false);
+    Response response = attempt.link.exchange(request, cluster.get(), attempt);
+    String found =
+        response.cluster() != null ? response.cluster() : Response.clusterId(Json.text(response.body(), "cluster"));
+    return Objects.requireNonNullElse(checkCluster(attempt.link, response.status(), found), response);
   }
 }

@@ -3,6 +3,7 @@ package raftbank;
 import com.google.gson.annotations.SerializedName;
 import java.math.BigDecimal;
 import java.time.Instant;
+import java.util.Map;
 
 /**
  * A hold as the ledger has it.
@@ -12,12 +13,26 @@ import java.time.Instant;
  * @param amount what it reserves, or did when it ended
  * @param held what it reserves now: 0 once it has ended
  * @param captured the sum of its captures
+ * @param notBy the author of a four-eyes hold, who may not capture it
+ * @param metadata from {@link Bank#getHold}, and in the event that ends the hold
  */
 public record HoldState(
     String id, String status, String from, String to, String asset, BigDecimal amount, BigDecimal held,
-    @SerializedName("posted") BigDecimal captured, @SerializedName("expires_ms") Instant expires) {
+    @SerializedName("posted") BigDecimal captured, @SerializedName("expires_ms") Instant expires, String notBy,
+    Map<String, String> metadata) implements Result {
   public static final String OPEN = "pending";
   public static final String CAPTURED = "posted";
   public static final String VOIDED = "voided";
   public static final String EXPIRED = "expired";
+
+  public HoldState {
+    metadata = Json.orEmpty(metadata);
+  }
+
+  /** The constructor of 0.7.0. */
+  public HoldState(
+      String id, String status, String from, String to, String asset, BigDecimal amount, BigDecimal held,
+      BigDecimal captured, Instant expires) {
+    this(id, status, from, to, asset, amount, held, captured, expires, null, null);
+  }
 }

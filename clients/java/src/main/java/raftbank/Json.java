@@ -36,7 +36,11 @@ final class Json {
   /** For a read. Gson wraps few of the exceptions that adapters and constructors throw. */
   static <T> T decode(JsonElement json, Class<T> type) {
     try {
-      return GSON.fromJson(json, type);
+      T value = GSON.fromJson(json, type);
+      if (value instanceof Result result) {
+        RawJson.remember(result, json);
+      }
+      return value;
     } catch (RuntimeException cause) {
       throw new WrongUsageException(Problem.of("malformed", "unexpected response: " + cause.getMessage(), cause));
     }

@@ -9,15 +9,15 @@ import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.net.http.HttpTimeoutException;
-import java.nio.ByteBuffer;
 import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertificateException;
 import java.time.Duration;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Flow;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
+import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
 
 /** Makes attempts at one gateway, and tells whether they may have arrived. It follows no redirect. */
@@ -25,14 +25,18 @@ final class Link {
   private static final Pattern LOOPBACK = Pattern.compile("localhost|127(\\.[0-9]+){3}|\\[::1]");
 
   final AtomicBoolean wasWarnedOf = new AtomicBoolean();
-  private final Pool pool;
-  private final String base;
+  final Pool pool;
+  final String base;
   private final String host;
   private final String authorization;
 
   /** A {@code body} makes it a POST. */
   @SuppressWarnings("ArrayRecordComponent")
-  record Request(String target, String id, byte[] body, boolean isFile) {}
+  record Request(String target, Map<String, String> headers, String id, byte[] body, boolean isFile) {
+    boolean isDownload() {
+      return isFile || target.split("\\?", 2)[0].endsWith("/statement");
+    }
+  }
 
   /** An attempt without a complete response. */
   static final class Failure extends Exception {
@@ -67,12 +71,12 @@ final class Link {
     pool = poolOf.apply(parsed.getAuthority());
   }
 
-  /** Sends a request and reads its response, both until the deadline. */
-  Response exchange(Request request, long deadline) throws Failure {
-    HttpRequest.Builder outgoing = builder(request.target());
-    Gate gate = request.body() == null ? null : new Gate(request.body(), deadline);
-    if (gate != null) {
-      outgoing.POST(gate);
+  /** Sends a request and reads its response, within the attempt's time. */
+  Response exchange(Request request, String cluster, Attempt attempt) throws Failure {
+    long deadline = attempt.deadline;
+    HttpRequest.Builder outgoing = builder(request, cluster);
+    if (request.body() != null) {
+      outgoing.POST(attempt.gatedBody());
     }
     if (request.id() != null) {
       outgoing.header("Idempotency-Key", request.id());
@@ -88,7 +92,11 @@ final class Link {
         HttpClient current = pool.client();
         outgoing.timeout(until(deadline));
         client = current;
-        Response response = Response.read(client.send(outgoing.build(), info -> body), request.isFile(), deadline);
+        attempt.http = client;
+        HttpResponse<Body> incoming = client.send(outgoing.build(), info -> body);
+        boolean isDownload = request.isDownload() && incoming.statusCode() == 200;
+        LongSupplier patience = isDownload ? attempt::extend : () -> deadline - System.nanoTime();
+        Response response = Response.read(incoming, request, patience);
         pool.markUsed(client);
         return response;
       } finally {
@@ -97,9 +105,9 @@ final class Link {
     } catch (IOException | InterruptedException cause) {
       boolean wasConnected =
           client != null && !(cause instanceof ConnectException || cause instanceof HttpConnectTimeoutException);
-      Failure failure = failure(cause, gate == null ? wasConnected : gate.shut());
+      Failure failure = failure(cause, attempt.request.body() == null ? wasConnected : attempt.shut());
       // Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
-      if (wasConnected && !failure.isUntrusted) {
+      if (wasConnected && !failure.isUntrusted && !attempt.isAbandoned) {
         pool.drop(client);
       }
       throw failure;
@@ -107,8 +115,9 @@ final class Link {
   }
 
   /** Begins to open an event stream. */
-  CompletableFuture<HttpResponse<Body>> subscribe(String target, String cursor, Body body, long timeoutNanos) {
-    HttpRequest.Builder outgoing = builder(target).timeout(Duration.ofNanos(timeoutNanos))
+  CompletableFuture<HttpResponse<Body>> subscribe(
+      Request request, String cluster, String cursor, Body body, long timeoutNanos) {
+    HttpRequest.Builder outgoing = builder(request, cluster).timeout(Duration.ofNanos(timeoutNanos))
         .header("Accept", "text/event-stream").header("Event-Stream-Version", "2");
     if (cursor != null) {
       outgoing.header("Last-Event-ID", cursor);
@@ -132,9 +141,12 @@ final class Link {
     return new Failure(what + base + ": " + cause, cause, wasSent, false);
   }
 
-  private HttpRequest.Builder builder(String target) {
-    return HttpRequest.newBuilder(URI.create(base + target)).header("Authorization", authorization)
-        .header("Content-Type", "application/json").header("User-Agent", "raftbank-java");
+  private HttpRequest.Builder builder(Request request, String cluster) {
+    HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create(base + request.target()))
+        .header("Authorization", authorization).header("Content-Type", "application/json")
+        .header("User-Agent", "raftbank-java");
+    request.headers().forEach(builder::setHeader);
+    return cluster == null ? builder : builder.header(Response.CLUSTER_HEADER, cluster);
   }
 
   private static Duration until(long deadline) throws HttpTimeoutException {
@@ -143,46 +155,5 @@ final class Link {
       throw new HttpTimeoutException("timed out");
     }
     return Duration.ofNanos(left);
-  }
-
-  /**
-   * Releases a body only before the deadline, and knows whether it has. {@code HttpClient} asks for it once the headers
-   * are on their way, and without it a gateway executes nothing.
-   */
-  private static final class Gate implements HttpRequest.BodyPublisher {
-    private final HttpRequest.BodyPublisher body;
-    private final long deadline;
-    private boolean isShut;
-    private boolean wasReleased;
-
-    Gate(byte[] bytes, long deadline) {
-      this.body = HttpRequest.BodyPublishers.ofByteArray(bytes);
-      this.deadline = deadline;
-    }
-
-    /** Returns whether the body was released before. */
-    synchronized boolean shut() {
-      isShut = true;
-      return wasReleased;
-    }
-
-    @Override
-    public long contentLength() {
-      return body.contentLength();
-    }
-
-    /** A body that is shorter than announced fails its request. */
-    @Override
-    public void subscribe(Flow.Subscriber<? super ByteBuffer> subscriber) {
-      (release() ? body : HttpRequest.BodyPublishers.noBody()).subscribe(subscriber);
-    }
-
-    /** Only once, because a system property can make {@code HttpClient} repeat a POST by itself. */
-    private synchronized boolean release() {
-      boolean isOpen = !isShut && deadline - System.nanoTime() > 0;
-      isShut = true;
-      wasReleased |= isOpen;
-      return isOpen;
-    }
   }
 }

@@ -12,7 +12,11 @@ final class Operation {
   private final boolean isWrite;
   /** An attempt may have been executed. Then "not executed" speaks only of a later one. */
   private boolean isInDoubt;
+  /** Why a gateway turned it away. Another gateway's outage must not hide that. */
+  private Problem rejection;
   boolean isSettled;
+  /** In a batch: the outcome is about this row, and not about the whole request. */
+  boolean hasOwnResult;
   /** The response, unless there is a problem. */
   JsonObject body;
   Problem problem;
@@ -52,56 +56,68 @@ final class Operation {
     }
   }
 
-  void received(int status, JsonObject reply) {
+  /** An attempt may have been executed. That does not matter for a read. */
+  void doubt() {
+    isInDoubt = isWrite;
+  }
+
+  void received(int status, JsonObject reply, boolean isOwn, boolean wasSent, boolean isFinal) {
     boolean isSuccess = status == 200 || status == 201;
     // What an earlier attempt of this call did is no duplicate.
     if (isInDoubt && reply.has("duplicate")) {
       reply.addProperty("duplicate", false);
     }
-    if (isSuccess && !reply.isEmpty() && (id == null || id.equals(Json.text(reply, "id")))) {
+    if (isSuccess && isOwn && (id == null || id.equals(Json.text(reply, "id")))) {
       body = reply;
       end(null, null);
       return;
     }
     Problem found = Response.problem(status, reply).withId(id);
-    // Without a code, it comes from a proxy, which knows nothing of payments.
-    boolean isOwn = Json.text(reply, "code") != null;
+    // A proxy may have passed the request on, whatever it says, unless it found the request too large.
+    boolean hadNoEffect = isOwn ? (status / 100 == 4 && status != 408) || status == 503 : status == 413;
+    if (wasSent && !hadNoEffect) {
+      doubt();
+    }
     // A receipt that cannot be issued is also a 422, and must not pass for a declined payment.
     if (isOwn && status == 422 && id != null) {
       String note = "; refused by an earlier attempt with this id, so a new attempt needs a new id";
       end(Kind.REFUSED, found.duplicate() ? found.withMessage(found.message() + note) : found);
     } else if (isOwn && status == 409) {
       end(Kind.ID_REUSED, found.withMessage("the id " + id + " was already used for a different request"));
-    } else if (status == 429 || (isOwn && status == 503)) {
-      // A proxy that limits the rate has not passed the request on.
-      again(found, false);
-    } else if (isSuccess || status == 408 || status >= 500) {
-      again(found, true);
+    } else if (status < 300 || Response.isTemporary(status)) {
+      again(found);
     } else {
-      rejected(found);
+      rejected(found, isFinal);
     }
   }
 
-  void lost(Link.Failure failure) {
+  void lost(Link.Failure failure, boolean isFinal) {
+    if (failure.wasSent) {
+      doubt();
+    }
     Function<String, Problem> problem = code -> Problem.of(code, failure.getMessage(), failure.getCause()).withId(id);
     if (failure.isUntrusted) {
-      rejected(problem.apply("untrusted_certificate"));
+      rejected(problem.apply("untrusted_certificate"), isFinal);
     } else if (failure.getCause() instanceof Response.TooLong && !isWrite) {
-      rejected(problem.apply("reply_too_long"));
+      rejected(problem.apply("reply_too_long"), true);
     } else {
-      again(problem.apply(failure.wasSent ? "connection_lost" : "unreachable"), failure.wasSent);
+      again(problem.apply(failure.wasSent ? "connection_lost" : "unreachable"));
     }
   }
 
   /** It is given up for a reason that says nothing of earlier attempts. */
   void abandoned(String code, String message) {
-    again(Problem.of(code, message, null).withId(id), false);
+    rejection = null;
+    again(Problem.of(code, message, null).withId(id));
   }
 
   /** Another attempt would fail in the same way. That says nothing of earlier ones. */
-  private void rejected(Problem found) {
-    if (isInDoubt) {
-      end(Kind.UNKNOWN, found.withMessage(found.message() + "; however, an earlier attempt may have been executed"));
+  private void rejected(Problem found, boolean isFinal) {
+    if (!isFinal) {
+      rejection = found;
+      again(found);
+    } else if (isInDoubt) {
+      end(Kind.UNKNOWN, found.withMessage(found.message() + "; however, the request may have been executed"));
     } else {
       end(Kind.WRONG_USAGE, found);
     }
@@ -113,8 +129,14 @@ final class Operation {
     isSettled = true;
   }
 
-  private void again(Problem found, boolean mayBeExecuted) {
-    isInDoubt |= mayBeExecuted && isWrite;
+  private void again(Problem found) {
+    if (found.code().equals(Response.OTHER_CLUSTER)) {
+      rejection = found;
+    }
+    if (rejection != null && !rejection.code().equals(found.code())) {
+      Problem named = rejection.code().equals(Response.OTHER_CLUSTER) ? rejection : found;
+      found = named.withMessage(found.message() + "; another attempt was rejected: " + rejection.message());
+    }
     kind = isInDoubt ? Kind.UNKNOWN : Kind.NOT_EXECUTED;
     problem = isInDoubt ? found.withMessage("the outcome is unknown: " + found.message()) : found;
   }

@@ -12,9 +12,10 @@ import javax.net.ssl.SSLContext;
 /** The connections to one gateway. An {@code HttpClient} cannot drop its idle ones, so it is replaced instead. */
 final class Pool {
   /** Half of the requests that a gateway lets a token have in flight. Further calls wait, within their timeout. */
-  private static final int REQUESTS_MAX = 256;
+  static final int REQUESTS_MAX = 256;
   /** After a longer suspension of the machine, the gateway may have closed the connections unnoticed. */
   private static final long SUSPENSION_MILLIS_MAX = Duration.ofSeconds(30).toMillis();
+  private static final long SUSPICION_INTERVAL = Duration.ofSeconds(30).toNanos();
   /** Keeps a program that makes a client for each request from leaking connections and threads. */
   private static final Map<List<?>, Pool> SHARED = new ConcurrentHashMap<>();
 
@@ -25,6 +26,7 @@ final class Pool {
   private HttpClient used;
   /** The wall clock less {@code nanoTime}, which stands still while the machine is suspended. */
   private long clockOffsetMillis;
+  private long suspectedAt = System.nanoTime() - SUSPICION_INTERVAL;
 
   private Pool(SSLContext tls) {
     this.tls = tls;
@@ -49,6 +51,14 @@ final class Pool {
 
   synchronized void markUsed(HttpClient succeeded) {
     used = succeeded;
+  }
+
+  /** An abandoned attempt may have met a dead connection, but more often its caller was only impatient. */
+  synchronized void suspect(HttpClient abandoned) {
+    if (abandoned != null && abandoned.equals(used) && System.nanoTime() - suspectedAt >= SUSPICION_INTERVAL) {
+      suspectedAt = System.nanoTime();
+      drop(abandoned);
+    }
   }
 
   /** The garbage collector ends the old client and its thread, so a long outage must not make one for each attempt. */

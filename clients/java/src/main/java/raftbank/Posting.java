@@ -17,7 +17,7 @@ public record Posting(
     String id, String by, String verb, String outcome, long height, @SerializedName("time_ms") Instant time,
     LocalDate date, String asset, String memo, Map<String, String> metadata, @SerializedName("pending") String holdId,
     @SerializedName("reverses") String refundOf, BigDecimal change, BigDecimal balance, String counterpart,
-    @SerializedName("leg") Integer step) {
+    @SerializedName("leg") Integer step) implements Result {
   public Posting {
     metadata = Json.orEmpty(metadata);
   }

@@ -13,4 +13,4 @@ import com.google.gson.annotations.SerializedName;
  */
 public record Receipt(
     String id, String outcome, long height, @SerializedName("receipt") String text, String link, boolean requestApart,
-    String request) {}
+    String request) implements Result {}

@@ -99,8 +99,11 @@ public abstract sealed class Reports permits Bank {
 
   private Receipt readReceipt(String id, Query query) {
     return client.read("requests/" + Query.segment("id", id) + "/receipt", query, body -> {
-      body.addProperty("request", String.valueOf(body.get("request")));
-      return Json.decode(body, Receipt.class);
+      JsonObject flattened = body.deepCopy();
+      flattened.addProperty("request", String.valueOf(body.get("request")));
+      Receipt receipt = Json.decode(flattened, Receipt.class);
+      RawJson.remember(receipt, body);
+      return receipt;
     });
   }
 

@@ -23,13 +23,15 @@ import java.util.Map;
  * @param payment its state and amounts, from {@link Bank#request}
  * @param hold the hold that it created or changed, from {@link Bank#request}
  * @param refundable the steps that can be refunded one by one, from {@link Bank#request}
+ * @param refunds its refunds, from {@link Bank#request}
  */
 public record Request(
     String id, String by, String verb, String outcome, long height, @SerializedName("time_ms") Instant time,
     LocalDate date, String asset, String memo, Map<String, String> metadata, @SerializedName("pending") String holdId,
     @SerializedName("reverses") String refundOf, String from, String to, String account, BigDecimal amount,
     List<RecordedStep> steps, List<Movement> transfers, List<Movement> effects, List<Movement> movements,
-    Payment payment, HoldState hold, List<Movement> refundable) {
+    Payment payment, HoldState hold, List<Movement> refundable,
+    @SerializedName("reversals") List<RecordedRefund> refunds) implements Result {
   public Request {
     metadata = Json.orEmpty(metadata);
     steps = Json.orEmpty(steps);
@@ -37,6 +39,17 @@ public record Request(
     effects = Json.orEmpty(effects);
     movements = Json.orEmpty(movements);
     refundable = Json.orEmpty(refundable);
+    refunds = Json.orEmpty(refunds);
+  }
+
+  /** The constructor of 0.7.0. */
+  public Request(
+      String id, String by, String verb, String outcome, long height, Instant time, LocalDate date, String asset,
+      String memo, Map<String, String> metadata, String holdId, String refundOf, String from, String to, String account,
+      BigDecimal amount, List<RecordedStep> steps, List<Movement> transfers, List<Movement> effects,
+      List<Movement> movements, Payment payment, HoldState hold, List<Movement> refundable) {
+    this(id, by, verb, outcome, height, time, date, asset, memo, metadata, holdId, refundOf, from, to, account, amount,
+        steps, transfers, effects, movements, payment, hold, refundable, null);
   }
 
   /** False if the ledger refused the request. */
@@ -59,6 +72,13 @@ public record Request(
       sources = Json.orEmpty(sources);
     }
   }
+
+  /**
+   * One refund of a payment.
+   *
+   * @param amount null if the refund has several assets
+   */
+  public record RecordedRefund(String id, @SerializedName("returned_amount") BigDecimal amount) {}
 
   /**
    * A payment as the web UI shows it.

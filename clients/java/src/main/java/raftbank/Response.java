@@ -4,6 +4,7 @@ import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
+import com.google.gson.JsonPrimitive;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.http.HttpResponse;
@@ -12,13 +13,21 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import java.util.regex.Pattern;
 
 /**
  * A whole response.
  *
- * @param body of a file: its {@code text}. Empty if something other than a gateway has responded, such as a proxy
+ * @param body of a file: its {@code text}. It has a {@code code} only if it is a gateway's error
  */
-record Response(int status, long retryAfterNanos, JsonObject body) {
+record Response(int status, long retryAfterNanos, JsonObject body, boolean isFromGateway, String cluster) {
+  static final String CLUSTER_HEADER = "Raftbank-Cluster";
+  static final String OTHER_CLUSTER = "other_cluster";
+  /** These identify a gateway's error even without the cluster header or the request's id. */
+  private static final List<String> DISTINCT_CODES =
+      List.of("id_reused", "no_leader", "no_quorum", OTHER_CLUSTER, "too_many_requests");
+  private static final Pattern CLUSTER_ID = Pattern.compile("[0-9a-fA-F]{64}");
   private static final int JSON_BYTES_MAX = 64 << 20;
   private static final int FILE_BYTES_MAX = 500 << 20;
   private static final String FRAME_BEGIN = "; raftbank begin ";
@@ -33,26 +42,35 @@ record Response(int status, long retryAfterNanos, JsonObject body) {
     }
   }
 
-  /** Reads it until the deadline and up to a limit, and detects one that was cut off. */
-  static Response read(HttpResponse<Body> incoming, boolean isFile, long deadline)
+  /** Reads it up to a limit, and detects one that was cut off. {@code patience} is the longest wait for a chunk. */
+  static Response read(HttpResponse<Body> incoming, Link.Request request, LongSupplier patience)
       throws IOException, InterruptedException {
     int status = incoming.statusCode();
-    boolean hasFile = isFile && status == 200;
+    boolean hasFile = request.isFile() && status == 200;
     int bytesMax = hasFile ? FILE_BYTES_MAX : JSON_BYTES_MAX;
     ByteArrayOutputStream bytes = new ByteArrayOutputStream(256);
-    while (incoming.body().readInto(bytes, deadline - System.nanoTime())) {
+    while (incoming.body().readInto(bytes, patience.getAsLong())) {
       if (bytes.size() > bytesMax) {
         throw new TooLong(bytesMax);
       }
     }
     String text = bytes.toString(StandardCharsets.UTF_8);
     JsonObject body = hasFile ? unframe(text) : parse(text, incoming);
-    if (status >= 300 && status < 400) {
-      body.addProperty("detail", "redirected to " + header(incoming, "Location") + ": check the gateway URL");
-    }
+    String cluster = clusterOf(incoming);
+    boolean isOwn = isOwn(request, status, body, cluster != null);
     String seconds = header(incoming, "Retry-After");
     boolean hasSeconds = !seconds.isEmpty() && seconds.matches("[0-9]{1,9}");
-    return new Response(status, hasSeconds ? TimeUnit.SECONDS.toNanos(Long.parseLong(seconds)) : 0, body);
+    long retryAfterNanos = hasSeconds ? TimeUnit.SECONDS.toNanos(Long.parseLong(seconds)) : 0;
+    return new Response(status, retryAfterNanos, isOwn ? body : describeForeign(incoming, body), isOwn, cluster);
+  }
+
+  static String clusterOf(HttpResponse<?> incoming) {
+    return clusterId(header(incoming, CLUSTER_HEADER));
+  }
+
+  /** Null unless the text is an id. */
+  static String clusterId(String text) {
+    return text != null && CLUSTER_ID.matcher(text).matches() ? text.toLowerCase(Locale.ROOT) : null;
   }
 
   static boolean hasType(HttpResponse<?> incoming, String mediaType) {
@@ -61,10 +79,18 @@ record Response(int status, long retryAfterNanos, JsonObject body) {
 
   static Problem problem(int status, JsonObject reply) {
     String code = Objects.requireNonNullElse(Json.text(reply, "code"), "http_" + status);
-    String message = Objects.requireNonNullElse(Json.text(reply, "detail"), "not from a raftbank gateway");
+    String message = Objects.requireNonNullElse(Json.text(reply, "detail"), "the response has no result");
     Integer step = Json.integer(reply, reply.has("step") ? "step" : "leg");
     boolean duplicate = "true".equals(Json.text(reply, "duplicate"));
     return new Problem(code, message, null, Json.text(reply, "account"), step, duplicate, null);
+  }
+
+  Problem problem() {
+    return problem(status, body);
+  }
+
+  boolean isOtherCluster() {
+    return OTHER_CLUSTER.equals(Json.text(body, "code"));
   }
 
   /** The results of a batch. */
@@ -75,18 +101,60 @@ record Response(int status, long retryAfterNanos, JsonObject body) {
     return rows.asList().stream().map(row -> row instanceof JsonObject object ? object : new JsonObject()).toList();
   }
 
-  /** A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row. */
-  boolean isServerError() {
-    return status >= 500 || rows().stream().anyMatch(row -> statusOf(row) >= 500);
+  static boolean isTemporary(int status) {
+    return status == 408 || status == 429 || status >= 500;
+  }
+
+  /** Whether another attempt at the same URL may succeed. */
+  boolean isTemporary() {
+    // A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row.
+    return status < 300 ? !isFromGateway || rows().stream().anyMatch(row -> statusOf(row) >= 500) : isTemporary(status);
+  }
+
+  /** Whether this URL does not take the request, although another one may. */
+  boolean isRejection() {
+    if (isFromGateway) {
+      return status == 401 || "not_found".equals(Json.text(body, "code"));
+    }
+    return !isTemporary() && status != 413;
   }
 
   /** What is said of a whole batch is said of each row. */
-  void deliverTo(List<Operation> operations) {
+  void deliverTo(List<Operation> operations, boolean wasSent, boolean isFinal) {
     List<JsonObject> rows = rows();
     for (int at = 0; at < operations.size(); at++) {
-      boolean hasRow = at < rows.size();
-      operations.get(at).received(hasRow ? statusOf(rows.get(at)) : status, hasRow ? rows.get(at) : body);
+      Operation each = operations.get(at);
+      if (!each.isSettled && at < rows.size()) {
+        each.received(statusOf(rows.get(at)), rows.get(at), isFromGateway, wasSent, true);
+        each.hasOwnResult = each.isSettled;
+      } else if (!each.isSettled) {
+        each.received(status, body, isFromGateway, wasSent, isFinal);
+      }
     }
+  }
+
+  private static boolean isOwn(Link.Request request, int status, JsonObject body, boolean namesCluster) {
+    boolean isRead = request.body() == null;
+    boolean hasId = request.id() != null && request.id().equals(Json.text(body, "id"));
+    if (status == 200 || status == 201) {
+      return isRead ? !body.isEmpty() : hasId || (request.id() == null && body.get("results") instanceof JsonArray);
+    }
+    boolean hasTexts = body.get("code") instanceof JsonPrimitive code && code.isString() && body.has("detail");
+    if (status < 400 || !Objects.equals(Json.integer(body, "status"), status) || !hasTexts || body.has("type")) {
+      return false;
+    }
+    // Proxies also write problem details, so a verdict on a payment needs more than the right shape.
+    boolean isVerdict = !isRead && List.of(409, 422, 429, 503).contains(status);
+    return !isVerdict || namesCluster || hasId || DISTINCT_CODES.contains(Json.text(body, "code"));
+  }
+
+  private static JsonObject describeForeign(HttpResponse<?> incoming, JsonObject body) {
+    String said = Json.text(body, body.has("detail") ? "detail" : "message");
+    JsonObject description = new JsonObject();
+    description.addProperty("detail", incoming.statusCode() / 100 == 3
+        ? "redirected to " + header(incoming, "Location") + ": check the gateway URL"
+        : "the response is apparently not from a raftbank gateway" + (said == null ? "" : ": %.200s".formatted(said)));
+    return description;
   }
 
   private int statusOf(JsonObject row) {

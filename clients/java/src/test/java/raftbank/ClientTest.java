@@ -52,7 +52,8 @@ class ClientTest {
     server.createContext("/", exchange -> {
       try (exchange) {
         exchange.getRequestBody().readAllBytes();
-        handlers.remove().handle(exchange);
+        boolean isProbe = exchange.getRequestURI().getPath().equals("/v1/status");
+        (isProbe ? respond(200, "{'cluster':'%064d'}".formatted(1)) : handlers.remove()).handle(exchange);
       }
     });
     server.start();
@@ -89,7 +90,8 @@ class ClientTest {
 
   @Test
   void unknownFieldsCodesAndStepsAreNoError() throws IOException {
-    Bank bank = serve(respond(201, COMMITTED), respond(422, "{'code':'novel','detail':'no','more':1}"),
+    Bank bank = serve(respond(201, COMMITTED),
+        respond(422, "{'status':422,'id':'a','code':'novel','detail':'no','more':1}"),
         respond(200, "{'id':'a','verb':'transaction','steps':[{'op':'novel','x':{}}]}"),
         respond(200, "event: novel\ndata: 1\n\nid: 1-0\r\ndata: {'verb':'novel','x':1}\r\n\r\n"));
     assertEquals(1, bank.transfer("a", pay("1")).height());
@@ -103,7 +105,7 @@ class ClientTest {
 
   @Test
   void laterRejectionDoesNotSettleAnEarlierAttempt() throws IOException {
-    Bank bank = serve(exchange -> {}, respond(401, "{'code':'unauthorized'}"));
+    Bank bank = serve(exchange -> {}, respond(401, "{'status':401,'code':'unauthorized','detail':'no'}"));
     BankException error = assertThrows(UnknownOutcomeException.class, () -> bank.transfer("a", pay("1")));
     assertEquals("unauthorized", error.code());
   }
@@ -112,7 +114,7 @@ class ClientTest {
   void proxyNeitherConfirmsNorRefuses() throws IOException {
     Bank bank = serve(respond(200, "<html>"), respond(502, "?"), respond(200, COMMITTED), respond(422, "<html>"));
     bank.transfer("a", pay("1"));
-    assertEquals("http_422", assertThrows(WrongUsageException.class, () -> bank.transfer("b", pay("1"))).code());
+    assertEquals("http_422", assertThrows(UnknownOutcomeException.class, () -> bank.transfer("b", pay("1"))).code());
   }
 
   @Test

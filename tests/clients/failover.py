@@ -1,0 +1,152 @@
+"""Scenarios with several URLs, or with a proxy that answers by itself."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import socket
+from collections.abc import Callable
+
+from harness import Harness, Process
+from proxy import Proxy
+
+# Longer than any timeout, so that a call with no other gateway ends at once.
+LATER = {"Retry-After": "3600"}
+NGINX_CONFIG = """
+daemon off; master_process off; pid nginx.pid; events {}
+http {
+  access_log off;
+  client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
+  server {
+    listen 127.0.0.1:PORT reuseport;
+    error_page 502 504 =503 @json;
+    location / { proxy_pass UPSTREAM; proxy_http_version 1.1; }
+    location @json {
+      default_type application/json;
+      add_header Retry-After 3600 always;
+      return 503 '{"status":503,"title":"Service Unavailable","code":"unavailable","detail":"try later"}';
+    }
+  }
+}
+"""
+
+
+class Failover(Harness):
+    def test_proxys_error_says_nothing_about_a_payment(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        pages = [(503, {"code": 503, "message": "no upstream"}), (404, {"code": "not_found"}), (200, {"status": 503})]
+        pages += [(status, {"status": status, "title": "No", "code": "upstream_error", "detail": "no"})
+                  for status in (409, 422, 429, 503)]
+        for number, (status, body) in enumerate(pages):
+            proxy.page_after_write = status, LATER, body
+            self.assertEqual(self.pay(str(number))["error"], "Unknown", body)
+            self.assertEqual(self.call("pay_many", [self.key(f"row{number}")], self.payee)["error"], "Unknown", body)
+        self.assert_received(2 * len(pages))
+
+    def test_behind_nginx_with_json_error_pages(self) -> None:
+        upstream = self.proxy()
+        upstream.response_headers.append("Raftbank-Cluster")
+        url = self.start_nginx(upstream.url)
+        self.connect(url)
+        upstream.replies_to_lose = 1
+        self.assertEqual(self.pay("a"), {"error": "Unknown", "id": self.key("a")})
+        self.assertIs(self.pay("a"), True)
+        self.assertEqual(self.pay("b", "999999")["error"], "Refused")
+        # Its Retry-After does not hold for the next gateway.
+        self.connect(url, self.cluster.url)
+        upstream.replies_to_lose = 1
+        self.assertIs(self.pay("c"), False)
+        self.assert_received(2)
+
+    def test_url_that_rejects_everything_strands_no_client(self) -> None:
+        unauthorized = {"status": 401, "title": "Unauthorized", "code": "unauthorized", "detail": "invalid token"}
+        # The first is a gateway of another cluster, which must not become the client's.
+        for name, page in [("a", (401, {"Raftbank-Cluster": "0" * 64}, unauthorized)), ("b", (404, {}, "no route"))]:
+            healthy = self.proxy()
+            rejecting = self.proxy()
+            rejecting.page = page
+            healthy.replies_to_lose = 1
+            self.connect(healthy.url, rejecting.url)
+            self.assertEqual([self.pay(name), self.pay(name)], [False, True])
+            self.connect(rejecting.url, healthy.url)
+            self.call("subscribe", self.payee, self.height)
+            self.assertEqual(self.call("next_event"), self.key("a"))
+            self.assertIs(self.pay(name), True)
+            self.connect(rejecting.url, rejecting.url)
+            self.assertEqual(self.pay("never")["error"], "WrongUsage")
+            self.call("subscribe", self.payee, self.height)
+            self.assertEqual(self.call("next_event")["error"], "WrongUsage")
+        self.assert_received(2)
+
+    def test_slow_reply_is_awaited_while_other_gateways_are_tried(self) -> None:
+        slow, silent, outdated = (self.proxy() for _ in range(3))
+        silent.swallows_writes = True
+        outdated.page = 400, {}, {"status": 400, "title": "Bad Request", "code": "bad_json", "detail": "unknown field"}
+
+        def pays(timeout_s: float) -> bool:
+            slow.delay_s = 0.4 * timeout_s
+            self.connect(slow.url, silent.url, outdated.url, timeout_s=timeout_s)
+            return self.pay("a") is False and bool(outdated.requests)
+
+        self.assert_at_some_scale(pays)
+        self.assert_received(1)
+
+    def test_download_times_out_only_on_silence(self) -> None:
+        self.connect(self.cluster.url)
+        self.pay("a")
+        proxy = self.proxy()
+
+        def arrives(timeout_s: float) -> bool:
+            proxy.drip_s = 1.2 * timeout_s
+            self.connect(proxy.url, timeout_s=timeout_s)
+            return self.call("statement", self.payee) == "1"
+
+        self.assert_at_some_scale(arrives)
+        stalling = self.through_proxy(self.cluster.url, timeout_s=0.3)
+        stalling.stalls = True
+        self.assertEqual(self.call("statement", self.payee)["error"], "NotExecuted")
+
+    def test_extra_headers_and_raw_json(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        raw = self.call("pay_with_headers", self.key("a"), self.payee, {"traceparent": "00-7"})
+        self.assertEqual(json.loads(raw)["outcome"], "committed")
+        self.pay("b")
+        for headers in [{"idempotency-KEY": "other"}, {"x": "a\r\nHost: b"}]:
+            self.assertIsNone(self.call("pay_with_headers", self.key("c"), self.payee, headers))
+        self.assertEqual(values(proxy, "traceparent"), [("GET", "00-7"), ("POST", "00-7"), ("POST", None)])
+
+    def test_results_have_a_holds_terms_and_a_payments_refunds(self) -> None:
+        hold = self.key("hold")
+        self.bankctl("hold", "payer", self.payee, "5", "--id", hold, "--expires-in", "1h", "--four-eyes",
+                     "--meta", "order=17")
+        voided = self.bankctl("void", hold)["height"]
+        self.bankctl("transfer", "payer", self.payee, "5", "--id", self.key("a"))
+        self.bankctl("refund", self.key("a"), "--amount", "2", "--id", self.key("back"))
+        self.connect(self.cluster.url)
+        self.call("subscribe", self.payee, voided)
+        expected = [self.bankctl("show", hold)["by"], "17", "17", self.key("back"), "2"]
+        self.assertEqual(self.call("facts", hold, self.key("a")), expected)
+
+    def assert_at_some_scale(self, succeeds: Callable[[float], bool]) -> None:
+        """A busy machine needs a longer timeout. The fault grows with the timeout, so that does not hide it."""
+        self.assertTrue(any(succeeds(timeout_s) for timeout_s in (0.5, 2, 8, 20)))
+
+    def start_nginx(self, upstream: str) -> str:
+        directory = self.cluster.dir / self.payee
+        directory.mkdir()
+        # This socket keeps the port from being taken before nginx shares it.
+        with socket.socket() as reserved:
+            reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+            reserved.bind(("127.0.0.1", 0))
+            address = reserved.getsockname()
+            config = NGINX_CONFIG.replace("PORT", str(address[1])).replace("UPSTREAM", upstream)
+            (directory / "nginx.conf").write_text(config)
+            program = shutil.which("nginx") or "/usr/sbin/nginx"
+            nginx = Process([program, "-p", directory, "-c", "nginx.conf", "-e", "stderr"], directory / "nginx.log")
+            self.addCleanup(nginx.kill)
+            nginx.wait_for("nginx to listen", (directory / "nginx.pid").exists)
+        return f"http://127.0.0.1:{address[1]}"
+
+
+def values(proxy: Proxy, header: str) -> list[tuple[str, str | None]]:
+    return [(method, headers[header]) for method, headers in proxy.requests]

@@ -1,0 +1,74 @@
+"""Scenarios with two ledgers: the old machine of a cluster boots again after `raftbankd --refound`."""
+
+from __future__ import annotations
+
+import functools
+import json
+import shutil
+import tempfile
+import unittest
+from pathlib import Path
+
+from harness import PROGRAMS, DevCluster, Harness, wait_for
+
+
+@functools.cache
+def old_and_new() -> tuple[DevCluster, DevCluster]:
+    directory = tempfile.TemporaryDirectory(prefix="raftbank-")
+    unittest.addModuleCleanup(directory.cleanup)
+    flags = "-n", "1", "--accounts", "payer:1000"
+    old, new = (DevCluster(PROGRAMS, Path(directory.name, name), *flags) for name in ("old", "new"))
+    new.start()
+    new.bankctl("open", "early")
+    new.stop()
+    shutil.copytree(new.dir, old.dir, ignore=shutil.ignore_patterns("*.sock"))
+    new.run("raftbankd", "--config", new.dir / "n1.toml", "--refound")
+    for cluster in (old, new):
+        cluster.start()
+        unittest.addModuleCleanup(cluster.stop)
+    return old, new
+
+
+class Refound(Harness):
+    def test_first_payment_with_a_lost_reply_stays_in_its_ledger(self) -> None:
+        old, new = self.two_ledgers()
+        for name, is_stripped in [("a", False), ("b", True)]:
+            fronts = [self.proxy(new.url), self.proxy(old.url)]
+            for front in fronts:
+                front.strips_request_header = is_stripped
+                front.response_headers += [] if is_stripped else ["Raftbank-Cluster"]
+            fronts[0].replies_to_lose = 2
+            self.call("connect", [front.url for front in fronts], new.token, 60)
+            self.assertIs(self.pay(name), False)
+            self.assertTrue(fronts[1].requests)
+        self.assertEqual([self.balance(old), self.balance(new)], ["0", "2"])
+
+    def test_url_that_comes_to_lead_to_another_ledger_gets_nothing(self) -> None:
+        old, new = self.two_ledgers()
+        front = self.proxy(new.url)
+        self.call("connect", [front.url], new.token, 1)
+        wait_for("the payment", lambda: isinstance(self.pay("a"), bool))
+        front.gateway = old.url.removeprefix("http://")
+        wait_for("the rejection", lambda: self.pay("a")["error"] == "NotExecuted" and 503 in front.statuses)
+        self.call("subscribe", self.payee, 0)
+        self.assertEqual(self.call("next_event")["error"], "NotExecuted")
+        self.assertEqual(self.balance(old), "0")
+
+    def test_configured_cluster_is_used_whichever_responds_first(self) -> None:
+        old, new = self.two_ledgers()
+        self.call("expect_cluster", json.loads(new.bankctl("-o", "json", "status"))["cluster"].upper())
+        self.call("connect", [old.url, new.url], new.token, 60)
+        self.assertEqual(self.call("pay_many", [self.key("a")], self.payee), [False])
+        self.call("connect", [old.url, new.url], new.token, 60)
+        self.assertEqual(self.call("statement", self.payee), "1")
+        self.assertEqual(self.balance(old), "0")
+
+    def two_ledgers(self) -> tuple[DevCluster, DevCluster]:
+        old, new = old_and_new()
+        self.assertEqual(old.token, new.token)
+        for cluster in (old, new):
+            cluster.bankctl("open", self.payee)
+        return old, new
+
+    def balance(self, cluster: DevCluster) -> str:
+        return json.loads(cluster.bankctl("-o", "json", "balance", self.payee))["balance"]
