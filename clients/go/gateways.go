@@ -13,6 +13,8 @@ import (
 	"time"
 )
 
+var genericErrors = []int{400, 401, 403, 429}
+
 // gateways keeps a client with one cluster. Retrying at another gateway is safe only there, because each ledger keeps
 // its own ids.
 type gateways struct {
@@ -49,7 +51,7 @@ func (g *gateways) send(ctx context.Context, request request, attempt *attempt) 
 	isWrite := request.body != nil
 	rejectedWith := 0
 	if isWrite && !link.isIntroduced.Load() {
-		probe, failed := g.probe(ctx, request.headers, attempt)
+		probe, failed := g.identify(ctx, request, attempt)
 		if failed != nil {
 			return nil, failed
 		}
@@ -62,7 +64,7 @@ func (g *gateways) send(ctx context.Context, request request, attempt *attempt) 
 			rejectedWith = probe.status
 		}
 	}
-	response, failed := link.ask(ctx, g.pinned(request), attempt)
+	response, failed := g.ask(ctx, request, attempt)
 	if failed != nil {
 		return nil, failed
 	}
@@ -81,10 +83,20 @@ func (g *gateways) send(ctx context.Context, request request, attempt *attempt) 
 	return response, nil
 }
 
-// probe learns the gateway's cluster before the first write, whose reply may be lost.
-func (g *gateways) probe(ctx context.Context, headers http.Header, attempt *attempt) (*response, *failure) {
+// identify learns the gateway's cluster before the first write, whose reply may be lost.
+func (g *gateways) identify(ctx context.Context, write request, attempt *attempt) (*response, *failure) {
+	status, failed := g.probe(ctx, request{target: "/v1/status", headers: write.headers}, attempt)
+	if failed != nil || status.isFromGateway || status.status >= 500 || g.cluster.Load() != nil || len(g.links) == 1 {
+		return status, failed
+	}
+	// A write without an id executes nothing, but its error names the cluster.
+	return g.probe(ctx, request{target: write.target, headers: write.headers, body: []byte("{}")}, attempt)
+}
+
+func (g *gateways) probe(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
 	link := attempt.slot.link
-	response, failed := link.ask(ctx, g.pinned(request{target: "/v1/status", headers: headers}), attempt)
+	response, failed := g.ask(ctx, request, attempt)
+	attempt.isSent.Store(false)
 	if failed != nil {
 		failed.wasSent = false
 		return nil, failed
@@ -94,6 +106,21 @@ func (g *gateways) probe(ctx context.Context, headers http.Header, attempt *atte
 		response.cluster = clusterID(status.Cluster)
 	}
 	return cmp.Or(g.checkCluster(link, response.status, response.cluster), response), nil
+}
+
+// ask unmasks a proxy whose errors look like a gateway's, at a URL where the cluster header gets through.
+func (g *gateways) ask(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
+	link := attempt.slot.link
+	response, failed := link.ask(ctx, g.pinned(request), attempt)
+	switch {
+	case failed != nil:
+	case response.cluster != "":
+		link.passesHeader.Store(true)
+	case link.passesHeader.Load() && response.isFromGateway && slices.Contains(genericErrors, response.status):
+		response.isFromGateway = false
+		response.reply = reply{Detail: fmt.Sprintf(foreignFormat, response.status, response.reply.Detail)}
+	}
+	return response, failed
 }
 
 func (g *gateways) pinned(request request) request {

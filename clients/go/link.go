@@ -73,6 +73,7 @@ type link struct {
 	warnOnce      sync.Once
 	// isIntroduced means that a write needs no probe for the cluster.
 	isIntroduced atomic.Bool
+	passesHeader atomic.Bool
 }
 
 func newLink(address string, options Options) (*link, *Error) {

@@ -23,6 +23,7 @@ const (
 
 	clusterHeader = "Raftbank-Cluster"
 	otherCluster  = "other_cluster"
+	foreignFormat = "HTTP %d, apparently not from a raftbank gateway: %.200s"
 )
 
 var (
@@ -174,7 +175,7 @@ func describeForeign(incoming *http.Response, said string) string {
 	if incoming.StatusCode/100 == 3 {
 		return "redirected to " + incoming.Header.Get("Location") + ": check the gateway URL"
 	}
-	text := fmt.Sprintf("HTTP %d, apparently not from a raftbank gateway: %.200s", incoming.StatusCode, said)
+	text := fmt.Sprintf(foreignFormat, incoming.StatusCode, said)
 	return strings.TrimSuffix(text, ": ")
 }
 

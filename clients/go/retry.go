@@ -141,6 +141,10 @@ func (r *retries) reschedule(ended *attempt) bool {
 	}
 	r.abandon()
 	r.client.gateways.current.Store(ended.slot.link)
+	// It may be a proxy's after all.
+	if response.status == http.StatusForbidden && response.cluster == "" {
+		r.client.gateways.leave(ended.slot.link)
+	}
 	return true
 }
 

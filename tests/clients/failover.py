@@ -43,6 +43,19 @@ class Failover(Harness):
             self.assertEqual(self.call("pay_many", [self.key(f"row{number}")], self.payee)["error"], "Unknown", body)
         self.assert_received(2 * len(pages))
 
+    def test_proxys_error_that_looks_like_a_gateways(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        proxy.response_headers.append("Raftbank-Cluster")
+        for status, code in [(429, "too_many_requests"), (400, "bad_json"), (401, "unauthorized"), (403, "forbidden")]:
+            proxy.page_after_write = status, LATER, {"status": status, "title": "No", "code": code, "detail": "no"}
+            self.assertEqual(self.pay(code)["error"], "Unknown", code)
+        # A client that never sees the header there believes the error, but its next call starts elsewhere.
+        proxy.page = proxy.page_after_write
+        self.connect(proxy.url, self.cluster.url)
+        self.assertEqual(self.pay("a")["error"], "WrongUsage")
+        self.assertIs(self.pay("a"), False)
+        self.assert_received(5)
+
     def test_behind_nginx_with_json_error_pages(self) -> None:
         upstream = self.proxy()
         upstream.response_headers.append("Raftbank-Cluster")

@@ -26,6 +26,7 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.requests: list[tuple[str, http.client.HTTPMessage]] = []
         self.response_headers = ["Content-Type", "Retry-After"]
         self.strips_request_header = False
+        self.blocks_reads = False
         # Of writes.
         self.replies_to_lose = 0
         self.swallows_writes = False
@@ -54,12 +55,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def forward(self) -> None:
         proxy = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        is_write = self.command == "POST"
+        is_write = self.command == "POST" and ("Idempotency-Key" in self.headers or body != b"{}")
         proxy.requests.append((self.command, self.headers))
         if proxy.strips_request_header:
             del self.headers["Raftbank-Cluster"]
         if proxy.page:
             self.send_page(*proxy.page)
+            return
+        if proxy.blocks_reads and self.command == "GET":
+            self.send_page(403, {}, "only payments")
             return
         if is_write and proxy.swallows_writes:
             # The Java client knows when it has sent only the headers, which execute nothing.

@@ -32,16 +32,17 @@ def old_and_new() -> tuple[DevCluster, DevCluster]:
 class Refound(Harness):
     def test_first_payment_with_a_lost_reply_stays_in_its_ledger(self) -> None:
         old, new = self.two_ledgers()
-        for name, is_stripped in [("a", False), ("b", True)]:
+        for name, is_stripped, blocks_reads in [("a", False, False), ("b", True, False), ("c", False, True)]:
             fronts = [self.proxy(new.url), self.proxy(old.url)]
             for front in fronts:
+                front.blocks_reads = blocks_reads
                 front.strips_request_header = is_stripped
                 front.response_headers += [] if is_stripped else ["Raftbank-Cluster"]
             fronts[0].replies_to_lose = 2
             self.call("connect", [front.url for front in fronts], new.token, 60)
             self.assertIs(self.pay(name), False)
             self.assertTrue(fronts[1].requests)
-        self.assertEqual([self.balance(old), self.balance(new)], ["0", "2"])
+        self.assertEqual([self.balance(old), self.balance(new)], ["0", "3"])
 
     def test_url_that_comes_to_lead_to_another_ledger_gets_nothing(self) -> None:
         old, new = self.two_ledgers()

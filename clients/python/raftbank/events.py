@@ -17,6 +17,8 @@ from .schedule import Schedule
 from .transport import Connection, Interrupt, Interrupted
 
 EVENT_BYTES_MAX = 16 << 20
+# A client whose timeout suits only pooled connections must still be able to open a stream.
+CONNECT_MIN_S = 2.0
 log = logging.getLogger("raftbank")
 
 
@@ -154,8 +156,9 @@ class AsyncEvents(AsyncIterator[Event]):
         if cursor:
             headers["Last-Event-ID"] = cursor
         request = self._gateways.pinned(self._request._replace(headers=headers))
+        patience = min(self._silence, max(self._timeout or self._silence, CONNECT_MIN_S))
         try:
-            head, connection = await self._link.stream(request, self._silence, self._closed)
+            head, connection = await self._link.stream(request, patience, self._closed)
         except BaseException:
             # Also if the caller cancels: with short timeouts, a gateway that hangs would otherwise get every call.
             self._gateways.leave(self._link)

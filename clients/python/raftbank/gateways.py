@@ -1,10 +1,13 @@
 """The gateways of one client, and the one cluster that the client stays with."""
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Optional
 
 from .link import Attempt, Link, NoAnswer, NotSent
 from .messages import CLUSTER_HEADER, OTHER_CLUSTER, Request, Response, cluster_id
 from .transport import Transport
+
+_GENERIC_ERRORS = (400, 401, 403, 429)
 
 
 class Gateways:
@@ -21,6 +24,7 @@ class Gateways:
         # Has the cluster header once the id is known. `setdefault` is atomic, so the first thread's id wins.
         self._pin: dict[str, str] = {}
         self._introduced: set[Link] = set()
+        self._passing_header: set[Link] = set()
         if cluster is not None:
             if not (id := cluster_id(str(cluster).strip())):
                 raise ValueError("`cluster` must be the 64 hexadecimal digits that `bankctl status` shows")
@@ -32,12 +36,15 @@ class Gateways:
         is_write = attempt.request.body is not None
         probe = None
         if is_write and link not in self._introduced:
-            probe = await self._probe(attempt)
+            probe = await self._probe(attempt, Request("/v1/status", attempt.request.headers))
+            if not probe.is_from_gateway and probe.status < 500 and not self._pin and len(self.links) > 1:
+                # A write without an id executes nothing, but its error names the cluster.
+                probe = await self._probe(attempt, attempt.request._replace(body={}, id=None))
             # A proxy may forward only some routes or methods, so its rejection does not stop the write.
             is_unavailable = probe.is_temporary and probe.status not in (200, 501)
             if is_unavailable or (probe.is_from_gateway and probe.status == 401):
                 return probe
-        response = await link.ask(self.pinned(attempt.request), attempt)
+        response = await self._ask(attempt, attempt.request)
         if mismatch := self.check_cluster(link, response.status, response.cluster):
             if is_write and response.code != OTHER_CLUSTER:
                 raise NoAnswer(mismatch.body["detail"])
@@ -73,11 +80,22 @@ class Gateways:
         for link in self.links:
             link.close()
 
-    async def _probe(self, attempt: Attempt) -> Response:
+    async def _probe(self, attempt: Attempt, request: Request) -> Response:
         """Learns the gateway's cluster before the first write, whose reply may be lost."""
         try:
-            response = await attempt.link.ask(self.pinned(Request("/v1/status", attempt.request.headers)), attempt)
+            response = await self._ask(attempt, request)
         except NoAnswer as error:
             raise NotSent(str(error)) from error
+        attempt.is_sent = False
         cluster = response.cluster or cluster_id(response.body.get("cluster"))
         return self.check_cluster(attempt.link, response.status, cluster) or response
+
+    async def _ask(self, attempt: Attempt, request: Request) -> Response:
+        """Where the cluster header gets through, its absence unmasks a proxy whose errors look like a gateway's."""
+        response = await attempt.link.ask(self.pinned(request), attempt)
+        if response.cluster:
+            self._passing_header.add(attempt.link)
+        elif attempt.link in self._passing_header and response.is_from_gateway and response.status in _GENERIC_ERRORS:
+            detail = f"HTTP {response.status}, apparently not from a raftbank gateway: {response.body['detail'][:200]}"
+            return replace(response, body={"detail": detail}, is_from_gateway=False)
+        return response

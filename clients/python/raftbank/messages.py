@@ -106,7 +106,7 @@ def _is_from_gateway(request: Request, status: int, body: Json, names_cluster: b
 
 def _describe_foreign(head: Head, body: Json) -> str:
     if 300 <= head.status < 400:
-        return f"redirected to {head.headers.get('location')}: check the gateway URL"
+        return f"redirected to {head.headers.get('location', 'another URL')}: check the gateway URL"
     said = body.get("detail", body.get("message"))
     quote = f": {said[:200]}" if isinstance(said, str) else ""
     return f"HTTP {head.status}, apparently not from a raftbank gateway{quote}"

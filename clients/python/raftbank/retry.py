@@ -104,6 +104,8 @@ class Retries:
             return False
         self._abandon()
         self._gateways.current = link
+        if result.status == 403 and not result.cluster:  # it may be a proxy's after all
+            self._gateways.leave(link)
         return True
 
     def _needs_second_opinion(self, response: Response) -> bool:

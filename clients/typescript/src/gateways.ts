@@ -7,12 +7,15 @@ import {
 import { NoResponse, NotSent } from "./transport.js";
 import type { BankOptions } from "./types.js";
 
+const GENERIC_ERRORS = [400, 401, 403, 429];
+
 /** Retrying at another gateway is safe only within one cluster, because each ledger keeps its own ids. */
 export class Gateways {
   readonly links: Link[];
   /** Where the next call starts. */
   current: Link;
   readonly #introduced = new Set<Link>();
+  readonly #passingHeader = new Set<Link>();
   #cluster?: string;
 
   constructor(options: BankOptions) {
@@ -28,13 +31,13 @@ export class Gateways {
   /** One attempt. */
   async send(link: Link, request: Request, progress: Progress): Promise<Response> {
     const isWrite = request.body !== undefined;
-    const probe = isWrite && !this.#introduced.has(link) ? await this.#probe(link, request, progress) : undefined;
+    const probe = isWrite && !this.#introduced.has(link) ? await this.#identify(link, request, progress) : undefined;
     if (probe) {
       // A proxy may forward only some routes or methods, so its rejection does not stop the write.
       const isUnavailable = isTemporary(probe) && probe.status !== 200 && probe.status !== 501;
       if (isUnavailable || (probe.isFromGateway && probe.status === 401)) return probe;
     }
-    const response = await exchange(link, this.pinned(request), progress);
+    const response = await this.#ask(link, request, progress);
     const mismatch = this.checkCluster(link, response.status, response.cluster);
     if (mismatch && isWrite && response.body.code !== OTHER_CLUSTER) throw new NoResponse(String(mismatch.body.detail));
     if (mismatch) return mismatch;
@@ -71,12 +74,32 @@ export class Gateways {
   }
 
   /** Learns the gateway's cluster before the first write, whose reply may be lost. */
-  async #probe(link: Link, { headers, signal }: Request, progress: Progress): Promise<Response> {
-    const request = this.pinned({ path: "/v1/status", headers, signal, expects: "json" });
-    const response = await exchange(link, request, progress).catch((error: unknown) => {
+  async #identify(link: Link, write: Request, progress: Progress): Promise<Response> {
+    const { headers, signal } = write;
+    const status = await this.#probe(link, { path: "/v1/status", headers, signal, expects: "json" }, progress);
+    if (status.isFromGateway || status.status >= 500 || this.#cluster || this.links.length === 1) return status;
+    // A write without an id executes nothing, but its error names the cluster.
+    return this.#probe(link, { ...write, body: "{}", id: undefined }, progress);
+  }
+
+  async #probe(link: Link, request: Request, progress: Progress): Promise<Response> {
+    const response = await this.#ask(link, request, progress).catch((error: unknown) => {
       throw error instanceof NoResponse ? new NotSent(error.message, { cause: error.cause }) : error;
     });
+    progress.isSent = false;
     return this.checkCluster(link, response.status, response.cluster ?? clusterId(response.body.cluster)) ?? response;
+  }
+
+  /** Where the cluster header gets through, its absence unmasks a proxy whose errors look like a gateway's. */
+  async #ask(link: Link, request: Request, progress: Progress): Promise<Response> {
+    const response = await exchange(link, this.pinned(request), progress);
+    const { status, body, cluster, isFromGateway } = response;
+    if (cluster) this.#passingHeader.add(link);
+    else if (this.#passingHeader.has(link) && isFromGateway && GENERIC_ERRORS.includes(status)) {
+      const detail = `HTTP ${status}, apparently not from a raftbank gateway: ${String(body.detail).slice(0, 200)}`;
+      return { ...response, body: { detail }, isFromGateway: false };
+    }
+    return response;
   }
 }
 

@@ -137,6 +137,8 @@ export class Retries {
     }
     this.#abandon();
     this.gateways.current = link;
+    // It may be a proxy's after all.
+    if (result.status === 403 && !result.cluster) this.gateways.leave(link);
     return true;
   }
 

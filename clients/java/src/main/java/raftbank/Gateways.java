@@ -15,6 +15,7 @@ import java.util.concurrent.atomic.AtomicReference;
  */
 final class Gateways {
   static final System.Logger LOG = System.getLogger("raftbank");
+  private static final List<Integer> GENERIC_ERRORS = List.of(400, 401, 403, 429);
 
   final List<Link> links;
   /** Where the next call starts. */
@@ -24,6 +25,7 @@ final class Gateways {
   /** Further calls wait in their own threads, which may be virtual. */
   final Semaphore turns = new Semaphore(Pool.REQUESTS_MAX, true);
   private final Set<Link> introduced = ConcurrentHashMap.newKeySet();
+  private final Set<Link> passingHeader = ConcurrentHashMap.newKeySet();
 
   Gateways(List<Link> links, String cluster) {
     this.links = links;
@@ -34,7 +36,7 @@ final class Gateways {
   Response send(Attempt attempt) throws Link.Failure {
     Link link = attempt.link;
     boolean isWrite = attempt.request.body() != null;
-    Response probe = isWrite && !introduced.contains(link) ? probe(attempt) : null;
+    Response probe = isWrite && !introduced.contains(link) ? identify(attempt) : null;
     if (probe != null) {
       // A proxy may forward only some routes or methods, so its rejection does not stop the write.
       boolean isUnavailable = Response.isTemporary(probe.status()) && probe.status() != 501;
@@ -42,7 +44,7 @@ final class Gateways {
         return probe;
       }
     }
-    Response response = link.exchange(attempt.request, cluster.get(), attempt);
+    Response response = ask(attempt, attempt.request);
     Response mismatch = checkCluster(link, response.status(), response.cluster());
     if (mismatch != null && isWrite && !response.isOtherCluster()) {
       throw new Link.Failure(mismatch.problem().message(), null, true, false);
@@ -84,9 +86,29 @@ final class Gateways {
   }
 
   /** Learns the gateway's cluster before the first write, whose reply may be lost. */
-  private Response probe(Attempt attempt) throws Link.Failure {
-    Link.Request request = new Link.Request("/v1/status", attempt.request.headers(), null, null, false);
+  private Response identify(Attempt attempt) throws Link.Failure {
+    Link.Request write = attempt.request;
+    Response status = probe(attempt, new Link.Request("/v1/status", write.headers(), null, null, false));
+    if (status.isFromGateway() || status.status() >= 500 || cluster.get() != null || links.size() == 1) {
+      return status;
+    }
+    // A write without an id executes nothing, but its error names the cluster.
+    return probe(attempt, new Link.Request(write.target(), write.headers(), null, new byte[] {'{', '}'}, false));
+  }
+
+  /** Where the cluster header gets through, its absence unmasks a proxy whose errors look like a gateway's. */
+  private Response ask(Attempt attempt, Link.Request request) throws Link.Failure {
     Response response = attempt.link.exchange(request, cluster.get(), attempt);
+    if (response.cluster() != null) {
+      passingHeader.add(attempt.link);
+      return response;
+    }
+    boolean isAmbiguous = response.isFromGateway() && GENERIC_ERRORS.contains(response.status());
+    return isAmbiguous && passingHeader.contains(attempt.link) ? response.asForeign() : response;
+  }
+
+  private Response probe(Attempt attempt, Link.Request request) throws Link.Failure {
+    Response response = ask(attempt, request);
     String found =
         response.cluster() != null ? response.cluster() : Response.clusterId(Json.text(response.body(), "cluster"));
     return Objects.requireNonNullElse(checkCluster(attempt.link, response.status(), found), response);

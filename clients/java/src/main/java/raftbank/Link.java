@@ -76,7 +76,8 @@ final class Link {
     long deadline = attempt.deadline;
     HttpRequest.Builder outgoing = builder(request, cluster);
     if (request.body() != null) {
-      outgoing.POST(attempt.gatedBody());
+      boolean isProbe = !request.equals(attempt.request);
+      outgoing.POST(isProbe ? HttpRequest.BodyPublishers.ofByteArray(request.body()) : attempt.gatedBody());
     }
     if (request.id() != null) {
       outgoing.header("Idempotency-Key", request.id());

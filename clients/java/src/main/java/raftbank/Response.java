@@ -28,6 +28,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
   private static final List<String> DISTINCT_CODES =
       List.of("id_reused", "no_leader", "no_quorum", OTHER_CLUSTER, "too_many_requests");
   private static final Pattern CLUSTER_ID = Pattern.compile("[0-9a-fA-F]{64}");
+  private static final String FOREIGN = "the response is apparently not from a raftbank gateway";
   private static final int JSON_BYTES_MAX = 64 << 20;
   private static final int FILE_BYTES_MAX = 500 << 20;
   private static final String FRAME_BEGIN = "; raftbank begin ";
@@ -87,6 +88,12 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
 
   Problem problem() {
     return problem(status, body);
+  }
+
+  Response asForeign() {
+    JsonObject description = new JsonObject();
+    description.addProperty("detail", FOREIGN + ": %.200s".formatted(Json.text(body, "detail")));
+    return new Response(status, retryAfterNanos, description, false, null);
   }
 
   boolean isOtherCluster() {
@@ -153,7 +160,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     JsonObject description = new JsonObject();
     description.addProperty("detail", incoming.statusCode() / 100 == 3
         ? "redirected to " + header(incoming, "Location") + ": check the gateway URL"
-        : "the response is apparently not from a raftbank gateway" + (said == null ? "" : ": %.200s".formatted(said)));
+        : FOREIGN + (said == null ? "" : ": %.200s".formatted(said)));
     return description;
   }
 

@@ -155,6 +155,10 @@ final class Retries {
     }
     abandon();
     gateways.current.set(link);
+    // It may be a proxy's after all.
+    if (response.status() == 403 && response.cluster() == null) {
+      gateways.leave(link);
+    }
     return true;
   }
 
