@@ -45,10 +45,20 @@ class Reading(Files):
             ("9,2025-03-01,shop,customer:ada,92233720368547758.08,", "largest amount"),
             ("9,2025-03-01,shop,customer:ada,0.00,", "positive"),
             ("9,2025-03-01,shop,customer:ada,1,50,", "expected 6 cells"),
+            ('8,2025-03-01,shop,customer:ada,1,"big\n9,2025-03-01,shop,customer:ada,2,pipe 5"', "encloses another"),
+            ("1.23457E+15,2025-03-01,shop,customer:ada,1.00,", "spreadsheet"),
+            ("Grand Total,,,,150.00,", "totals row"),
         ]:
             self.history.write_text(f"{HISTORY}{row}\n")
             with self.subTest(row), self.assertRaisesRegex(import_ledger.Stop, f"line 5: .*{cause}"):
                 import_ledger.read_books(self.accounts, self.history, "EUR", 2, date(2024, 12, 31), date(2025, 3, 1))
+
+    def test_totals_row_is_no_account(self):
+        arguments = self.accounts, self.history, "EUR", 2, date(2024, 12, 31), date(2025, 3, 1)
+        for name, opening in [("Total", "5.00"), ("SUMME:", "7.00"), ("Razem", "5.00")]:
+            self.accounts.write_text(f"{ACCOUNTS}{name},{opening},0\n")
+            self.assertRaisesRegex(import_ledger.Stop, "totals row", import_ledger.read_books, *arguments)
+            self.assertEqual(len(import_ledger.read_books(*arguments, [name]).accounts), 4)
 
 
 @needs_programs
@@ -80,37 +90,57 @@ class Loading(Files):
             more = "1004,2025-02-11,shop,customer:kim,1.00,\n1005,2025-02-11,customer:kim,shop,1.00,\n"
             self.history.write_text(HISTORY + more)
             bank.freeze("shop")
-            self.assertIn("old-EUR:1004 (account_frozen)", self.run_import(cluster, token))
-            self.assertIn("old2-EUR:1004 (account_frozen)", self.run_import(cluster, token))
+            self.assertIn("old-EUR:1004 cannot be booked while shop is frozen", self.run_import(cluster, token))
+            # As if the freeze had come after the checks. The new account is opened, and is not limited.
+            self.accounts.write_text(f"{ACCOUNTS}late,0,0\n")
+            books = import_ledger.read_books(self.accounts, self.history, "EUR", 2, date(2024, 12, 31), date.max)
+            with mock.patch.object(import_ledger, "check_ledger"), mock.patch("builtins.print") as printed:
+                for id in ("old-EUR:1004", "old2-EUR:1004"):
+                    with self.assertRaisesRegex(import_ledger.Stop, f"{id} .account_frozen"):
+                        import_ledger.run(bank, books, self.accounts, self.history)
+            self.assertIn("UNLIMITED overdraft: late'", str(printed.mock_calls))
+            self.assertIn("UNLIMITED overdraft: late\n", self.run_import(cluster, token))
             bank.unfreeze("shop")
             for _ in range(2):
                 self.assertIn("hledger agrees on all 14", self.run_import(cluster, token))
 
-            self.history.write_text(HISTORY)
-            self.assertIn("-1.00 for customer:kim on 2025-02-11: 0 in the files, 1 in", self.run_import(cluster, token))
-            self.history.write_text(HISTORY.replace("45.00", "46.00"))
+            self.history.write_text(HISTORY.replace("1001", "1001.0") + more)
+            self.assertIn("booked old-EUR:1001, but the history no longer", self.run_import(cluster, token))
+            self.history.write_text(HISTORY.replace("45.00", "46.00") + more)
             self.assertIn("the row of old-EUR:1001 has changed", self.run_import(cluster, token))
+            self.history.write_text(HISTORY + more)
+            bank.transfer("shop", "late", "2.00", date="2025-02-12")
+            self.assertIn("2.00 for late on 2025-02-12: 0 in the files, 1 in", self.run_import(cluster, token))
+            self.assertEqual(bank.balance("shop").balance, 38)
 
     def test_today_is_the_ledgers_day(self):
         # The machine is 26 hours behind the ledger, so it is never on the same day.
         with Cluster("-n", "1", "--asset", "EUR", "--time-zone", "Pacific/Kiritimati") as cluster:
             today = datetime.now(timezone(timedelta(hours=14))).date()
-            self.history.write_text(f"{HISTORY}1004,{today},shop,customer:kim,1.00,\n")
-            with mock.patch.dict(os.environ, TZ="WEST+12"):
+            self.history.write_text(f"{HISTORY}1004,{today},shop,customer:kim,1.00,café\r,,,,,\r", encoding="utf-8")
+            with mock.patch.dict(os.environ, TZ="WEST+12", LC_ALL="C"):
                 self.assertIn("hledger agrees on all 12", self.run_import(cluster, cluster.token))
 
     def test_a_second_asset_with_the_same_ids_and_refused_accounts(self):
         with Cluster("-n", "1", "--asset", "EUR", "--asset", "B2B") as cluster:
             self.assertEqual(self.run_import(cluster, cluster.token), PRINTED)
             self.asset = "B2B"
+            self.history.write_text(HISTORY.replace("EUR", "B2B"))
+            self.assertIn("already has an account customer:ada, in EUR", self.run_import(cluster, cluster.token))
             self.accounts.write_text("account,opening,overdraft\na,10.00,0\nb,0,0\n")
             self.history.write_text("id,date,from,to,amount,memo\n1001,2025-01-05,a,b,1.00,\n")
             cluster.bank.open("b", asset="B2B")
-            self.assertIn("cannot open b (account_exists)", self.run_import(cluster, cluster.token))
+            self.assertIn("already has an account b", self.run_import(cluster, cluster.token))
             cluster.bank.close_account("b")
             cluster.bank.close_period("2024-12-31")
-            self.assertIn("old-balance:a (period_closed)", self.run_import(cluster, cluster.token))
+            self.assertIn("closed through 2024-12-31", self.run_import(cluster, cluster.token))
             cluster.bank.reopen_period("2024-12-01")
+            self.assertIn("cash", self.run_import(cluster, cluster.add_token("weak", "--role", "pay,operate,audit")))
+            history = self.history.read_text()
+            self.history.write_text(f'{history}1002,2025-01-05,a,b,1.00,27" monitor\n')
+            self.assertIn(f"hledger cannot read {self.history}", self.run_import(cluster, cluster.token))
+            self.assertEqual(list(cluster.bank.accounts(prefix="a")), [])
+            self.history.write_text(history)
             self.assertIn("hledger agrees on all 4 postings and 3 balances", self.run_import(cluster, cluster.token))
 
     def test_a_killed_import_and_a_killed_leader_book_nothing_twice(self):
