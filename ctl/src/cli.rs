@@ -48,6 +48,9 @@ pub struct Args {
     pub options: Options,
     #[command(subcommand)]
     pub verb: Verb,
+    /// What to ask on a terminal first. The shell does not ask, because a line typed there has no variables.
+    #[arg(skip)]
+    pub question: Option<&'static str>,
 }
 
 /// The command groups of `--help`: each one's title and first command. A group ends where the next begins.

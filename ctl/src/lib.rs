@@ -18,6 +18,7 @@ mod local;
 mod membership;
 mod output;
 mod payment_file;
+mod prompt;
 #[cfg(test)]
 mod properties;
 mod report;
@@ -65,6 +66,9 @@ pub fn run() -> u8 {
         }
     };
     let done = runtime.block_on(async {
+        if args.question.is_some_and(|question| prompt::is_declined(question, false)) {
+            return Err(prompt::cancelled());
+        }
         let mut context = Context::new(args.options.with_node_selected(&[]).await?);
         match args.verb {
             Verb::Shell => shell::run(&mut context).await,

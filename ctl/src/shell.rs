@@ -226,7 +226,7 @@ impl Shell {
     /// Executes one line. Returns false to exit.
     async fn execute(&mut self, context: &Context, text: &str) -> bool {
         let out = context.out;
-        let Args { options, verb } = match self.read(text) {
+        let Args { options, verb, .. } = match self.read(text) {
             Ok(ParsedLine::Empty) => return true,
             Ok(ParsedLine::Exit) => return false,
             Ok(ParsedLine::Help) => {

@@ -5,10 +5,10 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, Command, CommandFactory, Error, FromArgMatches};
+use clap::{Arg, ArgMatches, Command, CommandFactory, Error, FromArgMatches};
 
 use super::{Args, command};
-use crate::output::Format;
+use crate::output::{Format, note};
 
 /// Words that people try as commands, and what to do instead.
 const NOT_COMMANDS: [(&[&str], &str); 4] = [
@@ -43,7 +43,8 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
     if by_count > 1 && matches.contains_id("by") && authors(&words).len() > 1 {
         return Err(command().error(ErrorKind::ArgumentConflict, "--by is given twice, with different names"));
     }
-    let mut args = Args::from_arg_matches_mut(&mut matches)?;
+    let question = warn_of_swallowed_amount(&matches, &words);
+    let mut args = Args { question, ..Args::from_arg_matches_mut(&mut matches)? };
     // clap sees no conflict between global options on different sides of the command's name.
     if args.options.json {
         if matches!(args.options.output, Format::Csv | Format::Jsonl) {
@@ -52,6 +53,31 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
         args.options.output = Format::Json;
     }
     Ok(args)
+}
+
+/// With `NOTE` empty, `refund p --memo $NOTE 3` refunds everything. Returns the question for a terminal.
+fn warn_of_swallowed_amount(matches: &ArgMatches, words: &[OsString]) -> Option<&'static str> {
+    let (verb, given) = matches.subcommand()?;
+    let (effect, question) = match verb {
+        "refund" => ("refunds everything", "Refund everything?"),
+        "capture" => ("captures everything", "Capture everything?"),
+        "adjust" => ("leaves the amount unchanged", "Change only the expiry?"),
+        _ => return None,
+    };
+    if given.contains_id("amount") || given.contains_id("amount_flag") {
+        return None;
+    }
+    let is_amount = |text: &str| {
+        text.bytes().any(|byte| byte.is_ascii_digit()) && text.bytes().all(|byte| b"0123456789.,".contains(&byte))
+    };
+    let mut pairs = words.windows(2).filter_map(|pair| pair[0].to_str().zip(pair[1].to_str()));
+    let (option, value) =
+        pairs.rfind(|(option, value)| ["--memo", "--id", "--by"].contains(option) && is_amount(value))?;
+    note(&format!(
+        "warning: {value} is read as the value of {option}, so this {effect}. Is a variable empty? \
+         Write --amount {value} or {option}={value}"
+    ));
+    (!given.get_flag("dry_run")).then_some(question)
 }
 
 /// Before `prune` was a subcommand, `backup prune` wrote into an existing directory of that name. Returns the words that

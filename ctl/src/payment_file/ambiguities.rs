@@ -1,21 +1,15 @@
 //! Rows that are probably meant as written, but have a second reading. On a terminal the user must confirm them. A
 //! script only gets a warning, because it may have relied on the first reading since an earlier release.
 
-use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
-use std::os::fd::AsFd;
 use std::path::Path;
-
-use nix::unistd::{getpgrp, tcgetpgrp};
-use raftbank_api::FailKind;
 
 use crate::failure::Failure;
 use crate::files;
 use crate::output::note;
+use crate::prompt;
 
 /// The most rows that are shown per group.
 const ROWS_SHOWN: usize = 10;
-const ANSWER_BYTES_MAX: u64 = 4096;
 
 #[derive(Debug, Default)]
 pub struct Ambiguities(Vec<Group>);
@@ -48,15 +42,12 @@ impl Ambiguities {
             return Ok(());
         }
         note(&self.text());
-        let Some(terminal) = terminal(path).filter(|_| !is_dry_run) else { return Ok(()) };
-        let mut answer = String::new();
-        let asked = write!(io::stderr(), "Pay the file as it is read? [y/N] ")
-            .and_then(|()| BufReader::new(terminal.take(ANSWER_BYTES_MAX)).read_line(&mut answer));
-        if asked.is_ok() && ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()) {
+        let is_piped = files::is_stdin(path) || path == Path::new("/dev/stdin");
+        if is_dry_run || !prompt::is_declined("Pay the file as it is read?", is_piped) {
             return Ok(());
         }
         let next = self.0.iter().map(|group| group.hint.to_owned()).collect();
-        Err(Failure { next, ..Failure::new(FailKind::NotExecuted, "not_confirmed", "cancelled; nothing was executed") })
+        Err(Failure { next, ..prompt::cancelled() })
     }
 
     pub(super) fn text(&self) -> String {
@@ -68,21 +59,4 @@ impl Ambiguities {
         }
         lines.join("\n")
     }
-}
-
-/// Returns the terminal to read the confirmation from, if a user can see standard error.
-fn terminal(path: &Path) -> Option<File> {
-    let (stdin, stderr) = (io::stdin(), io::stderr());
-    let terminal = if !stderr.is_terminal() {
-        return None;
-    } else if stdin.is_terminal() {
-        stdin.as_fd().try_clone_to_owned().map(File::from)
-    } else if files::is_stdin(path) || path == Path::new("/dev/stdin") {
-        // A process without a controlling terminal cannot open /dev/tty.
-        File::open("/dev/tty").or_else(|_| stderr.as_fd().try_clone_to_owned().map(File::from))
-    } else {
-        return None;
-    };
-    // Reading would stop a background job.
-    terminal.ok().filter(|terminal| tcgetpgrp(terminal).ok().is_none_or(|foreground| foreground == getpgrp()))
 }

@@ -3,7 +3,7 @@
 //! Memos, ids and names may start with a hyphen, so clap is told to take any word for them. With `NOTE` unset,
 //! `--memo $NOTE --dry-run` would then pay, with the memo `--dry-run`. The guard reads the words before clap does:
 //!
-//! - One of the command's own options is never a value, unless it follows `=` or `--`.
+//! - One of the command's own options is never a value, unless it follows `=` or `--`. Nor is a misspelt one.
 //! - A word that starts with `--` is no new name either, because it is more likely a misspelt option.
 #![forbid(unsafe_code)]
 
@@ -68,7 +68,7 @@ fn check(root: &Command, words: &[OsString], is_new_name: &dyn Fn(&Command, &Arg
                     };
                     return Err(scope.error(&message, &tip));
                 }
-                if value.starts_with("--") && is_new_name(scope.command, arg) {
+                if value.starts_with("--") && (is_new_name(scope.command, arg) || scope.similar(&value).is_some()) {
                     return Err(scope.unknown(&value, &format!("if it is the value of {word}, write {joined}")));
                 }
             }
@@ -144,11 +144,16 @@ impl<'a> Scope<'a> {
         accepts(arg, value).then_some(Found::Attached { long: arg.get_long()?, value: value.to_owned() })
     }
 
-    /// The error for a word that looks like an option and is none.
-    fn unknown(&self, word: &str, tip: &str) -> Error {
+    /// The option that a word is probably a misspelling of.
+    fn similar(&self, word: &str) -> Option<&'a str> {
         let names = self.options().filter(|arg| !arg.is_hide_set()).flat_map(long_names).chain(["help"]);
         let typed = word.trim_start_matches('-').split('=').next().unwrap_or_default();
-        let similar = closest(typed, names).map(|name| format!("did you mean --{name}?\n  tip: "));
+        closest(typed, names)
+    }
+
+    /// The error for a word that looks like an option and is none.
+    fn unknown(&self, word: &str, tip: &str) -> Error {
+        let similar = self.similar(word).map(|name| format!("did you mean --{name}?\n  tip: "));
         self.error(&format!("unknown option {word}"), &(similar.unwrap_or_default() + tip))
     }
 

@@ -145,6 +145,22 @@ async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
         assert!(code == Some(exit_code) && shown.contains(result), "{shown}");
         assert_eq!(shown.contains("1 transfer totalling"), exit_code == 0, "{shown}");
     }
+    ctl.json(&["transfer", "a0", "a1", "50", "--id", "paid"]).unwrap();
+    ctl.json(&["hold", "a0", "a1", "50", "--id", "held", "--expires-in", "1h"]).unwrap();
+    ctl.fails(2, &["refund", "paid", "--memo", "--dryrun"]).unwrap();
+    for line in ["refund paid --memo=3", "refund paid 1 --memo 3", "post held --amount 1 --id 3"] {
+        let output = ctl.run(&Vec::from_iter(line.split(' ').chain(["--dry-run"]))).unwrap();
+        assert!(output.status.success() && !String::from_utf8_lossy(&output.stderr).contains("warning"), "{output:?}");
+    }
+    for words in [["refund", "paid", "--memo", "3"], ["post", "held", "--id", "3.50"]] {
+        let mut asking = terminal(&ctl, &words);
+        asking.expect("everything? [y/N] ").unwrap();
+        asking.press("\r").unwrap();
+        assert_eq!(asking.finish().unwrap().0, Some(4));
+        let output = ctl.run(&words).unwrap();
+        assert!(output.status.success() && !String::from_utf8_lossy(&output.stdout).contains("there before"));
+        assert!(String::from_utf8_lossy(&output.stderr).contains("Is a variable empty?"), "{output:?}");
+    }
     let mut bench = terminal(&ctl, &["bench"]);
     bench.expect("[y/N] ").unwrap();
     bench.press("n\r").unwrap();
