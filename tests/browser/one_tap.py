@@ -56,15 +56,31 @@ class OneTap(Case):
 
     def test_a_link_shows_the_verdict_on_the_first_visit(self) -> None:
         self.open(self.receipt()["link"], "good", "30.00 EUR paid from ada to shop")
-        for words in ("Id sale, recorded 20", "refunds and money passed on are not shown", "publishes"):
+        for words in ("Id sale.", "Recorded ", "refunds and money passed on are not shown", "publishes"):
             self.assertIn(words, self.browser.text("#result"))
         self.shoot("tap-first-visit")
         self.assertEqual(self.browser.run(REMEMBERED), self.get("/keys.txt"))
         fetched = self.browser.run("return performance.getEntriesByType('resource').map(each => each.name)")
         self.assertEqual([name for name in fetched if "favicon" not in name], [f"{self.bank.url}/keys.txt"])
-        self.open(self.receipt("?account=shop")["link"], "good", "shop")
+        self.open(self.receipt("?account=shop")["link"], "good", "29.10 EUR net paid to shop")
         self.shoot("tap-shop")
-        self.open(self.receipt("")["link"], "good", "0.90 EUR paid from shop to fees")
+        self.open(self.receipt("")["link"], "good", "30.00 EUR paid from ada to 2 accounts")
+
+    def test_first_screen_has_the_total_and_every_movement(self) -> None:
+        legs = [("world:EUR", "ada", "109.75", "Card"), ("ada", "shop", "100", "<b>Lamp"),
+                ("ada", "fees", "9.75", "Tax")]
+        steps = [dict(zip(("from", "to", "amount", "memo"), leg, strict=True), op="transfer") for leg in legs]
+        write(self.bank, "transactions", "order", {"steps": steps})
+        link = json.loads(self.get("/v1/requests/order/receipt?account=ada"))["link"]
+        self.open(link, "good", "109.75 EUR paid from ada to 2 accounts")
+        self.assertIn('ada → shop "<b>Lamp" 100.00 EUR', " ".join(self.browser.text("#result ul").split()))
+        bottom = self.browser.run("return document.querySelector('#result ul').getBoundingClientRect().bottom")
+        self.assertLess(bottom, 660)
+        self.assertNotRegex(self.browser.text(), "signed by|Choose a file")
+        self.visit_all({"tap-order": (link, "The receipt is valid")})
+        self.browser.click("#result summary")
+        self.browser.click("#edit")
+        self.assertRegex(self.browser.text(), "(?s)signed by.*Choose a file")
 
     def test_a_link_that_an_app_has_changed_gets_its_verdict_or_advice(self) -> None:
         link = self.receipt()["link"]

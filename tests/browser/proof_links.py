@@ -84,7 +84,7 @@ class ProofLinks(Case):
         self.browser.keys("#keys-file", str(self.keys))
         self.browser.click("#check button.main")
         self.browser.says(words, f"#result.{tone}")
-        self.assertIn(WITNESS, self.browser.text("#result"))
+        self.assertIn(WITNESS, self.browser.run("return document.getElementById('result').textContent"))
         self.fits(words)
 
     def test_a_customer_proves_a_purchase_without_its_fee_and_a_balance(self) -> None:

@@ -20,7 +20,8 @@ JUDGE = """return (async () => {
         .observe(result, {childList: true});
       document.getElementById('check').requestSubmit();
     });
-    verdicts.push([result.classList[1], [...result.children].map(child => child.textContent).join('\\n')]);
+    verdicts.push([result.classList[1], [...result.querySelectorAll('h2'), ...result.children]
+      .map(child => child.textContent).join('\\n')]);
   }
   return verdicts;
 })()"""
@@ -84,7 +85,7 @@ class VerifierPage(Case):
         for call, (tone, text) in zip(calls, verdicts, strict=True):
             with self.subTest(call["args"]):
                 title = text.partition("\n")[0]
-                self.assertEqual("\nDetails\n" in text, call["exit"] == 0, text)
+                self.assertEqual("\nDetails" in text, call["exit"] == 0, text)
                 self.assertTrue(call["exit"] != 6 or tone == "bad" or "Nothing was verified" in text, text)
                 self.assertTrue(call["exit"] != 2 or title.startswith("Nothing was verified"), text)
                 if tone == "good":
@@ -108,7 +109,7 @@ class VerifierPage(Case):
             self.shows(tone, words, f"{name}.txt", f"{keys}.txt")
             self.fits(name)
             self.shoot(f"verifier-{name}")
-        self.browser.says("1970-01-31, EARLIER", "#result .notice")
+        self.browser.says("1970-01-31, EARLIER", "#result .receipt .notice")
 
     def test_was_i_counted(self) -> None:
         keys, balance, owed = (f"attested-{name}.txt" for name in ("keys", "balance", "receipt-owed"))

@@ -22,9 +22,9 @@ const REASONS = {
 const FORCED = "committed: FORCED, regardless of funds and freezes";
 export const ONLY_HELD = "a hold, not yet a payment";
 const LATER_REFUNDS = "whether it was refunded later";
-const LATER_CHANGES = "whether a hold was later adjusted, captured, voided or expired";
-const MOVEMENT_LABELS = { transfer: "paid", hold: "held", capture: "captured", void: "released", refund: "refunded",
-  draw: "drawn", partial_capture: "captured", adjust: "now held" };
+export const LATER_CHANGES = "whether a hold was later adjusted, captured, voided or expired";
+export const MOVEMENT_LABELS = { transfer: "paid", hold: "held", capture: "captured", void: "released",
+  refund: "refunded", draw: "drawn", partial_capture: "captured", adjust: "now held" };
 /** The end of the year 9999. */
 const TIME_MAX = 253_402_300_799_999n;
 const INVISIBLE = /[\p{Cc}\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/gu;
@@ -37,7 +37,7 @@ export function factsOf(proven) {
 
 /** Shows control and direction characters as escapes, so that a text cannot disguise itself. */
 export const visible = text => text.replace(INVISIBLE, found => `\\u{${found.codePointAt(0).toString(16)}}`);
-const quoted = text => `"${visible(text.replace(/["\\]/g, "\\$&"))}"`;
+export const quoted = text => `"${visible(text.replace(/["\\]/g, "\\$&"))}"`;
 
 function quotedBytes(encoded) {
   const bytes = base64(encoded, "a key or value");

@@ -51,7 +51,7 @@ export function noticeOf({ checkpoint: { signers } }) {
 
 const longDate = day => `${Number(day.slice(8))} ${MONTHS[day.slice(5, 7) - 1]} ${day.slice(0, 4)}`;
 const listed = texts => [texts.slice(0, -1).join(", "), texts.at(-1)].filter(Boolean).join(" and ");
-const parties = accounts => new Set(accounts).size === 1 ? accounts[0] : `${new Set(accounts).size} accounts`;
+export const parties = accounts => new Set(accounts).size === 1 ? accounts[0] : `${new Set(accounts).size} accounts`;
 const atMinute = time => `${onDay(time)} at ${isoTime(time).slice(11, 16)} UTC`;
 export const capitalized = text => text[0].toUpperCase() + text.slice(1);
 
@@ -71,7 +71,7 @@ function grouped(items, groupOf) {
 }
 
 /** The sum in each asset, in the order of their codes. */
-function summed(amounts) {
+export function summed(amounts) {
   const assets = grouped(amounts, each => each.asset ?? "");
   if (assets.size > LISTED_MAX) return `amounts in ${assets.size} assets`;
   const ordered = [...assets.keys()].sort().map(code => assets.get(code));
@@ -79,13 +79,13 @@ function summed(amounts) {
 }
 
 /** The change of each account's balance, as { account, amount, asset }. */
-function netChanges(payments) {
+export function netChanges(payments) {
   const sides = payments.flatMap(({ from, to, amount, asset }) =>
     [{ account: from, amount: `-${amount}`, asset }, { account: to, amount, asset }]);
   return [...grouped(sides, side => side.account).values()].map(all => withUnits(all[0], sumOf(all)));
 }
 
-function paidWord(payments) {
+export function paidWord(payments) {
   if (payments.every(each => each.kind === "refund")) return "refunded";
   if (payments.every(each => each.from === world(each))) return "deposited";
   return payments.every(each => each.to === world(each)) ? "withdrawn" : "paid";

@@ -1,13 +1,14 @@
 // The page's form. A verdict is shown only while the inputs are those that it was reached for.
 import { need } from "../js/errors.mjs";
-import { visible } from "../js/facts.mjs";
 import { INPUT_MAX, textOfFile } from "../js/text.mjs";
+import { element, layoutOf } from "./layout.mjs";
 import { fieldsOf } from "./link.mjs";
 import { IS_ON_SITE, known, loadKeys, remember, rememberIfProven, sourceOf } from "./trust.mjs";
-import { standsOut, unverified, verdictOf } from "./verdict.mjs";
+import { unverified, verdictOf } from "./verdict.mjs";
 
 const FIELDS = ["receipt", "keys", "attestation", "request"];
 const NO_SITE_KEYS = "This site’s keys could not be loaded. Reload to try again.";
+const IS_FROM_WEB_UI = document.referrer.startsWith(`${location.origin}/`);
 const byId = id => document.getElementById(id);
 /** Rises with every change, which outdates a running verification. */
 let revision = 0;
@@ -18,23 +19,9 @@ const keysLoaded = loadKeys().then(() => {
   byId("keys").value ||= known.remembered;
 });
 
-const element = (tag, text, properties) =>
-  Object.assign(document.createElement(tag), { textContent: visible(text) }, properties);
-
-function table({ heading, rows }) {
-  const list = document.createElement("dl");
-  for (const [label, text] of rows) {
-    list.append(element("dt", label), element("dd", text, standsOut(label, text) ? { className: "notice" } : {}));
-  }
-  return [element("h3", heading), list];
-}
-
-function show({ tone, warning, title, notes, tables = [] }, buttons = []) {
-  const result = Object.assign(byId("result"), { className: `says ${tone}`, hidden: false });
-  const paragraphs = notes.map(note => element("p", note));
-  const above = warning ? [element("p", warning, { className: "notice", role: "alert" })] : [];
-  const heading = element("h2", title, { id: "title" });
-  result.replaceChildren(...above, heading, ...paragraphs, ...buttons, ...tables.flatMap(table));
+function show(verdict, buttons = []) {
+  const result = Object.assign(byId("result"), { className: `says ${verdict.tone}`, hidden: false });
+  result.replaceChildren(...layoutOf(verdict, buttons));
   // On a phone, the button is a screen below the verdict.
   result.focus({ preventScroll: true });
   result.scrollIntoView();
@@ -46,6 +33,12 @@ const unfold = id => byId(id).closest("details")?.setAttribute("open", "");
 function clearVerdict() {
   revision++;
   blank(byId("result"));
+  foldForm(false);
+}
+
+function foldForm(isFolded) {
+  byId("check").hidden = isFolded;
+  byId("edit").hidden = !isFolded;
 }
 
 function changed(id) {
@@ -59,7 +52,7 @@ function fill(id, text) {
   changed(id);
 }
 
-async function check(skipsWitnesses = false) {
+async function check({ skipsWitnesses = false, isFromLink = false } = {}) {
   await Promise.allSettled([keysLoaded, ...loading.values()]);
   clearVerdict();
   const started = revision;
@@ -72,9 +65,11 @@ async function check(skipsWitnesses = false) {
   if (revision !== started) return;
   for (const id of FIELDS) if (inputs[id] || id === verdict.wants) unfold(id);
   const notes = [...verdict.notes];
-  if (IS_ON_SITE && usedKeys) notes.push(whoseKeys(inputs.keys));
+  const keysNote = usedKeys && whoseKeys(inputs.keys);
   if (IS_ON_SITE && isSecureContext && !inputs.keys) notes.push(NO_SITE_KEYS);
-  show({ ...verdict, notes }, usedKeys ? offers(verdict, inputs.keys) : []);
+  // A customer who followed a link has nothing to fill in.
+  foldForm(IS_ON_SITE && !IS_FROM_WEB_UI && isFromLink && Boolean(verdict.receipt));
+  show({ ...verdict, notes, keysNote }, usedKeys ? offers(verdict, inputs.keys) : []);
 }
 
 /** The link in the place of the fields that it filled, unless they were edited. Only it shows whether it was cut. */
@@ -87,7 +82,7 @@ function withLink(inputs) {
 const whoseKeys = keys => ({
   site: `Keys used: those that ${location.host} publishes.`,
   remembered: "Keys used: those that this browser remembers.",
-  given: "Keys used: those that you provided.",
+  given: IS_ON_SITE ? "Keys used: those that you provided." : "Keys used: those in the form below.",
 })[sourceOf(keys)];
 
 /** The buttons below a verdict. */
@@ -95,7 +90,7 @@ function offers({ tables, lacks, warning }, keys) {
   const source = sourceOf(keys);
   const button = (text, onclick) => element("button", text, { type: "button", onclick });
   return [
-    lacks === "witnesses" && button("Check without witnesses", () => check(true)),
+    lacks === "witnesses" && button("Check without witnesses", () => check({ skipsWitnesses: true })),
     known.site && source !== "site" && (lacks || warning) && button("Use this site’s keys", () => trust(known.site)),
     IS_ON_SITE && tables && source === "given" && button("Remember these keys", () => trust(keys)),
   ].filter(Boolean);
@@ -133,7 +128,7 @@ async function load(id, files) {
 function followLink() {
   const given = fieldsOf(location.hash.slice(1));
   for (const id of FIELDS) if (id !== "keys") fill(id, given[id]);
-  if (given.receipt) check();
+  if (given.receipt) check({ isFromLink: true });
 }
 
 /** Downloads this page with the keys, and without any proof or verdict. */
@@ -168,8 +163,12 @@ byId("check").addEventListener("submit", event => {
   event.preventDefault();
   check();
 });
+byId("edit").addEventListener("click", () => {
+  foldForm(false);
+  byId("receipt").focus();
+});
 byId("save").addEventListener("click", save);
 byId("remembered").hidden = !IS_ON_SITE;
 // A customer who followed a link has no login, and the site may publish nothing but this page.
-byId("home").hidden = !IS_ON_SITE || !document.referrer.startsWith(`${location.origin}/`);
+byId("home").hidden = !IS_ON_SITE || !IS_FROM_WEB_UI;
 followLink();

@@ -1,6 +1,6 @@
 // From the texts in the form to what the page says about them.
 import { Damaged, Invalid, Newer, OtherKeys, Usage } from "../js/errors.mjs";
-import { factsOf, utcTime } from "../js/facts.mjs";
+import { LATER_CHANGES, factsOf, utcTime } from "../js/facts.mjs";
 import { keysOf } from "../js/keys.mjs";
 import { sumOf } from "../js/money.mjs";
 import { paymentsOf, stillHeld } from "../js/movements.mjs";
@@ -9,6 +9,7 @@ import { capitalized, noticeOf, onBothSides, summaryOf } from "../js/summary.mjs
 import { normalized } from "../js/text.mjs";
 import { counted } from "./counted.mjs";
 import { proofsIn } from "./extract.mjs";
+import { headlineOf, itemsOf, recordedOf, withoutTopUps } from "./receipt.mjs";
 
 const NOUNS = { receipt: "receipt", balance: "balance proof" };
 const AROUND = "The text around the proof was ignored. None of it is proven.";
@@ -43,6 +44,7 @@ const OTHER_KEYS = {
 
 /**
  * Returns { tone, title, notes }, with `tables` if all proofs are valid, and with `wants` if a field should be opened.
+ * A receipt with movements also has `receipt`, and may have a `total` that precedes the title.
  * The tone is "good", "open" (valid, but read it carefully; or no verdict) or "bad". `lacks` is that of `OtherKeys`.
  *
  * `trusted` is the keys file of the site that shows the page, if there is one. If the proof is not one of that ledger,
@@ -133,16 +135,35 @@ export const standsOut = (label, text) => label === "value date" ? /LATER|EARLIE
 function ofOneProof(proven) {
   const caveat = caveatOf(proven);
   const notes = [`The ${NOUNS[proven.kind]} is valid${caveat ? `, but ${caveat}` : ""}.`];
-  if (proven.kind === "receipt") {
-    const limits = paymentsOf(proven.movements).length ? " Later refunds and money passed on are not shown." : "";
-    notes.unshift(`Id ${proven.request.id}, recorded ${utcTime(proven.header.time)}.${limits}`);
-  }
+  if (proven.movements?.length) return ofMovements(proven, caveat, notes[0]);
+  if (proven.kind === "receipt") notes.unshift(`Id ${proven.request.id}, recorded ${utcTime(proven.header.time)}.`);
   if (isAttestation(proven)) {
     notes.push(`To see whether you were counted, get your balance proof at block ${proven.request.as_of}, `
       + "and add it under “Was I counted?” below.");
   }
   const tables = [{ heading: "Details", rows: rowsOf(proven) }], wants = isAttestation(proven) && "attestation";
   return { tone: caveat ? "open" : "good", title: summaryOf(proven), notes, tables, wants };
+}
+
+/** A caveat keeps the whole summary as the title, because a large total would read as "paid". */
+function ofMovements(proven, caveat, status) {
+  const { date } = proven.request;
+  const rows = rowsOf(proven);
+  const valueDate = rows.find(([label, text]) => label === "value date" && standsOut(label, text));
+  const receipt = {
+    status,
+    recorded: `Recorded ${recordedOf(proven)}${date && !valueDate ? `, with the value date ${date}` : ""}`,
+    dateWarning: valueDate && `Value date ${valueDate[1]}`,
+    items: itemsOf(proven),
+    smallPrint: [
+      `Id ${proven.request.id}.`,
+      proven.account && `Only the movements of ${proven.account} are shown.`,
+      paymentsOf(proven.movements).length && "Later refunds and money passed on are not shown.",
+      rows.some(([, text]) => text === LATER_CHANGES) && `The receipt does not show ${LATER_CHANGES}.`,
+    ].filter(Boolean).join(" "),
+  };
+  const headline = !caveat && headlineOf(proven) || { title: summaryOf(proven) };
+  return { tone: caveat ? "open" : "good", ...headline, receipt, notes: [], tables: [{ heading: "Details", rows }] };
 }
 
 function ofTwoProofs(proofs) {
@@ -166,7 +187,7 @@ function caveatOf(proven) {
   if (movements.some(each => each.force)) return "the payment was forced";
   if (flowsBack(payments)) return "money went back in the same request";
   // One account's receipt would not show the middle of a cycle.
-  if (onBothSides(payments).includes(proven.account) && !keepsMost(proven.account, payments)) {
+  if (onBothSides(withoutTopUps(payments)).includes(proven.account) && !keepsMost(proven.account, payments)) {
     return `${proven.account} both paid and was paid, so read the net amount`;
   }
   return (stillHeld(movements).length || movements.some(each => each.kind === "void"))

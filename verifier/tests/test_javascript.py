@@ -76,10 +76,14 @@ class JavaScript(unittest.TestCase):
 
     def test_value_date_stands_out_unless_it_was_current_somewhere(self) -> None:
         calls = [[file.decode() for file in dated_receipt(time, day)] for time, day, _, _ in VALUE_DATES]
-        for (_, day, headline, row), verdict in zip(VALUE_DATES, results(JUDGE, calls)):
-            self.assertEqual(verdict["title"], f"13 paid from alice to bob {headline}")
+        for (_, day, _, row), verdict in zip(VALUE_DATES, results(JUDGE, calls)):
+            self.assertEqual((verdict["total"], verdict["title"]), ("13", "paid from alice to bob"))
+            self.assertEqual("dateWarning" in verdict["receipt"], " than " in row)
             self.assertEqual(verdict["rows"]["value date"], f"{day}, {row}")
             self.assertEqual(bool(verdict["marked"]), " than " in row)
+        proven = verify_all([dated_receipt(time, day) for time, day, _, _ in VALUE_DATES])
+        self.assertEqual([each["summary"] for each in proven],
+                         [f"13 paid from alice to bob {headline}" for _, _, headline, _ in VALUE_DATES])
 
     def test_no_flipped_bit_passes(self) -> None:
         valid = [files for case, files in vectors() if case["exit"] == 0]
