@@ -1,9 +1,9 @@
-//! The access log: one line for each request with `http.access_log`, and always for logins and exports.
+//! The access log: one line for each request with `http.access_log`, and always for logins and bulk reads.
 //!
 //! A line has no query, body or cookie, and a route in place of the path, because any of them may hold a secret or a
 //! receipt. The few values that a caller chooses are shortened, quoted and escaped.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -44,11 +44,13 @@ pub fn note_key(key: &RequestId) {
     _ = NOTES.try_with(|notes| notes.key.set(key.clone()));
 }
 
-/// Whether a request is logged even without `http.access_log`: a login, or the download of an export or a statement.
+/// Whether a request is logged even without `http.access_log`: a login, or a read that can return payments in bulk.
 pub fn is_audited(request: &Request) -> bool {
     let path = request.uri().path();
     let is_login = path == "/login" && request.method() == Method::POST;
-    is_login || [".csv", "/export", "/statement"].iter().any(|end| path.ends_with(end))
+    let is_account_report = [".csv", "/statement", "/history"].iter().any(|end| path.ends_with(end));
+    let resource = path.strip_prefix("/v1").unwrap_or(path).split('/').nth(1).unwrap_or_default();
+    is_login || is_account_report || ["export", "events", "blocks", "block", "search", "payments"].contains(&resource)
 }
 
 /// The line of one request. It is logged when it is dropped, so also if the client leaves.
@@ -74,7 +76,7 @@ impl Line {
         // The nearest proxy has added the last address. The caller may have forged the others.
         let forwarded_for = headers.get_all("x-forwarded-for").iter().next_back().and_then(|line| {
             let last = line.to_str().ok()?.rsplit(',').next()?;
-            Some(last.trim().parse::<IpAddr>().ok()?.to_string())
+            Some(forwarded_address(last.trim())?.to_string())
         });
         Self {
             begun: Instant::now(),
@@ -126,6 +128,11 @@ impl Drop for Line {
             "request"
         );
     }
+}
+
+/// Some proxies add the client's port, and put an IPv6 address in brackets.
+fn forwarded_address(text: &str) -> Option<IpAddr> {
+    text.parse().map(|address: SocketAddr| address.ip()).or_else(|_| text.trim_matches(['[', ']']).parse()).ok()
 }
 
 /// The path of a page, which has no parameters. A path that could hide anything is not repeated.

@@ -58,7 +58,7 @@ pub struct Http {
     pub cluster_tokens: bool,
     /// The rate limit of each token; 0 for none.
     pub token_requests_per_second: u32,
-    /// Logs every request, and not only logins and exports.
+    /// Logs every request, and not only logins and bulk reads.
     pub access_log: bool,
 }
 

@@ -20,8 +20,30 @@ use x509_cert::{Certificate, Version};
 pub struct Identity {
     /// For accepting connections.
     pub config: Arc<ServerConfig>,
-    /// Start and end of the certificate's validity, in Unix time; `None` if only rustls can parse it.
-    validity: Option<(Duration, Duration)>,
+    /// For each certificate of the chain, except those that only rustls can parse.
+    validities: Vec<Validity>,
+}
+
+/// When one certificate is valid, in Unix time.
+#[derive(Clone, Debug)]
+struct Validity {
+    /// What an error calls the certificate.
+    name: String,
+    start: Duration,
+    end: Duration,
+}
+
+impl Validity {
+    fn of(position: usize, der: &[u8]) -> Option<Self> {
+        let certificate = Certificate::from_der(der).ok()?;
+        let fields = certificate.tbs_certificate();
+        let name = match position {
+            0 => "http.certificate".to_owned(),
+            _ => format!("certificate {} in http.certificate ({})", position + 1, fields.subject()),
+        };
+        let dates = fields.validity();
+        Some(Self { name, start: dates.not_before.to_unix_duration(), end: dates.not_after.to_unix_duration() })
+    }
 }
 
 impl Identity {
@@ -47,8 +69,7 @@ impl Identity {
                 "it is not an X.509 version 3 certificate; issue it with a subjectAltName extension",
             ));
         }
-        let validity = leaf.map(|leaf| leaf.validity());
-        let validity = validity.map(|valid| (valid.not_before.to_unix_duration(), valid.not_after.to_unix_duration()));
+        let validities = chain.iter().enumerate().filter_map(|(position, der)| Validity::of(position, der)).collect();
 
         let pem = read_pem(key).map_err(|error| bad_key(&error.to_string()))?;
         if pem.contains("BEGIN ENCRYPTED") || pem.contains("4,ENCRYPTED") {
@@ -69,29 +90,29 @@ impl Identity {
             error => bad_certificate(&error.to_string()),
         })?;
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { config: Arc::new(config), validity })
+        Ok(Self { config: Arc::new(config), validities })
     }
 
-    /// When the certificate expires, in Unix time.
+    /// The earliest expiry in the chain, in Unix time.
     pub fn expiry(&self) -> Option<Duration> {
-        self.validity.map(|(_, end)| end)
+        self.validities.iter().map(|validity| validity.end).min()
     }
 
-    /// Checks the certificate's dates, which rustls leaves to the clients.
+    /// Checks the dates of the whole chain, which rustls leaves to the clients.
     ///
     /// # Errors
-    /// It has expired or is not valid yet.
+    /// A certificate has expired or is not valid yet.
     pub fn check_dates(&self) -> Result<(), Failure> {
         let now = now();
         let utc = |time: Duration| when::utc(time.as_secs().saturating_mul(1_000));
-        let why = match self.validity {
-            Some((start, _)) if now < start => {
-                format!("is not valid before {}; check this machine's clock", utc(start))
-            }
-            Some((_, end)) if now > end => format!("expired at {}; renew it", utc(end)),
-            _ => return Ok(()),
+        let Some(invalid) = self.validities.iter().find(|each| !(each.start..=each.end).contains(&now)) else {
+            return Ok(());
         };
-        Err(Failure::Usage(format!("http.certificate {why}")))
+        let why = match now < invalid.start {
+            true => format!("is not valid before {}; check this machine's clock", utc(invalid.start)),
+            false => format!("expired at {}; renew it", utc(invalid.end)),
+        };
+        Err(Failure::Usage(format!("{} {why}", invalid.name)))
     }
 }
 

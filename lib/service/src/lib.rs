@@ -7,6 +7,7 @@ pub mod disk;
 mod failure;
 mod journal;
 pub mod log;
+mod log_queue;
 pub mod notify;
 pub mod output;
 mod repeats;

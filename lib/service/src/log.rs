@@ -9,9 +9,10 @@ use std::fs;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use serde::Deserialize;
-use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
+use tracing_appender::non_blocking::NonBlocking;
 use tracing_appender::rolling::{InitError, RollingFileAppender, Rotation};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::writer::{MakeWriterExt, OptionalWriter};
@@ -22,11 +23,10 @@ use tracing_subscriber::{Registry, reload};
 use crate::failure::Failure;
 pub use crate::journal::NOTICE;
 use crate::journal::{self, Journal};
+use crate::log_queue::{QUEUED_LINES_MAX, Queue};
 use crate::notify;
 use crate::repeats::Repeats;
 
-/// Maximum number of lines queued for the files, and for the journal.
-const QUEUED_LINES_MAX: usize = 8_192;
 /// Number of daily files to keep.
 const FILES_MAX: usize = 14;
 
@@ -106,7 +106,7 @@ pub fn init(
     let is_direct = journal.is_none() && overflow == Overflow::Wait;
     let is_queued = journal.is_none() && overflow == Overflow::Drop;
     let direct = move || OptionalWriter::from(is_direct.then(io::stderr));
-    let stderr = Arc::new(Mutex::new(is_queued.then(|| Queue::start(io::stderr(), overflow))));
+    let stderr = Arc::new(Mutex::new(is_queued.then(|| Queue::start("standard error", io::stderr(), overflow))));
     // Each line goes to every writer. An error in one stops neither the others nor the program.
     let lines = tracing_subscriber::fmt::layer().with_ansi(false).log_internal_errors(false);
     let lines = lines.with_writer(writer_of(&file).and(writer_of(&stderr)).and(direct));
@@ -132,7 +132,13 @@ fn lock(queue: &SharedQueue) -> MutexGuard<'_, Option<Queue>> {
 fn replace(shared: &SharedQueue, queue: Option<Queue>) {
     let old = std::mem::replace(&mut *lock(shared), queue);
     // Outside the lock: this waits for the old queue's last lines.
-    drop(old);
+    report(old.and_then(Queue::close));
+}
+
+fn report(loss: Option<String>) {
+    if let Some(loss) = loss {
+        tracing::warn!(target: ACCESS, "{loss}");
+    }
 }
 
 impl Logging {
@@ -169,13 +175,11 @@ impl Logging {
         }
     }
 
-    /// Logs how many lines have been dropped, once the log takes lines again. Call it regularly.
+    /// Logs how many lines have been dropped, or could not be written. Call it regularly.
     pub fn report_dropped(&self) {
         for queue in [&self.file, &self.stderr] {
-            let dropped = lock(queue).as_mut().and_then(Queue::take_dropped);
-            if let Some(count) = dropped {
-                tracing::warn!(target: ACCESS, "dropped {count} log lines because the log did not take them in time");
-            }
+            let loss = lock(queue).as_mut().and_then(|queue| queue.take_loss(Instant::now()));
+            report(loss);
         }
     }
 }
@@ -199,7 +203,7 @@ fn file(name: &str, dir: &Path, overflow: Overflow) -> Result<Option<Queue>, Fai
         .max_log_files(FILES_MAX)
         .build(dir)
         .map_err(|cause| failed(system_error(&cause)))?;
-    Ok(Some(Queue::start(appender, overflow)))
+    Ok(Some(Queue::start("the log file", appender, overflow)))
 }
 
 /// Extracts the operating system error, keeping its kind.
@@ -212,37 +216,6 @@ fn system_error(error: &InitError) -> io::Error {
 }
 
 type SharedQueue = Arc<Mutex<Option<Queue>>>;
-
-/// A destination with a thread of its own. Dropping the guard flushes it.
-struct Queue {
-    writer: NonBlocking,
-    /// The count of dropped lines at the last look, and how many of them have been reported.
-    dropped: usize,
-    reported: usize,
-    _guard: WorkerGuard,
-}
-
-impl Queue {
-    fn start(destination: impl io::Write + Send + 'static, overflow: Overflow) -> Self {
-        let (writer, guard) = NonBlockingBuilder::default()
-            .lossy(overflow == Overflow::Drop)
-            .buffered_lines_limit(QUEUED_LINES_MAX)
-            .thread_name("log")
-            .finish(destination);
-        Self { writer, dropped: 0, reported: 0, _guard: guard }
-    }
-
-    /// Returns the number of unreported drops, if there has been none since the last call.
-    fn take_dropped(&mut self) -> Option<usize> {
-        let before = std::mem::replace(&mut self.dropped, self.writer.error_counter().dropped_lines());
-        if before != self.dropped || self.reported == self.dropped {
-            return None;
-        }
-        let count = self.dropped - self.reported;
-        self.reported = self.dropped;
-        Some(count)
-    }
-}
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

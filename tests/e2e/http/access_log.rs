@@ -65,7 +65,7 @@ async fn every_request_has_a_line_without_secrets() {
 }
 
 #[tokio::test]
-async fn logins_and_exports_are_always_logged() {
+async fn logins_and_bulk_reads_are_always_logged() {
     let cluster = Cluster::start(Plan::new(1)).await.unwrap();
     let gateway = Gateway::start_with(&cluster, "[log]\nlevel = \"error\"\n").await.unwrap();
     let secret = gateway.token(&["add", "auditor", "--role", "audit"]).unwrap();
@@ -80,6 +80,21 @@ async fn logins_and_exports_are_always_logged() {
     assert_eq!(lines.len(), expected.len(), "{lines:?}");
     for (line, (has_token, route)) in lines.iter().zip(expected) {
         assert!(line.starts_with("token=\"auditor\"") == has_token && line.contains(route), "{line}");
+    }
+
+    for (at, (path, forwarded, address)) in [
+        ("/v1/events?from=0&follow=false", "192.0.2.7:51008", "192.0.2.7"),
+        ("/v1/blocks", "[2001:db8::1]:443", "2001:db8::1"),
+        ("/v1/blocks/0", "[2001:db8::2]", "2001:db8::2"),
+        ("/v1/search?q=a0", "2001:db8::3", "2001:db8::3"),
+        ("/v1/accounts/a0/history", "192.0.2.8", "192.0.2.8"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        gateway.ask(&secret, &format!("GET {path}"), &[("x-forwarded-for", forwarded)], None).unwrap();
+        let line = self::lines(&cluster, expected.len() + at + 1).pop().unwrap();
+        assert!(line.contains(&format!(" forwarded_for={address} ")), "{path}: {line}");
     }
 }
 

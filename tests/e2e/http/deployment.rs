@@ -185,8 +185,12 @@ fn unusable_certificates_are_refused_with_their_cause() {
         certificate(dir, name, curve, days);
     }
     openssl(dir, "pkey -in good.key -aes128 -passout pass:secret -out encrypted.key");
-    fs::write(dir.join("notepad.pem"), format!("\u{feff}{}", fs::read_to_string(dir.join("good.pem")).unwrap()))
-        .unwrap();
+    certificate(dir, "lasting", "P-256", 300);
+    for issuer in ["good", "expired"] {
+        let chain = ["lasting", issuer].map(|name| fs::read_to_string(dir.join(format!("{name}.pem"))).unwrap());
+        // With the byte order mark that Notepad writes.
+        fs::write(dir.join(format!("under-{issuer}.pem")), format!("\u{feff}{}", chain.concat())).unwrap();
+    }
     let httpd = |certificate: &str, key: &str| {
         let config = format!(
             "[http]\nlisten = \"{address}\"\ncertificate = {certificate:?}\nkey = {key:?}\ntokens = \"tokens.toml\"\n[bank]\nnodes = [\"none.sock\"]"
@@ -198,6 +202,7 @@ fn unusable_certificates_are_refused_with_their_cause() {
     };
     let mut cases = vec![
         ("expired.pem", "expired.key", "http.certificate expired at"),
+        ("under-expired.pem", "lasting.key", "certificate 2 in http.certificate (CN=test) expired at"),
         ("large.pem", "large.key", "http.key = \"large.key\": unsupported key"),
         ("good.pem", "encrypted.key", "it is encrypted"),
         ("good.pem", "expired.key", "does not belong to http.key"),
@@ -217,12 +222,12 @@ fn unusable_certificates_are_refused_with_their_cause() {
     }
 
     let log = dir.join("log");
-    let running = Process::spawn(httpd("notepad.pem", "good.key").stderr(File::create(&log).unwrap())).unwrap();
+    let running = Process::spawn(httpd("under-good.pem", "lasting.key").stderr(File::create(&log).unwrap())).unwrap();
     let logs = |text: &str| fs::read_to_string(&log).unwrap().contains(text);
     eventually("it serves", || logs("serves https"));
-    httpd("expired.pem", "expired.key");
+    httpd("under-expired.pem", "lasting.key");
     running.signal(libc::SIGHUP).unwrap();
-    eventually("the reload is refused", || logs("not reloaded: http.certificate expired"));
+    eventually("the reload is refused", || logs("not reloaded: certificate 2 in http.certificate"));
     let metrics = fetch(&format!("https://{address}/metrics"), &[]);
     let expiry =
         metrics.lines().find_map(|line| line.strip_prefix("raftbank_http_certificate_expiry_timestamp_seconds "));
