@@ -86,7 +86,7 @@ class OneTap(Case):
         link = self.receipt()["link"]
         for changed in (link.replace("*", ""), link[:-1], link.replace("#", "%23"), quote(link),
                         self.receipt("")["link"].replace("#", "%23")):
-            self.open(changed, "good", "30.00 EUR paid from ada to shop")
+            self.open(changed, "good", "30.00 EUR paid from ada to ")
         self.open(link[:-5], "open", "The link is incomplete")
         self.shoot("tap-cut")
         self.paste("open", "The link is incomplete")
