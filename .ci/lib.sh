@@ -141,7 +141,7 @@ install_packages() {
 # Optional for `cargo test`: the tests that need one of these return early without it.
 # shellcheck disable=SC2034 # used by the scripts that source this file
 TEST_PACKAGES=(python3:python3 strace e2fsprogs hledger beancount nginx libnss-wrapper curl jq openssl
-  tzdata rsync rclone procps)
+  tzdata rsync rclone procps libfaketime)
 
 install_cargo_deny() {
   local version=0.19.0

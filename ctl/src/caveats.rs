@@ -1,6 +1,8 @@
-//! What a user should know about an asset or a time zone that they have chosen. It goes to standard error, because
+//! What a user should know about the ledger's assets, time zone and date. It goes to standard error, because
 //! scripts parse the results.
 
+use raftbank_client::Calendar;
+use raftbank_frontend::dates::future_date_warning;
 use raftbank_ledger::{Asset, BALANCE_MAX};
 use raftbank_os::zone::utc_offset_s;
 
@@ -36,4 +38,11 @@ pub fn of_zone(zone: &str) {
         "warning: {zone} is UTC{hours:+03}:00, {side} UTC, because the sign in such names is inverted; prefer the name \
          of a place, such as Asia/Tokyo"
     ));
+}
+
+/// Warns if the ledger's date is in the future.
+pub fn of_calendar(calendar: &Calendar) {
+    if let Some(warning) = future_date_warning(calendar, raftbank_os::time::now_ms()) {
+        note(&format!("warning: {warning}"));
+    }
 }

@@ -194,6 +194,7 @@ impl Context {
     pub async fn for_report(&self, until: Option<&Moment>) -> Result<(Self, Calendar), ApiError> {
         let context = self.caught_up(until.map(|until| until.in_utc)).await?;
         let calendar = context.node.calendar().await?;
+        crate::caveats::of_calendar(&calendar);
         Ok((context, calendar))
     }
 

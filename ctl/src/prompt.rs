@@ -20,6 +20,11 @@ pub fn is_declined(question: &str, is_piped: bool) -> bool {
     asked.is_err() || !["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str())
 }
 
+/// Whether there is a user to ask.
+pub fn can_ask() -> bool {
+    terminal(false).is_some()
+}
+
 /// The failure of a command that the user has declined.
 pub fn cancelled() -> Failure {
     Failure::new(FailKind::NotExecuted, "not_confirmed", "cancelled; nothing was executed")

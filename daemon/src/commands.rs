@@ -79,11 +79,18 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         (None, None) => (GenesisBlock::load(&config.node.genesis)?, None),
     };
     if args.check_config {
+        // Only a warning, because an existing ledger must keep opening.
+        if let Err(why) = genesis.check_time(&config.node.genesis) {
+            output::note(format_args!("warning: {why}"));
+        }
         let number = number.map_or_else(|| genesis.founder(&config.node.id).map(|(number, _)| number), Ok)?;
         output::text(check_config::report(&config, &genesis, number, &relays::resolve(&config, join.as_ref())?.0))?;
         return Ok(0);
     }
     if args.init {
+        genesis
+            .check_time(&config.node.genesis)
+            .map_err(|why| Failure::Usage(format!("{why}. Nothing was created")))?;
         data_dir::init(&config, &genesis, &keys).map_err(in_data_dir)?;
         return report_created(&config, &genesis);
     }

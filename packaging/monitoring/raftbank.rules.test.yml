@@ -487,6 +487,15 @@ tests:
       - { expr: *firing, eval_time: 0m }
       - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="RaftbankDiskStalled"}', value: 1 }] }
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankDiskStalled"}', value: 1 }] }
+  # Every node reports it, and one alert results.
+  - name: RaftbankLedgerTimeAhead
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="clock.block_time",level="problem"}', values: "1x9" }
+      - { series: 'raftbank_node_finding{node="n2",check="clock.block_time",level="problem"}', values: "1x9" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RaftbankLedgerTimeAhead"}', value: 1 }] }
   # A short drill is nobody's business.
   - name: RaftbankFaultsSet
     interval: 1m

@@ -375,6 +375,15 @@ groups:
           description: It differs from the other members' clocks by {{ $value | humanizeDuration }}.
           runbook: docs/guide/alerts.md#raftbankclockoff
 
+      - alert: RaftbankLedgerTimeAhead
+        expr: count by (job) (raftbank_node_finding{check="clock.block_time"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Ledger time is ahead of the members' clocks
+          description: Payments can get a future date, and holds do not expire. `bankctl status` shows the difference.
+          runbook: docs/guide/alerts.md#raftbankledgertimeahead
+
       - alert: RaftbankRestarts
         expr: |
           resets(raftbank_node_uptime_seconds[15m]) > 2
@@ -431,7 +440,7 @@ groups:
         expr: |
           raftbank_node_finding{
             level="problem",
-            check!~"cluster.(majority|leader|disputed|denied|forked)|relay.(link|cluster|members|secret)|clock.offset|disk.sync"
+            check!~"cluster.(majority|leader|disputed|denied|forked)|relay.(link|cluster|members|secret)|clock.(offset|block_time)|disk.sync"
           }
         for: 2m
         labels: { severity: warning }

@@ -46,8 +46,11 @@ class Cluster:
 
     # Setup
 
-    def create(self, genesis: str, nodes: Sequence[str] = ("n1", "n2", "n3")) -> None:
-        """Configures and starts a new cluster. `genesis` is the genesis file without its members."""
+    def create(self, genesis: str, nodes: Sequence[str] = ("n1", "n2", "n3"), init_under: Sequence[str] = ()) -> None:
+        """Configures and starts a new cluster.
+
+        `genesis` is the genesis file without its members. `init_under` is a command that wraps `raftbankd --init`.
+        """
         (self.dir / "relay.secret").write_text(self.output("raftbank-relayd", "--new-secret"))
         for relay in self.relays:
             (self.dir / f"{relay}.toml").write_text(
@@ -58,7 +61,8 @@ class Cluster:
         members = "".join(self.configure_node(node) + "\n" for node in nodes)
         (self.dir / "genesis.toml").write_text(f"{genesis}\n[members]\n{members}")
         for node in nodes:
-            self.output("raftbankd", "--config", f"{node}.toml", "--init")
+            command = [*init_under, str(self.programs / "raftbankd"), "--config", f"{node}.toml", "--init"]
+            succeeded(subprocess.run(command, cwd=self.dir, capture_output=True, text=True, timeout=TIMEOUT_S, check=False))
         self.start_nodes(nodes)
 
     def configure_node(self, node: str) -> str:

@@ -196,7 +196,8 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     """Runs the history and saves the proofs in `out`. Leaves n1 and n4 stopped cleanly, and n2 killed and behind."""
     # So small that the data directories have sealed ranges, index segments and snapshots.
     cluster.node_settings = "\n[storage]\nrange_bytes = 16384\nflush_requests = 128\n"
-    cluster.create(bank.genesis())
+    # `--init` refuses a genesis time in the future.
+    cluster.create(bank.genesis(), init_under=() if bank.clock_runs else ("faketime", "2100-01-02"))
     (cluster.dir / "linked.csv").write_text("alice,shop,20,sale\nshop,fees,1,fee\n")
     (cluster.dir / "batch.csv").write_text("alice,bob,1,row-1\nbob,shop,2,row-2,second row\n")
     (cluster.dir / "payouts.csv").write_text("bob,1,payout-1\nshop,2,payout-2\n")

@@ -4,18 +4,18 @@ use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
 use raftbank_client::{
-    AccountAfter, Built, Draft, Execution, Form, WriteOptions, WriteReport, request, request_id, with_metadata,
+    AccountAfter, Built, Draft, Execution, Form, Warning, WriteOptions, WriteReport, request, request_id, with_metadata,
 };
-use raftbank_ledger::{Effect, Operation, Refusal, Request, RequestId};
+use raftbank_ledger::{Effect, LineKind, Operation, Refusal, Request, RequestId};
 
 use super::accounts::terms;
 use super::totals_text::attested;
 use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
-use crate::describe;
 use crate::failure::Failure;
 use crate::output::{self, Format, lines, note, shown};
 use crate::typed::check_amount;
+use crate::{describe, prompt};
 
 /// The maximum number of balances that are printed after a write.
 const BALANCES_SHOWN: usize = 10;
@@ -94,11 +94,15 @@ async fn submit(
     let options =
         WriteOptions { is_dry_run: write.dry_run.dry_run, is_remainder, has_generated_id: write.id.id.is_none() };
     let id = request.id.as_str();
+    let confirmed = if options.is_dry_run { Vec::new() } else { confirm_draws(context, &request, options).await? };
     if options.has_generated_id && !options.is_dry_run {
         output::new_id(id);
     }
     let execution = context.answer(context.node.execute_with_effects(&request, options)).await;
-    let execution = execution.map_err(|error| without_outcome(id, error, options))?;
+    let mut execution = execution.map_err(|error| without_outcome(id, error, options))?;
+    if !context.out.is_json() {
+        execution.report.warnings.retain(|warning| !confirmed.contains(warning));
+    }
     let report = &execution.report;
     let text = match written(id, report.written.clone(), &[]) {
         Ok((_, text)) if !report.is_dry_run => text,
@@ -108,6 +112,24 @@ async fn submit(
     };
     print(context, text, execution);
     Ok(())
+}
+
+/// On a terminal, dry-runs a dated sweep or draw, and asks before going on if that brings warnings. Returns the warnings
+/// that the user has accepted.
+async fn confirm_draws(context: &Context, request: &Request, options: WriteOptions) -> Result<Vec<Warning>, Failure> {
+    let has_draw = request.operation.steps().any(|step| step.kind == LineKind::Draw);
+    if !has_draw || request.date.is_none() || !prompt::can_ask() {
+        return Ok(Vec::new());
+    }
+    let dry_run = context.node.execute_with_effects(request, WriteOptions { is_dry_run: true, ..options });
+    let tried = context.answer(dry_run).await;
+    let report = tried.map_err(|error| without_outcome(request.id.as_str(), error, options))?.report;
+    // A retry moves nothing, and must get its first outcome.
+    if report.written.duplicate || report.warnings.is_empty() {
+        return Ok(Vec::new());
+    }
+    report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    if prompt::is_declined("Move the money anyway?", false) { Err(prompt::cancelled()) } else { Ok(report.warnings) }
 }
 
 fn without_outcome(id: &str, error: ApiError, options: WriteOptions) -> Failure {

@@ -50,6 +50,7 @@ pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: Time
 async fn show(context: &Context) -> Result<(), Failure> {
     let calendar = context.node.calendar().await?;
     calendar.time_zone().into_iter().for_each(caveats::of_zone);
+    caveats::of_calendar(&calendar);
     let today = calendar.today();
     context.out.result(json!({ "time_zone": calendar.time_zone(), "today": today.to_string() }), || {
         match calendar.time_zone() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use raftbank_ledger::{
-    Block, Genesis, GenesisError, GenesisInfo, Hash, LEVEL_MAX, MemberKey, MemberNumber, NodeName, Private,
+    Block, Day, Genesis, GenesisError, GenesisInfo, Hash, LEVEL_MAX, MemberKey, MemberNumber, NodeName, Private,
 };
 use raftbank_os::file::read_text;
 use raftbank_service::Failure;
@@ -83,6 +83,22 @@ impl GenesisBlock {
         let GenesisInfo { name, members, difficulty, .. } =
             info.map_err(|violation| invalid(&violation, violation.to_string()))?;
         Ok(Self { cluster_id: block.hash(), block, name, members, difficulty })
+    }
+
+    /// Objects to a genesis time in the future. Ledger time never goes back, so every payment would get that date.
+    pub fn check_time(&self, path: &Path) -> Result<(), String> {
+        let time_ms = self.block.header.time_ms;
+        let now_ms = raftbank_os::time::now_ms();
+        if time_ms <= now_ms + raftbank_node::FAR_AHEAD_MS {
+            return Ok(());
+        }
+        Err(format!(
+            "genesis file {}: time_ms = {time_ms} is in the future ({}), so payments would get future dates. \
+             This machine's clock says {now_ms} ({}): correct the clock or, for a new ledger, time_ms on every member",
+            path.display(),
+            Day::of(time_ms),
+            Day::of(now_ms)
+        ))
     }
 
     /// Returns the number and key of an initial member.

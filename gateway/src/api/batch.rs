@@ -125,11 +125,14 @@ async fn batch(
         let mut results = Box::pin(dry_run(&caller, &rows, requests)).await?;
         results.iter_mut().enumerate().for_each(|(row, result)| result.warn(warnings.remove(&row)));
         results.iter_mut().for_each(|result| result.warn(mode.warning()));
+        let misdating = date_warning(&caller).await;
+        results.iter_mut().for_each(|result| result.warn(misdating.clone()));
         return Ok(json(&Results { results }, Some(permit)));
     }
     let Encoded { parts, rejections, mut warnings } = encode(&app, &caller, &rows, notation).await?;
+    let (sent, misdating) = tokio::join!(send(&caller, parts), date_warning(&caller));
     // One result for each row that was not rejected.
-    let (sent, culprits) = send(&caller, parts).await?;
+    let (sent, culprits) = sent?;
     let (mut sent, mut culprits) = (sent.into_iter(), culprits.into_iter());
     let mut outcome = |row: &Row<'_>| -> Result<WrittenBody, Problem> {
         let written = sent.next().unwrap_or_else(|| Err(missing()))?;
@@ -144,6 +147,7 @@ async fn batch(
         let mut result = outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done);
         result.warn(warnings.remove(&statuses.len()));
         result.warn(mode.warning());
+        result.warn(misdating.clone());
         if !statuses.is_empty() {
             bytes.push(b',');
         }
@@ -153,6 +157,12 @@ async fn batch(
     bytes.extend_from_slice(b"]}");
     app.metrics.batch(statuses);
     Ok(json::response(bytes, Some(permit)))
+}
+
+/// A node's reply to a batch has no room for warnings. If the calendar cannot be read, the outcomes must still be reported.
+async fn date_warning(caller: &Caller) -> Option<String> {
+    let calendar = caller.client().calendar().await.ok()?;
+    raftbank_frontend::dates::future_date_warning(&calendar, raftbank_os::time::now_ms())
 }
 
 /// Builds and authorizes each row, in order. One read serves all of them.

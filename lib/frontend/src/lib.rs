@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 
 pub mod availability;
+pub mod dates;
 pub mod faults;
 pub mod members;
 pub mod payment;

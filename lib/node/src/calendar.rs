@@ -6,7 +6,11 @@ use raftbank_api::settings::{CalendarReply, PERIOD_NOT_PAST, UNKNOWN_TIME_ZONE};
 use raftbank_api::{ApiError, FailKind, NodeReply};
 use raftbank_ledger::{Day, Operation, Request, TIME_ZONE_KEY};
 
+use crate::health::clocks::format_duration;
 use crate::node::Node;
+
+/// A shorter lead of ledger time over the clocks is over before anybody could act on a warning.
+pub const FAR_AHEAD_MS: u64 = 600_000;
 
 /// Whether [`Node::calendar_objection`] concerns this request.
 pub(crate) fn depends_on_calendar(request: &Request) -> bool {
@@ -23,6 +27,27 @@ impl Node {
     pub(crate) fn utc_offset_s(&self, time_ms: u64) -> Option<i32> {
         let state = self.chain.state();
         self.offset_of(state.value(TIME_ZONE_KEY)?, time_ms.max(state.tip().time_ms))
+    }
+
+    /// The day of the next block, in the ledger's zone.
+    pub fn today(&self) -> Day {
+        let time_ms = self.next_block_time_ms();
+        Day::local(time_ms, self.utc_offset_s(time_ms).unwrap_or(0))
+    }
+
+    /// The warning that writes get while ledger time is far ahead of the members' clocks.
+    pub fn future_date_warning(&self) -> Option<String> {
+        let time_ms = self.chain.state().tip().time_ms;
+        let lead_over = |clock_ms: u64| time_ms.checked_sub(clock_ms).filter(|lead_ms| *lead_ms > FAR_AHEAD_MS);
+        // Every write comes here, so the quorum's clocks are sorted only if this node's own clock gives a reason.
+        lead_over(self.cx.wall_ms())?;
+        let lead_ms = lead_over(self.peers.quorum_clock_ms(&self.cx)?)?;
+        Some(format!(
+            "ledger time is {} ahead of the members' clocks, so payments can get a future date: without a value date, \
+             they are dated {}. Tell the operator (runbook.md, Ledger time is in the future)",
+            format_duration(lead_ms),
+            self.today()
+        ))
     }
 
     /// The response to `Calendar`.

@@ -71,6 +71,7 @@ mod tests;
 pub mod ticker;
 
 pub use self::action::{Action, Lookup, Notice};
+pub use self::calendar::FAR_AHEAD_MS;
 pub use self::config::{
     BLOCKS_IN_FLIGHT_MAX, BYTES_IN_FLIGHT_MAX, FULL_BLOCK_REQUESTS, GROUP_COMMIT_REQUESTS_MIN, NONCES_INLINE,
     NodeConfig,

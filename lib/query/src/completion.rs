@@ -12,13 +12,14 @@ use raftbank_ledger::{
 use crate::day::{block_day, listed_day};
 use crate::facts::Finder;
 use crate::warnings::{incoming_holds, period_unchanged, possibly_later_payments, refund_predates};
-use crate::{Error, Position, Sink, Source, explain, recorded_cause};
+use crate::{Error, Position, Sink, Source, backdated, explain, recorded_cause};
 
 /// The most holds that are searched for a warning on the node's thread.
 const HOLDS_SCANNED_MAX: usize = 10_000;
 
-/// Adds what `state` can tell. Returns whether the reply is complete without [`from_index`].
-pub fn from_memory(reply: &mut ExecutedReply, state: &State) -> bool {
+/// Adds what `state` can tell. Returns whether the reply is complete without [`from_index`]. `today` is in the
+/// ledger's zone.
+pub fn from_memory(reply: &mut ExecutedReply, state: &State, today: impl FnOnce() -> Day) -> bool {
     if reply.entry.is_empty() {
         return !reply.is_partial;
     }
@@ -43,14 +44,22 @@ pub fn from_memory(reply: &mut ExecutedReply, state: &State) -> bool {
             reply.warnings.extend(incoming_holds(account, rows.iter(), true));
         }
     }
-    holds.len() == operation.holds_behind().len() && possibly_later_payments(&entry.request, &holds).is_empty()
+    holds.len() == operation.holds_behind().len()
+        && possibly_later_payments(&entry.request, &holds).is_empty()
+        && backdated::date_of(&entry, today).is_none()
 }
 
-/// Adds the rest. `source` must have the write's block, and `today` is the value date of a dry run that states none.
+/// Adds the rest. `booked_ms` is the time of a new write's block, or the present for a dry run. If the write
+/// `is_recorded`, `source` must have its block.
 ///
 /// # Errors
 /// See [`Error`].
-pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day) -> Result<(), Error> {
+pub fn from_index(
+    reply: &mut ExecutedReply,
+    source: &impl Source,
+    booked_ms: u64,
+    is_recorded: bool,
+) -> Result<(), Error> {
     let (position, is_recalled) = ((reply.written.height, reply.written.index), reply.entry.is_empty());
     if is_recalled {
         reply.entry = source.entry(Position::new(position.0, position.1))?.1.encode();
@@ -85,7 +94,11 @@ pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day) -
             holds.insert(id.clone(), hold);
         }
     }
-    let booked = if reply.written.duplicate { Day::of(source.header(position.0)?.time_ms) } else { today };
+    let booked_ms = if reply.written.duplicate { source.header(position.0)?.time_ms } else { booked_ms };
+    let booked = Day::of(booked_ms);
+    if let Some(date) = backdated::date_of(&entry, || block_day(source, booked_ms)) {
+        reply.warnings.extend(backdated::warnings(source, &entry, date, is_recorded)?);
+    }
     for payment in possibly_later_payments(request, &holds) {
         let Some((_, time_ms, paying)) = finder.find(payment)? else { continue };
         let paid = listed_day(paying, *time_ms, block_day(source, *time_ms));

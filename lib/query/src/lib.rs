@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod account_metadata;
+mod backdated;
 mod balances;
 mod blocks;
 mod candidates;

@@ -1,5 +1,6 @@
 //! `bankctl backup` and `restore` with real processes. `lib/backup` tests the files themselves.
 
+mod future_time;
 mod operation;
 
 use std::fs;

@@ -74,7 +74,10 @@ async fn every_write_and_retry_has_its_effects_after_at_most_one_read() {
             rows[9]["to"] = json!("nobody");
             let results = api.post("/v1/transfers/batch", "batch", &json!({ "transfers": rows })).json;
             assert_eq!(summary(&results["results"][9]), "unknown_account nobody");
-            assert_eq!(tap.take(), ["Facts", "ExecuteMany"]);
+            // The calendar is read while the batch executes.
+            let mut sent = tap.take();
+            sent[1..].sort();
+            assert_eq!(sent, ["Facts", "Calendar", "ExecuteMany"]);
         } else if round == "older node" {
             act_as_0_4_0(&tap);
         }

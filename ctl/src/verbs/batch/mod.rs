@@ -44,6 +44,8 @@ pub async fn run(
     // Report an unreachable node once, not for each row.
     context.node.connect().await?;
     let mut priced = Priced::new(file, &context.node).await?;
+    // Payments go on even if this program does not know the ledger's zone, and each row reports its own failure.
+    context.node.calendar().await.iter().for_each(crate::caveats::of_calendar);
     priced.ambiguities.confirm(path, args.dry_run)?;
     if !args.allows(Allow::RepaddedIds) {
         padding::check(&context.node, &mut priced).await?;

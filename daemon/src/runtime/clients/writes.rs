@@ -1,7 +1,7 @@
 //! The read before a write, and the completion of its reply. Both take a worker only for what memory lacks.
 
 use raftbank_api::{ExecutedReply, FactsQuery, FailKind, NodeReply, WriteOutcome, WriteResult};
-use raftbank_ledger::{Day, State};
+use raftbank_ledger::State;
 use raftbank_node::Node;
 use raftbank_query::{Error, Gathering, completion};
 use raftbank_wire::server::Responder;
@@ -34,16 +34,18 @@ impl Workers {
         if reply.is_partial {
             reply.cause = node.refusal_cause((height, reply.written.index)).unwrap_or_default();
         }
-        if completion::from_memory(&mut reply, state) {
+        reply.warnings.extend(node.future_date_warning());
+        if completion::from_memory(&mut reply, state, || node.today()) {
             responder.finish(&NodeReply::Executed(reply));
             return;
         }
         let (head, is_recorded) = (state.tip().height, height <= state.tip().height);
-        let today = Day::of(if is_recorded { state.tip().time_ms } else { raftbank_os::time::now_ms() });
+        let booked_ms = state.tip().time_ms.max(if is_recorded { 0 } else { raftbank_os::time::now_ms() });
         let zone = zone_of(state);
         self.for_write(height.min(head), responder, move |view| {
             let view = view.map(|view| view.in_zone(zone));
-            let completed: Result<(), Error> = view.and_then(|view| completion::from_index(&mut reply, &view, today));
+            let completed: Result<(), Error> =
+                view.and_then(|view| completion::from_index(&mut reply, &view, booked_ms, is_recorded));
             let mut response = Response::from(completed.map(|()| NodeReply::Executed(reply)));
             // Any other error would say that the write had no effect.
             if is_recorded && let Some(NodeReply::Failed(error)) = &response.last {

@@ -1,6 +1,7 @@
 //! Health checks of the wall clocks.
 
 use raftbank_api::Finding;
+use raftbank_ledger::Day;
 
 use crate::context::Context;
 use crate::peers::clock::SKEW_MS_MAX;
@@ -14,12 +15,13 @@ impl Peers {
     pub fn ledger_time_frozen(&self, time_ms: u64, cx: &Context) -> Option<Finding> {
         let ahead_ms = time_ms.saturating_sub(self.quorum_clock_ms(cx)?);
         let message = format!(
-            "ledger time is {} ahead of the members' clocks and is frozen until they catch up: payments continue, \
-             but holds do not expire",
-            format_duration(ahead_ms)
+            "ledger time is {} ahead of the members' clocks and stands still at {} (UTC) until they catch up. Payments \
+             without a value date are dated by ledger time, and holds do not expire",
+            format_duration(ahead_ms),
+            Day::of(time_ms)
         );
-        let remedy = "check the clocks with timedatectl status. If they are correct, wait; bankctl void releases a hold \
-             manually";
+        let remedy = "check the clocks with timedatectl status. If they are correct, wait out a short lead, and undo a long \
+             lead with a restore (runbook.md, Ledger time is in the future)";
         (ahead_ms > SKEW_MS_MAX).then(|| Finding::problem("clock.block_time", message, remedy))
     }
 

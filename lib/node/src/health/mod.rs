@@ -8,7 +8,7 @@
 //! - Nothing here affects consensus or the ledger, except that a leader with a stalled disk hands over.
 
 pub(crate) mod checks;
-mod clocks;
+pub(crate) mod clocks;
 pub(crate) mod consensus;
 pub(crate) mod disk;
 pub(crate) mod findings;
