@@ -228,7 +228,8 @@ type PaymentAmount struct {
 	Amount Amount `json:"amount"`
 	// Unpaid is how much of Amount is still on hold, or never moved. It is empty if all has moved.
 	Unpaid Amount `json:"unpaid"`
-	// Refunded is what the payers got back.
+	// Refunded is what went back to the accounts that funded the payment. For who got what, read
+	// payment.refunded_to in the request's JSON.
 	Refunded Amount `json:"refunded"`
 }
 

@@ -210,7 +210,7 @@ class PaymentAmount(_Result):
     """A payment's figures in one asset, without money that is only passed on, like a fee out of the seller's share."""
 
     amount: Decimal  # what the payers pay
-    refunded: Decimal  # what they got back
+    refunded: Decimal  # what went back to the accounts that funded it; the JSON's `refunded_to` says who got what
     unpaid: Decimal = Decimal(0)  # how much of `amount` is still on hold, or was never moved
     asset: Optional[str] = None
 

@@ -1,9 +1,13 @@
 //! `find`: payments by memo, account, amount, metadata and day.
 
 use clap::Args;
+use raftbank_api::{ApiError, codes};
 use raftbank_client::bodies::{EntryBody, NewMetadata, PaymentBody};
 use raftbank_client::journal::CsvWriter;
-use raftbank_client::{Moved, Part, Payment, PaymentFilter, PaymentStream, RequestStream, Search, account, money};
+use raftbank_client::{
+    Moved, NodeClient, Part, Payment, PaymentFilter, PaymentStream, RequestStream, Search, account, money, request_id,
+};
+use raftbank_ledger::{Operation, Outcome, RequestId};
 use serde_json::{Value, json};
 
 use crate::args::{SpanArg, pair};
@@ -23,13 +27,14 @@ Examples:
   bankctl find --meta order=17               # also holds and accounts with this pair
   bankctl find --by kim                      # payments requested by kim")]
 pub struct FindArgs {
-    /// Words to find in the memo or id (case-insensitive), or an amount such as "15.07 EUR", or KEY:VALUE.
+    /// Words to find in the memo or id (case-insensitive), an amount such as '15.07 EUR' or '$15.07', a reference such as
+    /// '#3002', or KEY:VALUE.
     #[arg(allow_hyphen_values = true)]
     text: Option<String>,
     /// Only payments from or to this account.
     #[arg(long, value_name = "ACCOUNT", allow_hyphen_values = true)]
     account: Option<String>,
-    /// Only payments of exactly this amount, in any asset.
+    /// Only payments with exactly this total, or with a step of this amount, in any asset.
     #[arg(long, value_name = "AMOUNT", allow_hyphen_values = true)]
     amount: Option<String>,
     /// Only requests with exactly this pair of metadata, found by index. If repeated, all must match.
@@ -45,6 +50,7 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     NewMetadata(args.meta.clone()).check()?;
     let (context, calendar) = context.for_report(args.span.to.as_ref()).await?;
     let span = args.span.on(&calendar);
+    let id = args.text.as_deref().and_then(|text| request_id(text.trim().trim_start_matches('#')).ok());
     // Here the global `--by` selects whose payments are wanted.
     let (text, author) = (args.text.unwrap_or_default().to_lowercase(), context.by.clone());
     let filter = PaymentFilter { search: Search { text, account, author }, amount: args.amount, metadata: args.meta };
@@ -56,6 +62,26 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     if is_empty && context.out.format != Format::Jsonl {
         note("no matching payments");
     }
+    if let Some(id) = id
+        && let Err(error) = point_to_request(&context.node, &id).await
+        && error.code != codes::UNKNOWN_REQUEST
+    {
+        note(&format!("warning: could not check whether {id} is a hold or a declined payment: {}", error.message));
+    }
+    Ok(())
+}
+
+/// The search lists only money that has moved, so it misses a hold or a declined payment even if given its id.
+async fn point_to_request(node: &NodeClient, id: &RequestId) -> Result<(), ApiError> {
+    let entry = node.look_up_entry(id).await?.entry;
+    let is_hold = entry.request.id != *id || matches!(entry.request.operation, Operation::Pending { .. });
+    let what = match entry.outcome {
+        Outcome::Refused(why) => format!("was declined ({why}), so no money moved"),
+        _ if is_hold => "is a hold".to_owned(),
+        _ if !entry.request.operation.moves_money() => "is a request that moved no money".to_owned(),
+        _ => return Ok(()),
+    };
+    note(&format!("{id} {what}. For the details, run: bankctl show {id}"));
     Ok(())
 }
 

@@ -81,13 +81,15 @@ fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherit
         // A void or a declined capture has paid nothing, and comes with the refunds of its hold.
         let sentence = match summary.paid.is_empty() {
             true => "of its hold's captures, and not of this request:".to_owned(),
-            false => refund_sentence(summary, |money| money.to_string()),
+            false => refund_sentence(summary, |asset, units| asset.tell(units)),
         };
         lines.push(format!("refunds  {sentence}"));
-        // With several steps, a refund's total also has the fees, which the payers did not get.
+        // With several steps, a refund's total would include the fees, and so could exceed the payment.
         let has_several = refundable.len() > 1 && request.operation.has_steps();
-        let of_all = |amount: &str| if has_several && amount != "all" { " over all steps" } else { "" };
-        lines.extend(parts.iter().map(|(id, amount)| format!("         {amount}{} by {id}", of_all(amount))));
+        lines.extend(parts.iter().map(|(id, amount)| match has_several && amount != "all" {
+            true => format!("         by {id}"),
+            false => format!("         {amount} by {id}"),
+        }));
         // A linked transfer that was refunded in full needs no details.
         if amount != "all" && request.operation.has_steps() {
             lines.extend(refundable.iter().map(|RefundablePart { step, from, to, amount, refunded, .. }| {

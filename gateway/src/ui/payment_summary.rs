@@ -7,7 +7,7 @@ use raftbank_client::ledger::{Entry, EntryLine, LineKind, Money, Original, Outco
 use raftbank_client::{ApiError, Culprit, NodeClient};
 use raftbank_frontend::payment::{Progress, State, Summary, refund_sentence};
 
-use super::amounts::money;
+use super::amounts::{balance, money};
 use crate::rights::Rights;
 
 /// Takes two reads for every thousand ids, however many requests they belong to, and one for each ambiguous draw.
@@ -55,7 +55,7 @@ pub fn detail(summary: &Summary, entry: &Entry, lines: &[EntryLine<'_>], rights:
         (None, Some(date)) if summary.state == State::FutureDated => {
             format!("The money has moved. Statements show it on {date}.")
         }
-        _ => refund_sentence(summary, money),
+        _ => refund_sentence(summary, balance),
     }
 }
 

@@ -1,11 +1,17 @@
 //! A payment's amount and state, as [`Summary`] defines them: in JSON and in a sentence.
 
 use raftbank_client::bodies::RequestBody;
-use raftbank_client::ledger::{Asset, Entry, EntryLine, LineKind, Money, Operation, Outcome, RequestId, Step};
+use raftbank_client::ledger::{Asset, Balance, Entry, EntryLine, LineKind, Money, Operation, Outcome, RequestId, Step};
 use raftbank_client::{Calendar, Shown};
 pub use raftbank_query::listed_day;
+use raftbank_query::summary::RefundedTo;
 pub use raftbank_query::summary::{Progress, State, Summary, main_step};
 use serde::Serialize;
+
+use crate::words::{counted, listed};
+
+/// The most recipients of refunds that a sentence names.
+const RECIPIENTS_NAMED_MAX: usize = 8;
 
 /// A request with its summary. [`RequestBody`] is released, and so cannot gain a field.
 #[derive(Clone, Debug, Serialize)]
@@ -27,6 +33,23 @@ pub struct PaymentSummaryBody {
     pub state: String,
     /// One for each asset.
     pub amounts: Vec<PaymentAmountBody>,
+    /// Who got how much back; empty if nothing was refunded. Absent before 0.8.0.
+    #[cfg_attr(feature = "openapi", schema(required = false))]
+    pub refunded_to: Vec<RefundedToBody>,
+}
+
+/// What the refunds of a payment have returned to one account.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RefundedToBody {
+    /// The account that got money back.
+    pub account: String,
+    /// Asset code; absent if the ledger has no assets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub asset: Option<String>,
+    /// The sum of all refunds to this account.
+    pub amount: String,
 }
 
 /// A payment's figures in one asset. Money that is only passed on, such as a fee out of the seller's share, is left out.
@@ -43,7 +66,8 @@ pub struct PaymentAmountBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub unpaid: Option<String>,
-    /// What the payers got back.
+    /// How much of `amount` went back to the accounts that funded the payment. A refund to an account that only passed
+    /// the money on does not count here: `refunded_to` says who got what.
     pub refunded: String,
 }
 
@@ -66,9 +90,19 @@ impl RequestWithPayment {
             }
         };
         let amounts = Vec::from_iter(summary.amounts.iter().map(figures));
+        let refunded_to =
+            Vec::from_iter(summary.refunded_to.iter().map(|RefundedTo { account, asset, units }| RefundedToBody {
+                account: account.to_string(),
+                asset: (!asset.is_none()).then(|| asset.to_string()),
+                amount: asset.show(*units),
+            }));
         Self {
             request,
-            payment: (!amounts.is_empty()).then(|| PaymentSummaryBody { state: summary.state.code(), amounts }),
+            payment: (!amounts.is_empty()).then(|| PaymentSummaryBody {
+                state: summary.state.code(),
+                amounts,
+                refunded_to,
+            }),
         }
     }
 }
@@ -108,28 +142,32 @@ pub fn amount_caveats(entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<&'static st
     unstated.into_iter().chain(undivided).collect()
 }
 
-/// What was refunded, such as `5.00 EUR of 50.00 EUR was refunded, and nothing of 53.71 USD.` Empty without refunds.
-pub fn refund_sentence(summary: &Summary, show: impl Fn(Money) -> String) -> String {
-    let Summary { amounts, paid, refunded, state, not_refunded, .. } = summary;
-    if refunded.is_empty() {
-        let only_passed_on = "Only money that was passed on, such as a fee, was refunded. The payers got nothing back.";
-        return if *state == State::PartlyRefunded { only_passed_on } else { "" }.to_owned();
-    }
-    // Only what has moved can be refunded.
-    let whole =
-        |paid: &Money| if amounts.contains(paid) { show(*paid) } else { format!("the captured {}", show(*paid)) };
-    let part_of = |paid: &Money| refunded.iter().find(|part| part.asset == paid.asset).copied();
-    let touched =
-        paid.iter().filter_map(|paid| Some(format!("{} of {} was refunded", show(part_of(paid)?), whole(paid))));
-    let untouched =
-        paid.iter().filter(|paid| part_of(paid).is_none()).map(|paid| format!("nothing of {}", whole(paid)));
-    let mut sentence = Vec::from_iter(touched.chain(untouched)).join(", and ") + ".";
-    // The amounts leave out money that was passed on, so they alone would suggest that nothing is left.
+/// Who got how much back, such as `5.00 EUR of 50.00 EUR was refunded to ada.` Empty without refunds.
+pub fn refund_sentence(summary: &Summary, show: impl Fn(Asset, Balance) -> String) -> String {
+    let Summary { amounts, paid, refunded, refunded_to, state, not_refunded, .. } = summary;
+    let money = |money: &Money| show(money.asset, (*money).into());
+    let mut sentence = match (&refunded_to[..], &paid[..]) {
+        ([], _) => return String::new(),
+        ([only], [paid]) if units_of(refunded, only.asset) == only.units => {
+            // Only what has moved can be refunded.
+            let captured = if amounts.contains(paid) { "" } else { "the captured " };
+            format!("{} of {captured}{} was refunded to {}.", show(only.asset, only.units), money(paid), only.account)
+        }
+        // A sum would count the money twice that an account has passed on, such as a fee.
+        _ => {
+            let named = refunded_to.iter().take(RECIPIENTS_NAMED_MAX);
+            let mut parts = Vec::from_iter(named.map(|to| format!("{} to {}", show(to.asset, to.units), to.account)));
+            let others = refunded_to.len() - parts.len();
+            parts.extend((others > 0).then(|| format!("more to {}", counted(others, "other account"))));
+            format!("Refunded {}.", listed(&Vec::from_iter(parts.iter().map(String::as_str))))
+        }
+    };
+    // The state leaves out money that was passed on, so it would not tell what is left.
     if let Some(((left, [from, to]), others)) = not_refunded.split_first()
-        && (*state == State::Refunded || refunded == paid)
+        && (*state == State::Refunded || refunded == paid || refunded.len() < paid.len())
     {
         let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
-        sentence += &format!(" Not refunded: {} from {from} to {to}{more}.", show(*left));
+        sentence += &format!(" Not refunded: {} from {from} to {to}{more}.", money(left));
     }
     sentence
 }

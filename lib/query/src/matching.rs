@@ -89,10 +89,10 @@ impl<'a> Matcher<'a> {
             lines.extend(needs_sums.then_some(line));
         });
         if lines.len() > 1 {
-            headline_amounts(&principal_lines(&lines)).into_iter().for_each(|amount| hits.money(amount));
-            for drawn in shares(&lines).filter(|lines| lines.len() > 1).flat_map(headline_amounts) {
-                has_amount = has_amount || is_amount(drawn);
-                hits.money(drawn);
+            let drawn = shares(&lines).filter(|lines| lines.len() > 1).flat_map(headline_amounts);
+            for total in headline_amounts(&principal_lines(&lines)).into_iter().chain(drawn) {
+                has_amount = has_amount || is_amount(total);
+                hits.money(total);
             }
         }
         has_metadata && has_account && has_amount && hits.is_complete() && self.has_author(entry)

@@ -3,7 +3,7 @@
 use raftbank_ledger::{Account, Day, EntryLine, Metadata, Money, RequestId};
 
 use crate::Moved;
-use crate::words::Words;
+use crate::words::{CURRENCY_SIGNS, Words};
 
 /// One request that moved money.
 #[derive(Clone, Debug)]
@@ -132,7 +132,10 @@ impl Search {
         payment.metadata.iter().for_each(|(key, value)| hits.pair(key, value));
         // Scripts look up `invoice 100`, and must not get every invoice over 100.00.
         let is_asset = |word: &str| word.eq_ignore_ascii_case(part.amount.asset.code());
-        if self.text.contains(['.', ',']) || self.text.split_whitespace().any(is_asset) {
+        if self.text.contains(['.', ','])
+            || self.text.contains(CURRENCY_SIGNS)
+            || self.text.split_whitespace().any(is_asset)
+        {
             sums.iter().chain([&part.amount]).for_each(|amount| hits.money(*amount));
         }
         hits.is_complete()

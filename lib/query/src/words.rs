@@ -1,7 +1,7 @@
 //! The text of a search: found as a whole, or else word by word.
 //!
 //! A word is found in a text, as an amount (see [`Decimal`]), as an asset's code, or as a `key:value` pair of metadata.
-//! Double quotes make one word of several.
+//! Double quotes make one word of several. An amount may have a currency sign, and a reference may start with `#`.
 
 use raftbank_ledger::Money;
 
@@ -9,6 +9,9 @@ use crate::Decimal;
 
 /// A text with more words is found only as a whole.
 const WORDS_MAX: usize = 16;
+
+/// Several currencies share a sign, so the sign marks an amount but selects no asset.
+pub(crate) const CURRENCY_SIGNS: [char; 12] = ['$', '€', '£', '¥', '￥', '₹', '₩', '₽', '₺', '₪', '₱', '₿'];
 
 /// A parsed search text.
 #[derive(Debug)]
@@ -25,6 +28,8 @@ struct Term {
     /// Found only between other characters than letters and digits: a short number occurs in most random ids.
     is_number: bool,
     may_be_asset: bool,
+    /// The `3002` of `#3002`. Ids and metadata have the reference without its sign.
+    reference: Option<Box<Term>>,
 }
 
 /// Collects the words that occur in the fields of one request.
@@ -86,6 +91,7 @@ impl Hits<'_> {
         self.mark(|term| {
             let wanted = term.text.split_once(':');
             wanted.is_some_and(|wanted| key.to_lowercase() == wanted.0 && value.to_lowercase() == wanted.1)
+                || term.reference.as_ref().is_some_and(|reference| reference.occurs_in(&value.to_lowercase()))
         });
     }
 
@@ -108,9 +114,14 @@ impl Hits<'_> {
 
 impl Term {
     fn new(text: &str) -> Self {
+        let number = text.strip_prefix(CURRENCY_SIGNS).or(text.strip_suffix(CURRENCY_SIGNS)).map_or(text, str::trim);
+        let reference = text.strip_prefix('#').filter(|rest| rest.starts_with(char::is_alphanumeric)).map(|rest| {
+            Box::new(Self { is_number: rest.bytes().all(|byte| byte.is_ascii_digit()), ..Self::new(rest) })
+        });
         Self {
             text: text.to_owned(),
-            amounts: Decimal::readings(text).collect(),
+            amounts: Decimal::readings(number).collect(),
+            reference,
             is_number: false,
             may_be_asset: false,
         }
@@ -125,6 +136,7 @@ impl Term {
             return runs.any(|run| run.strip_suffix(&self.text).is_some_and(|rest| rest.bytes().all(|b| b == b'0')));
         }
         text.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part))
+            || self.reference.as_ref().is_some_and(|reference| reference.occurs_in(text))
     }
 }
 

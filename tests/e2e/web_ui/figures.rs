@@ -10,23 +10,33 @@ async fn refunded_sale_has_one_amount_in_every_interface() {
     market.write("requests/capture-17/reverse", "fee-back", json!({ "amount": "20", "step": 1 }));
     let fee_only = market.cluster.ctl(0).json(&["show", "capture-17"]).unwrap();
     assert_eq!(fee_only["payment"]["amounts"][0]["refunded"], "0.00");
-    market.get("/request?id=capture-17").has(&["Partly refunded", "The payers got nothing back"]);
+    market
+        .get("/request?id=capture-17")
+        .has(&["Partly refunded", "Refunded 20.00 EUR to seller. Not refunded: 1,200.00 EUR from buyer"]);
 
     market.write("requests/capture-17/reverse", "back", json!({}));
     let ctl = market.cluster.ctl(0);
     let by_http = market.gateway.ask(&market.admin, "GET /v1/requests/capture-17", &[], None).unwrap().json;
     let amounts = json!([{ "asset": "EUR", "amount": "1200.00", "refunded": "1200.00" }]);
+    let refunded_to = json!([
+        { "account": "buyer", "asset": "EUR", "amount": "1200.00" },
+        { "account": "seller", "asset": "EUR", "amount": "120.00" },
+    ]);
     for body in [by_http, ctl.json(&["show", "capture-17"]).unwrap()] {
-        assert_eq!(body["payment"], json!({ "state": "refunded", "amounts": amounts }));
+        assert_eq!(body["payment"], json!({ "state": "refunded", "amounts": amounts, "refunded_to": refunded_to }));
         assert_eq!(body["returned_amount"], "1320.00", "a released field keeps its meaning");
     }
     let shown = ctl.text(&["show", "capture-17"]).unwrap();
-    assert!(shown.contains("1200.00 EUR of 1200.00 EUR was refunded") && !shown.contains("returned"), "{shown}");
-    market.get("/request?id=capture-17").has(&["1,200.00 EUR of 1,200.00 EUR was refunded"]).lacks(&["1,320.00"]);
+    assert!(
+        shown.contains("Refunded 1200.00 EUR to buyer and 120.00 EUR to seller.") && !shown.contains("1300.00"),
+        "{shown}"
+    );
+    market.get("/request?id=capture-17").has(&["Refunded 1,200.00 EUR to buyer and"]).lacks(&["1,320.00"]);
 
     let token = market.token("fees", "--role read --account fees");
     let narrow = market.gateway.ask(&token, "GET /v1/requests/capture-17", &[], None).unwrap().json;
     assert_eq!(narrow["payment"]["amounts"], json!([{ "asset": "EUR", "amount": "120.00", "refunded": "120.00" }]));
+    assert_eq!(narrow["payment"]["refunded_to"], json!([refunded_to[1]]), "it learns nothing about the buyer");
 
     std::fs::write(ctl.file("legs.csv"), "world:EUR,fees,1.00\nworld:EUR,fees,2.00\n").unwrap();
     ctl.text(&["linked", "legs.csv", "--id", "legs"]).unwrap();

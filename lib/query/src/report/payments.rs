@@ -80,7 +80,7 @@ impl<'a> Plan<'a> {
             let mut parts = std::mem::take(&mut payment.parts);
             parts.retain(|part| {
                 let sums = sums.next().unwrap_or([part.amount; 2]);
-                (is_amount(&part.amount) || is_amount(&sums[0]))
+                (is_amount(&part.amount) || sums.iter().any(is_amount))
                     && self.search.matches_words(&self.words, payment, part, &sums)
             });
             payment.parts = parts;

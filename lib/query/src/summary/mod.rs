@@ -5,7 +5,9 @@
 mod progress;
 mod state;
 
-use raftbank_ledger::{Account, Amount, Day, Entry, EntryLine, LineKind, Money, Outcome, Pending, RequestId};
+use raftbank_ledger::{
+    Account, Amount, Asset, Balance, Day, Entry, EntryLine, LineKind, Money, Outcome, Pending, RequestId,
+};
 
 pub use self::progress::Progress;
 pub use self::state::{State, main_step};
@@ -22,6 +24,8 @@ pub struct Summary {
     pub paid: Vec<Money>,
     /// How much of that its payers got back.
     pub refunded: Vec<Money>,
+    /// Who got how much back, in the order of the lines. An account appears once, however many steps it has paid.
+    pub refunded_to: Vec<RefundedTo>,
     /// Its state.
     pub state: State,
     /// If it has refunds: each line that is not refunded in full, as its amount left, its payer and its payee.
@@ -35,6 +39,17 @@ pub struct Summary {
     pub is_redundant: bool,
     /// The requests that have ended the holds that it placed.
     pub ended_by: Vec<RequestId>,
+}
+
+/// What the refunds of a payment have returned to one account.
+#[derive(Debug)]
+pub struct RefundedTo {
+    /// The account.
+    pub account: Account,
+    /// Its asset.
+    pub asset: Asset,
+    /// In minor units. The sum over several steps can exceed an [`Amount`].
+    pub units: Balance,
 }
 
 impl Summary {
@@ -89,6 +104,7 @@ impl Summary {
             amounts: headline_amounts(&principal),
             paid: headline_of(&principal, principal.iter().map(moved)),
             refunded,
+            refunded_to: refunded_to(&principal, &balances),
             state,
             not_refunded: principal.iter().zip(&balances).filter_map(rest).collect(),
             memo: memo.unwrap_or_default().to_owned(),
@@ -99,6 +115,20 @@ impl Summary {
             ended_by: lines.iter().filter_map(|line| progress.placed(line)?.ended_by.clone()).collect(),
         }
     }
+}
+
+fn refunded_to(lines: &[EntryLine<'_>], balances: &[(u64, u64)]) -> Vec<RefundedTo> {
+    let mut recipients: Vec<RefundedTo> = Vec::new();
+    for (line, (paid, left)) in lines.iter().zip(balances).filter(|(_, (paid, left))| left < paid) {
+        let units = Balance::from(paid - left);
+        match recipients.iter_mut().find(|known| known.account == *line.from) {
+            Some(known) => known.units += units,
+            None => {
+                recipients.push(RefundedTo { account: Account::clone(&line.from), asset: line.amount.asset, units })
+            }
+        }
+    }
+    recipients
 }
 
 /// The headline amounts of these lines if they had these minor units.

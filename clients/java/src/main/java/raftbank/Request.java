@@ -96,7 +96,8 @@ public record Request(
    *
    * @param amount what the payment is for, whether or not that has moved
    * @param unpaid how much of the amount is still on hold, or never moved; null if all has moved
-   * @param refunded what the payers got back
+   * @param refunded what went back to the accounts that funded the payment; for who got what, read
+   *     {@code payment.refunded_to} in the request's JSON
    */
   public record PaymentAmount(String asset, BigDecimal amount, BigDecimal unpaid, BigDecimal refunded) {}
 }
