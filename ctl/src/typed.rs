@@ -4,6 +4,7 @@ use std::io::{IsTerminal, stderr, stdin, stdout};
 
 use raftbank_api::When;
 use raftbank_client::{Calendar, money, when};
+use raftbank_frontend::dates::height_warning;
 use raftbank_ledger::Asset;
 
 use crate::failure::Failure;
@@ -56,9 +57,9 @@ impl Moment {
     }
 }
 
-/// Reads a [`Moment`]. A script may pad its heights with zeros, so `0928` is only warned about.
+/// Reads a [`Moment`]. A script may pad its heights with zeros, so `0928` is only warned about, like `2026`.
 pub fn moment(text: &str) -> Result<Moment, String> {
-    if let Some(warning) = clock_without_colon(text) {
+    for warning in clock_without_colon(text).into_iter().chain(height_warning(text)) {
         note(&format!("warning: {warning}"));
     }
     Ok(Moment { text: text.to_owned(), in_utc: when::when(text)? })
@@ -74,6 +75,9 @@ pub fn day(text: &str) -> Result<Moment, String> {
 pub fn restore_point(text: &str) -> Result<When, String> {
     if let Some(warning) = clock_without_colon(text) {
         return Err(format!("{warning}, and for a height leave out the leading zero"));
+    }
+    if let Some(warning) = height_warning(text) {
+        note(&format!("warning: {warning}"));
     }
     let point = when::when(text)?;
     // Shortly after midnight, `23:50` means yesterday. A script that gives a date has always been allowed a future one.

@@ -93,9 +93,13 @@ impl Routes {
     }
 
     async fn handle(&self, request: Request) -> Response {
+        let warning = api::height_warning::of(request.uri());
         let handling = AssertUnwindSafe(self.router.clone().call(request)).catch_unwind();
         let Ok(response) = handling.await.unwrap_or_else(|_| Ok(panicked()));
-        response
+        match warning {
+            Some(warning) => api::height_warning::attach(response, &warning),
+            None => response,
+        }
     }
 }
 

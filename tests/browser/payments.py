@@ -32,6 +32,7 @@ class Payments(Case):
         self.assertEqual(browser.run(CUT_OFF), [])
         is_cut = "const start = document.querySelector(arguments[0]); return start.scrollWidth > start.clientWidth"
         self.assertTrue(browser.run(is_cut, f".payments [title='{LONG}'] .start"), "a long name keeps its end")
+        browser.click(".filters summary")
         browser.fill(min="125,005.00", account=LONG)
         browser.click("[name=type] [value=transfer]")
         browser.click(".filters button")

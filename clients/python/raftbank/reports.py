@@ -154,12 +154,14 @@ class Reports(Client):
         return await self._page(Match, "search", "requests", query)
 
     async def export(self, format: Literal["hledger", "beancount", "csv", "chain"], from_: Optional[When] = None,
-                     to: Optional[When] = None) -> str:
+                     to: Optional[When] = None, *, account_types: Optional[Mapping[str, str]] = None) -> str:
         """Returns the journal, exactly as `bankctl export` writes it.
 
+        `account_types` maps prefixes to types for hledger and beancount, as in {"sales": "income"}.
         "chain" is the input of a full audit. It needs the role `audit`, and a token that sees all accounts.
         """
-        query = {"format": format, "from": when_text(from_), "to": when_text(to)}
+        rules = [f"{prefix}={kind}" for prefix, kind in (account_types or {}).items()]
+        query = {"format": format, "from": when_text(from_), "to": when_text(to), "account_type": rules}
         return str((await self._ask("export", query, is_file=True))["text"])
 
     async def period(self) -> Optional[str]:

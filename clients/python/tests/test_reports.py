@@ -120,6 +120,7 @@ class Reports(unittest.TestCase):
         for format, start in itertools.product(("hledger", "beancount", "csv"), ("2025-11-01", "2025-12-01")):
             expected = self.cluster.bankctl("export", "--format", format, "--from", start)
             self.assertEqual(bank.export(format, start), expected)
+        self.assertIn("account shop  ; type: R", bank.export("hledger", account_types={"shop": "income"}))
         self.assertEqual(bank.assets(), {"EUR": 2})
         self.assertTrue(bank.proof("shop").startswith("raftbank balance"))
         size = int(bank.checkpoint().splitlines()[1])

@@ -39,7 +39,9 @@ const STALE: &str = "Present and true if no quorum has confirmed this answer, so
              write carries an idempotency key that you choose and store. A key executes at most once and \
              never expires. Amounts are decimal strings, such as \"12.50\".\n\nThe response header `Raftbank-Cluster` \
              has the id of the cluster. Send it back with each request, and a gateway of another cluster responds with \
-             503 `other_cluster` instead of executing the request."
+             503 `other_cluster` instead of executing the request.\n\nIn a report's `at`, `from` and `to`, a bare number \
+             is a block height. If the number reads as a date, such as `2026`, the response has the header \
+             `Raftbank-Warning`, and a JSON report also has `warnings`."
     ),
     components(schemas(Problem, WrittenBody, OriginalBody, BalanceThenBody)),
     modifiers(&Security),

@@ -9,7 +9,7 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use raftbank_client::Span;
-use raftbank_client::journal::{Audience, JournalFormat};
+use raftbank_client::journal::{AccountTypes, Audience, JournalFormat};
 use raftbank_client::text::BOM;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -17,7 +17,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use self::chain::ChainExport;
-use super::input::{Checked, span};
+use super::input::{Checked, span, with_repeated};
 use super::responses::Problems;
 use crate::app::App;
 use crate::caller::Caller;
@@ -69,6 +69,11 @@ struct Export {
     to: Option<String>,
     /// Add a first line `; raftbank begin NONCE` and, if the export is complete, a last line `; raftbank end NONCE`.
     framed: Option<bool>,
+    /// `PREFIX=TYPE`, for hledger and beancount: gives the accounts that start with the prefix the type `asset`,
+    /// `liability`, `equity`, `income` or `expense`, and uses accountants' signs. Repeatable; the longest prefix wins.
+    /// Other accounts are liabilities, and `world` is an asset.
+    #[expect(dead_code, reason = "it is here for the API's description, and is read as a repeated parameter")]
+    account_type: Option<Vec<String>>,
 }
 
 /// Export the journal or the chain.
@@ -78,9 +83,14 @@ struct Export {
 /// requires the `audit` role, because it has the seeds that blind all proofs.
 #[utoipa::path(get, path = "/v1/export", tag = "reports", params(Export),
     responses((status = 200, description = "The export, as a file.", content((String = "text/plain"), (String = "text/csv"))), Problems))]
-async fn export_journal(caller: Caller, Checked(Query(query)): Checked<Query<Export>>) -> Result<Response, Problem> {
+async fn export_journal(
+    caller: Caller,
+    Checked(Query(pairs)): Checked<Query<Vec<(String, String)>>>,
+) -> Result<Response, Problem> {
+    let (query, rules) = with_repeated::<Export>(pairs, "account_type")?;
+    let types = AccountTypes::parse(rules.iter().map(String::as_str))?;
     let span = span(&caller, query.from.as_deref(), query.to.as_deref()).await?;
-    let body = export_body(caller, query.format, span, Audience::Program).await?;
+    let body = export_body(caller, query.format, span, types, Audience::Program).await?;
     let body = if query.framed == Some(true) { frame::framed(body) } else { body };
     let content_type = match query.format {
         Format::Hledger | Format::Beancount | Format::Chain => "text/plain; charset=utf-8",
@@ -94,17 +104,26 @@ async fn export_journal(caller: Caller, Checked(Query(query)): Checked<Query<Exp
 ///
 /// # Errors
 /// The caller has no access, too many downloads are in flight, or no node responds.
-pub async fn export_body(caller: Caller, format: Format, span: Span, audience: Audience) -> Result<Response, Problem> {
+pub async fn export_body(
+    caller: Caller,
+    format: Format,
+    span: Span,
+    types: AccountTypes,
+    audience: Audience,
+) -> Result<Response, Problem> {
     caller.see_all()?;
     let format = match format {
         Format::Hledger => JournalFormat::Hledger,
         Format::Beancount => JournalFormat::Beancount,
         Format::Csv => JournalFormat::Csv,
-        Format::Chain => return chain_body(caller, span).await,
+        Format::Chain => {
+            types.require_empty()?;
+            return chain_body(caller, span).await;
+        }
     };
     let (client, download) = (caller.client(), Download::admit(caller)?);
     client.catch_up().await?;
-    let journal = client.journal_stream(format, span, audience).await?;
+    let journal = client.journal_stream(format, span, audience).await?.with_account_types(types)?;
     let pieces = stream::try_unfold(journal, |mut journal| async move {
         Ok(journal.next().await?.map(|piece| (piece.into_bytes(), journal)))
     });

@@ -223,6 +223,20 @@ fn unquoted(value: &str) -> Result<RequestId, Problem> {
     Ok(request_id(value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(value))?)
 }
 
+/// Decodes a query, and returns the values of its parameter `repeated` apart, because the form decoder cannot collect them.
+///
+/// # Errors
+/// `bad_request`.
+pub fn with_repeated<T: DeserializeOwned>(
+    pairs: Vec<(String, String)>,
+    repeated: &str,
+) -> Result<(T, Vec<String>), Problem> {
+    let (values, rest): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|(name, _)| name == repeated);
+    let query = serde_urlencoded::from_str(&serde_urlencoded::to_string(rest).unwrap_or_default());
+    let query = query.map_err(|error| Problem::usage("bad_request", format!("invalid query: {error}")))?;
+    Ok((query, values.into_iter().map(|(_, value)| value).collect()))
+}
+
 /// Reads a value date.
 ///
 /// # Errors

@@ -13,7 +13,7 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Checked, span};
+use super::input::{Checked, span, with_repeated};
 use super::json::json;
 use super::paging::limit;
 use super::responses::Problems;
@@ -38,11 +38,12 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[into_params(parameter_in = Query)]
 struct Criteria {
     /// Words that must all match, in any letter case: part of an id, account name, memo or metadata value, an amount
-    /// such as `1,500.00` or `15,07`, its asset, or `key:value`. Double quotes keep words together.
+    /// such as `1,500.00`, `15,07` or `$9.75`, its asset, a reference such as `#3002`, or `key:value`.
+    /// Double quotes keep words together.
     q: Option<String>,
     /// An account that the request names. Served by an index.
     account: Option<String>,
-    /// An amount that the request moves or holds, such as `12.50`.
+    /// The request's total, or the amount of one of its steps, such as `12.50`.
     amount: Option<String>,
     /// The request's author: the name of a token.
     by: Option<String>,
@@ -158,15 +159,11 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
 }
 
 impl Criteria {
-    /// The form decoder cannot collect a repeated parameter, so `meta` is taken out first.
-    fn of(pairs: Vec<(String, String)>) -> Result<Self, Problem> {
-        let (meta, mut rest): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|(name, _)| name == "meta");
+    fn of(mut pairs: Vec<(String, String)>) -> Result<Self, Problem> {
         // A form sends its blank fields too.
-        rest.retain(|(_, value)| !value.is_empty());
-        let criteria = serde_urlencoded::from_str(&serde_urlencoded::to_string(rest).unwrap_or_default());
-        let criteria = criteria.map_err(|error| Problem::usage("bad_request", format!("invalid query: {error}")))?;
-        let meta = meta.into_iter().map(|(_, pair)| pair).filter(|pair| !pair.is_empty());
-        Ok(Self { meta: Some(meta.collect()), ..criteria })
+        pairs.retain(|(_, value)| !value.is_empty());
+        let (criteria, meta) = with_repeated(pairs, "meta")?;
+        Ok(Self { meta: Some(meta), ..criteria })
     }
 
     async fn query(self, caller: &Caller) -> Result<SearchQuery, Problem> {

@@ -1,7 +1,7 @@
 //! The layout of pages behind the login, and markup that they share.
 
 use maud::{Markup, html};
-use raftbank_client::ledger::{Account, Metadata};
+use raftbank_client::ledger::{Account, Day, Metadata};
 use raftbank_client::text::visible;
 use raftbank_client::when;
 
@@ -51,7 +51,9 @@ fn frame(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Mark
             a href=(to) aria-current=[(to == section).then_some("page")] { (name) }
         } }
     };
-    document(title, home(rights), &top, body)
+    let misdating = raftbank_frontend::dates::future_date_warning(&visitor.calendar, raftbank_os::time::now_ms());
+    let body = html! { @if let Some(warning) = misdating { p.says.bad role="status" { (warning) "." } } (body) };
+    document(title, home(rights), &top, &body)
 }
 
 /// A path with a query. Empty values are left out.
@@ -79,6 +81,15 @@ pub fn text(text: &str) -> Markup {
 pub fn account(visitor: &Visitor, name: &Account) -> Markup {
     html! { @if visitor.caller.token.rights.sees(name) {
         a.name href={ "/account?name=" (name) } { (name) }
+    } @else {
+        span.name { (name) }
+    } }
+}
+
+/// An account in a report. Its link opens the statement of the report's days.
+pub fn account_between(visitor: &Visitor, name: &Account, first: Option<Day>, last: Day) -> Markup {
+    html! { @if visitor.caller.token.rights.sees(name) {
+        a.name href={ "/account?name=" (name) @if let Some(first) = first { "&from=" (first) } "&to=" (last) } { (name) }
     } @else {
         span.name { (name) }
     } }

@@ -9,13 +9,13 @@ use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::Span;
 use raftbank_client::api::When;
-use raftbank_client::journal::Audience;
+use raftbank_client::journal::{AccountTypes, Audience};
 use serde::Deserialize;
 
 use super::document::download;
 use super::error_page::ErrorPage;
 use super::layout::page;
-use super::month::{Month, date_field};
+use super::month::date_field;
 use super::period;
 use super::session::Visitor;
 use super::trial_balance::{self, TrialBalanceParams};
@@ -30,6 +30,9 @@ struct Export {
     from: String,
     #[serde(default)]
     to: String,
+    /// Rules, separated by spaces or commas.
+    #[serde(default)]
+    account_type: String,
 }
 
 pub fn router() -> Router<Arc<App>> {
@@ -43,7 +46,7 @@ async fn show(
 ) -> Result<Markup, ErrorPage> {
     let (day, trial_balance) = trial_balance::section(&visitor, &params).await?;
     let turnover = turnover::section(&visitor, &turnover, day).await?;
-    let period = period::section(&visitor, day).await?;
+    let period = period::section(&visitor, &params.from, day).await?;
     let body = html! {
         (trial_balance)
         (turnover)
@@ -52,14 +55,21 @@ async fn show(
             section.card {
                 h2 { "Export the journal" }
                 form.inline action="/export" {
-                    label { "From" input type="date" name="from" value=(Month::of(day).days().0); }
+                    label { "From" input type="date" name="from" value=(params.first_day(day)?); }
                     label { "To" input type="date" name="to" value=(day); }
                     label { "Format" select name="format" {
                         option value="csv" { "CSV" }
                         option value="hledger" { "hledger" }
                         option value="beancount" { "Beancount" }
                     } }
+                    label {
+                        "Account types" input name="account_type" placeholder="sales=income" autocapitalize="off" spellcheck="false";
+                    }
                     button { "Download" }
+                }
+                p.faint {
+                    "For a balance sheet and an income statement in hledger or Beancount, list prefixes with their types: "
+                    "asset, liability, equity, income or expense. Other accounts become liabilities."
                 }
             }
         }
@@ -68,10 +78,14 @@ async fn show(
     Ok(page(&visitor, "/month-end", "Month-end", &body))
 }
 
-async fn export(visitor: Visitor, Query(Export { format, from, to }): Query<Export>) -> Result<Response, ErrorPage> {
+async fn export(
+    visitor: Visitor,
+    Query(Export { format, from, to, account_type }): Query<Export>,
+) -> Result<Response, ErrorPage> {
+    let types = AccountTypes::parse(account_type.split([' ', ',']).filter(|rule| !rule.is_empty()))?;
     let (from, to) = (date_field(&from)?, date_field(&to)?);
     let first = from.map(|from| format!("{from}-")).unwrap_or_default();
     let name = format!("journal-{first}to-{}.{}", to.unwrap_or(visitor.calendar.today()), format.extension());
     let [from, to] = [from, to].map(|day| day.map(|day| When::Day(day.number())));
-    Ok(download(&name, export_body(visitor.caller, format, Span { from, to }, Audience::Spreadsheet).await?))
+    Ok(download(&name, export_body(visitor.caller, format, Span { from, to }, types, Audience::Spreadsheet).await?))
 }

@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
-use super::layout::{guard, hidden, page};
+use super::layout::{guard, hidden, page, url};
 use super::month::{Month, date_field};
 use super::session::{Submitted, Visitor};
 use crate::api::write::Write;
@@ -27,21 +27,26 @@ struct PeriodForm {
     /// `close` or `reopen`.
     how: String,
     day: String,
+    /// The period of the report to return to.
+    from: String,
+    at: String,
 }
 
 pub fn router() -> Router<Arc<App>> {
     Router::new().route("/period", get(review).post(change))
 }
 
-/// The state of the period, with the forms if the visitor may use them. `day` is proposed for closing.
+/// The state of the period, with the forms if the visitor may use them. The page reports on `from` to `day`, and
+/// `day` is proposed for closing.
 ///
 /// # Errors
 /// No node responds.
-pub async fn section(visitor: &Visitor, day: Day) -> Result<Markup, ApiError> {
+pub async fn section(visitor: &Visitor, from: &str, day: Day) -> Result<Markup, ApiError> {
     let closed = visitor.caller.client().closed_through(false).await?;
+    let at = day.to_string();
     let form = |how: &str, label: &str, day: Option<Day>, button: &str| {
         html! { form.inline action="/period" {
-            (hidden(&[("how", how)]))
+            (hidden(&[("how", how), ("from", from), ("at", &at)]))
             label { (label) input type="date" name="day" value=[day] required; }
             button { (button) }
         } }
@@ -64,6 +69,10 @@ pub async fn section(visitor: &Visitor, day: Day) -> Result<Markup, ApiError> {
 }
 
 impl PeriodForm {
+    fn report_url(&self) -> String {
+        url("/month-end", &[("from", &self.from), ("at", &self.at)]).trim_end_matches('?').to_owned()
+    }
+
     fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
         let day = date_field(&self.day)?.ok_or_else(|| Problem::usage("bad_date", "choose a day"))?;
         let operation = match self.how.as_str() {
@@ -78,7 +87,7 @@ impl PeriodForm {
 async fn review(visitor: Visitor, Query(change): Query<PeriodForm>) -> Result<Markup, ErrorPage> {
     let change = PeriodForm { id: fresh_id(&visitor), ..change };
     let tried = change.write(&visitor)?.dry_run().await?;
-    let PeriodForm { id, how, day } = &change;
+    let PeriodForm { id, how, day, from, at } = &change;
     let (title, effect) = match how.as_str() {
         "close" => (
             "Close the period",
@@ -96,18 +105,17 @@ async fn review(visitor: Visitor, Query(change): Query<PeriodForm>) -> Result<Ma
         ),
     };
     let body = html! { form.card.narrow method="post" action="/period" {
-        @if let Some(why) = tried.warnings.first() {
-            p.says.open role="status" { "This changes nothing: " (why.to_string()) "." }
-        } @else { p { (effect) } }
+        @for warning in &tried.warnings { p.says.open role="status" { (warning.to_string()) "." } }
+        @if tried.warnings.is_empty() { p { (effect) } }
         p.faint { "The ledger records this under your token's name." }
         (guard(&visitor))
-        (hidden(&[("id", id), ("how", how), ("day", day)]))
-        div.row { button.main { (title) } a href="/month-end" { "Cancel" } }
+        (hidden(&[("id", id), ("how", how), ("day", day), ("from", from), ("at", at)]))
+        div.row { button.main { (title) } a href=(change.report_url()) { "Cancel" } }
     } };
     Ok(page(&visitor, "/month-end", title, &body))
 }
 
 async fn change(Submitted(visitor, change): Submitted<PeriodForm>) -> Result<Redirect, ErrorPage> {
     change.write(&visitor)?.send().await?;
-    Ok(Redirect::to("/month-end"))
+    Ok(Redirect::to(&change.report_url()))
 }

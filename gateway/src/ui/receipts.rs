@@ -28,48 +28,58 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
     let lines = visible_lines(&visitor.caller, &payment.request);
     // The payer's comes first, because that is the one to send. A refund's customer is its payee.
     let customer = main_line(&lines).map(|line| if line.kind == LineKind::Refund { &*line.to } else { &*line.from });
-    accounts.sort_by_key(|account| Some(account) != customer);
+    let is_paying = |account: &Account| lines.iter().any(|line| *line.from == *account);
+    accounts.sort_by_key(|account| (account.is_world(), Some(account) != customer, !is_paying(account)));
     let is_witnessed = app.witnesses.newest().is_some_and(|newest| newest.head.size > found.block.header.height);
     let link =
         |file: &str, account: &str| url("/receipt", &[("file", file), ("id", id.as_str()), ("account", account)]);
+    let row = |account: &Account| {
+        html! {
+            p.name { strong { (account) } " " span.faint { (shows(&lines, account)) } }
+            div.row role="group" aria-label=(account) {
+                a.button href=(link("", account.as_str())) { "Verify in this browser" }
+                a href=(link("link", account.as_str())) { "Get link for " (account) }
+                a href=(link("receipt", account.as_str())) { "Download" }
+            }
+        }
+    };
+    let whole = html! {
+        p {
+            "This receipt proves that the request is in the ledger, and shows all of it"
+            @if lines.len() > 1 { ", with every movement and fee" } ". Anyone can verify it offline."
+        }
+        div.row {
+            a.button href=(link("", "")) { "Verify in this browser" }
+            a href=(link("link", "")) { @if accounts.is_empty() { "Get link" } @else { "Get link for all of it" } }
+            a href=(link("receipt", "")) { "Download" }
+            a href=(link("request", "")) { "Download request (JSON)" }
+        }
+    };
     html! { section.card #receipts {
         h2 { "Receipt" }
-        @if !accounts.is_empty() {
+        @if let [first, others @ ..] = &accounts[..] {
             @if has_whole {
                 p { "Give customers their own receipt. Each proves all of that account's movements here, and shows no others." }
             } @else {
                 p { "The receipt proves all of an account's movements in this request. Anyone can verify it offline." }
             }
-            @if accounts.len() <= ROWS_MAX {
-                @for account in &accounts {
-                    p.name { strong { (account) } " " span.faint { (shows(&lines, account)) } }
-                    div.row role="group" aria-label=(account) {
-                        a.button href=(link("", account.as_str())) { "Verify in this browser" }
-                        a href=(link("link", account.as_str())) { "Get link for " (account) }
-                        a href=(link("receipt", account.as_str())) { "Download" }
+            (row(first))
+            @if has_whole || !others.is_empty() { details.more {
+                summary { "Other receipts" }
+                @if accounts.len() <= ROWS_MAX {
+                    @for account in others { (row(account)) }
+                } @else {
+                    form.inline action="/receipt" {
+                        (hidden(&[("id", id.as_str())]))
+                        label { "Account" select name="account" { @for account in &accounts { option { (account) } } } }
+                        (buttons("receipt"))
+                        button name="file" value="link" { "Get link" }
                     }
                 }
-            } @else {
-                form.inline action="/receipt" {
-                    (hidden(&[("id", id.as_str())]))
-                    label { "Account" select name="account" { @for account in &accounts { option { (account) } } } }
-                    (buttons("receipt"))
-                    button name="file" value="link" { "Get link" }
-                }
-            }
-        }
-        @if has_whole {
-            @if !accounts.is_empty() { h2 { "Receipt of the whole request" } }
-            p {
-                "It proves that this request is in the ledger, and shows all of it"
-                @if lines.len() > 1 { ", with every movement and fee" } ". Anyone can verify it offline."
-            }
-            div.row {
-                a.button href=(link("", "")) { "Verify in this browser" }
-                a href=(link("link", "")) { @if accounts.is_empty() { "Get link" } @else { "Get link for all of it" } }
-                a href=(link("receipt", "")) { "Download" }
-                a href=(link("request", "")) { "Download request (JSON)" }
-            }
+                @if has_whole { h2 { "Receipt of the whole request" } (whole) }
+            } }
+        } @else if has_whole {
+            (whole)
         }
         @if !has_whole && accounts.is_empty() {
             p { "No receipt is available to you. " (why_none(found)) " The operator can issue one for the whole request." }

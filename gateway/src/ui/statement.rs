@@ -18,7 +18,7 @@ use super::amounts::{balance, change, grouped, number};
 use super::balance_chart;
 use super::document::download;
 use super::error_page::ErrorPage;
-use super::layout::{account, badge, count, forced, hidden, note, url};
+use super::layout::{account, account_between, badge, count, forced, hidden, note, url};
 use super::month::{Month, date_field, day_at, ordinal};
 use super::payment_summary::tone;
 use super::session::Visitor;
@@ -111,7 +111,7 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
         html! {}
     };
     let (total, start, end) = (header.turnover.lines, header.left_out, header.left_out + postings.len() as u64);
-    let rows = rows(visitor, header.asset, &postings).await?;
+    let rows = rows(visitor, header.asset, range, &postings).await?;
     let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
     let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end(&visitor.calendar)));
     let (from, to) = (range.first.map(|first| first.to_string()).unwrap_or_default(), range.last.to_string());
@@ -197,12 +197,12 @@ async fn oldest_rows(visitor: &Visitor, account: &Account, range: Range) -> Resu
     let all = url("/account", &[("name", account.as_str()), ("from", &from), ("to", &range.last.to_string())]);
     Ok(Some(html! {
         @if header.turnover.lines > ROWS_MAX { p { a href=(all) { "Show all" } } }
-        (rows(visitor, header.asset, &postings).await?)
+        (rows(visitor, header.asset, range, &postings).await?)
     }))
 }
 
 /// A table of postings, the last one first.
-async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<Markup, ApiError> {
+async fn rows(visitor: &Visitor, asset: Asset, range: Range, postings: &[Posting]) -> Result<Markup, ApiError> {
     let placed = postings.iter().filter(|posting| posting.holds.is_some());
     let ids = Vec::from_iter(placed.map(|posting| hold_id(posting).to_string()));
     let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.client().held_by_id(ids).await?.rows };
@@ -214,7 +214,7 @@ async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<M
             @let hold = posting.holds.and_then(|_| holds.get(hold_id(posting)));
             td.when { time { (posting.date) } }
             td.name {
-                @if let Some(other) = &posting.counterpart { (account(visitor, other)) " " }
+                @if let Some(other) = &posting.counterpart { (account_between(visitor, other, range.first, range.last)) " " }
                 (badges(posting, hold))
                 @if let Outcome::Refused(why) = posting.outcome {
                     span.faint.sentence { (decline_reason(visitor, posting, why, culprits.get(&posting.id))) }

@@ -19,7 +19,7 @@ use self::groups::{Section, Sections, Subtotal};
 use super::amounts::number;
 use super::document::download;
 use super::error_page::ErrorPage;
-use super::layout::{account, badge, count, url};
+use super::layout::{account_between, badge, count, url};
 use super::month::{Month, date_field};
 use super::session::Visitor;
 use crate::app::App;
@@ -31,6 +31,8 @@ use crate::streaming::{Download, Spool};
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct TrialBalanceParams {
+    /// The start of the turnover on the same page, which links keep.
+    pub from: String,
     /// By default, the end of last month.
     at: String,
     /// Only the accounts whose names start with this.
@@ -39,6 +41,16 @@ pub struct TrialBalanceParams {
     asset: String,
     /// The page starts after this account.
     after: String,
+}
+
+impl TrialBalanceParams {
+    /// The first day of the page's period: by default, the start of the last day's month.
+    ///
+    /// # Errors
+    /// `bad_range`.
+    pub fn first_day(&self, last: Day) -> Result<Day, Problem> {
+        Ok(date_field(&self.from)?.unwrap_or(Month::of(last).days().0))
+    }
 }
 
 pub fn router() -> Router<Arc<App>> {
@@ -59,9 +71,12 @@ pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(
         }
     };
     let day = scan(&visitor.caller, &visitor.calendar, &params.at, add).await?;
+    let first = params.first_day(day)?;
+    let account = |name: &Account| account_between(visitor, name, Some(first), day);
     let at = day.to_string();
     let link = |under: &str, asset: &str, after: &str| {
-        url("/month-end", &[("at", &at), ("under", under), ("asset", asset), ("after", after)]) + "#trial-balance"
+        url("/month-end", &[("from", &params.from), ("at", &at), ("under", under), ("asset", asset), ("after", after)])
+            + "#trial-balance"
     };
     let parents = prefix.match_indices(':').map(|(colon, _)| &prefix[..=colon]).filter(|parent| *parent != prefix);
     let markup = html! { section.card #trial-balance {
@@ -81,7 +96,7 @@ pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(
         } }
         @if sections.by_asset.is_empty() { p.faint { "No account had such a name on that day." } } @else {
             div.table { table.trial { @for (asset, section) in &sections.by_asset {
-                (rows(visitor, *asset, section, prefix, |under, after| link(under, asset.code(), after)))
+                (rows(account, *asset, section, prefix, |under, after| link(under, asset.code(), after)))
             } } }
         }
     } };
@@ -90,7 +105,7 @@ pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(
 
 /// The rows of one asset. `link` leads to its page under a prefix and after an account.
 fn rows(
-    visitor: &Visitor,
+    account: impl Fn(&Account) -> Markup,
     asset: Asset,
     Section { earlier, groups, later, total, last }: &Section,
     prefix: &str,
@@ -105,7 +120,7 @@ fn rows(
         } }
     };
     let single = |class: &str, (name, state): &(Account, AccountState)| {
-        let head = html! { (account(visitor, name)) @if state.is_closed() { " " (badge("plain", "Closed")) } };
+        let head = html! { (account(name)) @if state.is_closed() { " " (badge("plain", "Closed")) } };
         row(class, head, Subtotal::of(state.balance))
     };
     let subtotal = |class: &str, head: Markup, sum: Subtotal| {

@@ -22,7 +22,7 @@ use serde::Deserialize;
 use super::amounts::number;
 use super::document::download;
 use super::error_page::ErrorPage;
-use super::layout::{account, count, url};
+use super::layout::{account_between, count, url};
 use super::month::{Month, date_field, ordinal};
 use super::session::Visitor;
 use crate::api::turnover::report;
@@ -114,6 +114,7 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
             &[("from", &from), ("at", &at), ("under", under), ("account", only), ("group", group), ("page", cursor)],
         )
     };
+    let account = |name: &Account| account_between(visitor, name, Some(first), last);
     let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
     Ok(html! { section.card #turnover {
         div.row {
@@ -135,7 +136,7 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
         }
         (chart)
         @if rows.is_empty() { p.faint { "Nothing to report for these names and days." } }
-        @else { (table(visitor, report.group, &rows, |under| link("/month-end", under, "") + "#turnover")) }
+        @else { (table(account, report.group, &rows, |under| link("/month-end", under, "") + "#turnover")) }
         div.row {
             @if after.is_some() { a href={ (link("/month-end", under, "")) "#turnover" } { "First rows" } }
             @if let Some(next) = &next { a href={ (link("/month-end", under, next)) "#turnover" } { "Next rows" } }
@@ -158,7 +159,12 @@ async fn chart(visitor: &Visitor, report: &TurnoverReport, first: Day, last: Day
 }
 
 /// `link` leads to the turnover under a prefix.
-fn table(visitor: &Visitor, group: TurnoverGroup, rows: &[TurnoverRow], link: impl Fn(&str) -> String) -> Markup {
+fn table(
+    account: impl Fn(&Account) -> Markup,
+    group: TurnoverGroup,
+    rows: &[TurnoverRow],
+    link: impl Fn(&str) -> String,
+) -> Markup {
     let has_balances = group == TurnoverGroup::Account;
     let is_account = has_balances || group == TurnoverGroup::Counterpart;
     let labels = ["Opening", "Money in", "Money out", "Closing"];
@@ -170,7 +176,7 @@ fn table(visitor: &Visitor, group: TurnoverGroup, rows: &[TurnoverRow], link: im
         tbody { @for row in rows { tr {
             th scope="row" {
                 @if let Some(prefix) = row.key.strip_suffix('*') { a.name href=(link(prefix)) { (row.key) } }
-                @else if let Some(name) = Account::parse(&row.key).ok().filter(|_| is_account) { (account(visitor, &name)) }
+                @else if let Some(name) = Account::parse(&row.key).ok().filter(|_| is_account) { (account(&name)) }
                 @else { time { (row.key) } }
                 " " span.faint { (row.asset.code()) }
             }

@@ -5,3 +5,4 @@ mod history_queries;
 mod listing;
 mod month_end;
 mod presentation;
+mod year_end;

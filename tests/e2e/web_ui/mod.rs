@@ -7,6 +7,7 @@ mod forms;
 mod payments;
 mod proofs;
 mod reviews;
+mod support;
 mod wallets;
 
 use std::io::{Read, Write};

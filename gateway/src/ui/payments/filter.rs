@@ -204,6 +204,7 @@ impl FilterParams {
         let currencies = Vec::from_iter(any().chain(assets.iter().map(|asset| (asset.to_string(), asset.to_string()))));
         let types = Vec::from_iter(TYPES.map(|(code, label, _)| (code.to_owned(), label.to_owned())));
         let states = Vec::from_iter(any().chain(State::ALL.map(|state| (state.code(), state.name().to_owned()))));
+        let has_rare_filter = [&self.min, &self.max, &self.by, &self.currency].iter().any(|text| given(text).is_some());
         html! { form.filters action="/payments" aria-label="Filters" {
             // On a phone, the fields would push the list off the screen.
             label.tick.unfold {
@@ -216,10 +217,15 @@ impl FilterParams {
             (select("state", "State", &self.state, states))
             (input("from", "From date", "date", &self.from))
             (input("to", "To date", "date", &self.to))
-            (input("min", "Min. amount", "text", &self.min))
-            (input("max", "Max. amount", "text", &self.max))
-            (input("by", "Author", "text", &self.by))
-            @if currencies.len() > 1 { (select("currency", "Currency", &self.currency, currencies)) }
+            details.more open[has_rare_filter] {
+                summary { "More filters" }
+                div {
+                    (input("min", "Min. amount", "text", &self.min))
+                    (input("max", "Max. amount", "text", &self.max))
+                    (input("by", "Author", "text", &self.by))
+                    @if currencies.len() > 1 { (select("currency", "Currency", &self.currency, currencies)) }
+                }
+            }
             div.apply { button.main { "Filter" } @if self.count() > 0 { a href="/payments" { "Clear" } } }
             @if wrong.is_none() { a.download href=(self.url("/payments.csv", "")) { "Download CSV" } }
         } }

@@ -1,7 +1,7 @@
 //! Rows as a dense table. On a phone, the stylesheet folds each into four lines.
 
 use maud::{Markup, html};
-use raftbank_client::ledger::Account;
+use raftbank_client::ledger::{Account, LineKind, Outcome};
 use raftbank_client::text::visible;
 use raftbank_client::{Calendar, when};
 
@@ -32,18 +32,23 @@ fn row(visitor: &Visitor, row: &Row) -> Markup {
     let (id, state) = (&moved.entry.request.id, summary.state);
     let link = format!("/request?id={id}");
     let why = &row.detail;
+    let is_refund = row.kind == Some(LineKind::Refund) && moved.entry.outcome == Outcome::Committed;
+    let tone = if is_refund && tone(state) == "good" { "plain" } else { tone(state) };
     html! { tr {
         td.number.amount {
             @if let [main, others @ ..] = &summary.amounts[..] {
                 a href=(link) title=[(!others.is_empty()).then(|| listed(&summary.amounts))] {
-                    (number(main.asset, (*main).into())) @if !main.asset.is_none() { " " small { (main.asset) } }
+                    @if is_refund { "−" } (number(main.asset, (*main).into())) @if !main.asset.is_none() { " " small { (main.asset) } }
                 }
-                @if let [other] = others { span.faint { (money(*other)) } }
+                @if let [other] = others { span.faint { @if is_refund { "−" } (money(*other)) } }
                 @else if !others.is_empty() { span.faint { "+" (others.len()) " currencies" } }
             } @else { "–" }
         }
-        td.status title=[(!why.is_empty()).then_some(why)] { (badge(tone(state), state.name())) }
-        td.type { (row.label) @if row.is_forced { " " (badge("bad", "Forced")) } }
+        td.status title=[(!why.is_empty()).then_some(why)] { (badge(tone, state.name())) }
+        td.type {
+            @if is_refund { (badge("open", row.label)) } @else { (row.label) }
+            @if row.is_forced { " " (badge("bad", "Forced")) }
+        }
         @if row.payers.is_empty() {
             td.subject colspan="2" { (about(visitor, row)) }
         } @else {

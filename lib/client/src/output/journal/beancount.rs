@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use raftbank_ledger::{Account, Asset, Day};
 
+use super::account_types::{AccountType, AccountTypes};
 use super::tag_name;
 use crate::Payment;
 use crate::text::visible;
@@ -15,12 +16,13 @@ const WHOLE_UNITS: &str = "UNITS";
 pub const PREAMBLE: &str = "; payments of a raftbank\noption \"title\" \"raftbank\"\n\n";
 
 /// Opens an account on the day of its first use.
-pub fn declare(out: &mut String, account: &Account, asset: Asset, day: Day) {
-    _ = writeln!(out, "{day} open {} {}\n  account: {}", name(account), code(asset), quoted(account.as_str()));
+pub fn declare(out: &mut String, account: &Account, asset: Asset, day: Day, types: &AccountTypes) {
+    _ = writeln!(out, "{day} open {} {}\n  account: {}", name(account, types), code(asset), quoted(account.as_str()));
 }
 
 /// Writes each part as a transaction with its own memo. They share the payment's id.
-pub fn payment(out: &mut String, payment: &Payment) {
+pub fn payment(out: &mut String, payment: &Payment, types: &AccountTypes) {
+    let [from_sign, to_sign] = types.signs();
     let Payment { date, id, by, held_by, pending, reverses, metadata, parts, .. } = payment;
     // Ids have no characters that need an escape.
     for part in parts {
@@ -44,7 +46,12 @@ pub fn payment(out: &mut String, payment: &Payment) {
             _ = writeln!(out, "  {}: {}", tag_name(key), quoted(value));
         }
         let (number, code) = (part.amount.number(), code(part.amount.asset));
-        _ = writeln!(out, "  {}  -{number} {code}\n  {}  {number} {code}", name(&part.from), name(&part.to));
+        _ = writeln!(
+            out,
+            "  {}  {from_sign}{number} {code}\n  {}  {to_sign}{number} {code}",
+            name(&part.from, types),
+            name(&part.to, types)
+        );
     }
 }
 
@@ -64,11 +71,18 @@ fn quoted(text: &str) -> String {
 /// An account's name there. Each part between colons begins with a capital letter or a digit: `shop:fees` is
 /// `Assets:Shop:Fees`. A character that beancount rejects is written as a hyphen and two hexadecimal digits, and a part
 /// that begins with a capital letter here ends with `-U`, so no two accounts have one name.
-fn name(account: &Account) -> String {
+fn name(account: &Account, types: &AccountTypes) -> String {
+    let root = match types.of(account) {
+        AccountType::Asset => "Assets",
+        AccountType::Liability => "Liabilities",
+        AccountType::Equity => "Equity",
+        AccountType::Income => "Income",
+        AccountType::Expense => "Expenses",
+    };
     match account.as_str().strip_prefix(Account::WORLD) {
         // Behind it is nothing, or the code of an asset.
-        Some(code) if account.is_world() => format!("Equity:World{code}"),
-        _ => account.as_str().split(':').fold("Assets".to_owned(), |name, part| name + ":" + &component(part)),
+        Some(code) if account.is_world() => format!("{root}:World{code}"),
+        _ => account.as_str().split(':').fold(root.to_owned(), |name, part| name + ":" + &component(part)),
     }
 }
 
@@ -110,7 +124,7 @@ mod tests {
             ("world:EUR", "Equity:World:EUR"),
             ("worlds:Eur", "Assets:Worlds:Eur-U"),
         ] {
-            assert_eq!(name(&Account::parse(ours).expect("a name")), theirs);
+            assert_eq!(name(&Account::parse(ours).expect("a name"), &Default::default()), theirs);
         }
         assert_eq!(quoted("a \"b\"\n\\"), r#""a \"b\" \\""#);
     }
@@ -120,7 +134,7 @@ mod tests {
         fn no_two_accounts_have_one_name(names in prop::collection::btree_set("[aAbU20:._-]{1,4}", 1..200)) {
             let mut found = BTreeMap::new();
             for ours in names {
-                let theirs = name(&Account::parse(&ours).expect("a name"));
+                let theirs = name(&Account::parse(&ours).expect("a name"), &Default::default());
                 prop_assert_eq!(found.insert(theirs, ours.clone()), None, "{}", ours);
             }
         }

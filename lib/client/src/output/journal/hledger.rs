@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use raftbank_ledger::{Account, Asset};
 
+use super::account_types::{AccountType, AccountTypes};
 use super::tag_name;
 use crate::Payment;
 use crate::text::visible;
@@ -20,13 +21,20 @@ pub fn preamble(out: &mut String, assets: &BTreeSet<Asset>) {
 }
 
 /// Declares an account with the type that reports such as `balancesheet` need.
-pub fn declare(out: &mut String, account: &Account) {
-    let kind = if account.is_world() { "E" } else { "A" };
+pub fn declare(out: &mut String, account: &Account, types: &AccountTypes) {
+    let kind = match types.of(account) {
+        AccountType::Asset => "A",
+        AccountType::Liability => "L",
+        AccountType::Equity => "E",
+        AccountType::Income => "R",
+        AccountType::Expense => "X",
+    };
     _ = writeln!(out, "account {account}  ; type: {kind}");
 }
 
 /// Writes each part as a transaction with its own memo. Their code is the payment's id.
-pub fn payment(out: &mut String, payment: &Payment) {
+pub fn payment(out: &mut String, payment: &Payment, types: &AccountTypes) {
+    let [from_sign, to_sign] = types.signs();
     let Payment { date, id, by, held_by, pending, reverses, metadata, parts, .. } = payment;
     for part in parts {
         _ = write!(out, "\n{date} ({id}) {}", plain(&part.memo));
@@ -52,7 +60,11 @@ pub fn payment(out: &mut String, payment: &Payment) {
             end_line(out);
         }
         let (number, commodity) = (part.amount.number(), commodity(part.amount.asset));
-        _ = writeln!(out, "    {}  -{number}{commodity}\n    {}  {number}{commodity}", part.from, part.to);
+        _ = writeln!(
+            out,
+            "    {}  {from_sign}{number}{commodity}\n    {}  {to_sign}{number}{commodity}",
+            part.from, part.to
+        );
     }
 }
 

@@ -1,6 +1,7 @@
 //! Payments in the formats of accounting programs and spreadsheets. `bankctl` and the gateway share these writers, so
 //! both produce the same bytes.
 
+mod account_types;
 mod beancount;
 pub mod csv;
 mod csv_writer;
@@ -11,6 +12,7 @@ use std::fmt::Write;
 
 use raftbank_api::ApiError;
 
+pub use self::account_types::AccountTypes;
 pub use self::csv::{Audience, payments_csv, statement_csv};
 pub use self::csv_writer::CsvWriter;
 pub use self::stream::JournalStream;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftbank_api::{ApiError, When};
 use raftbank_ledger::{Account, Amount, Asset, Day, Metadata, Money, RequestId};
 
+use super::account_types::{AccountTypes, covers};
 use super::{Audience, CsvWriter, JournalFormat, beancount, hledger};
 use crate::{AccountStream, NodeClient, Part, Payment, PaymentFilter, PaymentStream, Span, SpanAccount, when};
 
@@ -19,6 +20,7 @@ pub struct JournalStream {
     /// The rest of the last page.
     unwritten: std::vec::IntoIter<Payment>,
     syntax: Syntax,
+    types: AccountTypes,
     phase: Phase,
     today: Day,
     /// The date of the opening balances: the day before a span of days, or else that of the first payment.
@@ -52,6 +54,8 @@ struct AccountFacts {
     /// The `world` accounts that opening balances come from. They need not have a balance or a payment themselves.
     worlds: BTreeMap<Account, Asset>,
     has_opening: bool,
+    /// The prefixes of account types that match no account so far.
+    unused_prefixes: Vec<String>,
 }
 
 impl NodeClient {
@@ -80,11 +84,40 @@ impl NodeClient {
         };
         let (unwritten, survey) = (Vec::new().into_iter(), AccountFacts::default());
         let today = self.calendar().await?.today();
-        Ok(JournalStream { payments, unwritten, syntax, phase, today, opening_date, survey, payment_count: 0 })
+        Ok(JournalStream {
+            payments,
+            unwritten,
+            syntax,
+            types: AccountTypes::default(),
+            phase,
+            today,
+            opening_date,
+            survey,
+            payment_count: 0,
+        })
     }
 }
 
 impl JournalStream {
+    /// Gives the accounts these types, and the amounts the signs that accountants expect. Call it before the first piece.
+    ///
+    /// # Errors
+    /// `bad_argument`: the format is CSV.
+    pub fn with_account_types(mut self, types: AccountTypes) -> Result<Self, ApiError> {
+        if let Syntax::Csv(_) = self.syntax {
+            types.require_empty()?;
+        }
+        self.survey.unused_prefixes = types.prefixes();
+        Ok(Self { types, ..self })
+    }
+
+    /// Once the journal is complete, a warning for each prefix that matched no account. The journal has them as comments.
+    pub fn warnings(&self) -> Vec<String> {
+        let warning =
+            |prefix: &String| format!("no account in this journal starts with {prefix:?}, so its type was not used");
+        self.survey.unused_prefixes.iter().map(warning).collect()
+    }
+
     /// Returns the next piece, which may be empty, or `None` once the journal is complete.
     ///
     /// # Errors
@@ -105,6 +138,7 @@ impl JournalStream {
                         Syntax::Hledger => hledger::preamble(&mut out, &self.survey.assets),
                         _ => out.push_str(beancount::PREAMBLE),
                     }
+                    out.extend(self.warnings().iter().map(|warning| format!("; warning: {warning}\n")));
                     self.opening_date = self.opening_date.or(self.survey.first_payment).or(Some(self.today));
                     self.phase = Phase::Declarations(self.payments.accounts());
                 }
@@ -165,15 +199,15 @@ impl JournalStream {
 
     fn declare(&self, out: &mut String, account: &Account, asset: Asset, day: Day) {
         match self.syntax {
-            Syntax::Hledger => hledger::declare(out, account),
-            _ => beancount::declare(out, account, asset, day),
+            Syntax::Hledger => hledger::declare(out, account, &self.types),
+            _ => beancount::declare(out, account, asset, day, &self.types),
         }
     }
 
     fn write(&self, out: &mut String, payment: &Payment) {
         match &self.syntax {
-            Syntax::Hledger => hledger::payment(out, payment),
-            Syntax::Beancount => beancount::payment(out, payment),
+            Syntax::Hledger => hledger::payment(out, payment, &self.types),
+            Syntax::Beancount => beancount::payment(out, payment, &self.types),
             Syntax::Csv(writer) => writer.payment(out, payment),
         }
     }
@@ -182,6 +216,7 @@ impl JournalStream {
 impl AccountFacts {
     fn add(&mut self, account: &SpanAccount) {
         self.assets.insert(account.asset);
+        self.unused_prefixes.retain(|prefix| !covers(prefix, &account.account));
         self.first_payment = self.first_payment.into_iter().chain(account.first_payment).min();
         if has_opening(account) {
             self.worlds.insert(Account::world(account.asset), account.asset);
