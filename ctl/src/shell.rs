@@ -226,7 +226,7 @@ impl Shell {
     /// Executes one line. Returns false to exit.
     async fn execute(&mut self, context: &Context, text: &str) -> bool {
         let out = context.out;
-        let Args { options, verb, .. } = match self.read(text) {
+        let Args { options, verb, question, .. } = match self.read(text) {
             Ok(ParsedLine::Empty) => return true,
             Ok(ParsedLine::Exit) => return false,
             Ok(ParsedLine::Help) => {
@@ -257,7 +257,9 @@ impl Shell {
         };
         let Some(effect) = CommandEffect::of(&verb) else {
             self.wait_for(&context, |_| true).await;
-            if let Err(failure) = cli::dispatch(&mut context, verb).await {
+            if question.is_some_and(|question| crate::prompt::is_declined(question, false)) {
+                out.failure(&crate::prompt::cancelled());
+            } else if let Err(failure) = cli::dispatch(&mut context, verb).await {
                 out.failure(&failure);
             }
             return true;

@@ -158,7 +158,7 @@ function ofMovements(proven, caveat, status) {
     smallPrint: [
       `Id ${proven.request.id}.`,
       proven.account && `Only the movements of ${proven.account} are shown.`,
-      paymentsOf(proven.movements).length && "Later refunds and money passed on are not shown.",
+      paymentsOf(proven.movements).length && "Later refunds and later transfers are not shown.",
       rows.some(([, text]) => text === LATER_CHANGES) && `The receipt does not show ${LATER_CHANGES}.`,
     ].filter(Boolean).join(" "),
   };

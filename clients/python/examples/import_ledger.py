@@ -81,6 +81,33 @@ def totals_row(label: str) -> str:
     return f"{label!r} looks like a totals row. Remove the row or, if it is real, pass --not-a-total {label!r}"
 
 
+def rows_that_sum_others(accounts: list[Account]) -> Iterator[Account]:
+    """Finds totals and subtotals by their amounts.
+
+    In a long file, some balances equal the sum of their neighbours by chance. So a row counts only if it sums all other
+    rows, or the whole group beside it, or any of its neighbours while its name speaks of a total.
+    """
+    funded = [each for each in accounts if each.opening]
+    for rows in funded, funded[::-1]:
+        running = Decimal(0)
+        sums_so_far: set[Decimal] = set()
+        group: list[Decimal] = []
+        group_prefix = ""
+        for number, row in enumerate(rows, 1):
+            prefix = row.name.rpartition(":")[0]
+            sums_all = number == len(rows) > 2 and row.opening == running
+            sums_group = not prefix and group_prefix and len(group) > 1 and row.opening == sum(group)
+            sums_neighbours = TOTALS.search(row.name) and running - row.opening in sums_so_far
+            if sums_all or sums_group or sums_neighbours:
+                yield row
+            if prefix != group_prefix:
+                group = []
+                group_prefix = prefix
+            group.append(row.opening)
+            sums_so_far.add(running)
+            running += row.opening
+
+
 def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: int, opening_day: date,
                today: date, not_totals: Collection[str] = ()) -> Books:
     """Checks every row before anything is sent, because a refusal would use up its id."""
@@ -96,10 +123,12 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
         return Decimal(text)
 
     def new_name(text: str, used: set[str], chars_max: int) -> str:
-        if TOTALS.fullmatch(text) and text not in not_totals:
+        if any(TOTALS.fullmatch(part) for part in text.split(":")) and text not in not_totals:
             raise ValueError(totals_row(text))
         if re.fullmatch(r"[0-9]([.,][0-9]+[Ee]\+?|[Ee]\+)[0-9]+", text):
             raise ValueError(f"a spreadsheet has rounded {text}. Export the file again, with that column as text")
+        if re.fullmatch(r"[0-9]{1,2}-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)", text):
+            raise ValueError(f"a spreadsheet has made a date of {text}. Export that column again, as text")
         if not re.fullmatch(r"[A-Za-z0-9._:-]+", text) or len(text) > chars_max:
             raise ValueError(f"{text!r} must be 1 to {chars_max} characters of a-z A-Z 0-9 . _ : -")
         if text in used:
@@ -125,6 +154,8 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
         # Two stray quotes make valid CSV, in which the rows between them are one cell.
         if re.search(r"[\r\n](.*,){5}", memo):
             raise ValueError("a quote opens here and encloses another row. Close the quote on its own line")
+        if TOTALS.fullmatch(memo.strip()) and memo not in not_totals:
+            raise ValueError(totals_row(memo))
         key = f"old-{asset}:{new_name(id, ids, ID_CHARS_MAX)}"
         if not {payer, payee} <= names or payer == payee:
             raise ValueError(f"{payer!r} and {payee!r} must be two accounts of {accounts_file}, or {world}")
@@ -136,10 +167,9 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
         return Transfer(payer, payee, amount(units), memo, id=key, asset=asset, date=day)
 
     accounts = read_rows(accounts_file, ["account", "opening", "overdraft"], account)
-    funded = [each for each in accounts if each.opening]
-    for edge in (funded[0], funded[-1]) if len(funded) > 2 else ():
-        if 2 * edge.opening == sum(each.opening for each in funded) and edge.name not in not_totals:
-            raise Stop(f"{accounts_file}: the other balances add up to {edge.opening}, so {totals_row(edge.name)}")
+    for total in rows_that_sum_others(accounts):
+        if total.name not in not_totals:
+            raise Stop(f"{accounts_file}: other balances add up to {total.opening}, so {totals_row(total.name)}")
     payments = read_rows(history_file, ["id", "date", "from", "to", "amount", "memo"], payment)
     # The sort is stable, so the rows of one day keep the file's order.
     payments.sort(key=lambda transfer: str(transfer.date))

@@ -47,6 +47,8 @@ class Reading(Files):
             ("9,2025-03-01,shop,customer:ada,1,50,", "expected 6 cells"),
             ('8,2025-03-01,shop,customer:ada,1,"big\n9,2025-03-01,shop,customer:ada,2,pipe 5"', "encloses another"),
             ("1.23457E+15,2025-03-01,shop,customer:ada,1.00,", "spreadsheet"),
+            ("9,2025-03-01,shop,customer:ada,11.00,Total", "totals row"),
+            ("1-Jan,2025-03-01,shop,customer:ada,1.00,", "spreadsheet"),
             ("Grand Total,,,,150.00,", "totals row"),
         ]:
             self.history.write_text(f"{HISTORY}{row}\n")
@@ -59,6 +61,11 @@ class Reading(Files):
             self.accounts.write_text(f"{ACCOUNTS}{name},{opening},0\n")
             self.assertRaisesRegex(import_ledger.Stop, "totals row", import_ledger.read_books, *arguments)
             self.assertEqual(len(import_ledger.read_books(*arguments, [name]).accounts), 4)
+        for name in "c:total", "c:TotalCustomers", "customers":
+            self.accounts.write_text(f"{ACCOUNTS}c:a,21,0\nc:b,30,0\n{name},51,0\ns:a,7,0\n")
+            self.assertRaisesRegex(import_ledger.Stop, f"'{name}' looks like", import_ledger.read_books, *arguments)
+        self.accounts.write_text(f"{ACCOUNTS}c:a,21,0\nc:b,30,0\nc:c,51,0\ns:a,7,0\n")
+        self.assertEqual(len(import_ledger.read_books(*arguments).accounts), 7)
 
 
 @needs_programs

@@ -68,14 +68,14 @@ fn warn_of_swallowed_amount(matches: &ArgMatches, words: &[OsString]) -> Option<
         return None;
     }
     let is_amount = |text: &str| {
-        text.bytes().any(|byte| byte.is_ascii_digit()) && text.bytes().all(|byte| b"0123456789.,".contains(&byte))
+        text.bytes().any(|byte| byte.is_ascii_digit()) && text.chars().all(|c| "0123456789.,$€£¥".contains(c))
     };
     let mut pairs = words.windows(2).filter_map(|pair| pair[0].to_str().zip(pair[1].to_str()));
     let (option, value) =
         pairs.rfind(|(option, value)| ["--memo", "--id", "--by"].contains(option) && is_amount(value))?;
     note(&format!(
         "warning: {value} is read as the value of {option}, so this {effect}. Is a variable empty? \
-         Write --amount {value} or {option}={value}"
+         Give the amount with --amount, or write {option}={value}"
     ));
     (!given.get_flag("dry_run")).then_some(question)
 }

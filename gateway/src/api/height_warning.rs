@@ -2,7 +2,7 @@
 //!
 //! Reports are streamed, and their types are released, so the warning is added to the finished response.
 
-use axum::body::{Body, Bytes};
+use axum::body::{Body, Bytes, HttpBody};
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{HeaderValue, Uri};
 use axum::response::Response;
@@ -21,14 +21,19 @@ pub fn of(uri: &Uri) -> Option<String> {
 
 /// Adds the warning as a header, and as the field `warnings` of a JSON report.
 pub fn attach(mut response: Response, warning: &str) -> Response {
+    let length = response.body().size_hint().exact();
     let headers = response.headers_mut();
     headers.insert("raftbank-warning", HeaderValue::from_str(warning).expect("it quotes only a number"));
     if headers.get(CONTENT_TYPE).is_none_or(|kind| kind != "application/json") {
         return response;
     }
-    headers.remove(CONTENT_LENGTH);
-    let mut start = Some(format!(r#"{{"warnings":{},"#, serde_json::json!([warning])));
     // Every report is an object with at least one field, so `start` replaces its opening brace.
+    let start = format!(r#"{{"warnings":{},"#, serde_json::json!([warning]));
+    match length {
+        Some(length) => headers.insert(CONTENT_LENGTH, (length + start.len() as u64 - 1).into()),
+        None => headers.remove(CONTENT_LENGTH),
+    };
+    let mut start = Some(start);
     let prepend = move |chunk: Bytes| match start.take_if(|_| !chunk.is_empty()) {
         Some(start) => Bytes::from([start.as_bytes(), &chunk[1..]].concat()),
         None => chunk,

@@ -69,7 +69,8 @@ async fn show(
                 }
                 p.faint {
                     "For a balance sheet and an income statement in hledger or Beancount, list prefixes with their types: "
-                    "asset, liability, equity, income or expense. Other accounts become liabilities."
+                    "asset, liability, equity, income or expense. Other accounts become liabilities. "
+                    "A journal starts with opening balances, so limit an income statement to the same dates."
                 }
             }
         }

@@ -12,6 +12,9 @@ use std::ffi::OsString;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command, Error, Parser};
 
+/// Word processors and chat programs turn two hyphens into a dash.
+const DASHES: [char; 3] = ['-', '–', '—'];
+
 /// Parses this process's arguments. Prints the help or a usage error, and exits, as [`Parser::parse`] does.
 pub fn parse<P: Parser>() -> P {
     let words = Vec::from_iter(std::env::args_os());
@@ -68,7 +71,11 @@ fn check(root: &Command, words: &[OsString], is_new_name: &dyn Fn(&Command, &Arg
                     };
                     return Err(scope.error(&message, &tip));
                 }
-                if value.starts_with("--") && (is_new_name(scope.command, arg) || scope.similar(&value).is_some()) {
+                // A memo may well start with a single dash, so only the option that prevents a payment counts then.
+                let is_dry_run = value.starts_with(DASHES) && scope.similar(&value) == Some("dry-run");
+                if is_dry_run
+                    || value.starts_with("--") && (is_new_name(scope.command, arg) || scope.similar(&value).is_some())
+                {
                     return Err(scope.unknown(&value, &format!("if it is the value of {word}, write {joined}")));
                 }
             }
@@ -147,7 +154,7 @@ impl<'a> Scope<'a> {
     /// The option that a word is probably a misspelling of.
     fn similar(&self, word: &str) -> Option<&'a str> {
         let names = self.options().filter(|arg| !arg.is_hide_set()).flat_map(long_names).chain(["help"]);
-        let typed = word.trim_start_matches('-').split('=').next().unwrap_or_default();
+        let typed = word.trim_start_matches(DASHES).split('=').next().unwrap_or_default();
         closest(typed, names)
     }
 

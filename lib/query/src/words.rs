@@ -10,8 +10,9 @@ use crate::Decimal;
 /// A text with more words is found only as a whole.
 const WORDS_MAX: usize = 16;
 
-/// Several currencies share a sign, so the sign marks an amount but selects no asset.
+/// Several currencies share a sign, and assets can have any code. So a sign rules out only the [`KNOWN_SIGNS`] of others.
 pub(crate) const CURRENCY_SIGNS: [char; 12] = ['$', '€', '£', '¥', '￥', '₹', '₩', '₽', '₺', '₪', '₱', '₿'];
+const KNOWN_SIGNS: [(&str, &str); 4] = [("USD", "$"), ("EUR", "€"), ("GBP", "£"), ("JPY", "¥￥")];
 
 /// A parsed search text.
 #[derive(Debug)]
@@ -98,7 +99,7 @@ impl Hits<'_> {
     /// Looks at an amount and its asset.
     pub fn money(&mut self, money: Money) {
         self.mark(|term| {
-            term.amounts.iter().any(|amount| amount.spells(money))
+            term.amounts.iter().any(|amount| amount.spells(money)) && term.admits_asset(money.asset.code())
                 || term.may_be_asset && money.asset.code().eq_ignore_ascii_case(&term.text)
         });
     }
@@ -125,6 +126,11 @@ impl Term {
             is_number: false,
             may_be_asset: false,
         }
+    }
+
+    fn admits_asset(&self, code: &str) -> bool {
+        let mut signs = self.text.matches(CURRENCY_SIGNS);
+        signs.all(|sign| KNOWN_SIGNS.iter().all(|(known, own)| *known != code || own.contains(sign)))
     }
 
     /// `text` is ASCII, or in lower case.

@@ -147,7 +147,14 @@ async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
     }
     ctl.json(&["transfer", "a0", "a1", "50", "--id", "paid"]).unwrap();
     ctl.json(&["hold", "a0", "a1", "50", "--id", "held", "--expires-in", "1h"]).unwrap();
-    ctl.fails(2, &["refund", "paid", "--memo", "--dryrun"]).unwrap();
+    for slip in ["--dryrun", "-dry-run", "—dry-run"] {
+        ctl.fails(2, &["refund", "paid", "--memo", slip]).unwrap();
+    }
+    let mut shell = terminal(&ctl, &["shell"]);
+    for (shown, typed) in [("bank> ", "refund paid --memo $3\n"), ("[y/N]", "n\n"), ("cancelled", "")] {
+        shell.expect(shown).unwrap();
+        shell.press(typed).unwrap();
+    }
     for line in ["refund paid --memo=3", "refund paid 1 --memo 3", "post held --amount 1 --id 3"] {
         let output = ctl.run(&Vec::from_iter(line.split(' ').chain(["--dry-run"]))).unwrap();
         assert!(output.status.success() && !String::from_utf8_lossy(&output.stderr).contains("warning"), "{output:?}");

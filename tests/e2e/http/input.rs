@@ -30,7 +30,9 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
     // Common tags, which cannot change what another route does.
     names.retain(|name| name != "order" && name != "q");
     // A release ignored these, so its programs may send them.
-    names.retain(|name| !["final", "follow", "framed", "group", "old", "witnessed"].contains(&name.as_str()));
+    names.retain(|name| {
+        !["account_type", "final", "follow", "framed", "group", "old", "witnessed"].contains(&name.as_str())
+    });
     for (route, honoured) in &routes {
         for name in names.difference(honoured) {
             let response = api.gateway.ask(&api.token, &format!("{route}?{name}=1"), &[], None).unwrap();

@@ -160,6 +160,16 @@ fn replay(release: &Path, cluster: &Restored, conversation: &Value) -> Result<()
             ensure!(exchange["exact"] != true || today == then, "{today:?} was {then:?}");
             continue;
         }
+        if let (Ok(NodeReply::Executed(mut today)), Ok(NodeReply::Executed(mut then))) =
+            (shown(&reply), shown(&released))
+        {
+            // The fixtures' ledger time is in 2100, and the warning about that counts the days until then.
+            for reply in [&mut today, &mut then] {
+                reply.warnings.retain(|warning| !warning.starts_with("ledger time is "));
+            }
+            ensure!(exchange["exact"] != true || today == then, "{today:?} was {then:?}");
+            continue;
+        }
         let exact = exchange["exact"] == true;
         let compared = |frame: &[u8]| frame[..if exact { frame.len() } else { HEAD_BYTES + 4 }].to_vec();
         ensure!(compared(&reply) == compared(&released), "{:?} was {:?}", shown(&reply), shown(&released));

@@ -105,7 +105,7 @@ async fn refund_of_an_exchange_has_a_clause_for_each_currency() {
     ]);
     market.steps("exchange", exchange);
     market.steps("back", json!([{ "op": "reverse", "request": "exchange", "step": 2 }]));
-    market.get("/request?id=exchange").has(&["50.00 EUR of 50.00 EUR was refunded, and nothing of 53.71 USD."]);
+    market.get("/request?id=exchange").has(&["Refunded 50.00 EUR to buyer. Not refunded: 53.71 USD from desk"]);
 }
 
 #[tokio::test]

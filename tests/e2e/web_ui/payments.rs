@@ -235,7 +235,7 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
 
     market.transact("sale", json!([pay("buyer", "seller", "20"), pay("seller", "fees", "1")]));
     market.transact("sale-back", json!([{ "op": "reverse", "request": "sale", "step": 0 }]));
-    let sentence = "20.00 EUR of 20.00 EUR was refunded. Not refunded: 1.00 EUR from seller to fees.";
+    let sentence = "20.00 EUR of 20.00 EUR was refunded to buyer. Not refunded: 1.00 EUR from seller to fees.";
     assert_eq!(market.get("/request?id=sale").has(&[sentence]).state(), "Refunded");
     assert_eq!(market.get_as(&buyer, "/request?id=sale").lacks(&["fees"]).state(), "Refunded");
     market.check_filters(&market.admin);

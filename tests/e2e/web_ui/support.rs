@@ -13,7 +13,7 @@ async fn order_is_found_by_its_total_and_its_refund_names_the_customer() {
     market.steps("order-3002", json!([pay("buyer", "seller", "100"), pay("buyer", "fees", "9.75")]));
     market.steps("order-13002", json!([pay("buyer", "seller", "1")]));
     for (typed, query) in [
-        ("$109.75", "q=%24109.75"),
+        ("€109.75", "q=%E2%82%AC109.75"),
         ("109,75 €", "q=109,75+%E2%82%AC"),
         ("#3002", "q=%233002"),
         ("--amount=109.75", "amount=109.75"),
@@ -24,6 +24,7 @@ async fn order_is_found_by_its_total_and_its_refund_names_the_customer() {
         assert!(hits[0]["id"] == "order-3002" && hits[1].is_null(), "{query}: {hits}");
         market.get(&format!("/payments?{}", query.replace("amount", "q"))).has(&["109.75", "1 payment."]);
     }
+    assert!(!ctl.text(&["find", "$109.75"]).unwrap().contains("order-3002"), "the order is in euros");
     assert!(ctl.text(&["find", "#17"]).unwrap().contains("capture-17"));
 
     market.hold("Stay", "5", false);

@@ -77,7 +77,7 @@ impl ClockJumpDetector {
         let direction = if jump_ms < 0 { "back" } else { "ahead" };
         let message = format!(
             "this machine's clock has jumped {distance} {direction}. A single-node cluster has no other clock to compare with, \
-             so ledger time follows it"
+             so ledger time follows it, but never goes back"
         );
         Some(Finding::warning("clock.jump", message, "check the clock: timedatectl status"))
     }
