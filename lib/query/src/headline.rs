@@ -29,7 +29,8 @@ pub fn headline_amounts(lines: &[EntryLine<'_>]) -> Vec<Money> {
         if amounts.iter().any(|known| known.asset == asset) {
             continue;
         }
-        let (mut paid, mut largest) = (BTreeMap::<&Account, Balance>::new(), first.amount.amount);
+        let mut paid = BTreeMap::<&Account, Balance>::new();
+        let mut largest = first.amount.amount;
         for line in lines.iter().filter(|line| line.amount.asset == asset) {
             *paid.entry(&line.from).or_default() += Balance::from(line.amount);
             *paid.entry(&line.to).or_default() -= Balance::from(line.amount);
@@ -48,28 +49,55 @@ pub fn main_line<'l, 'a>(lines: &'l [EntryLine<'a>]) -> Option<&'l EntryLine<'a>
     lines.iter().filter(|line| line.amount.asset == asset).rev().max_by_key(|line| line.amount.amount)
 }
 
-/// Whether the payers of a payment got everything back. Each part has its payer and payee, what it moved, and what is
-/// left of that to refund. As in [`headline_amounts`], money that is only passed on, such as a seller's fee, does not count.
-pub fn is_refunded_in_full(parts: &[([&Account; 2], u64, u64)]) -> bool {
-    let is_payer = payers(parts);
-    parts.iter().all(|([from, _], _, left)| *left == 0 || !is_payer(from))
+/// One movement of a payment, and how far it is refunded. The amounts are in minor units.
+#[derive(Clone, Copy, Debug)]
+pub struct PaidPart<'a> {
+    /// The account that paid.
+    pub from: &'a Account,
+    /// The account that was paid.
+    pub to: &'a Account,
+    /// What has moved.
+    pub paid: u64,
+    /// How much of that is left to refund.
+    pub left: u64,
 }
 
-/// What a payer got back of each of the parts of [`is_refunded_in_full`].
-pub(crate) fn returned_to_payers(parts: &[([&Account; 2], u64, u64)]) -> impl Iterator<Item = u64> {
-    let is_payer = payers(parts);
-    parts.iter().map(move |([from, _], paid, left)| if is_payer(from) { paid - left } else { 0 })
-}
-
-/// Tells the accounts that pay more than they receive. If the money goes in a circle, all of them count.
-fn payers(parts: &[([&Account; 2], u64, u64)]) -> impl Fn(&Account) -> bool {
-    let mut paid = BTreeMap::<&Account, Balance>::new();
-    for ([from, to], units, _) in parts {
-        *paid.entry(from).or_default() += Balance::from(*units);
-        *paid.entry(to).or_default() -= Balance::from(*units);
+impl PaidPart<'_> {
+    /// What went back to the account that paid.
+    pub fn refunded(&self) -> u64 {
+        self.paid - self.left
     }
-    let has_payer = paid.values().any(|units| *units > 0);
-    move |account| !has_payer || paid[account] > 0
+}
+
+/// Whether the accounts that funded a payment got everything back. As in [`headline_amounts`], money that is only passed
+/// on, such as a seller's fee, does not count.
+pub fn are_funders_repaid(parts: &[PaidPart<'_>]) -> bool {
+    let is_funder = funders(parts);
+    parts.iter().all(|part| part.left == 0 || !is_funder(part.from))
+}
+
+/// Whether the accounts that funded a payment got everything back. Each tuple has a movement's payer and payee, what it
+/// moved, and what is left of that to refund.
+// The client library has released this signature. Our own code calls `are_funders_repaid`.
+pub fn is_refunded_in_full(parts: &[([&Account; 2], u64, u64)]) -> bool {
+    are_funders_repaid(&Vec::from_iter(parts.iter().map(|&([from, to], paid, left)| PaidPart { from, to, paid, left })))
+}
+
+/// For each part, what went back to an account that funded the payment.
+pub(crate) fn returned_to_funders(parts: &[PaidPart<'_>]) -> impl Iterator<Item = u64> {
+    let is_funder = funders(parts);
+    parts.iter().map(move |part| if is_funder(part.from) { part.refunded() } else { 0 })
+}
+
+/// Returns a test for the accounts that pay more than they receive. If the money goes in a circle, all accounts pass.
+fn funders(parts: &[PaidPart<'_>]) -> impl Fn(&Account) -> bool {
+    let mut net_paid = BTreeMap::<&Account, Balance>::new();
+    for part in parts {
+        *net_paid.entry(part.from).or_default() += Balance::from(part.paid);
+        *net_paid.entry(part.to).or_default() -= Balance::from(part.paid);
+    }
+    let has_funder = net_paid.values().any(|units| *units > 0);
+    move |account| !has_funder || net_paid[account] > 0
 }
 
 /// The lines of each draw, and of each refund of one, together: they share one amount. Other lines come alone.

@@ -55,7 +55,9 @@ pub use self::day::listed_day;
 pub use self::decimal::Decimal;
 pub use self::error::Error;
 pub use self::facts::{Facts, Freshness, Gathering, RecordedEntry, STALE_FACTS};
-pub use self::headline::{headline_amounts, is_refunded_in_full, main_line, principal_lines};
+pub use self::headline::{
+    PaidPart, are_funders_repaid, headline_amounts, is_refunded_in_full, main_line, principal_lines,
+};
 pub use self::height_check::{check_height, mistaken_height};
 pub use self::holds::expired;
 pub use self::lifecycle::{HOLD_CHANGES_MAX, RefundList, RefundablePart, refundable_parts, refunded_amount};

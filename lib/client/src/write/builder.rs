@@ -1,6 +1,7 @@
 //! Builds the steps of a draft, without I/O: reads amounts in their assets, and quotes the refunded payments.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::slice;
 
 use raftbank_api::{ApiError, FailKind};
@@ -23,9 +24,19 @@ struct Builder<'a> {
     /// The accounts that earlier steps open.
     opened: BTreeMap<Account, Asset>,
     originals: BTreeMap<&'a RequestId, &'a Original>,
-    /// The assets of the parts that earlier steps refund, by payment and step.
-    refunded: BTreeMap<(RequestId, Option<u8>), Vec<Option<Asset>>>,
+    /// The holds that earlier steps place, of which the node knows nothing yet.
+    placed: BTreeMap<RequestId, Asset>,
+    /// The assets of the parts that earlier steps refund.
+    refunded: BTreeMap<RefundTarget, Vec<Option<Asset>>>,
     built: Built,
+}
+
+/// What a refund names.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct RefundTarget {
+    payment: RequestId,
+    /// `None` for the whole payment.
+    step: Option<u8>,
 }
 
 impl Draft<'_> {
@@ -42,18 +53,25 @@ impl Draft<'_> {
         }
         let prepared =
             Prepared { transaction: Transaction::new(Vec::with_capacity(count), Vec::new()), holds: BTreeMap::new() };
-        let (form, is_remainder) = (self.form, self.is_remainder());
+        let form = self.form;
         let built = Built {
             prepared,
-            is_remainder,
+            is_remainder: self.is_remainder(),
             asset: None,
             whole_amounts: Vec::new(),
             form,
             refund: None,
             wrong_asset: None,
         };
-        let (opened, originals, refunded) = Default::default();
-        let mut builder = Builder { draft: self, facts, opened, originals, refunded, built };
+        let mut builder = Builder {
+            draft: self,
+            facts,
+            opened: BTreeMap::new(),
+            originals: BTreeMap::new(),
+            placed: BTreeMap::new(),
+            refunded: BTreeMap::new(),
+            built,
+        };
         for (number, step) in self.steps.iter().enumerate() {
             match builder.step(step) {
                 Ok(step) => builder.built.prepared.transaction.steps.push(step),
@@ -76,36 +94,45 @@ impl Builder<'_> {
                 if *force { Step::ForcedTransfer(leg) } else { Step::Transfer(leg) }
             }
             NewStep::Hold { id, from, to, amount, asset, expires_in_s, memo, four_eyes } => {
-                let (id, leg) = (request_id(id)?, self.leg(from, to, amount, asset.as_deref(), memo)?);
-                let placed = Pending::new(leg.from.clone(), leg.to.clone(), leg.amount, 0);
-                self.built.prepared.holds.entry(id.clone()).or_insert(placed);
+                let id = request_id(id)?;
+                let leg = self.leg(from, to, amount, asset.as_deref(), memo)?;
+                self.place_hold(&id, &leg);
                 Step::Hold { id, leg, timeout_ms: expires_in_s.saturating_mul(1_000), four_eyes: *four_eyes }
             }
             NewStep::Post { amount: None, is_final: Some(false), .. } => {
                 return Err(usage_error("bad_amount", "a post that is not final needs an amount"));
             }
             NewStep::Post { hold, amount, asset, memo, is_final } => {
-                match self.hold(hold, amount.as_ref(), asset.as_deref())? {
-                    (hold, Some(amount)) if *is_final == Some(false) => {
-                        Step::PartialPost { hold, amount, memo: memo.clone() }
-                    }
-                    (hold, amount) => Step::Post { hold, amount, memo: memo.clone() },
+                let hold = request_id(hold)?;
+                match self.amount_of_hold(&hold, amount.as_ref(), asset.as_deref())? {
+                    Some(amount) if *is_final == Some(false) => Step::PartialPost { hold, amount, memo: memo.clone() },
+                    amount => Step::Post { hold, amount, memo: memo.clone() },
                 }
             }
-            NewStep::Void { hold } => Step::Void { hold: self.hold(hold, None, None)?.0 },
+            NewStep::Void { hold } => {
+                let hold = request_id(hold)?;
+                if self.draft.needs_holds {
+                    let asset = self.asset_of_hold(&hold)?;
+                    self.note_asset(asset, None);
+                }
+                Step::Void { hold }
+            }
             NewStep::Adjust { hold, amount, asset, expires_in_s } => {
-                let (hold, amount) = self.hold(hold, amount.as_ref(), asset.as_deref())?;
+                let hold = request_id(hold)?;
+                let amount = self.amount_of_hold(&hold, amount.as_ref(), asset.as_deref())?;
                 Step::Adjust { hold, amount, timeout_ms: expires_in_s.map(|seconds| seconds.saturating_mul(1_000)) }
             }
             NewStep::Reverse { request, step, amount, asset, memo, force } => {
-                let (request, is_plain) = (request_id(request)?, step.is_none() && !force);
+                let request = request_id(request)?;
+                let is_plain = step.is_none() && !force;
                 amount.iter().try_for_each(|amount| money::check(&amount.0))?;
                 if is_plain && self.draft.form == Form::Single {
                     self.built.refund = self.single_refund(&request)?;
                 }
                 let amount = self.refund(&request, *step, amount.as_ref(), asset.as_deref())?;
                 if let Some(Operation::Reverse { amount: left, memo: own, .. }) = &mut self.built.refund {
-                    (*left, *own) = (amount.or(*left), memo.clone());
+                    *left = amount.or(*left);
+                    own.clone_from(memo);
                 }
                 Step::Refund { request, step: *step, amount, memo: memo.clone(), force: *force }
             }
@@ -114,7 +141,8 @@ impl Builder<'_> {
                     let message = format!("a draw has {} sources; 1 to {SOURCES_MAX} are allowed", from.len());
                     return Err(usage_error("bad_argument", message));
                 }
-                let (from, to) = (from.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?, account(to)?);
+                let from = from.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?;
+                let to = account(to)?;
                 let amount = match (amount, asset) {
                     (None, None) => None,
                     _ => self.read(amount.as_ref(), asset.as_deref(), self.asset_of(&from, &to)?)?,
@@ -144,23 +172,29 @@ impl Builder<'_> {
         stated: Option<&str>,
         memo: &str,
     ) -> Result<Leg, ApiError> {
-        let (from, to) = (account(from)?, account(to)?);
+        let from = account(from)?;
+        let to = account(to)?;
         let [first, other] = if self.draft.form == Form::Deposit { [&to, &from] } else { [&from, &to] };
         let asset =
             self.asset_of(slice::from_ref(first), other).or_else(|error| money::check(&amount.0).and(Err(error)))?;
         let amount = self.money(amount, asset)?;
-        self.read(None, stated, asset)?;
+        self.note_asset(asset, stated);
         Ok(Leg { from, to, amount, memo: memo.to_owned() })
     }
 
     /// Reads an amount, and compares its asset with the `stated` one.
     fn read(&mut self, amount: Option<&Amount>, stated: Option<&str>, asset: Asset) -> Result<Option<Money>, ApiError> {
+        self.note_asset(asset, stated);
+        amount.map(|amount| self.money(amount, asset)).transpose()
+    }
+
+    /// Records the current step's asset, and the first step whose `stated` asset is wrong.
+    fn note_asset(&mut self, asset: Asset, stated: Option<&str>) {
         if let Err(error) = money::check_asset(stated, asset) {
             let step = Some(self.built.prepared.transaction.steps.len());
             self.built.wrong_asset.get_or_insert(StepError { step, error });
         }
         self.built.asset = Some(asset);
-        amount.map(|amount| self.money(amount, asset)).transpose()
     }
 
     fn money(&mut self, amount: &Amount, asset: Asset) -> Result<Money, ApiError> {
@@ -226,23 +260,36 @@ impl Builder<'_> {
         }
     }
 
-    /// Reads the id of a hold in any status, and an amount in its asset.
-    fn hold(
+    /// Makes a new hold known to the later steps.
+    fn place_hold(&mut self, id: &RequestId, leg: &Leg) {
+        if let Entry::Vacant(vacant) = self.built.prepared.holds.entry(id.clone()) {
+            // Only the ledger can tell when the hold expires.
+            vacant.insert(Pending::new(leg.from.clone(), leg.to.clone(), leg.amount, 0));
+            self.placed.insert(id.clone(), leg.amount.asset);
+        }
+    }
+
+    /// Reads an amount in the asset of a hold.
+    fn amount_of_hold(
         &mut self,
-        id: &str,
+        id: &RequestId,
         amount: Option<&Amount>,
         stated: Option<&str>,
-    ) -> Result<(RequestId, Option<Money>), ApiError> {
-        let (id, needs_holds) = (request_id(id)?, self.draft.needs_holds);
-        if !needs_holds {
+    ) -> Result<Option<Money>, ApiError> {
+        if !self.draft.needs_holds {
             amount.iter().try_for_each(|amount| money::check(&amount.0))?;
             if amount.is_none() && stated.is_none() {
-                return Ok((id, None));
+                return Ok(None);
             }
         }
-        let asset = self.use_hold(&id).or_else(|| self.only_asset(needs_holds));
-        let asset = asset.ok_or_else(|| self.facts.refusal("unknown_pending", format!("hold {id} does not exist")))?;
-        Ok((id, self.read(amount, stated, asset)?))
+        let asset = self.asset_of_hold(id)?;
+        self.read(amount, stated, asset)
+    }
+
+    /// The asset of a hold in any status.
+    fn asset_of_hold(&mut self, id: &RequestId) -> Result<Asset, ApiError> {
+        let asset = self.use_hold(id).or_else(|| self.only_asset(self.draft.needs_holds));
+        asset.ok_or_else(|| self.facts.refusal("unknown_pending", format!("hold {id} does not exist")))
     }
 
     fn use_hold(&mut self, id: &RequestId) -> Option<Asset> {
@@ -273,13 +320,12 @@ impl Builder<'_> {
         amount: Option<&Amount>,
         stated: Option<&str>,
     ) -> Result<Option<Money>, ApiError> {
-        // The node knows nothing of a hold that an earlier step places.
-        if let Some(hold) = self.built.prepared.holds.get(payment).filter(|hold| hold.expires_ms == 0) {
-            let Some(step @ 1..) = step else { return self.read(amount, stated, hold.amount.asset) };
+        if let Some(&asset) = self.placed.get(payment) {
+            let Some(step @ 1..) = step else { return self.read(amount, stated, asset) };
             let message = format!("{payment}: it has no step or leg {step} that can be refunded; they count from 0");
             return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
         }
-        let target = (payment.clone(), step);
+        let target = RefundTarget { payment: payment.clone(), step };
         if !self.refunded.contains_key(&target) {
             self.refunded.insert(target.clone(), self.facts.refundable_assets(payment, step)?);
             self.originals.extend(self.facts.original(payment).map(|original| (&original.id, original)));
@@ -289,7 +335,7 @@ impl Builder<'_> {
         if let [Some(asset)] = assets[..] {
             return self.read(amount, stated, asset);
         }
-        assets.into_iter().flatten().try_for_each(|asset| self.read(None, stated, asset).map(drop))?;
+        assets.into_iter().flatten().for_each(|asset| self.note_asset(asset, stated));
         let why = match (amount, &self.built.refund) {
             (None, _) => return Ok(None),
             (_, Some(_)) => "to refund part of a linked transfer, name the leg; otherwise omit the amount".to_owned(),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{Changes, Entry, Original, Pending, RefundBalance, RequestId, Returned, State};
-use raftbank_query::{Position, Tags, is_refunded_in_full};
+use raftbank_query::{PaidPart, Position, Tags, are_funders_repaid};
 
 use super::{Words, find};
 use crate::view::Scan;
@@ -99,9 +99,14 @@ impl Lookups<'_> {
         for balance in &balances {
             let owed = BTreeMap::from_iter(balance.split(balance.left));
             let left = |payer| owed.get(payer).map_or(0, |left| left.amount.get());
-            shares.extend(balance.paid.iter().map(|(payer, paid)| ([payer, &balance.payee], *paid, left(payer))));
+            shares.extend(balance.paid.iter().map(|(from, paid)| PaidPart {
+                from,
+                to: &balance.payee,
+                paid: *paid,
+                left: left(from),
+            }));
         }
-        let tags = Tags::REFUNDED | Tags::REFUNDED_IN_FULL.when(is_refunded_in_full(&shares));
-        Ok(tags.when(shares.iter().any(|(_, paid, left)| left < paid)))
+        let tags = Tags::REFUNDED | Tags::REFUNDED_IN_FULL.when(are_funders_repaid(&shares));
+        Ok(tags.when(shares.iter().any(|share| share.left < share.paid)))
     }
 }

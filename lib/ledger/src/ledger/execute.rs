@@ -43,9 +43,14 @@ pub struct Adjustments<'a> {
     pub utc_offset_s: Option<i32>,
 }
 
-/// A batch that is being executed. The fields are those of [`Executed`].
+/// A batch that is being executed. Most fields become those of [`Executed`].
 struct Execution<'a> {
     overlay: Overlay<'a>,
+    /// The value date of payments that state none, if the ledger has a time zone.
+    local_day: Option<Day>,
+    /// What is left of [`Adjustments::remainders`].
+    remainders: &'a [usize],
+    decisions: Vec<Decision>,
     /// `None` if another node proposed the block.
     body: Option<Vec<u8>>,
     blames: Vec<(u32, Blame)>,
@@ -54,6 +59,28 @@ struct Execution<'a> {
     attestation: Option<(u32, Box<Attestation>)>,
     /// `None` below feature level 4.
     movements: Option<MovementTree>,
+}
+
+/// What [`Execution::decide`] needs for each request of a pass. Computing it for the whole pass lets the processor fetch
+/// ids and accounts ahead, and hash several requests side by side.
+#[derive(Default)]
+struct Prefetched {
+    id_hashes: Vec<ShortHash>,
+    digests: Vec<Hash>,
+    parties: Vec<Option<Parties>>,
+}
+
+/// A request that the leader has changed, with its new digest.
+struct Adjusted {
+    request: Request,
+    digest: Hash,
+}
+
+impl Adjusted {
+    /// Boxed, because few requests are changed.
+    fn new(request: Request) -> Box<Self> {
+        Box::new(Self { digest: request.digest(), request })
+    }
 }
 
 impl Ledger {
@@ -80,86 +107,45 @@ impl Ledger {
         fetched: &Fetched,
         parents: &[&Executed],
         batch: &[&Request],
-        Adjustments { mut remainders, utc_offset_s }: Adjustments<'_>,
+        adjustments: Adjustments<'_>,
         root: Option<Hash>,
     ) -> Executed {
-        let BlockContext { height, time_ms, blinding_seed, .. } = context;
         let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
-        let mut execution = Execution {
-            overlay: Overlay::new(self, fetched, parents, context, capacity, Mode::Execute),
-            body: root.is_none().then(|| Vec::with_capacity(capacity.min(REQUESTS_PER_PASS) * ENTRY_BYTES_USUAL)),
-            blames: Vec::new(),
-            reductions: Vec::new(),
-            results: Vec::new(),
-            attestation: None,
-            movements: (self.level(parents) >= LEVEL_MOVEMENTS).then(MovementTree::default),
-        };
-        let mut decisions = Vec::with_capacity(capacity);
+        let overlay = Overlay::new(self, fetched, parents, context, capacity, Mode::Execute);
+        let mut execution = Execution::new(overlay, adjustments, capacity, root.is_none());
         let mut asked = fetched.asked.iter();
-        let mut hashes = Vec::new();
-        let mut resolved = Vec::new();
-        let local_day = utc_offset_s.map(|offset_s| Day::local(time_ms, offset_s));
-        // In passes, so that ids and accounts are prefetched, and digests computed side by side, while they fit the
-        // cache.
+        let mut prefetched = Prefetched::default();
+        // A pass is short enough that what is prefetched for it stays in the processor's cache.
         for submitted in batch.chunks(REQUESTS_PER_PASS) {
-            let dated = local_day.map(|day| with_default_date(submitted, day));
-            let dated = dated.as_ref().map(|dated| Vec::from_iter(dated.iter().map(Cow::as_ref)));
-            let pass = dated.as_deref().unwrap_or(submitted);
-            let requests = || pass.iter().copied();
-            hashes.clear();
-            hashes.extend(requests().map(|request| self.ids.hash(&request.id)));
-            self.ids.prefetch(&hashes);
-            assert!(self.is_covered_by(fetched, &mut asked, requests()), "the batch was looked up first");
-            let digests = Request::digests(requests());
-            execution.overlay.resolve(requests(), &mut resolved);
-            for (at, request) in requests().enumerate() {
-                let mut replaced = None;
-                if let Some(day) = local_day.filter(|_| submitted[at].date != request.date) {
-                    replaced = execution.without_default_date(submitted[at], hashes[at], day);
-                }
-                if remainders.first() == Some(&decisions.len()) {
-                    let refund = replaced.as_deref().map_or(request, |(own, _)| own);
-                    replaced = execution.reduce(decisions.len(), refund).or(replaced);
-                    remainders = &remainders[1..];
-                }
-                let (request, digest) =
-                    replaced.as_deref().map_or((request, &digests[at]), |(own, digest)| (own, digest));
-                decisions.push(execution.decide(request, hashes[at], digest, resolved[at]));
-            }
-            if let Some(body) = execution.body.as_mut().filter(|_| decisions.len() == REQUESTS_PER_PASS) {
-                // The requests of a batch tend to be alike.
-                body.reserve_exact((body.len() * (batch.len() / REQUESTS_PER_PASS) * 9 / 8).min(BLOCK_BYTES_MAX));
-            }
+            with_default_dates(submitted, execution.local_day, |dated| {
+                execution.prefetch(dated, &mut prefetched);
+                assert!(
+                    self.is_covered_by(fetched, &mut asked, dated.iter().copied()),
+                    "the batch was looked up first"
+                );
+                execution.decide_each(submitted, dated, &prefetched);
+            });
+            execution.reserve_body(batch.len());
         }
-        assert_eq!(decisions.len(), batch.len(), "every request gets one decision");
-        let Execution { overlay, body, blames, reductions, results, attestation, movements } = execution;
-        let body = body.unwrap_or_default();
-        let (mut effects, ids) = overlay.finish();
-        let own_root = || root_of_body(blinding_seed, &body).expect("execution encoded these entries");
-        let backfills = blinding_seed.is_some() && self.backfill(parents).is_none_or(|before| before.cursor.is_some());
-        let tree = self.plan_tree(&mut effects, parents, height, blinding_seed);
-        Executed {
-            movement_root: movements.and_then(|movements| movements.root(&effects.blinding()?)),
-            transaction_root: root.unwrap_or_else(own_root),
-            state_root: tree.root(),
-            body,
-            decisions,
-            blames,
-            reductions,
-            height,
-            time_ms,
-            effects,
-            ids,
-            hasher: self.ids.hasher(),
-            tree,
-            results,
-            attestation,
-            backfills,
-        }
+        assert_eq!(execution.decisions.len(), batch.len(), "every request gets one decision");
+        execution.finish(context, root)
     }
 }
 
-impl Execution<'_> {
+impl<'a> Execution<'a> {
+    /// Decides the requests of a pass in order. `dated` are the `submitted` requests with their default value dates.
+    fn decide_each(&mut self, submitted: &[&Request], dated: &[&Request], prefetched: &Prefetched) {
+        let Prefetched { id_hashes, digests, parties } = prefetched;
+        for (at, request) in dated.iter().enumerate() {
+            // An ordinary transfer needs no adjustment.
+            let adjusted = self.adjust(submitted[at], request, id_hashes[at]);
+            let request = adjusted.as_ref().map_or(*request, |adjusted| &adjusted.request);
+            let digest = adjusted.as_ref().map_or(&digests[at], |adjusted| &adjusted.digest);
+            let decision = self.decide(request, id_hashes[at], digest, parties[at]);
+            self.decisions.push(decision);
+        }
+    }
+
     /// Executes a request and adds it to the block, unless its id is taken. `hash` is that of the id.
     #[inline]
     fn decide(&mut self, request: &Request, hash: ShortHash, digest: &Hash, resolved: Option<Parties>) -> Decision {
@@ -197,22 +183,96 @@ impl Execution<'_> {
         Decision::Included { index, outcome }
     }
 
+    fn new(overlay: Overlay<'a>, adjustments: Adjustments<'a>, capacity: usize, is_proposer: bool) -> Self {
+        Self {
+            local_day: adjustments.utc_offset_s.map(|offset_s| Day::local(overlay.time_ms, offset_s)),
+            remainders: adjustments.remainders,
+            decisions: Vec::with_capacity(capacity),
+            body: is_proposer.then(|| Vec::with_capacity(capacity.min(REQUESTS_PER_PASS) * ENTRY_BYTES_USUAL)),
+            blames: Vec::new(),
+            reductions: Vec::new(),
+            results: Vec::new(),
+            attestation: None,
+            movements: (overlay.ledger.level(overlay.parents) >= LEVEL_MOVEMENTS).then(MovementTree::default),
+            overlay,
+        }
+    }
+
+    fn prefetch(&mut self, pass: &[&Request], prefetched: &mut Prefetched) {
+        let ids = &self.overlay.ledger.ids;
+        prefetched.id_hashes.clear();
+        prefetched.id_hashes.extend(pass.iter().map(|request| ids.hash(&request.id)));
+        ids.prefetch(&prefetched.id_hashes);
+        prefetched.digests = Request::digests(pass.iter().copied());
+        self.overlay.resolve(pass.iter().copied(), &mut prefetched.parties);
+    }
+
+    /// After the first pass, reserves room for the whole block. The requests of a batch tend to be alike.
+    fn reserve_body(&mut self, batch_len: usize) {
+        if let Some(body) = self.body.as_mut().filter(|_| self.decisions.len() == REQUESTS_PER_PASS) {
+            body.reserve_exact((body.len() * (batch_len / REQUESTS_PER_PASS) * 9 / 8).min(BLOCK_BYTES_MAX));
+        }
+    }
+
+    /// Computes the block's roots. `root` is the transaction root of a block that another node proposed.
+    fn finish(self, context: BlockContext, root: Option<Hash>) -> Executed {
+        let Execution { overlay, body, blames, reductions, results, attestation, movements, decisions, .. } = self;
+        let BlockContext { height, time_ms, blinding_seed, .. } = context;
+        let Overlay { ledger, parents, .. } = overlay;
+        let body = body.unwrap_or_default();
+        let (mut effects, ids) = overlay.finish();
+        let own_root = || root_of_body(blinding_seed, &body).expect("execution encoded these entries");
+        let backfills =
+            blinding_seed.is_some() && ledger.backfill(parents).is_none_or(|before| before.cursor.is_some());
+        let tree = ledger.plan_tree(&mut effects, parents, height, blinding_seed);
+        Executed {
+            movement_root: movements.and_then(|movements| movements.root(&effects.blinding()?)),
+            transaction_root: root.unwrap_or_else(own_root),
+            state_root: tree.root(),
+            body,
+            decisions,
+            blames,
+            reductions,
+            height,
+            time_ms,
+            effects,
+            ids,
+            hasher: ledger.ids.hasher(),
+            tree,
+            results,
+            attestation,
+            backfills,
+        }
+    }
+
+    /// Returns what to execute in place of the next request, if its default date or its amount must change.
+    #[inline]
+    fn adjust(&mut self, submitted: &Request, dated: &Request, hash: ShortHash) -> Option<Box<Adjusted>> {
+        let default_date = self.local_day.filter(|_| submitted.date != dated.date);
+        let undated = default_date.and_then(|day| self.without_default_date(submitted, hash, day));
+        let position = self.decisions.len();
+        if self.remainders.first() != Some(&position) {
+            return undated;
+        }
+        self.remainders = &self.remainders[1..];
+        self.reduce(position, undated.as_ref().map_or(dated, |undated| &undated.request)).or(undated)
+    }
+
     /// Returns a request as it was submitted, with its digest, if it must not get the local day. A retry keeps the date
     /// of its first attempt. And a move to a zone further west can make a closed day the local one.
-    fn without_default_date(&self, submitted: &Request, hash: ShortHash, day: Day) -> Option<Box<(Request, Hash)>> {
+    fn without_default_date(&self, submitted: &Request, hash: ShortHash, day: Day) -> Option<Box<Adjusted>> {
         let is_retry = self.overlay.record_hashed(hash, &submitted.id).is_some();
         let is_closed = rules::is_in_closed_period(day, self.overlay.closed_through());
-        (is_retry || is_closed).then(|| Box::new((submitted.clone(), submitted.digest())))
+        (is_retry || is_closed).then(|| Adjusted::new(submitted.clone()))
     }
 
     /// Returns a refund reduced to what is left of its payment now, with its digest, unless it stays as it is.
     #[cold]
-    fn reduce(&mut self, position: usize, refund: &Request) -> Option<Box<(Request, Hash)>> {
+    fn reduce(&mut self, position: usize, refund: &Request) -> Option<Box<Adjusted>> {
         let remainder = self.overlay.remainder(refund)?;
         let reduced = refund.reduced_to(remainder)?;
-        let digest = reduced.digest();
         self.reductions.push((position, remainder));
-        Some(Box::new((reduced, digest)))
+        Some(Adjusted::new(reduced))
     }
 
     /// Keeps the result of the transaction that was just executed, and returns the request with it, as the block
@@ -241,8 +301,12 @@ impl Execution<'_> {
     }
 }
 
-fn with_default_date<'a>(requests: &[&'a Request], day: Day) -> Vec<Cow<'a, Request>> {
-    requests.iter().map(|request| request.dated_by_default(day).map_or(Cow::Borrowed(*request), Cow::Owned)).collect()
+/// Calls `then` with the requests, after giving `day` to the payments that state no value date.
+fn with_default_dates<'a>(requests: &[&'a Request], day: Option<Day>, then: impl FnOnce(&[&Request])) {
+    let Some(day) = day else { return then(requests) };
+    let with_date = |request: &&'a Request| request.dated_by_default(day).map_or(Cow::Borrowed(*request), Cow::Owned);
+    let dated = Vec::from_iter(requests.iter().map(with_date));
+    then(&Vec::from_iter(dated.iter().map(Cow::as_ref)));
 }
 
 fn with_operation(request: &Request, operation: Operation) -> Box<Request> {

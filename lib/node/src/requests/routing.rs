@@ -20,6 +20,7 @@ use raftbank_ledger::{Executed, RequestId};
 use crate::archive::lookups::IdQuery;
 use crate::calendar::depends_on_calendar;
 use crate::context::{IS_STOPPING, failed};
+use crate::membership::key_check::KeyCheck;
 use crate::membership::survey::Requester;
 use crate::message::CallId;
 use crate::node::Node;
@@ -30,6 +31,18 @@ use crate::requests::tracker::NextStep;
 use crate::service::ServiceState;
 
 const IS_OVERLOADED: &str = "too many requests are in flight on this node; retry shortly";
+
+/// What the leader must do before an administrative write may go into a block.
+enum Prerequisite {
+    /// An upgrade: ask every member which feature level it supports.
+    VersionSurvey,
+    /// A key rotation: have the member prove that it holds the new key.
+    KeyCheck(KeyCheck),
+    /// A membership change: make sure that a quorum can sign it.
+    SignerCheck,
+    /// An attestation: wait for earlier attestations, because each sums all accounts.
+    AttestationTurn,
+}
 
 /// The reply to a request that a faulty peer or host has sent to the wrong place.
 fn misrouted() -> NodeReply {
@@ -143,70 +156,86 @@ impl Node {
             }
         }
         let step = self.tracker.route(ticket, &self.leadership, &self.peers, self.chain.state(), &mut self.cx);
-        if matches!(step, Some(NextStep::Block)) {
-            let has_passed = self.passes_calendar(ticket);
-            if !has_passed {
-                return;
-            }
-        }
         match step {
-            Some(NextStep::Block)
-                if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.raises_level().is_some()) =>
-            {
-                let is_waiting = self.waits_for_archive(ticket);
-                if is_waiting {
-                    return;
-                }
-                self.begin_survey(Requester::Finalize(ticket));
-            }
-            Some(NextStep::Block) => match (self.key_check(ticket), self.unforced_change(ticket).is_some()) {
-                (None, false) if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.attests()) => {
-                    self.batcher.attestations.add(ticket);
-                    self.queue_attestation();
-                }
-                (None, false) => self.batcher.queue(ticket, &self.tracker),
-                (check, _) => {
-                    // A retry of a recorded request gets its original outcome instead of a refusal.
-                    let is_waiting = self.waits_for_archive(ticket);
-                    match check {
-                        _ if is_waiting => {}
-                        Some(check) => self.begin_key_check(check),
-                        None => self.begin_signer_check(ticket),
-                    }
-                }
-            },
-            Some(NextStep::Read) => match self.tracker.get(ticket).map(|tracked| &tracked.kind) {
-                Some(RequestKind::Read(Read::Leads(name))) => {
-                    let name = name.clone();
-                    self.transfer_leadership(ticket, &name);
-                }
-                _ => self.reads.add(ticket),
-            },
-            Some(NextStep::LookUp) => {
-                self.look_up_request(ticket);
-                let is_waiting = self.tracker.waits_for_lookup(ticket);
-                if !is_waiting {
-                    self.tracker.finish(
-                        ticket,
-                        failed(FailKind::Unknown, "outcome_unknown", IS_OVERLOADED),
-                        &mut self.cx,
-                    );
-                }
-            }
+            Some(NextStep::Block) => self.queue_write(ticket),
+            Some(NextStep::Read) => self.queue_read(ticket),
+            Some(NextStep::LookUp) => self.look_up_balances(ticket),
             Some(NextStep::Respond(reply)) => {
                 if let Some(Origin::Peer { peer, .. }) = self.tracker.finish(ticket, reply, &mut self.cx) {
                     self.announce_commit(peer);
                 }
             }
-            // Even without a leader, this node can recognize a duplicate.
-            None if self
-                .tracker
-                .get(ticket)
-                .is_some_and(|tracked| tracked.stage == Stage::Waiting && tracked.kind.count() == 1) =>
-            {
-                self.look_up_request(ticket)
+            // The tracker has forwarded the request, or keeps it waiting.
+            None => self.look_for_duplicate(ticket),
+        }
+    }
+
+    /// On the leader: queues a write for the next block. A payment goes straight there.
+    fn queue_write(&mut self, ticket: Ticket) {
+        let has_passed = self.passes_calendar(ticket);
+        if !has_passed {
+            return;
+        }
+        match self.prerequisite(ticket) {
+            None => self.batcher.queue(ticket, &self.tracker),
+            Some(prerequisite) => self.begin_prerequisite(ticket, prerequisite),
+        }
+    }
+
+    fn prerequisite(&self, ticket: Ticket) -> Option<Prerequisite> {
+        let kind = &self.tracker.get(ticket)?.kind;
+        if kind.raises_level().is_some() {
+            Some(Prerequisite::VersionSurvey)
+        } else if let Some(check) = self.key_check(ticket) {
+            Some(Prerequisite::KeyCheck(check))
+        } else if self.unforced_change(ticket).is_some() {
+            Some(Prerequisite::SignerCheck)
+        } else {
+            kind.attests().then_some(Prerequisite::AttestationTurn)
+        }
+    }
+
+    fn begin_prerequisite(&mut self, ticket: Ticket, prerequisite: Prerequisite) {
+        // A check can refuse the request, but a retry of a recorded request must get its original outcome.
+        let is_waiting = !matches!(prerequisite, Prerequisite::AttestationTurn) && self.waits_for_archive(ticket);
+        if is_waiting {
+            return;
+        }
+        match prerequisite {
+            Prerequisite::VersionSurvey => self.begin_survey(Requester::Finalize(ticket)),
+            Prerequisite::KeyCheck(check) => self.begin_key_check(check),
+            Prerequisite::SignerCheck => self.begin_signer_check(ticket),
+            Prerequisite::AttestationTurn => {
+                self.batcher.attestations.add(ticket);
+                self.queue_attestation();
             }
-            None => {}
+        }
+    }
+
+    fn queue_read(&mut self, ticket: Ticket) {
+        match self.tracker.get(ticket).map(|tracked| &tracked.kind) {
+            Some(RequestKind::Read(Read::Leads(name))) => {
+                let name = name.clone();
+                self.transfer_leadership(ticket, &name);
+            }
+            _ => self.reads.add(ticket),
+        }
+    }
+
+    /// Fetches what the reply to a recorded write still lacks.
+    fn look_up_balances(&mut self, ticket: Ticket) {
+        self.look_up_request(ticket);
+        let is_waiting = self.tracker.waits_for_lookup(ticket);
+        if !is_waiting {
+            self.tracker.finish(ticket, failed(FailKind::Unknown, "outcome_unknown", IS_OVERLOADED), &mut self.cx);
+        }
+    }
+
+    /// Even without a leader, this node can recognize a duplicate.
+    fn look_for_duplicate(&mut self, ticket: Ticket) {
+        if self.tracker.get(ticket).is_some_and(|tracked| tracked.stage == Stage::Waiting && tracked.kind.count() == 1)
+        {
+            self.look_up_request(ticket);
         }
     }
 

@@ -11,8 +11,8 @@ use raftbank_ledger::{
 
 pub use self::progress::Progress;
 pub use self::state::{State, main_step};
-use crate::headline::returned_to_payers;
-use crate::{headline_amounts, is_refunded_in_full, main_line, principal_lines};
+use crate::headline::returned_to_funders;
+use crate::{PaidPart, are_funders_repaid, headline_amounts, main_line, principal_lines};
 
 /// What a request comes to, and what has become of it.
 #[derive(Debug)]
@@ -64,10 +64,8 @@ impl Summary {
             line.amount = progress.placed(line).map_or(line.amount, hold_amount);
         }
         let main = main_line(&principal);
-        let balances = progress.balances(entry, &principal);
-        let parts = principal.iter().zip(&balances).map(|(line, (paid, left))| (line.accounts(), *paid, *left));
-        let parts = Vec::from_iter(parts);
-        let refunded = headline_of(&principal, returned_to_payers(&parts));
+        let parts = progress.paid_parts(entry, &principal);
+        let refunded = headline_of(&principal, returned_to_funders(&parts));
         let moved = |line: &EntryLine<'_>| match progress.placed(line) {
             Some(hold) => hold.posted,
             None => u64::from(line.moved) * line.amount.amount.get(),
@@ -77,8 +75,8 @@ impl Summary {
         let open = principal.iter().filter_map(|line| progress.placed(line)).find(|hold| hold.is_open());
         let state = if !is_committed {
             State::Declined
-        } else if balances.iter().any(|(paid, left)| left < paid) {
-            let is_all = open.is_none() && is_refunded_in_full(&parts);
+        } else if parts.iter().any(|part| part.left < part.paid) {
+            let is_all = open.is_none() && are_funders_repaid(&parts);
             if is_all { State::Refunded } else { State::PartlyRefunded }
         } else if entry.request.date.is_some_and(|date| date > today) {
             State::FutureDated
@@ -94,8 +92,8 @@ impl Summary {
         let is_live = |line: &EntryLine<'_>| {
             line.moved || progress.placed(line).is_some_and(|hold| hold.is_open() || hold.posted == 0)
         };
-        let rest = |(line, (_, left)): (&EntryLine<'_>, &(u64, u64))| {
-            Some((Money { amount: Amount::new(*left).ok()?, ..line.amount }, line.accounts().map(Clone::clone)))
+        let rest = |(line, part): (&EntryLine<'_>, &PaidPart<'_>)| {
+            Some((Money { amount: Amount::new(part.left).ok()?, ..line.amount }, line.accounts().map(Clone::clone)))
         };
         // The memo of a fee that the payee pays says nothing about the sale.
         let of_payer = lines.iter().filter(|line| main.is_some_and(|main| main.from == line.from));
@@ -104,9 +102,9 @@ impl Summary {
             amounts: headline_amounts(&principal),
             paid: headline_of(&principal, principal.iter().map(moved)),
             refunded,
-            refunded_to: refunded_to(&principal, &balances),
+            refunded_to: refunded_to(&principal, &parts),
             state,
-            not_refunded: principal.iter().zip(&balances).filter_map(rest).collect(),
+            not_refunded: principal.iter().zip(&parts).filter_map(rest).collect(),
             memo: memo.unwrap_or_default().to_owned(),
             main: main.and_then(|main| {
                 lines.iter().position(|line| line.step == main.step && line.accounts() == main.accounts())
@@ -117,10 +115,10 @@ impl Summary {
     }
 }
 
-fn refunded_to(lines: &[EntryLine<'_>], balances: &[(u64, u64)]) -> Vec<RefundedTo> {
+fn refunded_to(lines: &[EntryLine<'_>], parts: &[PaidPart<'_>]) -> Vec<RefundedTo> {
     let mut recipients: Vec<RefundedTo> = Vec::new();
-    for (line, (paid, left)) in lines.iter().zip(balances).filter(|(_, (paid, left))| left < paid) {
-        let units = Balance::from(paid - left);
+    for (line, part) in lines.iter().zip(parts).filter(|(_, part)| part.left < part.paid) {
+        let units = Balance::from(part.refunded());
         match recipients.iter_mut().find(|known| known.account == *line.from) {
             Some(known) => known.units += units,
             None => {

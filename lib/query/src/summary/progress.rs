@@ -6,6 +6,8 @@ use raftbank_ledger::{
     Account, Entry, EntryLine, LineKind, Original, Pending, RefundBalance, Refundable, RequestId, Returned, SOURCES_MAX,
 };
 
+use crate::PaidPart;
+
 /// The present holds and refund totals of some requests.
 #[derive(Debug, Default)]
 pub struct Progress {
@@ -35,7 +37,7 @@ impl Progress {
     }
 
     /// For each line, what it has moved and what is left of that to refund, in minor units. Empty without refunds.
-    pub(super) fn balances(&self, entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<(u64, u64)> {
+    pub(super) fn paid_parts<'a>(&self, entry: &Entry, lines: &'a [EntryLine<'_>]) -> Vec<PaidPart<'a>> {
         let ids = lines.iter().filter_map(|line| line.hold).chain([&entry.request.id]);
         if !ids.filter_map(|id| self.totals.get(id)).any(Returned::is_refunded) {
             return Vec::new();
@@ -43,7 +45,7 @@ impl Progress {
         let recorded = self.recorded.get(&entry.request.id);
         let original = recorded.cloned().unwrap_or_else(|| Original::of(&entry.request));
         let parts = original.refundable(None);
-        let of_line = |line: &EntryLine<'_>| {
+        let of_line = |line: &'a EntryLine<'_>| {
             let total = self.totals.get(&entry.request.id).filter(|_| line.kind == LineKind::Draw);
             let sources = total.map(|total| sources(total, line, lines));
             let part = match line.hold.filter(|_| line.kind == LineKind::Hold) {
@@ -57,9 +59,17 @@ impl Progress {
             let balance = RefundBalance::of(Some(&original), &part, |id| self.holds.get(id), |id| self.totals.get(id))?;
             let (_, paid) = balance.paid.iter().find(|(payer, _)| *payer == *line.from)?;
             let left = balance.split(balance.left).into_iter().find(|(payer, _)| **payer == *line.from);
-            Some((*paid, left.map_or(0, |(_, left)| left.amount.get())))
+            Some(PaidPart {
+                from: &line.from,
+                to: &line.to,
+                paid: *paid,
+                left: left.map_or(0, |(_, left)| left.amount.get()),
+            })
         };
-        lines.iter().map(|line| of_line(line).unwrap_or_default()).collect()
+        lines
+            .iter()
+            .map(|line| of_line(line).unwrap_or(PaidPart { from: &line.from, to: &line.to, paid: 0, left: 0 }))
+            .collect()
     }
 }
 
