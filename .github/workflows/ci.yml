@@ -156,8 +156,6 @@ jobs:
           create-args: mdbook=0.5.2
       - run: micromamba run --name site mdbook build
         shell: bash -el {0}
-        env:
-          SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
       - uses: actions/upload-pages-artifact@v5
         with:
           path: target/site
