@@ -21,7 +21,7 @@ pub struct IdArg {
 /// The `--meta` flag of a write.
 #[derive(Clone, Debug, Default, Args)]
 pub struct MetaArg {
-    /// Attach a pair of text, such as order=17. Repeat the flag for up to 16 pairs.
+    /// Attach metadata, such as order=17. Repeat the flag for up to 16 pairs.
     #[arg(long, value_name = "KEY=VALUE", allow_hyphen_values = true, value_parser = pair)]
     pub meta: Vec<(String, String)>,
 }
@@ -29,7 +29,7 @@ pub struct MetaArg {
 /// The `--dry-run` flag of a write.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct DryRunArg {
-    /// Show the outcome and the resulting balances, but record nothing. The id stays free.
+    /// Show the outcome and the resulting balances, but record nothing. The id can still be used afterwards.
     #[arg(long)]
     pub dry_run: bool,
 }
@@ -66,7 +66,8 @@ pub struct MemoArg {
 pub struct AmountArg {
     #[arg(allow_hyphen_values = true)]
     amount: Option<String>,
-    /// The same as AMOUNT. Scripts should use it: if a variable is empty, this form fails, and the other takes its default.
+    /// The same as AMOUNT. Prefer this option in scripts: it fails if a variable is empty, whereas a missing AMOUNT
+    /// silently takes the default.
     #[arg(long = "amount", value_name = "AMOUNT", allow_hyphen_values = true)]
     amount_flag: Option<String>,
 }

@@ -85,9 +85,10 @@ pub enum Verb {
     Transfer(transfer::TransferArgs),
     /// Pay from several accounts in order
     Draw(draw::DrawArgs),
-    /// Move all that is available in some accounts to another
+    /// Move the available balances of accounts to another account
     #[command(after_help = "\
-Leaves funds on hold, and never uses an overdraft. If nothing is available, it succeeds and moves nothing.
+A sweep does not touch funds that are on hold, and never uses an overdraft. If nothing is available, the sweep \
+succeeds and moves nothing.
 
 Example:
   bankctl sweep tenant:7 revenue --id sweep-2026-11:7    # a retry prints the recorded amount")]

@@ -10,6 +10,18 @@ use raftbank_ledger::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A request's or a step's verb as the commands name it. The chain, JSON and CSV keep the released names.
+pub fn verb(recorded: &str) -> &str {
+    match recorded {
+        "credit" => "deposit",
+        "debit" => "withdraw",
+        "pending" => "hold",
+        "post" => "capture",
+        "reverse" => "refund",
+        other => other,
+    }
+}
+
 /// What a line did to an amount between two accounts.
 pub fn effect(kind: LineKind, amount: &str, from: &Account, to: &Account) -> String {
     match kind {
@@ -57,14 +69,14 @@ pub fn about(operation: &Operation) -> Vec<String> {
         Operation::Reverse { original, memo, .. } => {
             let mut lines = Vec::new();
             movements(operation, None, |Movement { from, to, amount, .. }| {
-                lines.push(format!("{from} -> {to}  {amount}  back from {}", original.id));
+                lines.push(format!("{from} -> {to}  {amount}  refunds {}", original.id));
             });
             lines.last_mut().into_iter().for_each(|last| *last = with_memo(last.clone(), memo));
             return lines;
         }
         Operation::Transfer { from, to, amount, memo } => with_memo(format!("{from} -> {to}  {amount}"), memo),
         Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
-            let eyes = if *four_eyes { ", to be captured by somebody else" } else { "" };
+            let eyes = if *four_eyes { ", needs a second person's approval" } else { "" };
             with_memo(format!("{from} -> {to}  {amount}  for {}{eyes}", duration(*timeout_ms)), memo)
         }
         Operation::Linked { legs } => {
@@ -94,7 +106,7 @@ fn steps(transaction: &Transaction) -> Vec<String> {
     for (number, step) in transaction.steps.iter().enumerate() {
         let StepSummary { kind, related } = step.summary();
         let id = related.filter(|_| kind == LineKind::Hold).map(|id| format!(" {id}")).unwrap_or_default();
-        lines.push(format!("{number}: {}{id}  {}", step.op(), arguments(step)));
+        lines.push(format!("{number}: {}{id}  {}", verb(step.op()), arguments(step)));
         let note = if kind.moves_money() { String::new() } else { format!("  {}", kind.participle()) };
         let effects = transaction.effects.iter().filter(|effect| usize::from(effect.step) == number);
         lines.extend(effects.map(|Effect { from, to, amount, .. }| format!("   {from} -> {to}  {amount}{note}")));
@@ -114,7 +126,7 @@ fn arguments(step: &Step) -> String {
             let amount = amount.map_or("all that is available".to_owned(), |amount| amount.to_string());
             format!("{} -> {to}  {amount}", Vec::from_iter(from.iter().map(Account::as_str)).join(", "))
         }
-        Step::PartialPost { hold, amount, .. } => format!("{amount} of {hold}, not final"),
+        Step::PartialPost { hold, amount, .. } => format!("{amount} of {hold}, keeping the rest held"),
         Step::Adjust { hold, amount, timeout_ms } => {
             let amount = amount.map(|amount| format!("  to {amount}")).unwrap_or_default();
             format!("{hold}{amount}{}", timeout_ms.map(|ms| format!("  for {}", duration(ms))).unwrap_or_default())
@@ -224,7 +236,7 @@ fn member(change: &MemberChange) -> String {
     match change {
         MemberChange::Add { name, votes: true, .. } => format!("add {name}"),
         MemberChange::Add { name, votes: false, .. } => format!("add {name} as a learner"),
-        MemberChange::Promote { number } => format!("number {number} votes"),
+        MemberChange::Promote { number } => format!("make member number {number} a voter"),
         MemberChange::Remove { name } => format!("remove {name}"),
         MemberChange::Rekey { name, .. } => format!("a new key for {name}"),
         MemberChange::Signed { .. } => "the last change is signed".to_owned(),
@@ -238,5 +250,5 @@ pub fn entry(Entry { request, outcome }: &Entry) -> String {
         "committed" => "committed".to_owned(),
         code => format!("refused ({code})"),
     };
-    format!("request {}: {} {}: {outcome}", request.id, request.verb(), self::request(request).join("; "))
+    format!("request {}: {} {}: {outcome}", request.id, verb(request.verb()), self::request(request).join("; "))
 }

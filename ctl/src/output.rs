@@ -148,7 +148,7 @@ impl Out {
         self.error(&failure.message);
         if let Some((height, index, duplicate)) = failure.recorded {
             let again = if duplicate { ", by an earlier attempt" } else { "" };
-            note(&format!("       recorded at height {height}, index {index}{again}"));
+            note(&format!("       no money moved; the refusal is recorded at height {height}, index {index}{again}"));
         }
         if failure.is_dry_run {
             note("       dry run: nothing was recorded");

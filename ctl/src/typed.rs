@@ -16,7 +16,7 @@ pub fn check_amount(text: &str, asset: Asset) -> Result<(), Failure> {
     if stdin().is_terminal() && (stderr().is_terminal() || stdout().is_terminal()) {
         return Err(Failure::usage("bad_amount", format!("{warning} (nothing was executed)")));
     }
-    note(&format!("warning: {warning}. Its point is read as a decimal point"));
+    note(&format!("warning: {warning}. The point is read as a decimal point"));
     Ok(())
 }
 

@@ -124,7 +124,7 @@ pub struct Args {
     pub refound: bool,
 
     /// Rewrite this stopped node's damaged or missing sealed log ranges from its index, and exit. A running node does so
-    /// by itself. This also lets a node start again that an earlier release has stopped because of such damage.
+    /// by itself. Also use this if an earlier release has stopped the node because of such damage.
     #[arg(long, group = "action")]
     pub repair: bool,
 

@@ -132,7 +132,10 @@ fn check_hashing() -> Result<(), Failure> {
 fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<u8, Failure> {
     hand_over(config)?;
     let (dir, node) = (config.node.data_dir.display(), &config.node.id);
-    output::line(format_args!("made {dir} for {node} of bank \"{}\", cluster {}", genesis.name, genesis.cluster_id))?;
+    output::line(format_args!(
+        "Created the data directory {dir} for node {node} of \"{}\", cluster {}",
+        genesis.name, genesis.cluster_id
+    ))?;
     Ok(0)
 }
 

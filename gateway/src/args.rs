@@ -31,19 +31,22 @@ Example:
   raftbank-httpd submission-key > registration.txt     send this to each witness's operator";
 
 const ROLES: &str = "\
-A token can have several roles. Every role except `metrics` can also read the token's accounts (default: all).
-  metrics  read /metrics and nothing else; every other role includes it
+A token can have several roles. Every role except `metrics` can also read the token's accounts.
+  metrics  read /metrics and nothing else; every other role includes this right
   read     read balances, statements and events
-  spend    for a customer or seller: pay from the accounts and refund payments they received; post and adjust its own
-           holds, and void those and incoming ones; see only its own steps of a transaction; get only blinded proofs
-  pay      for your own services: pay from the accounts, refund payments they received, post, adjust or void their
-           holds, set value dates, and open or reopen accounts
+  spend    for a customer or seller: pay from the accounts, and refund payments they received;
+           capture, adjust and void the token's own holds, and void incoming holds; see only
+           its own steps of a transaction; get only blinded proofs
+  pay      for your own services: pay from the accounts, and refund payments they received;
+           capture, adjust and void their holds; set value dates; open and reopen accounts
   cash     deposit and withdraw money, through the `world` account
-  approve  post, lower or void four-eyes holds created by another token, including payouts and top-ups
+  approve  capture, lower or void four-eyes holds that another token created, including
+           payouts and top-ups
   audit    read everything, regardless of --account
-  operate  set overdrafts, freeze, close and annotate accounts, close and reopen periods, attest totals; use a
-           development cluster's fault controls
-  force    with pay or cash: force a transfer or refund, which may overdraw an account and ignores a freeze
+  operate  set overdrafts; freeze, close and annotate accounts; close and reopen periods;
+           attest totals; use a development cluster's fault controls
+  force    with pay or cash: force a transfer or refund, which may overdraw an account and
+           ignores a freeze
 
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:
@@ -100,8 +103,9 @@ pub enum TokenCommand {
     },
     /// List the tokens, without their secrets. Exits with 2 if an entry is invalid.
     List,
-    /// Revoke a token, and end its event streams and web sessions. With cluster tokens this is final, and holds at every
-    /// connected gateway within a second; without a quorum it holds only on this machine, and the command fails.
+    /// Revoke a token, and end its event streams and web sessions. Revoking a cluster token is final, and takes effect
+    /// at every connected gateway within a second. Without a quorum, it takes effect only on this machine, and the
+    /// command fails.
     Revoke {
         /// Name of the token.
         name: String,
@@ -131,8 +135,8 @@ pub struct AddArgs {
     #[arg(long = "payee", value_name = "NAME")]
     pub payees: Vec<String>,
     /// Maximum amount per request (repeatable): `500:EUR` for one asset, or `500` for every asset without a limit of
-    /// its own. An asset that no limit applies to is refused. Legs and steps are summed. A larger new payment, but no
-    /// refund, can still be submitted as a four-eyes hold.
+    /// its own. An asset that no limit applies to is refused. The steps of a request are summed. A larger payment,
+    /// unless it is a refund, can still be submitted as a four-eyes hold.
     #[arg(long, value_name = "AMOUNT[:ASSET]")]
     pub up_to: Vec<String>,
     /// Reserve request ids with this prefix: the token must use it, and no other token can.

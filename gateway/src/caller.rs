@@ -126,7 +126,8 @@ impl Caller {
     /// The limit is reached.
     pub fn download(&self) -> Result<Permit<Author>, Problem> {
         let permit = self.app.limits.download(&self.token.name);
-        permit.ok_or_else(|| too_many("this token has too many statements and exports in flight; wait for one"))
+        permit
+            .ok_or_else(|| too_many("this token has too many statements and exports in flight; wait for one to finish"))
     }
 
     /// Acquires one of the gateway's permits for streamed downloads.
@@ -149,7 +150,8 @@ impl Caller {
     /// The token has too many of them in flight.
     pub fn large(&self) -> Result<Permit<Author>, Problem> {
         let permit = self.app.limits.large(&self.token.name);
-        permit.ok_or_else(|| too_many("this token has too many batches or block reads in flight; wait for one"))
+        permit
+            .ok_or_else(|| too_many("this token has too many batches or block reads in flight; wait for one to finish"))
     }
 
     /// Counts the payments of a batch against the token's rate limit.
@@ -225,7 +227,7 @@ impl Caller {
     /// # Errors
     /// The block is not blinded.
     pub fn see_block_hashes(&self, block: &Block) -> Result<(), Problem> {
-        let denied = Denied::Spend("gets no consistency proof over blocks that are not blinded");
+        let denied = Denied::Spend("cannot get a consistency proof over blocks that are not blinded");
         self.enforce(if block.blinding.is_some() { Ok(()) } else { Err(denied) })
     }
 

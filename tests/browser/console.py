@@ -69,7 +69,7 @@ class Console(Case):
         browser = self.browser
         self.go("/request?id=stay-214")
         browser.click(".headline a[href^='/refund']")
-        browser.says("Choose the one to refund")
+        browser.says("Choose the capture to refund")
         browser.click("[aria-label='Refund night-2']")
         browser.click("[name=scope][value=all]")
         browser.says("Confirm refund")

@@ -56,7 +56,7 @@ class OneTap(Case):
 
     def test_a_link_shows_the_verdict_on_the_first_visit(self) -> None:
         self.open(self.receipt()["link"], "good", "30.00 EUR paid from ada to shop")
-        for words in ("Id sale.", "Recorded ", "refunds and money passed on are not shown", "publishes"):
+        for words in ("Id sale.", "Recorded ", "refunds and later transfers are not shown", "publishes"):
             self.assertIn(words, self.browser.text("#result"))
         self.shoot("tap-first-visit")
         self.assertEqual(self.browser.run(REMEMBERED), self.get("/keys.txt"))

@@ -59,7 +59,7 @@ def month(bank: Bank, approver: Bank) -> Iterator[str]:
     bank.hold(SELLER, PAYOUTS, "50.00", 3 * DAY_S, "payout", four_eyes=True, id="payout-1")
     alone = outcome(lambda: bank.capture_all("payout-1", id="payout-1:alone"), "same_author")
     approved = approver.capture_all("payout-1", id="payout-1:approved", date="2025-11-28")
-    yield f"payout: {alone} without approval, then posted by {bank.request(approved.id).by}"
+    yield f"payout: {alone} without approval, then captured by {bank.request(approved.id).by}"
 
     bank.freeze(SELLER, id="freeze-1", metadata={"case": "4711"})
     frozen = outcome(lambda: bank.hold(SELLER, PAYOUTS, "4.00", DAY_S, four_eyes=True, id="payout-2"), "account_frozen")

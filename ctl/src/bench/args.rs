@@ -68,7 +68,7 @@ pub struct BenchArgs {
 pub enum Mode {
     /// One transfer per request.
     Single,
-    /// One batch per request, complete when its last transfer is.
+    /// One batch per request, which completes with its last transfer.
     Batch,
     /// One linearizable balance read per request.
     Read,

@@ -90,7 +90,7 @@ fn check(request: &Request, outcome: RequestOutcome) -> Result<(), Failure> {
         RequestOutcome::Refused(code) => (FailKind::Refused, code),
         RequestOutcome::Failed(kind, code) => (kind, code),
     };
-    let message = format!("account setup failed: {} {}: {code}", request.verb(), request.id);
+    let message = format!("account setup failed: {} {}: {code}", crate::describe::verb(request.verb()), request.id);
     let hint = match kind {
         FailKind::Refused => {
             "a refusal is permanent for this id; benchmark a new cluster, such as one from bankctl dev up"

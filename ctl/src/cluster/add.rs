@@ -75,7 +75,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, lear
     let votes = !learner && predecessor.is_none_or(|old| old.part != MemberPart::Learner);
     if let Some(old) = old.as_ref().filter(|_| predecessor.is_none()) {
         return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
-            .hint(format!("if it was removed already, run: bankctl cluster add {name}={address}")));
+            .hint(format!("if the old member was removed already, run: bankctl cluster add {name}={address}")));
     }
     // Adding a name again already replaces its member.
     let old = old.filter(|old| old != name);

@@ -215,10 +215,14 @@ impl Bundle {
         let Self { node, address, .. } = self;
         let mut steps = vec![
             format!("if the cluster has a quorum, get a new bundle on a member: bankctl cluster add {node}={address}"),
-            "if it has lost its quorum, see runbook.md, Quorum loss".to_owned(),
+            "if the cluster has lost its quorum, see runbook.md, Quorum loss".to_owned(),
         ];
         if !self.joins {
-            steps.push("if it has never served, start over with bankctl cluster new (installation.md)".to_owned());
+            steps.push(
+                "if the cluster has never served, start over with bankctl cluster new \
+                (installation.md)"
+                    .to_owned(),
+            );
         }
         steps
     }

@@ -44,7 +44,7 @@ enum Action {
     Install(install::InstallArgs),
     /// Add a member, or re-add one that lost its disk, and write its bundle
     Add(add::AddArgs),
-    /// Replace a member, and write the new one's bundle
+    /// Replace a member, and write its successor's bundle
     Replace(add::ReplaceArgs),
     /// Set the cluster's relays
     Relays(relays::RelaysArgs),

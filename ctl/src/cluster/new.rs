@@ -35,12 +35,12 @@ Examples:
   bankctl cluster new bank n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 --asset EUR
   bankctl cluster new bank a=db1.example.org b=fd00::12 'c=[fd00::13]:7500'")]
 pub struct NewArgs {
-    /// The directory for the bundles and the keys file. Its name becomes the cluster's.
+    /// The directory for the bundles and the keys file. The cluster is named after this directory.
     dir: PathBuf,
     /// The members, 1 to 7, and their machines.
     #[arg(required = true, value_name = "NAME=ADDRESS")]
     members: Vec<Placement>,
-    /// An asset of the ledger, such as EUR (2 decimals) or GOLD:0 (none). Can be repeated. Without one, the ledger
+    /// An asset of the ledger, such as EUR (2 decimals) or GOLD:0 (none). Can be repeated. Without an asset, the ledger
     /// permanently counts whole units.
     #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = crate::args::asset_definition)]
     assets: Vec<Asset>,
@@ -171,8 +171,8 @@ fn warnings(args: &NewArgs) -> Vec<String> {
         warnings.push(format!("{} is a loopback address, which no other machine can reach", member.address.host));
     }
     if args.assets.is_empty() {
-        let warning = "without --asset, a new ledger permanently counts whole units and has no currencies. One that is \
-                       restored keeps the assets of its backup";
+        let warning = "without --asset, a new ledger permanently counts whole units and has no currencies. A restored \
+            ledger keeps the assets of its backup";
         warnings.push(warning.to_owned());
     }
     warnings

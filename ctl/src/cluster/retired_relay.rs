@@ -25,7 +25,7 @@ pub async fn reset() -> Result<(), Failure> {
         return Ok(());
     }
     match std::fs::remove_file(&members) {
-        Ok(()) => note(&format!("{RELAY} was disabled, so it learns the members anew")),
+        Ok(()) => note(&format!("{RELAY} was disabled, so it will learn the member list again")),
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(unwritable(&members, &error)),
     }

@@ -54,7 +54,7 @@ pub async fn run(context: &Context, args: DemoArgs) -> Result<(), Failure> {
     if result.is_ok() {
         let seconds = started.elapsed().as_secs_f32();
         out.result(json!({ "ok": true, "steps": tour.step }), || {
-            let held = out.green("every step held");
+            let held = out.green("all steps passed");
             format!("\n{held} in {seconds:.1} s\nnext: bankctl dev up starts a development cluster with a web UI")
         });
         tour.offer_web_ui().await;

@@ -36,7 +36,7 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
             let advice = if finding.check == "cluster.removed" {
                 format!("stop it with bankctl dev kill {}", socket.file_stem().unwrap_or_default().display())
             } else if is_backup {
-                "take a new one with bankctl backup DIR".to_owned()
+                "take a new backup with bankctl backup DIR".to_owned()
             } else if has_faults && (starts.is_empty() || !is_supervised) {
                 "remove the injected faults first".to_owned()
             } else if !is_supervised {

@@ -55,8 +55,8 @@ fn last_record(range: &Path, first: u64) -> Result<u64, RangeError> {
         Some([_, from, last]) if from.parse() == Ok(first) => last.parse().ok().filter(|last| *last > first),
         _ => None,
     };
-    let last =
-        last.ok_or_else(|| RangeError::Incomplete(format!("{} is corrupt or of another range", path.display())))?;
+    let last = last
+        .ok_or_else(|| RangeError::Incomplete(format!("{} is corrupt or belongs to another range", path.display())))?;
     for line in lines {
         let [expected, _, name] = line[..] else { continue };
         let (path, found) = (range.join(name), length(&range.join(name))?);

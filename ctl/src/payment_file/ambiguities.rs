@@ -43,7 +43,7 @@ impl Ambiguities {
         }
         note(&self.text());
         let is_piped = files::is_stdin(path) || path == Path::new("/dev/stdin");
-        if is_dry_run || !prompt::is_declined("Pay the file as it is read?", is_piped) {
+        if is_dry_run || !prompt::is_declined("Pay the file as shown above?", is_piped) {
             return Ok(());
         }
         let next = self.0.iter().map(|group| group.hint.to_owned()).collect();
@@ -54,7 +54,7 @@ impl Ambiguities {
         let mut lines = Vec::new();
         for Group { hint, shown, count } in &self.0 {
             lines.extend(shown.iter().map(|row| format!("warning: {row}")));
-            lines.extend((*count > shown.len()).then(|| format!("warning: {count} rows in all are like these")));
+            lines.extend((*count > shown.len()).then(|| format!("warning: {count} rows in total have this ambiguity")));
             lines.push(format!("  next: {hint}"));
         }
         lines.join("\n")

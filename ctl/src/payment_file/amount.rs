@@ -174,8 +174,10 @@ impl Ambiguous {
                 return Failure::usage("bad_amount", message).hint(hint);
             }
         }
-        let message =
-            format!("the amount {number} can be {point} or {comma}, and no other row settles the decimal mark");
+        let message = format!(
+            "the amount {number} can be {point} or {comma}, and no other row shows which decimal mark the \
+                file uses"
+        );
         Failure::usage("bad_amount", message)
             .hint(format!("for {point}: --decimal-mark point; for {comma}: --decimal-mark comma"))
     }

@@ -56,8 +56,11 @@ fn choose(text: &str, orders: &[DateOrder], is_possible: fn(Day) -> bool) -> Res
         _ => {
             let readings: Vec<String> = days.iter().map(|(_, day)| day.to_string()).collect();
             let flags = days.iter().map(|(order, day)| format!("for {day}: --date-order {}", order.name()));
-            let message =
-                format!("the date {} can be {}, and no other row settles it", quoted(text), readings.join(" or "));
+            let message = format!(
+                "the date {} can be {}, and no other row shows the order of day and month",
+                quoted(text),
+                readings.join(" or ")
+            );
             Err(Failure::usage("bad_date", message).hint(flags.collect::<Vec<_>>().join("; ")))
         }
     }

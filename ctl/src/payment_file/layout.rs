@@ -65,7 +65,7 @@ impl Layout {
             }
             layout.preamble_lines = records.lines.number;
             if let Some((above, _)) = layout.titles.iter().rfind(|(_, title)| layout.looks_like_payment(title)) {
-                let message = format!("it looks like a payment, but is above the header on line {line}");
+                let message = format!("this line looks like a payment, but is above the header on line {line}");
                 let hint = format!("move it below the header; to ignore it: --skip-lines {above}");
                 return Err(at_line(*above, Failure::usage("bad_row", message).hint(hint)));
             }

@@ -19,7 +19,7 @@ const ROWS_EACH: usize = 2_000;
 const BYTES_EACH: usize = 256 << 10;
 
 const GROUPED_HINT: &str =
-    "round the amounts; if the mark separates thousands, name the other one: --decimal-mark MARK";
+    "round the amounts; if the mark separates thousands, name the real decimal mark: --decimal-mark MARK";
 
 /// The lookups that pricing needs from a node.
 pub trait AssetLookup: Sync {

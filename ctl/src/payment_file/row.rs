@@ -258,7 +258,7 @@ fn misplaced_currency(text: &str, column: Column, layout: &Layout) -> Failure {
 }
 
 fn totals_row(failure: Failure) -> Failure {
-    Failure { message: "it looks like a totals row, not a payment".to_owned(), ..failure }.hint("remove the row")
+    Failure { message: "this line looks like a totals row, not a payment".to_owned(), ..failure }.hint("remove the row")
 }
 
 /// Rewords the error if the row is not meant as a payment at all, or lacks its payer.

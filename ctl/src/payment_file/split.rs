@@ -180,7 +180,7 @@ impl<'a> Split<'a> {
         } else if is_grouped || !is_digits(self.tail.number) {
             Some(HAS_GROUP)
         } else {
-            self.head.bytes().all(|byte| byte == b'0').then_some("0 alone is no amount")
+            self.head.bytes().all(|byte| byte == b'0').then_some("0 alone is not a valid amount")
         }
     }
 }

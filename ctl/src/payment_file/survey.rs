@@ -132,7 +132,7 @@ impl Conventions {
         }
         self.orders.retain(fits);
         if self.orders.is_empty() {
-            let message = format!("{} has day and month in another order than line {}", quoted(text), self.order_line);
+            let message = format!("{} orders day and month differently from line {}", quoted(text), self.order_line);
             return Err(Failure::usage("bad_date", message).hint("write all dates in the same way, such as 2026-11-30"));
         }
         self.order_line = line;

@@ -264,7 +264,7 @@ fn dates_are_read_if_the_file_is_unambiguous() {
         "p:1 a b 1.00 @2024-11-30; p:2 a b 1.00 @2024-01-02",
     );
     needs_flag(&file(&["23.11.24"]), 1, "--date-order dmy", "p:1 a b 1.00 @2024-11-23");
-    refused(file(&["13/2/2024", "2/13/2024"]), &["line 2", "another order than line 1"]);
+    refused(file(&["13/2/2024", "2/13/2024"]), &["line 2", "differently from line 1"]);
     refused(file(&["45626"]), &["serial number"]);
     refused(file(&["2024-11-30T23:00:00-05:00"]), &["time zone"]);
     refused(file(&["2024-11-30 00:10:00+01"]), &["time zone"]);

@@ -82,7 +82,7 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
             (*held > 0).then(|| format!("held {}", show(*held))),
             (*held > 0 || state.overdraft() > 0 || details.is_frozen)
                 .then(|| format!("available {}", available.map_or("unlimited".to_owned(), show))),
-            (*pending != 0).then(|| format!("pending {sign}{}", show(*pending))),
+            (*pending != 0).then(|| format!("in flight {sign}{}", show(*pending))),
             Some(terms(state)).filter(|text| !text.is_empty()),
             body.frozen.map(|_| "frozen".to_owned()),
             local.then(|| format!("(this node, at height {height})")),

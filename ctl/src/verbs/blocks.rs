@@ -155,7 +155,7 @@ fn requests_text(block: &Block) -> Vec<String> {
             Outcome::Refused(refusal) => format!("refused ({}): ", refusal.code()),
         };
         let what = describe::about(&request.operation).join("; ");
-        shortened(format!("{indent}{:<8}  {refused}{what}  id {}", request.verb(), request.id))
+        shortened(format!("{indent}{:<8}  {refused}{what}  id {}", describe::verb(request.verb()), request.id))
     };
     let shown = shown(all.len(), REQUESTS_SHOWN);
     let mut lines: Vec<String> = all.iter().take(shown).map(request).collect();
@@ -188,7 +188,7 @@ fn block_text(block: &Block) -> String {
     ];
     let rows = block.entries.iter().flat_map(|Entry { request, outcome }| {
         // Only a request's first line has its id, verb and outcome.
-        let mut first = Some([request.id.as_str(), request.verb(), outcome.code()]);
+        let mut first = Some([request.id.as_str(), describe::verb(request.verb()), outcome.code()]);
         describe::request(request).into_iter().map(move |what| {
             let [id, verb, outcome] = first.take().unwrap_or_default().map(str::to_owned);
             [id, verb, outcome, what]

@@ -18,7 +18,8 @@ use crate::files::{self, not_valid, unproven};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Exits with code 6 if the node's chain does not extend OLD, which means that it was truncated or rewritten.
-It also does after a restore or --refound, which change the cluster's identity, and then says whether OLD's blocks \
+The command also fails after a restore or --refound, which change the cluster's identity, and then says whether OLD's \
+blocks \
 were kept.
 
 Examples:

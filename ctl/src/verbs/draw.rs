@@ -12,7 +12,7 @@ use crate::failure::Failure;
 /// `draw`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Each account gives what it has available, until the amount is reached. Only the last may use its overdraft.
+Each account gives what it has available, until the amount is reached. Only the last account may use its overdraft.
 
 Example:
   bankctl draw promo:ada,cash:ada shop 30 --id order-17")]

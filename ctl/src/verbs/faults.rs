@@ -205,7 +205,7 @@ fn warn_if_partial(not_at: &[String]) {
         note(&format!("the relay at {relay} has not applied this change yet, so traffic through it is unaffected"));
     }
     if !not_at.is_empty() {
-        note("only a relay that bankctl cluster relays lists spreads faults; to choose one, use --relay-socket");
+        note("faults spread only from relays in the cluster's relay list; to choose such a relay, use --relay-socket");
     }
 }
 

@@ -63,7 +63,7 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
         note("no matching payments");
     }
     if let Some(id) = id
-        && let Err(error) = point_to_request(&context.node, &id).await
+        && let Err(error) = point_to_other_matches(&context.node, &id).await
         && error.code != codes::UNKNOWN_REQUEST
     {
         note(&format!("warning: could not check whether {id} is a hold or a declined payment: {}", error.message));
@@ -71,8 +71,14 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The search lists only money that has moved, so it misses a hold or a declined payment even if given its id.
-async fn point_to_request(node: &NodeClient, id: &RequestId) -> Result<(), ApiError> {
+/// The search lists only money that has moved, so it misses a hold or a declined payment even if given its id. It
+/// does not look at account names either.
+async fn point_to_other_matches(node: &NodeClient, id: &RequestId) -> Result<(), ApiError> {
+    if let Ok(name) = account(id.as_str())
+        && node.assets(&[&name]).await?.1[0].is_some()
+    {
+        note(&format!("{name} is an account. For its payments, run: bankctl find --account {name}"));
+    }
     let entry = node.look_up_entry(id).await?.entry;
     let is_hold = entry.request.id != *id || matches!(entry.request.operation, Operation::Pending { .. });
     let what = match entry.outcome {
@@ -170,7 +176,9 @@ async fn write_others(
 fn row(payment: &Payment, part: &Part) -> [String; 7] {
     let memo = if part.memo.is_empty() { String::new() } else { format!("{:?}", part.memo) };
     let (from, to) = (part.from.to_string(), part.to.to_string());
-    let verb = format!("{}{}", payment.verb, if part.is_forced { " (forced)" } else { "" });
+    // Each step of a transaction is a row, and a refund must not look like its sale.
+    let verb = if payment.reverses.is_some() { "refund" } else { describe::verb(payment.verb) };
+    let verb = format!("{verb}{}", if part.is_forced { " (forced)" } else { "" });
     [payment.date.to_string(), payment.id.to_string(), verb, from, to, part.amount.to_string(), memo]
 }
 
@@ -184,5 +192,5 @@ fn other_json(Moved { height, index, time_ms, entry, .. }: &Moved) -> Value {
 
 fn other_row(Moved { entry, .. }: &Moved, state: String) -> [String; 4] {
     let (request, what) = (&entry.request, describe::about(&entry.request.operation).join("; "));
-    [request.id.to_string(), request.verb().to_owned(), state, what]
+    [request.id.to_string(), describe::verb(request.verb()).to_owned(), state, what]
 }

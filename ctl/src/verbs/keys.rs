@@ -24,8 +24,8 @@ Examples:
   bankctl keys --since keys.txt > new-keys.txt          # after a membership change
   bankctl verify-receipt invoice-17.txt --keys keys.txt")]
 pub struct KeysArgs {
-    /// Include the former voters and every change, so that the file also verifies old proofs. Without this, it has only
-    /// today's voters.
+    /// Include the former voters and every change, so that the file also verifies old proofs. By default, the file
+    /// lists only the current voters.
     #[arg(long, conflicts_with = "since")]
     history: bool,
     /// Extend this keys file, or the cluster's genesis file, with every later membership change, each signed by a

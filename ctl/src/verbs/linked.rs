@@ -110,7 +110,9 @@ async fn preview(context: &Context, priced: &Priced, rows: &[(Row, Money)], whol
     let warning = match dry_run {
         Ok(run) => match run.written.outcome {
             WriteOutcome::Refused { code, message } => refused(&code, &run.culprit.describe(&message)),
-            WriteOutcome::Committed if is_recorded => format!("{} is paid already, and would not be again", whole.id),
+            WriteOutcome::Committed if is_recorded => {
+                format!("{} is paid already, and would not be paid again", whole.id)
+            }
             WriteOutcome::Committed => return Ok(()),
         },
         Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {

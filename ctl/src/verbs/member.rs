@@ -65,7 +65,7 @@ enum MemberAction {
     Replace {
         /// The member to remove.
         old: String,
-        /// Its successor, which gets the same role.
+        /// The successor, which gets the old member's role.
         name: String,
         /// The successor's public key (64 hexadecimal digits), unless it is a member already.
         key: Option<String>,
@@ -158,7 +158,7 @@ async fn rekey(context: &Context, name: &NodeName, key: MemberKey, force: bool) 
     };
     // `keys --since` needs the signature. The key has changed either way, so this cannot fail the command.
     if matches!(wait_until_signed(node, height, Instant::now() + node.timeout()).await, Ok(false)) {
-        note(&format!("{NOT_SIGNED}; backups fail until it has. Run bankctl doctor for the repair"));
+        note(&format!("{NOT_SIGNED}; backups fail until the change is signed. Run bankctl doctor for the repair"));
     }
     done(context, &format!("{name} now has this key; {UPDATE_KEYS}"));
     Ok(())

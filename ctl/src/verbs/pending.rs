@@ -93,7 +93,7 @@ async fn print_table(context: &Context, account: Option<&Account>) -> Result<(),
         let notes = [
             Some(status.code().to_owned()),
             (*posted > 0).then(|| format!("{} captured so far", amount.asset.tell((*posted).into()))),
-            not_by.as_ref().map(|author| format!("not to be captured by {author}")),
+            not_by.as_ref().map(|author| format!("needs approval by someone other than {author}")),
         ];
         let status = Vec::from_iter(notes.into_iter().flatten()).join(", ");
         [id.to_string(), from.to_string(), to.to_string(), amount.to_string(), when::local(*expires_ms), status]

@@ -66,7 +66,9 @@ fn row_json(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Valu
 /// Returns one table row per request, or per leg of a linked transfer.
 fn cells(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Vec<[String; 6]> {
     let (id, verb, descriptions) = match decode_write(request) {
-        Some(request) => (request.id.to_string(), request.verb().to_owned(), describe::request(&request)),
+        Some(request) => {
+            (request.id.to_string(), describe::verb(request.verb()).to_owned(), describe::request(&request))
+        }
         None => {
             let (verb, what) = describe_read(request);
             (String::new(), verb.to_owned(), vec![what.map(|(_, value)| value).unwrap_or_default()])

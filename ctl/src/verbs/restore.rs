@@ -16,7 +16,8 @@ use crate::failure::Failure;
 #[command(after_help = "\
 Verifies and re-executes the backup into a new data directory, never over an existing one. The node becomes the only \
 member of a cluster with a new identity; add the others with `bankctl cluster add`. It needs no genesis file and none \
-of the old keys. Damage stops it only if it costs a block that is needed; the error then names the last good one. On a \
+of the old keys. Damage stops the restore only if a required block is lost; the error then names the last good block. \
+On a \
 machine that is not configured yet, use `bankctl cluster install --restore`.
 
 Examples:
@@ -25,7 +26,7 @@ Examples:
   bankctl restore /var/backups/raftbank --keys keys.txt --from /var/lib/raftbank/copy
   bankctl restore backup --config n1.toml --to \"2026-11-30 18:00\" --keys keys.txt")]
 pub struct RestoreArgs {
-    /// The backup, or a directory of backups for its newest.
+    /// The backup. For a directory of backups, the newest backup is used.
     dir: PathBuf,
     /// The node's configuration file. The default is /etc/raftbank/raftbankd.toml; a dry run reads none.
     #[arg(long, value_name = "FILE")]

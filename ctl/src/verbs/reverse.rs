@@ -34,7 +34,7 @@ pub struct ReverseArgs {
     /// Refund only this step of a transaction or of a linked transfer. The first is 0.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u8, 0, 127>)]
     step: Option<u8>,
-    /// Refund even if that overdraws the payee, or it is frozen, as for a chargeback. Allowed only for root and the
+    /// Refund even if the original payee lacks the funds or is frozen, as for a chargeback. Allowed only for root and the
     /// node's own user.
     #[arg(long)]
     force: bool,
@@ -62,7 +62,7 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
             format!("to pay it again, use bankctl transfer; to see the original payment: bankctl show {}", original.id);
         return reversal.map(drop).map_err(|error| error.hint(hint));
     }
-    let refund = reversal.map_err(|error| match error.message.contains(" leg") {
+    let refund = reversal.map_err(|error| match error.message.contains(" step") {
         true => error.hint(format!("bankctl show {payment} lists its steps; select one with --step N")),
         false => error,
     })?;

@@ -55,7 +55,7 @@ fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherit
     let Shown { found, hold, returned, refundable, .. } = shown;
     let header = &found.block.header;
     let request = &found.entry.request;
-    let verb = request.verb();
+    let verb = describe::verb(request.verb());
     // Legs and steps are aligned below the first.
     let about = describe::about(&request.operation).join(&format!("\n{:1$}", "", "request    ".len() + verb.len()));
     let mut lines = vec![
@@ -65,7 +65,12 @@ fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherit
         format!("place    block {}, request {}", header.height, found.index),
         format!("time     {}", when::local(header.time_ms)),
     ];
-    let asked = request.date.filter(|date| *date != day).map(|date| format!(" (it asked for the value date {date})"));
+    let asked = request.date.filter(|date| *date != day).map(|date| {
+        format!(
+            " (the request asked for the value date \
+        {date})"
+        )
+    });
     lines.push(format!("date     {day}{}", asked.unwrap_or_default()));
     if !summary.amounts.is_empty() {
         let amounts = Vec::from_iter(summary.amounts.iter().map(Money::to_string)).join(" and ");
@@ -80,7 +85,7 @@ fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherit
     if let Some(Returned { amount, parts, .. }) = returned {
         // A void or a declined capture has paid nothing, and comes with the refunds of its hold.
         let sentence = match summary.paid.is_empty() {
-            true => "of its hold's captures, and not of this request:".to_owned(),
+            true => "of its hold's captures (this request itself moved no money):".to_owned(),
             false => refund_sentence(summary, |asset, units| asset.tell(units)),
         };
         lines.push(format!("refunds  {sentence}"));

@@ -113,7 +113,7 @@ impl Frame {
                 // The file has no row for it.
                 if let Some(sum) = self.header.dated_ahead().filter(|_| is_first) {
                     note(&format!(
-                        "the statement ends today; {} with a later value date is not in it",
+                        "the statement ends today; {} with a later value date is not included",
                         asset.tell(sum)
                     ));
                 }

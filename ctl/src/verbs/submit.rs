@@ -107,7 +107,7 @@ async fn submit(
     let text = match written(id, report.written.clone(), &[]) {
         Ok((_, text)) if !report.is_dry_run => text,
         Ok((_, text)) if report.written.duplicate => format!("dry run: this id was already {text}"),
-        Ok(_) => "dry run: it would commit; nothing was recorded".to_owned(),
+        Ok(_) => "dry run: the request would commit; nothing was recorded".to_owned(),
         Err(failure) => return Err(refused(context, execution, failure)),
     };
     print(context, text, execution);
@@ -238,7 +238,7 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
     let Written { outcome, height, index, duplicate } = written;
     let (code, message) = match outcome {
         WriteOutcome::Committed => {
-            let again = if duplicate { " (it was there before)" } else { "" };
+            let again = if duplicate { " (by an earlier attempt; not executed again)" } else { "" };
             let text = format!("committed at height {height}, index {index}{again}");
             return Ok((body, text));
         }
@@ -253,15 +253,15 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         codes::EXCEEDS_ORIGINAL => {
             Some("bankctl show ID shows how much was paid, and how much has already been refunded")
         }
-        codes::SAME_AUTHOR => Some("a different user must capture it: bankctl capture ID"),
+        codes::SAME_AUTHOR => Some("a different user must capture the hold: bankctl capture ID"),
         codes::FOUR_EYES_HOLD => {
-            Some("bankctl void ID releases it; bankctl hold FROM TO AMOUNT --four-eyes places another")
+            Some("bankctl void ID releases the hold; bankctl hold FROM TO AMOUNT --four-eyes places another")
         }
         codes::ACCOUNT_CLOSED => Some("bankctl open NAME reopens a closed account"),
         codes::ACCOUNT_FROZEN => Some("bankctl unfreeze NAME lets money leave the account again"),
         codes::PERIOD_CLOSED => Some("bankctl period shows the last closed day; use a later --date"),
         PERIOD_NOT_PAST => Some("only days before today can be closed; bankctl time-zone shows the date"),
-        codes::HOLD_ID_TAKEN => Some("give the hold step an id that no request or hold has"),
+        codes::HOLD_ID_TAKEN => Some("give the hold step an id that no other request or hold uses"),
         codes::NOT_EMPTY => Some("bankctl balance NAME shows the remaining balance and the amount on hold"),
         codes::ASSET_MISMATCH => Some("to exchange one asset for another, see bankctl linked --help"),
         _ => None,

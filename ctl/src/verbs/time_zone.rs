@@ -15,8 +15,8 @@ use crate::failure::Failure;
 /// `time-zone`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A payment without a value date gets the day in this zone, and `today` in reports means that day. Without a zone it is \
-the day in UTC. Past payments keep their dates. Only root and the node's own user may set it.
+A payment without a value date gets the day in this zone, and `today` in reports means that day. Without a zone, the \
+ledger uses the day in UTC. Past payments keep their dates. Only root and the node's own user may set the zone.
 
 Examples:
   bankctl time-zone

@@ -15,7 +15,7 @@ use crate::typed::Moment;
 /// `totals`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Positive and negative balances are summed apart, for each asset.
+Positive and negative balances are summed separately, for each asset.
 
 Examples:
   bankctl totals customer:

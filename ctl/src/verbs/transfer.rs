@@ -48,7 +48,7 @@ pub struct TransferArgs {
     // clap waives `requires` if the required argument conflicts with one that is present, so the conflict is repeated.
     #[arg(long, requires = "pending", conflicts_with = "batch")]
     four_eyes: bool,
-    /// Transfer even if that overdraws the account, or it is frozen. Allowed only for root and the node's own user.
+    /// Transfer even if the payer lacks the funds or is frozen. Allowed only for root and the node's own user.
     #[arg(long, conflicts_with_all = ["batch", "pending", "four_eyes"])]
     force: bool,
     #[command(flatten)]
@@ -77,7 +77,7 @@ impl TransferArgs {
 /// `hold`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-The same request as transfer --pending. The hold has the id of this request.
+Use this request's id to capture, adjust or void the hold. `transfer --pending` sends the same request.
 
 Examples:
   bankctl hold alice bob 40 --id hold-7         # then: capture hold-7, or void hold-7

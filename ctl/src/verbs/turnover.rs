@@ -21,7 +21,8 @@ use crate::typed::{Moment, day};
 /// `turnover`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Payments count on their value date. One between two of the accounts counts as money out and as money in. Rows whose \
+Payments count on their value date. A payment between two of the selected accounts counts as money out and as money \
+in. Rows whose \
 figures are all zero are left out.
 
 Examples:

@@ -48,7 +48,7 @@ pub fn run(context: &Context, args: VerifyConsistencyArgs) -> Result<(), Failure
     let signers = proof.check(&old.head, Some(&keys)).map_err(|error| explained(&proof, fail(error)))?;
     let (old, new) = (&old.head, &proof.new.head);
     let sentence = format!(
-        "the chain of {} begins with the {} of the older one",
+        "the chain of {} begins with the {} of the older checkpoint",
         counted(new.size, "block"),
         counted(old.size, "block")
     );

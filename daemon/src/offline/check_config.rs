@@ -24,7 +24,7 @@ pub fn report(config: &Config, genesis: &GenesisBlock, number: MemberNumber, rel
     line("node", format!("{} (number {number})", config.node.id));
     line("first members", genesis.names());
     line("key", config.node.key.display().to_string());
-    line("data folder", config.node.data_dir.display().to_string());
+    line("data dir", config.node.data_dir.display().to_string());
     line("socket", config.node.socket.display().to_string());
     line("relays", relays.join(", "));
     line(

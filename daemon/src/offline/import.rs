@@ -30,7 +30,9 @@ impl Imported {
         let (dir, node, state) = (config.node.data_dir.display(), &config.node.id, &self.state);
         let (height, head) = (self.height, state.tip().hash);
         match output {
-            Output::Table => format!("made {dir} for {node}, height {height}, head {head}"),
+            Output::Table => {
+                format!("Created the data directory {dir} for node {node} at height {height}, head {head}")
+            }
             Output::Json => serde_json::json!({
                 "schema": 1, "data_dir": dir.to_string(), "node": node, "height": height, "head": head.to_string(),
                 "log_root": state.log().root().to_string(), "cluster": state.cluster_id().to_string(),

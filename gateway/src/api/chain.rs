@@ -175,7 +175,7 @@ impl PartialSchema for RequestSchema {
             unreachable!("its own fields are last")
         };
         let mut payment = Ref::from_schema_name(PaymentSummaryBody::name());
-        "Its amount, what its payers got back, and its state; absent if it has no amount."
+        "The payment's amount, state and refunds; absent if the request has no amount."
             .clone_into(&mut payment.description);
         own.properties.insert("payment".to_owned(), payment.into());
         schema

@@ -48,7 +48,7 @@ const STALE: &str = "Present and true if no quorum has confirmed this answer, so
     security(("token" = [])),
     tags(
         (name = "payments", description = "Transfers, transactions, deposits, withdrawals and refunds."),
-        (name = "holds", description = "Holds (pending transfers): reserve funds, then post, adjust or void them."),
+        (name = "holds", description = "Holds: reserve funds, then capture (`post`), adjust or void them."),
         (name = "accounts", description = "Accounts, balances and statements."),
         (name = "reports", description = "Search, exports and the closed period."),
         (name = "chain", description = "Blocks, requests, events and cluster status."),

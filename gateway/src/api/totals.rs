@@ -64,7 +64,8 @@ pub async fn read(caller: &Caller, prefix: &Prefix, at: Option<When>) -> Result<
 
 /// Sum the balances under a prefix.
 ///
-/// Positive and negative balances are summed apart, for each asset. Nothing is recorded. Requires a token that can read
+/// Positive and negative balances are summed separately, for each asset. Nothing is recorded. Requires a token that can
+/// read
 /// every name with the prefix: `customer:*` covers `customer:` and `customer:eu:`, but not `cust`.
 #[utoipa::path(get, path = "/v1/totals", tag = "reports", params(Summed),
     responses((status = 200, description = "The totals.", body = TotalsBody), Problems))]

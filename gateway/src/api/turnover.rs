@@ -83,7 +83,8 @@ pub async fn report(
 
 /// Sum money in and out for a period.
 ///
-/// Payments count on their value date. One between two of the accounts counts as money out and as money in. A token that
+/// Payments count on their value date. A payment between two of the selected accounts counts as money out and as money
+/// in. A token that
 /// is restricted to accounts gets the sums of those alone. All pages show the ledger as it was at the first one.
 #[utoipa::path(get, path = "/v1/turnover", tag = "reports", params(TurnoverParams),
     responses((status = 200, description = "One page of rows.", body = TurnoverBody), Lookups))]

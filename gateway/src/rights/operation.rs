@@ -128,7 +128,7 @@ impl Rights {
         match self.check_end(pending) {
             Err(_) if self.has(Role::Spend) && pending.not_by.is_none() => match is_own {
                 true => self.check_payment(&pending.from, &pending.to),
-                false => Err(Denied::Spend("can post only a hold that it created")),
+                false => Err(Denied::Spend("can capture only a hold that it created")),
             },
             allowed => allowed.and_then(|()| self.check_payee(&pending.to)),
         }

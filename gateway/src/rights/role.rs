@@ -17,7 +17,7 @@ pub enum Role {
     Pay,
     /// Deposit and withdraw money.
     Cash,
-    /// Post or void four-eyes holds created by another token.
+    /// Capture or void four-eyes holds created by another token.
     Approve,
     /// Read everything, regardless of the token's account restrictions.
     Audit,

@@ -89,9 +89,11 @@ impl Cli<'_> {
             false => cluster::renew(&self.node, self.path, name, expires).await?,
         };
         if !ended.is_empty() {
-            issued
-                .warnings
-                .push("a token has at most two secrets, so the one from before the last renewal has ended".into());
+            issued.warnings.push(
+                "a token has at most two secrets, so the secret from before the last renewal is no longer \
+                    valid"
+                    .into(),
+            );
         }
         let delivered = self.deliver(name, &issued, is_local, self.entries(name).next()).await;
         // A withdrawal restores the file's entry, but a revocation on the chain is final.

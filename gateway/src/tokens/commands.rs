@@ -62,7 +62,7 @@ pub(super) fn unused_limits(rights: &Rights) -> Vec<String> {
     let can_pay = rights.may_pay() || rights.has(Role::Approve);
     let flags = [("--payee", !rights.payees.is_empty()), ("--up-to", !rights.up_to.is_empty())].into_iter();
     let unused = flags.filter(|(_, is_given)| *is_given && !can_pay);
-    unused.map(|(flag, _)| format!("{flag} limits payments, and this token can make none")).collect()
+    unused.map(|(flag, _)| format!("{flag} limits payments, but this token cannot make payments")).collect()
 }
 
 fn chosen_secret(file: &Path, path: &Path, document: &Document) -> Result<String, Failure> {

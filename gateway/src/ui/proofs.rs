@@ -60,7 +60,7 @@ pub fn balance_section(account: &Account) -> Markup {
     html! { section.card #proof {
         h2 { "Balance proof" }
         p { "Proves this account's balance, including future-dated payments. Anyone can verify it offline. To see what "
-            "an attested total counted, enter the block that it is as of." }
+            "an attested total counted, enter the block height that the attestation states." }
         form.inline action="/proof" {
             (hidden(&[("account", account.as_str())]))
             label { "As of block" input name="at" inputmode="numeric" placeholder="Latest" maxlength="20"; }

@@ -50,7 +50,8 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
         }
         div.row {
             a.button href=(link("", "")) { "Verify in this browser" }
-            a href=(link("link", "")) { @if accounts.is_empty() { "Get link" } @else { "Get link for all of it" } }
+            a href=(link("link", "")) { @if accounts.is_empty() { "Get link" } @else { "Get link for the whole \
+                request" } }
             a href=(link("receipt", "")) { "Download" }
             a href=(link("request", "")) { "Download request (JSON)" }
         }
@@ -59,7 +60,8 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
         h2 { "Receipt" }
         @if let [first, others @ ..] = &accounts[..] {
             @if has_whole {
-                p { "Give customers their own receipt. Each proves all of that account's movements here, and shows no others." }
+                p { "Give customers their own receipt. A receipt proves that account's movements in this request, and \
+                    hides all others." }
             } @else {
                 p { "The receipt proves all of an account's movements in this request. Anyone can verify it offline." }
             }
@@ -82,7 +84,8 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
             (whole)
         }
         @if !has_whole && accounts.is_empty() {
-            p { "No receipt is available to you. " (why_none(found)) " The operator can issue one for the whole request." }
+            p { "No receipt is available to you. " (why_none(found)) " The operator can issue a receipt for the whole \
+                request." }
         } @else if is_witnessed {
             p.faint { "Cosigned by witnesses." }
         } @else if app.witnesses.are_configured() {

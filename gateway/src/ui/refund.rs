@@ -86,7 +86,7 @@ async fn choose_capture(visitor: &Visitor, hold: &Hold) -> Result<Option<Respons
     }
     let table = history.captures_table(visitor, true);
     let body = html! { section.card {
-        p { "Hold " (request(hold.id.as_str())) " was captured in parts. Choose the one to refund." }
+        p { "Hold " (request(hold.id.as_str())) " was captured in parts. Choose the capture to refund." }
         (table)
     } };
     Ok(Some(page(visitor, "/payments", "Refund", &body).into_response()))

@@ -102,7 +102,7 @@ impl Review {
 fn worded(warning: Warning) -> Option<String> {
     match warning {
         Warning::LaterCapture(later) => {
-            later.captured.map(|_| format!("{later}. To leave that alone, choose Edit and enter the amounts"))
+            later.captured.map(|_| format!("{later}. To exclude that capture, choose Edit and enter the amounts"))
         }
         Warning::Other(text) => Some(text),
     }

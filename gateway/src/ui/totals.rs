@@ -96,7 +96,7 @@ async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup
             (table(&sums.totals))
         }
         @if may_attest && day.is_none() { form.card method="post" action="/attest" {
-            p { "Attesting has every node sum these accounts again, and records the result permanently under your "
+            p { "When you attest, every node sums these accounts again. The result is recorded permanently under your "
                 "token's name. Its receipt shows these rows, so a row with few accounts discloses their balances." }
             (guard(&visitor))
             (hidden(&[("id", &fresh_id(&visitor)), ("prefix", prefix.as_str())]))

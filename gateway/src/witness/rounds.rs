@@ -173,7 +173,7 @@ pub fn check_cluster(configured: &Keys, voters: &Keys) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "witness.keys is for {}, but the cluster is {}. After a restore or --refound, register anew (audit.md, Add \
+        "witness.keys is for {}, but the cluster is {}. After a restore or --refound, register again (audit.md, Add \
          witnesses)",
         configured.origin(),
         voters.origin()

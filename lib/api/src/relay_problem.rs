@@ -72,7 +72,7 @@ impl RelayProblem {
     pub fn remedy(self) -> String {
         match self {
             Self::OtherCluster => format!(
-                "{TWO_CLUSTERS}. Only if this relay serves the other one, and not production: {RESET}. If nobody ran a \
+                "{TWO_CLUSTERS}. Only if this relay serves the cluster that is not production: {RESET}. If nobody ran a \
                  restore or --refound, compare relay.addresses and genesis.toml on all nodes"
             ),
             Self::StaleMembers => format!("reset the relay's member list: {RESET}"),

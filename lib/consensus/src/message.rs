@@ -130,15 +130,15 @@ impl fmt::Display for Message {
             Body::AppendReply(AppendReply { conflict: Some(Conflict { refused, index, .. }), .. }) => {
                 write!(f, "does not match at index {refused}, may match at index {index}")
             }
-            Body::AppendReply(reply) => write!(f, "has stored all up to index {}", reply.acknowledged),
+            Body::AppendReply(reply) => write!(f, "has stored all records up to index {}", reply.acknowledged),
             Body::Stale => write!(f, "is in term {term} already"),
             Body::TimeoutNow(_) => write!(f, "asks it to take over from term {term}"),
             Body::TransferVote(end) => write!(f, "was told to take over: asks for a vote in term {term}, {end}"),
             Body::Fetch(after) => {
-                write!(f, "wants what follows index {} of term {}", after.last_index, after.last_term)
+                write!(f, "requests the records after index {} of term {}", after.last_index, after.last_term)
             }
             Body::Fetched(Append { prev_index, records, .. }) => match &records[..] {
-                [] => write!(f, "has another log: it may match at index {prev_index}"),
+                [] => write!(f, "has a different log, which may match at index {prev_index}"),
                 [first, ..] => write!(f, "gives indexes {}..{}", first.index, prev_index + records.len() as u64),
             },
         }
@@ -327,7 +327,7 @@ mod tests {
         assert_eq!(append(18..19), "appends index 18, commit index 17");
         assert_eq!(append(18..18), "leads in term 4, commit index 17");
         let reply = AppendReply { verified: 20, acknowledged: 19, round: 1, conflict: None, disputed: None };
-        assert_eq!(describe(Body::AppendReply(reply.clone())), "has stored all up to index 19");
+        assert_eq!(describe(Body::AppendReply(reply.clone())), "has stored all records up to index 19");
         let conflict = Some(Conflict { refused: 17, index: 12, term: 2 });
         assert_eq!(
             describe(Body::AppendReply(AppendReply { conflict, ..reply })),

@@ -50,7 +50,7 @@ mod tests {
         for (text, date) in
             [("2026", "2026-12-31"), ("202802", "2028-02-29"), ("092026", "2026-09-30"), ("20261231", "2026-12-31")]
         {
-            assert!(height_warning(text).unwrap().ends_with(date), "{text}");
+            assert!(height_warning(text).expect("a warning").ends_with(date), "{text}");
         }
         for text in ["12", "1999", "2100", "02026", "002026", "202613", "20261331", "2026-12-31", "-7d", ""] {
             assert_eq!(height_warning(text), None, "{text}");

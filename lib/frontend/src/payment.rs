@@ -131,10 +131,13 @@ pub fn amount_caveats(entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<&'static st
     let line = lines.iter().find(is_unstated).filter(|_| entry.outcome != Outcome::Committed);
     let unstated = line.map(|line| match line.kind {
         LineKind::Refund if line.hold.is_some() => {
-            "It asked for whatever was left to refund. The amount shown can be more than its hold has paid."
+            "This request asked for whatever was left to refund. The amount shown can exceed what was captured from \
+             the hold."
         }
-        LineKind::Refund => "It asked for whatever was left to refund, and is shown with the original amount.",
-        _ => "It asked for whatever was still held, and is shown with the hold's original amount.",
+        LineKind::Refund => {
+            "This request asked for whatever was left to refund, and is shown with the original amount."
+        }
+        _ => "This request asked for whatever was still held, and is shown with the hold's original amount.",
     });
     let is_undivided = lines.iter().any(|line| entry.is_undivided_refund(line));
     let undivided =

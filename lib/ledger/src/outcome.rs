@@ -234,9 +234,9 @@ impl fmt::Display for Refusal {
             Self::SameAccount => "a transfer needs two different accounts",
             Self::BalanceOverflow => "the balance would exceed the maximum of 2^63 - 1 minor units",
             Self::UnknownPending => "no hold has this id",
-            Self::AlreadyPosted => "the hold was already posted",
+            Self::AlreadyPosted => "the hold was already captured",
             Self::AlreadyVoided => "the hold was already voided",
-            Self::PendingExpired => "the hold has expired, and what it still held was released",
+            Self::PendingExpired => "the hold has expired, and its remaining funds were released",
             Self::ExceedsPending => "the amount exceeds the hold",
             Self::UnknownMember => "no such member",
             Self::KeyInUse => "another member already uses this key",
@@ -258,7 +258,7 @@ impl fmt::Display for Refusal {
             Self::UnknownRequest => "no committed payment has this id",
             Self::ExceedsOriginal => "the refund exceeds the unrefunded amount of the payment",
             Self::SameAuthor => {
-                "four-eyes approval requires two named users: one creates the hold and another posts it"
+                "four-eyes approval requires two named users: one creates the hold and another captures it"
             }
             Self::DateAhead => "the value date is more than a year ahead",
             Self::AccountFrozen => "the payer's account is frozen",

@@ -17,7 +17,8 @@ pub struct Sieve<'a> {
 impl<'a> Sieve<'a> {
     pub fn new(filter: &'a LineFilter) -> Result<Self, Error> {
         let bound = |text: &Option<String>| {
-            let wrong = || Error::failed(FailKind::Usage, "bad_amount", "a bound of the amount is not a number");
+            let wrong =
+                || Error::failed(FailKind::Usage, "bad_amount", "the minimum or maximum amount is not a number");
             text.as_deref().map(|text| Decimal::readings(text).next().ok_or_else(wrong)).transpose()
         };
         let mut kinds = [false; 256];

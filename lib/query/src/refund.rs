@@ -44,8 +44,8 @@ impl Facts {
         }));
         let why = match step {
             _ if assets.iter().any(Option::is_some) => return Ok(assets),
-            Some(step) => format!("it has no step or leg {step} that can be refunded; they count from 0"),
-            None => "it moved no money, or only refunded some, which cannot be refunded again".to_owned(),
+            Some(step) => format!("the payment has no step {step} that can be refunded; steps count from 0"),
+            None => "the request moved no money or contains only refunds, so there is nothing to refund".to_owned(),
         };
         Err(self.not_reversible(payment, &why))
     }
@@ -76,7 +76,7 @@ impl Facts {
             (Operation::Linked { .. }, _) if !was_transaction.unwrap_or(remainder == Some(Remainder::Legs)) => None,
             (Operation::Linked { .. } | Operation::Transaction(_), _) => return Ok(None),
             (Operation::Pending { .. }, _) => {
-                return Err(self.not_reversible(payment, "the hold was never posted, so there is nothing to refund"));
+                return Err(self.not_reversible(payment, "the hold was never captured, so there is nothing to refund"));
             }
             (Operation::Reverse { .. }, _) => return Err(self.not_reversible(payment, "a refund cannot be refunded")),
             _ => return Err(self.not_reversible(payment, "it moved no money")),
@@ -119,7 +119,11 @@ impl Facts {
     fn check_committed(&self, payment: &RequestId, entry: &Entry) -> Result<(), ApiError> {
         match entry.outcome {
             Outcome::Committed => Ok(()),
-            Outcome::Refused(_) => Err(self.not_reversible(payment, "it was refused, so there is nothing to refund")),
+            Outcome::Refused(_) => Err(self.not_reversible(
+                payment,
+                "the payment was refused, so there is nothing to \
+                refund",
+            )),
         }
     }
 

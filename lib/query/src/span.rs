@@ -64,7 +64,7 @@ impl Span {
         if let (Some(first), Some(last)) = (first, last)
             && last < first
         {
-            return Err(Error::bad_range(format!("the span ends on {last}, before it begins on {first}")));
+            return Err(Error::bad_range(format!("the range ends on {last}, before it begins on {first}")));
         }
         let start = first.map_or(Ok(0), |first| blocks_before(source, head, first.number()))?;
         let end = last.map_or(Ok(head + 1), |last| blocks_before(source, head, last.number() + 1))?;
@@ -93,7 +93,7 @@ pub fn heights(source: &impl Source, from: Option<When>, to: Option<When>, head:
         return Err(Error::bad_range(format!("block {first} does not exist yet: this node's head is block {head}")));
     }
     if is_reversed {
-        return Err(Error::bad_range(format!("the span ends with block {last}, before it begins with block {first}")));
+        return Err(Error::bad_range(format!("the range ends with block {last}, before it begins with block {first}")));
     }
     Ok((first, last.min(head)))
 }

@@ -166,7 +166,7 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
 
     /// The groups of this page. `parse` reads the key of the cursor.
     fn groups<G: Clone + Ord>(&self, parse: impl Fn(&str) -> Option<G>) -> Result<Groups<G>, Error> {
-        let invalid = || Error::failed(FailKind::Usage, "bad_cursor", "the cursor is not one of this report");
+        let invalid = || Error::failed(FailKind::Usage, "bad_cursor", "the cursor does not belong to this report");
         let read = |(key, code): &(String, String)| parse(key).map(|key| (key, code.clone())).ok_or_else(invalid);
         Ok(Groups::new(self.query.after.as_ref().map(read).transpose()?, self.rows_max))
     }

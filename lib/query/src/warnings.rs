@@ -46,7 +46,8 @@ pub fn incoming_holds<'a>(
     ids.truncate(HOLDS_NAMED_MAX);
     (!ids.is_empty()).then(|| {
         format!(
-            "{account} has incoming holds ({}{more}): they cannot be posted while it is closed, and the payers' money \
+            "{account} has incoming holds ({}{more}): they cannot be captured while the account is closed, and the \
+             payers' money \
              stays held until they are voided or expire",
             ids.join(", ")
         )

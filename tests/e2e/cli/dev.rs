@@ -296,5 +296,5 @@ fn first_start_resumes_after_a_kill_while_creating_data_directories() {
 fn demo_succeeds() {
     let output = Command::new(program("bankctl").unwrap()).arg("demo").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && text.contains("every step held"), "{output:?}");
+    assert!(output.status.success() && text.contains("all steps passed"), "{output:?}");
 }

@@ -252,5 +252,5 @@ async fn diff_marks_requests_that_may_be_retries() {
     let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
     assert!(text.contains("id night  (the other side has also captured stay)\n"), "{text}");
     assert!(text.contains("id return  (the other side has also refunded order)\n"), "{text}");
-    assert!(text.contains("id paid  (the other side has the same under another id)\n"), "{text}");
+    assert!(text.contains("id paid  (the other side has the same payment under another id)\n"), "{text}");
 }

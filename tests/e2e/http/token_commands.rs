@@ -36,7 +36,7 @@ async fn secret_that_is_not_written_is_withdrawn_and_the_one_in_use_survives() {
         let new = token(gateway, "renew shop");
         assert_eq!([&new, &in_use].map(|secret| status(gateway, secret)), [200, 200]);
         let said = lose_output(gateway, "renew shop", false);
-        assert_eq!(said.contains("from before the last renewal has ended"), cluster_tokens, "{said}");
+        assert_eq!(said.contains("from before the last renewal is no longer valid"), cluster_tokens, "{said}");
     }
 }
 

@@ -278,7 +278,11 @@ fn inconsistent_export_is_refused() {
         site.refuses(&["--migrate", "export"], exit_code, message);
     }
     let other = fixture("../0.2.0/raft/checkpoint.txt");
-    site.refuses(&["--migrate", &fixture("export.jsonl"), "--checkpoint", &other], 2, "the checkpoint is of cluster");
+    site.refuses(
+        &["--migrate", &fixture("export.jsonl"), "--checkpoint", &other],
+        2,
+        "the checkpoint belongs to cluster",
+    );
     site.refuses(&["--import", &fixture("export.jsonl")], 2, "--migrate");
     assert_eq!(site.ctl().fails(2, &["verify", "--export", &fixture("export.jsonl")]).unwrap(), "migration_required");
 }

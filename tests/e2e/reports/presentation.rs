@@ -48,7 +48,7 @@ async fn reports_honour_or_refuse_the_time_zone() {
         gateway.ask(&token, &format!("GET /v1/accounts/a1/statement?from={today}"), &[], None).unwrap().json;
     assert_eq!([&statement["closing"], &statement["later"]], ["1000000", "20"]);
     let csv = in_zone(&ctl, "UTC", &["-o", "csv", "statement", "a1", "--from", &today]);
-    assert!(String::from_utf8(csv.stderr).unwrap().contains("20 with a later value date is not in it"));
+    assert!(String::from_utf8(csv.stderr).unwrap().contains("20 with a later value date is not included"));
 
     let refused = in_zone(&ctl, "Europe/Berln", &["balance", "a0", "--at", "2026-12-25 12:00"]);
     assert_eq!(refused.status.code(), Some(2));

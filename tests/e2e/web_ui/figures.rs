@@ -108,7 +108,7 @@ async fn declined_refund_of_a_hold_or_a_draw_explains_its_amount() {
     ctl.fails(3, &["refund", "stay", "--id", "of-hold"]).unwrap();
     ctl.fails(3, &["refund", "drawn", "--id", "of-draw"]).unwrap();
 
-    market.get("/request?id=of-hold").has(&["can be more than its hold has paid"]);
+    market.get("/request?id=of-hold").has(&["can exceed what was captured"]);
     market.get("/request?id=of-draw").has(&["with the original amount", "the amount is for all of them"]);
     let narrow = market.gateway.token(&["add", "narrow", "--role", "read", "--account", "seller"]).unwrap();
     market.get_as(&narrow, "/request?id=of-draw").has(&["130.00 EUR"]).lacks(&["several accounts"]);
@@ -165,7 +165,7 @@ async fn first_link_is_the_payers_and_says_what_it_shows() {
     let page = market.get("/request?id=capture-17");
     assert_eq!(between(&page.html, "Get link for ", "<"), "buyer");
     market.get(&page.link("Get link for buyer").unwrap()).has(&["capture-17 shows only the movements of buyer"]);
-    market.get(&page.link("Get link for all of it").unwrap()).has(&["capture-17 shows the whole request"]);
+    market.get(&page.link("Get link for the whole request").unwrap()).has(&["capture-17 shows the whole request"]);
 }
 
 #[tokio::test]

@@ -39,7 +39,7 @@ fn captures_in_parts(market: &Market) {
     let hold = market.get("/request?id=stay");
     hold.has(&["130.00 EUR was captured in 2 parts. The other 20.00 EUR was released", "Hold adjustment upgrade"]);
     let choice = market.get(&hold.link("Refund").unwrap());
-    choice.has(&["Choose the one", "Paid with it: 6.00 EUR, seller → fees", "night-2"]);
+    choice.has(&["Choose the capture", "Paid with it: 6.00 EUR, seller → fees", "night-2"]);
     let review = market.get("/refund/review?id=r1&payment=night-1&scope=steps&step-0=10");
     review.has(&["Not refunded 6.00 EUR, seller → fees Commission"]);
     market.confirm(&market.admin, &review, "/back", "");

@@ -84,7 +84,7 @@ fn malformed_transaction_errors_name_the_cause() {
         (transaction(vec![pay("alice", "bob", 1); STEPS_MAX + 1], &[]), "1 to 128"),
         (transaction(vec![hold("h", leg("alice", "bob", 1), 0)], &[]), "timeout"),
         (transaction(vec![pay("alice", "bob", 1)], &[&split]), "refunded by a step"),
-        (transaction(vec![refund("s", Some(2), 0)], &[&split]), "no step or leg 2"),
+        (transaction(vec![refund("s", Some(2), 0)], &[&split]), "no step 2"),
         (transaction(vec![refund("s", Some(255), 0)], &[]), "no payment has a step 255"),
         (transaction(vec![refund("s", None, 1)], &[&split]), "must name its step"),
         (transaction(vec![refund("o", None, 0)], &[&opened]), "moved no money"),

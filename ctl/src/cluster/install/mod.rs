@@ -61,11 +61,11 @@ Examples:
   bankctl cluster install n4.bundle --from /var/lib/raftbank/copy
   bankctl cluster install restored/n1.bundle --restore backup --keys keys.txt")]
 pub struct InstallArgs {
-    /// This machine's bundle, or - for standard input. A cluster on one machine takes those of all its members.
+    /// This machine's bundle, or - for standard input. For a cluster on one machine, give the bundles of all its members.
     #[arg(required = true, value_name = "BUNDLE")]
     bundles: Vec<PathBuf>,
-    /// The bundle's address is forwarded to this machine, as a public address in a cloud is. Skips the check that it is
-    /// one of this machine's own.
+    /// Accept an address that is forwarded to this machine, such as a cloud's public address. By default, the bundle's
+    /// address must be one of this machine's own.
     #[arg(long)]
     nat: bool,
     /// Replace this machine's old member: stop it, set its data aside without deleting anything, and wait until the new

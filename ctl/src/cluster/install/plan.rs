@@ -150,18 +150,21 @@ impl<'a> Plan<'a> {
             }
             false => "stop the node and move its data elsewhere. With --restore, --rebuild does that for you",
         };
-        let clear = format!("only if it is no longer needed, {clear}");
+        let clear = format!("only if that data is no longer needed, {clear}");
         if self.bundle.shares_machine() {
             let next = vec![
-                "see with bankctl status whether that is a member in use. If so, leave it alone".to_owned(),
+                "check with bankctl status whether that data belongs to a working member. If so, leave it \
+                 alone"
+                    .to_owned(),
                 clear,
             ];
             return Failure { next, ..Failure::usage("other_data", message) };
         }
         let next = vec![
             format!(
-                "see with bankctl status whether that is a member in use. If so, leave it alone: {node} needs a machine \
-                 other than {}, and a new bundle for that one",
+                "check with bankctl status whether that data belongs to a working member. If so, leave it alone: \
+                 {node} needs a machine \
+                 other than {}, and a new bundle for that machine",
                 address.host
             ),
             clear,
@@ -207,7 +210,8 @@ impl<'a> Plan<'a> {
         }
         let (path, members) = (path.display(), members.display());
         Err(Failure::usage("other_cluster", "this machine is configured for another cluster").hint(format!(
-            "only if no cluster in use needs it, or its relay: systemctl stop raftbank.target && rm -f {path} {members}"
+            "only if no working cluster needs this machine or its relay: systemctl stop raftbank.target && rm -f \
+             {path} {members}"
         )))
     }
 

@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const AFTER_RESTORE: [&str; 4] = [
     "settle dropped payments, repeat dropped freezes and revocations, then let clients in: systemctl enable --now raftbank-httpd",
     "add the other members: bankctl cluster add NAME=ADDRESS",
-    "save a new keys file with bankctl keys; the one from bankctl cluster new does not fit a restored ledger",
+    "save a new keys file with bankctl keys; the file from bankctl cluster new does not match a restored ledger",
     "run systemctl start raftbank-backup, and copy /var/backups/raftbank off-site (backup.md)",
 ];
 
@@ -87,9 +87,10 @@ pub async fn observe(plans: &[Plan<'_>], units: Vec<String>, old_data: Option<Pa
     } else if !missing.is_empty() {
         let missing = missing.join(", ");
         next.push(format!(
-            "not reachable yet: {missing}. If one is not set up, run there: bankctl cluster install NAME.bundle"
+            "not reachable yet: {missing}. If a member is not set up yet, run on its machine: bankctl cluster install \
+             NAME.bundle"
         ));
-        next.push("if one is set up but stays unreachable, run bankctl doctor there".to_owned());
+        next.push("if a member is set up but stays unreachable, run bankctl doctor there".to_owned());
     }
     for step in plans.iter().flat_map(|plan| &plan.bundle.next) {
         if !next.contains(step) {

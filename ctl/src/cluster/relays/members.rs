@@ -32,13 +32,13 @@ pub async fn prepare(node: &NodeClient, address: &Address) -> Result<(), Failure
         if let Some(own) = own.clone().filter(|_| is_survivor)
             && machine::packaged(node).await.is_ok()
         {
-            note(&format!("no relay works, so this machine runs one at {own}"));
+            note(&format!("no relay works, so this machine runs a relay at {own}"));
             return super::change(node, &[own], false).await.map(drop);
         }
         let own = own.map_or_else(|| "ADDRESS".to_owned(), |own| own.to_string());
         let next = vec![
             "if a relay can be repaired, bankctl doctor says how".to_owned(),
-            format!("otherwise, run one on this machine: {}", command([own.as_str()])),
+            format!("otherwise, run a relay on this machine: {}", command([own.as_str()])),
         ];
         return Err(Failure { next, ..Failure::usage("no_relay", "no relay works, so a new member could not join") });
     }
@@ -113,11 +113,12 @@ pub async fn before_removal(node: &NodeClient, name: &str) -> Result<Option<Stri
     let advice = match left().map(placement::machine).collect::<BTreeSet<_>>().len() >= needed(voters.count()) {
         // This node's connections do not show what the others can reach.
         true => format!(
-            "the relay of {name} is no longer needed, unless bankctl status on a member says that one may still depend \
-             on it; on its machine: {STOP_RELAY}"
+            "the relay of {name} is no longer needed, unless bankctl status on a member says that a node may still \
+             depend on it; on its machine: {STOP_RELAY}"
         ),
         false => format!(
-            "the cluster has too few relays without that of {name}. Before you retire its machine, run this on a member \
+            "the cluster has too few relays without the relay of {name}. Before you retire its machine, run this on a \
+             member \
              without a relay, with that member's address: {} ADDRESS",
             command(left().map(|relay| relay.address.as_str()))
         ),

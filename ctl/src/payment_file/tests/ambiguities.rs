@@ -86,7 +86,7 @@ fn split_without_evidence_shows_both_readings() {
     let legs = priced(&linked::SCHEMA, asset("EUR", 2), b"from,to,amount,id\na,b,12,50\na,c,1,250\n", &[]);
     assert!(legs.expect("as released").ambiguities.text().contains("may be 1250.00 EUR"));
     let many = ambiguities(&(1..=500).map(|id| format!("a,b,{id},{id}\n")).collect::<String>());
-    assert!(many.contains("500 rows in all") && many.lines().count() == 12, "{many}");
+    assert!(many.contains("500 rows in total") && many.lines().count() == 12, "{many}");
 }
 
 #[test]

@@ -35,7 +35,7 @@ pub fn check(dir: &Path) -> Result<(), Failure> {
         note(&format!("warning: {message}; move it elsewhere"));
         return Ok(());
     }
-    Err(Failure::usage("usage", message).hint("choose a directory elsewhere, best on another disk"))
+    Err(Failure::usage("usage", message).hint("choose a directory elsewhere, preferably on another disk"))
 }
 
 /// The space that a backup in `dir` must leave free, because it shares a file system with this machine's nodes.

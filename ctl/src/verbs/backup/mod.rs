@@ -42,7 +42,8 @@ pub struct BackupArgs {
     /// The backup directory. It is created if it does not exist; write a new name that looks like a verb as ./NAME.
     #[arg(required = true)]
     dir: Option<PathBuf>,
-    /// Without asking a quorum, copy what this node has. Recent payments may be missing, and the backup is marked so.
+    /// Without asking a quorum, copy what this node has. Recent payments may be missing, and the backup is marked as
+    /// local.
     #[arg(long)]
     local: bool,
     #[command(flatten)]
@@ -61,7 +62,7 @@ changed, truncated or missing.
 Example:
   bankctl backup verify /var/backups/raftbank --keys keys.txt")]
     Verify {
-        /// The backup, or a directory of backups for its newest.
+        /// The backup. For a directory of backups, the newest backup is used.
         dir: PathBuf,
         /// A keys file that you trust. Without it, corruption is detected but a complete forgery is not.
         #[arg(long, value_name = "FILE")]

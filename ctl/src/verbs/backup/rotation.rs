@@ -30,7 +30,7 @@ pub struct Rotation {
     /// Delete all but this many intact backups, once the newest is verified to contain them. The default is all.
     #[arg(long, value_name = "COUNT", value_parser = count, requires = "rotate", conflicts_with = "local")]
     keep: Option<NonZeroUsize>,
-    /// A file outside DIR that remembers the last increment. If that is lost, a new backup begins.
+    /// A file outside DIR that records the last increment. If that increment is lost, a new backup begins.
     #[arg(long, value_name = "FILE", requires = "rotate", conflicts_with = "local")]
     state: Option<PathBuf>,
 }
@@ -94,7 +94,10 @@ impl Rotation {
             Reason::Age => note("beginning a new full backup, which is due"),
             Reason::Identity => note("beginning a new full backup, because the cluster has a new identity"),
             Reason::Fault(why) => {
-                note(&format!("warning: beginning a new full backup, because the last cannot be continued: {why}"));
+                note(&format!(
+                    "warning: beginning a new full backup, because the last backup cannot be continued: \
+                    {why}"
+                ));
                 // Raises the alert, because the daily verification will only see the new backup.
                 let _ = node.record_verification(false).await;
                 keep_as_evidence(dir, &why);

@@ -93,7 +93,7 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
             Ok(NodeReply::DryRun { written, .. }) => written,
             Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
             Err(error) if error.code == codes::ID_REUSED => {
-                let cause = "its id was used with other content, which may be paid already".to_owned();
+                let cause = "its id was used for a different request, which may be paid already".to_owned();
                 return Ok(Prediction { is_recorded: false, refusal: Some((error.code, cause)) });
             }
             Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {

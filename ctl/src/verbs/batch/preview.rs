@@ -39,7 +39,7 @@ pub async fn preview(
             for (((row, request), amount), mut prediction) in chunk.iter().zip(amounts).zip(predictions) {
                 let is_conflict = repeated.record(request);
                 if is_conflict && !prediction.is_recorded {
-                    let cause = "an earlier row has this id with other content";
+                    let cause = "an earlier row uses this id for a different payment";
                     prediction.refusal = Some(("id_reused".to_owned(), cause.to_owned()));
                 }
                 let is_recorded = prediction.is_recorded || recorded.binary_search(&row.line).is_ok();

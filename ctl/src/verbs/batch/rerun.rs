@@ -114,7 +114,7 @@ impl<'a> Claims<'a> {
         let (id, prefix) = (&entry.request.id, self.prefix);
         let what = match &entry.request.operation {
             Operation::Transfer { from, to, amount, .. } => format!("{from} -> {to} {amount}"),
-            other => other.verb().to_owned(),
+            other => crate::describe::verb(other.verb()).to_owned(),
         };
         let outcome = if was_paid { "committed" } else { "refused" };
         let message = format!("{id} was {outcome} in an earlier run ({what}), and {now}");

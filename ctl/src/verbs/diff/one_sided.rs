@@ -101,7 +101,7 @@ fn row_text(
         "  block {}  {}  {}  {}  id {}",
         block.header.height,
         when::local(block.header.time_ms),
-        command(request.verb()),
+        describe::verb(request.verb()),
         arguments(&request.operation, books),
         request.id
     );
@@ -109,7 +109,7 @@ fn row_text(
         text += "  (the other side has used this id differently)";
     }
     if conflicts.has_equal {
-        text += "  (the other side has the same under another id)";
+        text += "  (the other side has the same payment under another id)";
     }
     for id in &conflicts.ambiguous_targets {
         text += &format!("  ({id} is another request on the other side)");
@@ -134,18 +134,6 @@ fn arguments(operation: &Operation, books: &Books) -> String {
             format!("revokes a secret of the token {:?}", String::from_utf8_lossy(value))
         }
         _ => about,
-    }
-}
-
-/// The command that repeats a request. The ledger records the released names.
-fn command(verb: &str) -> &str {
-    match verb {
-        "credit" => "deposit",
-        "debit" => "withdraw",
-        "pending" => "hold",
-        "post" => "capture",
-        "reverse" => "refund",
-        other => other,
     }
 }
 

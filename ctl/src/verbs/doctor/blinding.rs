@@ -48,7 +48,8 @@ impl Blinded {
             Self::Percent(percent) => Finding::warning(
                 CHECK,
                 format!(
-                    "{percent}% of the state is blinded; until all is, a balance proof can disclose other balances"
+                    "{percent}% of the state is blinded; until blinding finishes, a balance proof can disclose other \
+                     balances"
                 ),
                 "wait: the leader blinds the rest by itself",
             ),

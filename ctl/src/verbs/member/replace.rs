@@ -38,7 +38,7 @@ pub async fn run(
             status.members.iter().filter(|member| member.part == MemberPart::Learner && member.id != old.as_str());
         let learners = Vec::from_iter(learners.map(|member| member.id.as_str())).join(", ");
         let others =
-            if learners.is_empty() { String::new() } else { format!(". These learners need none: {learners}") };
+            if learners.is_empty() { String::new() } else { format!(". These learners need no key: {learners}") };
         let message = format!("nothing was changed: to join in place of {old}, {name} needs a key{others}");
         return Err(Failure::usage("usage", message).hint("raftbankd --key prints it on that member's machine"));
     };
@@ -153,7 +153,7 @@ async fn check_role(
     if is_suitable {
         return Ok(());
     }
-    let message = format!("nothing was changed: {} has a vote of its own, so it cannot replace {old}", successor.id);
+    let message = format!("nothing was changed: {} is already a voter, so it cannot replace {old}", successor.id);
     let hint = format!("name a learner or a new member. To shrink the cluster instead: bankctl member remove {old}");
     Err(Failure::new(FailKind::Refused, "votes_already", message).hint(hint))
 }

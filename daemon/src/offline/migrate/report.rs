@@ -75,8 +75,8 @@ impl MigrationReport {
         }
         Some(format!(
             "{} ends at block {height}, and nothing here shows that the cluster acknowledged no later one. Before you \
-             start this node, run `raftbankd --migrate DIR --inspect` on each old member. If the one with the most \
-             recent log has another head than {}, delete {} and migrate that member instead",
+             start this node, run `raftbankd --migrate DIR --inspect` on each old member. If the member with the most \
+             recent log has a head other than {}, delete {} and migrate that member instead",
             self.old.path.display(),
             self.old.head.hash(),
             self.data_dir.display()
@@ -120,7 +120,7 @@ impl MigrationReport {
         rows.extend(self.created.iter().map(|path| ("created", path.display().to_string())));
         rows.push(("report", self.data_dir.join(REPORT_NAME).display().to_string()));
         format!(
-            "made {dir} for {node}, a cluster of one at height {}\n{}\n\n\
+            "Created the data directory {dir} for node {node}, the cluster's only member, at height {}\n{}\n\n\
              next: copy {} to the relays' machines, and start the relays and this node.\n\
              Add the other members with `bankctl member add`; do not migrate them (migration.md)",
             self.tip.height,

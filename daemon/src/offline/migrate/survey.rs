@@ -67,7 +67,10 @@ impl ChainSummary {
         let (path, cluster_id) = (self.path.display(), self.genesis.hash());
         if checkpoint.cluster_id != cluster_id {
             let other = checkpoint.cluster_id;
-            return Err(Failure::Usage(format!("the checkpoint is of cluster {other}, but {path} of {cluster_id}")));
+            return Err(Failure::Usage(format!(
+                "the checkpoint belongs to cluster {other}, but {path} belongs to \
+                {cluster_id}"
+            )));
         }
         let covered = checkpoint.size - 1;
         match root {

@@ -88,7 +88,8 @@ fn replay(
             && blocks.peek().is_none_or(|(block, _)| block.hash() != start.hash)
         {
             let why = format!(
-                "its block {} is not the backup's, so the two have parted at a restore, a --refound or a fork. Repeat this \
+                "its block {} is not the backup's, so the two histories diverged at a restore, a --refound or a fork. \
+                 Repeat this \
                  command without --from",
                 start.height
             );

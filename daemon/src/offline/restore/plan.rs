@@ -91,7 +91,7 @@ impl Plan {
             Some(Cut::Time(time_ms)) => time_ms > intact.time_ms,
         };
         if goes_further && survey.obstacle.is_some() {
-            let unauthenticated = limit(intact).map(|limit| format!("\nthat does not authenticate it: {limit}"));
+            let unauthenticated = limit(intact).map(|limit| format!("\nthat restore is not authenticated: {limit}"));
             let (offer, rest) = (offer(intact, unauthenticated.is_none()), unauthenticated.unwrap_or_default());
             return Err(refuse(format!("{obstacle}\nthe last good block is {offer}{rest}")));
         }

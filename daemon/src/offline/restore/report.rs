@@ -126,7 +126,7 @@ impl Replayed {
         list(&mut lines, "freezes and unfreezes", advice, &dropped.freezes, control);
         list(&mut lines, "period closes and reopenings", advice, &dropped.periods, control);
         let (advice, blocks) = (
-            "Their payments, freezes and period closes are in no list: check them against your own records",
+            "Their payments, freezes and period closes cannot be listed: check them against your own records",
             |(first, last): &(u64, u64)| format!("blocks {first} to {last}"),
         );
         list(&mut lines, "ranges that cannot be read", advice, &dropped.unreadable, blocks);

@@ -111,7 +111,7 @@ impl RefundForm {
                 return Err(Problem::new(
                     StatusCode::CONFLICT,
                     "changed",
-                    "a leg was just refunded; review this again",
+                    "one of the transfers was just refunded, so this refund was not made; review it again",
                 ));
             }
             // What was reviewed must not be reduced to what another refund leaves.
@@ -143,9 +143,7 @@ impl RefundForm {
         match (self.scope == "steps", amounts.is_empty()) {
             (true, true) => Err(Problem::usage("bad_amount", "enter an amount for at least one movement")),
             (true, false) => Ok(amounts),
-            (false, false) => {
-                Err(Problem::usage("bad_amount", "to refund everything, clear the amounts of the single movements"))
-            }
+            (false, false) => Err(Problem::usage("bad_amount", "to refund everything, clear the individual amounts")),
             (false, true) => {
                 // The only movement of a transaction can be next to a hold, which would make a bare amount ambiguous.
                 let only = remainder.steps.first().filter(|_| remainder.is_numbered && !remainder.has_several);
@@ -180,7 +178,8 @@ impl RefundForm {
                     span.faint { "Up to " (balance(step.asset, step.left)) " of " (balance(step.asset, step.paid)) }
                     input name=(name) value=(value) inputmode="decimal" autocomplete="off";
                 }
-                @if step.payers.len() > 1 { p.faint { "It was drawn from several accounts. The last is repaid first." } }
+                @if step.payers.len() > 1 { p.faint { "This payment was drawn from several accounts. The last account \
+                    is refunded first." } }
                 @if let Some(hold) = &step.later_capture_of { p.faint {
                     "A later request captured this from hold " (request(hold.as_str())) ". "
                     a href=(url("/refund", &[("payment", hold.as_str())])) { "Refund that capture instead" }

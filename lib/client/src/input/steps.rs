@@ -105,7 +105,7 @@ pub enum NewStep {
     },
     /// Pays from several accounts in order, or sweeps them. Needs feature level 3.
     Draw {
-        /// Each gives what it has available. Only the last may use its overdraft.
+        /// Each gives what it has available. Only the last account may use its overdraft.
         from: Sources,
         /// The account to credit.
         to: String,

@@ -100,7 +100,7 @@ impl Builder<'_> {
                 Step::Hold { id, leg, timeout_ms: expires_in_s.saturating_mul(1_000), four_eyes: *four_eyes }
             }
             NewStep::Post { amount: None, is_final: Some(false), .. } => {
-                return Err(usage_error("bad_amount", "a post that is not final needs an amount"));
+                return Err(usage_error("bad_amount", "a partial capture (\"final\": false) needs an amount"));
             }
             NewStep::Post { hold, amount, asset, memo, is_final } => {
                 let hold = request_id(hold)?;
@@ -322,7 +322,7 @@ impl Builder<'_> {
     ) -> Result<Option<Money>, ApiError> {
         if let Some(&asset) = self.placed.get(payment) {
             let Some(step @ 1..) = step else { return self.read(amount, stated, asset) };
-            let message = format!("{payment}: it has no step or leg {step} that can be refunded; they count from 0");
+            let message = format!("{payment}: the payment has no step {step} that can be refunded; steps count from 0");
             return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
         }
         let target = RefundTarget { payment: payment.clone(), step };
@@ -338,8 +338,8 @@ impl Builder<'_> {
         assets.into_iter().flatten().for_each(|asset| self.note_asset(asset, stated));
         let why = match (amount, &self.built.refund) {
             (None, _) => return Ok(None),
-            (_, Some(_)) => "to refund part of a linked transfer, name the leg; otherwise omit the amount".to_owned(),
-            (_, None) => format!("{payment} moved money several times, so a partial refund must name its step or leg"),
+            (_, Some(_)) => "to refund part of a linked transfer, name its step; otherwise omit the amount".to_owned(),
+            (_, None) => format!("{payment} moved money several times, so a partial refund must name its step"),
         };
         Err(usage_error("bad_amount", why))
     }

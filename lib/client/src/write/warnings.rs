@@ -40,7 +40,7 @@ impl fmt::Display for LaterCapture {
         write!(
             out,
             "refunding all of {payment} also returns {what} from the hold {hold}, which its step {hold_step} placed, \
-             as far as that is not refunded yet"
+             unless that money was refunded already"
         )
     }
 }

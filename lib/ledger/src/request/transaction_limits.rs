@@ -80,10 +80,10 @@ impl Transaction {
         let Step::Refund { request, step: only, amount, .. } = step else { return Ok(()) };
         let why = match (only, self.original(request).map(|_| parts.of(request, *only).len())) {
             (Some(only), _) if usize::from(*only) >= STEPS_MAX => format!("no payment has a step {only}"),
-            (Some(only), Some(0)) => format!("{request} has no step or leg {only} that can be refunded"),
+            (Some(only), Some(0)) => format!("{request} has no step {only} that can be refunded"),
             (None, Some(0)) => format!("{request} moved no money that can be refunded"),
             (None, Some(2..)) if amount.is_some() => {
-                format!("{request} moved money several times, so a partial refund must name its step or leg")
+                format!("{request} moved money several times, so a partial refund must name its step")
             }
             _ => return Ok(()),
         };

@@ -23,7 +23,7 @@ impl Node {
         let remedy = match fence.cause {
             // It has left the relays, so it cannot know whether the others still have a quorum.
             FenceCause::OldCopy => {
-                let known = fence.exposed_by().map(|peer| format!(" ({peer}, unless it has been since)"));
+                let known = fence.exposed_by().map(|peer| format!(" ({peer}, unless it has been reverted since)"));
                 format!(
                     "if this machine is a clone, {STOP_CLONE}. If it is the real {name}, run bankctl status on a member \
                      that was not reverted{}. If that shows a leader, {} {RUNBOOK}. If too few members are left for \
@@ -62,7 +62,8 @@ impl Node {
             }
             if peer.promises.failed_ms.is_some_and(|failed_ms| self.cx.is_recent(failed_ms)) {
                 lines.push(format!(
-                    "{name} is ignored, because it remembers more of this node than this node has: one of the two \
+                    "{name} is ignored, because it has seen this node store records that this node now lacks: one of \
+                     the two \
                      belongs to a copy of the cluster"
                 ));
             }
@@ -80,7 +81,7 @@ impl Node {
         let remedy = match lost.first().map(|id| self.cx.name(*id)) {
             // Adding a member takes a quorum.
             Some(_) if !self.has_leader() && !self.peers.has_quorum(&self.cx) => format!(
-                "the other members are no quorum. Start any that are merely down. If there are none, {}",
+                "the other members do not form a quorum. Start any members that are merely down. If there are none, {}",
                 refound(self.cx.name(self.cx.id()))
             ),
             Some(name) => {

@@ -214,7 +214,8 @@ impl<'a> View<'a> {
         let add = format!("on a member without a relay, run with that machine's address: {set} ADDRESS");
         let remedy = if is_partly_used {
             format!(
-                "run bankctl doctor on the members that a relay does not reach. If one runs 0.4.0, run there: {set}"
+                "run bankctl doctor on the members that a relay does not reach. If a member runs 0.4.0, run on its \
+                 machine: {set}"
             )
         } else if self.links.iter().any(|link| !link.connection.connected && self.shows(link)) {
             format!("start the relay that is down, or replace its member with bankctl cluster replace. Or, {add}")

@@ -43,8 +43,9 @@ fn write_result(request: &Request, height: u64, decision: &Decision) -> WriteRes
             let id = &request.id;
             // It does not tell that request's outcome, which this caller may not be allowed to see.
             let message = format!(
-                "the request id {id} was already used for a different request, if only in its memo or date; look that \
-                 one up first, because a new id could pay twice"
+                "the request id {id} was already used for a different request, so this attempt moved no money. Even \
+                 another memo or date makes a request different. Look up the earlier request first, because a new id \
+                 could pay twice"
             );
             return Err(ApiError::new(FailKind::Refused, "id_reused", message));
         }

@@ -144,7 +144,12 @@ impl Gathering {
 }
 
 fn too_large() -> Error {
-    Error::failed(FailKind::Usage, "bad_argument", "the steps refer to more than one transaction can hold; split them")
+    Error::failed(
+        FailKind::Usage,
+        "bad_argument",
+        "the steps refer to more data than one transaction can hold; split \
+        the transaction",
+    )
 }
 
 /// An entry, or under the id of one of its holds only that step: the holds of one transaction must not each repeat it.

@@ -191,7 +191,7 @@ impl IndexedLog {
         let missing = || {
             let range = super::ranges::path(layout, first);
             AdoptionError::Damaged(format!(
-                "{} is missing, unless its member has a larger storage.range_bytes",
+                "{} is missing, unless the copied member uses a larger storage.range_bytes",
                 range.display()
             ))
         };
