@@ -328,3 +328,10 @@ async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
     let note = String::from_utf8_lossy(&verified.stderr);
     assert!(verified.status.success() && note.contains("will not start"), "{note}");
 }
+
+#[tokio::test]
+async fn new_cluster_is_not_told_to_raise_its_feature_level() {
+    let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    cluster.leader().await.unwrap();
+    wait_for_doctor(&cluster, 0, |_, object| !found(object, "proofs.blinded", "note").is_empty());
+}

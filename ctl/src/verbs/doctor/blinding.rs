@@ -21,7 +21,10 @@ pub enum Blinded {
 impl Blinded {
     /// Queries the state as of the node's last block.
     pub async fn ask(node: &NodeClient) -> Result<Self, ApiError> {
-        Ok(Self::after(&node.block_prefix(node.status().await?.height).await?))
+        let height = node.status().await?.height;
+        let prefix = node.block_prefix(height).await?;
+        // The block that raises the feature level is not blinded itself, and only its entries show the new level.
+        Ok(Self::after(&if prefix.blinding.is_some() { prefix } else { node.block(height).await? }))
     }
 
     fn after(block: &Block) -> Self {
