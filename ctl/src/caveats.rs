@@ -23,8 +23,8 @@ pub fn of_asset(asset: Asset) {
     match asset.decimals() {
         ..=AMPLE_DECIMALS_MAX => note(&largest),
         decimals => note(&format!(
-            "warning: with {decimals} decimals, {largest}, and decimals cannot be changed; for larger balances, \
-             create an asset with fewer decimals"
+            "warning: with {decimals} decimals, {largest}, and decimals cannot be changed; for larger balances, create \
+             an asset with fewer decimals"
         )),
     }
 }

@@ -138,8 +138,7 @@ impl Rights {
         if self.is_confined() && (found.block.header.blinding_hash.is_none() || self.redacts(entry, is_own)) {
             return Err(Denied::Spend(
                 "cannot get a receipt from a block that is not blinded. If parts of a request are hidden from the \
-                 token, it can prove only \
-                 its own committed movements, if they were recorded at feature level 4",
+                 token, it can prove only its own committed movements, if they were recorded at feature level 4",
             ));
         }
         Ok(())

@@ -154,7 +154,8 @@ def read_books(accounts_file: Path, history_file: Path, asset: str, decimals: in
         # Two stray quotes make valid CSV, in which the rows between them are one cell.
         if re.search(r"[\r\n](.*,){5}", memo):
             raise ValueError("a quote opens here and encloses another row. Close the quote on its own line")
-        if TOTALS.fullmatch(memo.strip()) and memo not in not_totals:
+        # Only the bare label counts here, because a real memo can start with such a word.
+        if TOTALS.fullmatch(re.sub(r"[\W_]", "", memo)) and memo not in not_totals:
             raise ValueError(totals_row(memo))
         key = f"old-{asset}:{new_name(id, ids, ID_CHARS_MAX)}"
         if not {payer, payee} <= names or payer == payee:

@@ -219,9 +219,7 @@ impl Bundle {
         ];
         if !self.joins {
             steps.push(
-                "if the cluster has never served, start over with bankctl cluster new \
-                (installation.md)"
-                    .to_owned(),
+                "if the cluster has never served, start over with bankctl cluster new (installation.md)".to_owned(),
             );
         }
         steps

@@ -175,8 +175,7 @@ impl Ambiguous {
             }
         }
         let message = format!(
-            "the amount {number} can be {point} or {comma}, and no other row shows which decimal mark the \
-                file uses"
+            "the amount {number} can be {point} or {comma}, and no other row shows which decimal mark the file uses"
         );
         Failure::usage("bad_amount", message)
             .hint(format!("for {point}: --decimal-mark point; for {comma}: --decimal-mark comma"))

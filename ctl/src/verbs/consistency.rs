@@ -19,8 +19,7 @@ use crate::files::{self, not_valid, unproven};
 #[command(after_help = "\
 Exits with code 6 if the node's chain does not extend OLD, which means that it was truncated or rewritten.
 The command also fails after a restore or --refound, which change the cluster's identity, and then says whether OLD's \
-blocks \
-were kept.
+blocks were kept.
 
 Examples:
   bankctl checkpoint > monday.txt

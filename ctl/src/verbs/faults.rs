@@ -130,6 +130,7 @@ pub async fn partition(context: &mut Context, args: PartitionArgs) -> Result<(),
             object["links"] = link_json(&link);
         }
         context.out.result(object, || match injected::findings(&partition, &link).is_empty() {
+            true if groups.concat().len() == 1 => "no partition".to_owned(),
             true => format!("no partition: {} reach each other", groups.concat().join(", ")),
             false => format!(
                 "no partition, but these link faults remain:\n{}\nto remove them: bankctl link clear",

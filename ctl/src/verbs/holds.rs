@@ -48,8 +48,7 @@ pub async fn capture(context: &mut Context, args: CaptureArgs) -> Result<(), Fai
 /// `adjust`.
 #[derive(Clone, Debug, Args)]
 #[command(
-    mut_arg("amount", |amount| amount.help("The amount to hold from now on, not counting earlier captures. Default: \
-        unchanged")),
+    mut_arg("amount", |amount| amount.help("The amount to hold from now on, not counting earlier captures. Default: unchanged")),
     group = clap::ArgGroup::new("change").args(["amount", "amount_flag", "expires_in"]).multiple(true).required(true),
     after_help = "\
 A four-eyes hold, and a hold on a frozen account, can only be lowered or shortened. To release all of a hold, void it.

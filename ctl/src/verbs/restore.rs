@@ -17,8 +17,7 @@ use crate::failure::Failure;
 Verifies and re-executes the backup into a new data directory, never over an existing one. The node becomes the only \
 member of a cluster with a new identity; add the others with `bankctl cluster add`. It needs no genesis file and none \
 of the old keys. Damage stops the restore only if a required block is lost; the error then names the last good block. \
-On a \
-machine that is not configured yet, use `bankctl cluster install --restore`.
+On a machine that is not configured yet, use `bankctl cluster install --restore`.
 
 Examples:
   bankctl restore /var/backups/raftbank --dry-run

@@ -65,12 +65,8 @@ fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherit
         format!("place    block {}, request {}", header.height, found.index),
         format!("time     {}", when::local(header.time_ms)),
     ];
-    let asked = request.date.filter(|date| *date != day).map(|date| {
-        format!(
-            " (the request asked for the value date \
-        {date})"
-        )
-    });
+    let asked =
+        request.date.filter(|date| *date != day).map(|date| format!(" (the request asked for the value date {date})"));
     lines.push(format!("date     {day}{}", asked.unwrap_or_default()));
     if !summary.amounts.is_empty() {
         let amounts = Vec::from_iter(summary.amounts.iter().map(Money::to_string)).join(" and ");

@@ -31,8 +31,7 @@ const STORAGE_WAIT: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 The first word is the verdict: Available if a leader has a quorum, Unavailable if no node can gather a quorum, or \
-Unknown if the \
-nodes that were asked cannot tell.
+Unknown if the nodes that were asked cannot tell.
 
 Asks every node on this machine, unless --node, --socket or BANKCTL_SOCKET selects some. The row of any other member \
 is what a node last heard from it, and is marked.

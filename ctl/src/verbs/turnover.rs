@@ -22,8 +22,7 @@ use crate::typed::{Moment, day};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Payments count on their value date. A payment between two of the selected accounts counts as money out and as money \
-in. Rows whose \
-figures are all zero are left out.
+in. Rows whose figures are all zero are left out.
 
 Examples:
   bankctl turnover sales: --from 2026-11-01 --to 2026-11-30

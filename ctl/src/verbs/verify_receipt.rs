@@ -131,11 +131,11 @@ impl Proven {
         object["signers"] = json!(names);
         out.result(object, || {
             let result = format!(
-                "{}    {}\nsigned by  {} (the bank has {} nodes)\nhead       {size} blocks, root {root}\nbank       {}",
+                "{}    {}\nsigned by  {} (the bank has {})\nhead       {size} blocks, root {root}\nbank       {}",
                 out.green("proven:"),
                 self.sentence,
                 names.join(", "),
-                self.nodes,
+                raftbank_frontend::words::counted(self.nodes, "node"),
                 raftbank_proofs::origin(cluster_id)
             );
             let Some((_, state)) = self.facts.first() else { return result };

@@ -72,8 +72,7 @@ pub async fn overdraft(context: &mut Context, args: OverdraftArgs) -> Result<(),
 /// `annotate`.
 #[derive(Clone, Debug, Args)]
 #[command(
-    mut_arg("meta", |meta| meta.required(true).help("The metadata to set, such as kyc=passed. Repeat the flag for \
-        more keys")),
+    mut_arg("meta", |meta| meta.required(true).help("The metadata to set, such as kyc=passed. Repeat the flag for more keys")),
     after_help = "\
 The given keys are set, an empty value removes its key, and other keys stay. An account has at most 16 pairs.
 

@@ -90,9 +90,7 @@ impl Cli<'_> {
         };
         if !ended.is_empty() {
             issued.warnings.push(
-                "a token has at most two secrets, so the secret from before the last renewal is no longer \
-                    valid"
-                    .into(),
+                "a token has at most two secrets, so the secret from before the last renewal is no longer valid".into(),
             );
         }
         let delivered = self.deliver(name, &issued, is_local, self.entries(name).next()).await;

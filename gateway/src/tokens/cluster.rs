@@ -140,8 +140,8 @@ pub fn setting_of(secret: &Secret) -> Result<Setting, Failure> {
         return Ok(setting);
     }
     Err(Failure::Usage(format!(
-        "the rights of token {} take {} bytes, but a cluster token's rights may take at most {VALUE_BYTES_MAX}; name its \
-         accounts by prefix, as in 'shop:*'",
+        "the rights of token {} take {} bytes, but a cluster token's rights may take at most {VALUE_BYTES_MAX}; name \
+         its accounts by prefix, as in 'shop:*'",
         secret.token.name,
         setting.value.len()
     )))

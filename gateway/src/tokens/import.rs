@@ -115,9 +115,9 @@ impl Plan<'_> {
         let continues = old.as_ref().is_some_and(|old| self.chain.live.contains_key(&old.sha256));
         if !continues {
             if self.revoked_names.contains(name.as_str()) {
-                return Err("the cluster has revoked a secret of this name, and this token may be an older \
-                    copy"
-                    .to_owned());
+                return Err(
+                    "the cluster has revoked a secret of this name, and this token may be an older copy".to_owned()
+                );
             }
             if self.used.has_name(&name) {
                 return Err("the cluster has another token with its name".to_owned());

@@ -50,8 +50,7 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
         }
         div.row {
             a.button href=(link("", "")) { "Verify in this browser" }
-            a href=(link("link", "")) { @if accounts.is_empty() { "Get link" } @else { "Get link for the whole \
-                request" } }
+            a href=(link("link", "")) { "Get link" @if !accounts.is_empty() { " for the whole request" } }
             a href=(link("receipt", "")) { "Download" }
             a href=(link("request", "")) { "Download request (JSON)" }
         }
@@ -84,8 +83,7 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
             (whole)
         }
         @if !has_whole && accounts.is_empty() {
-            p { "No receipt is available to you. " (why_none(found)) " The operator can issue a receipt for the whole \
-                request." }
+            p { "No receipt is available to you. " (why_none(found)) " The operator can issue a receipt for the whole request." }
         } @else if is_witnessed {
             p.faint { "Cosigned by witnesses." }
         } @else if app.witnesses.are_configured() {

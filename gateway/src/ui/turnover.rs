@@ -131,8 +131,7 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
         }
         p.name {
             @if !only.is_empty() { "Account " strong { (only) } "." }
-            @else if is_all { "The whole ledger (" (accounts) "). Each payment counts as money out of one account and \
-                as money into another." }
+            @else if is_all { "The whole ledger (" (accounts) "). Each payment counts as money out of one account and as money into another." }
             @else { strong { (under) "*" } " (" (accounts) ")." }
         }
         (chart)

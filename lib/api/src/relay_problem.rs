@@ -72,8 +72,8 @@ impl RelayProblem {
     pub fn remedy(self) -> String {
         match self {
             Self::OtherCluster => format!(
-                "{TWO_CLUSTERS}. Only if this relay serves the cluster that is not production: {RESET}. If nobody ran a \
-                 restore or --refound, compare relay.addresses and genesis.toml on all nodes"
+                "{TWO_CLUSTERS}. Only if this relay serves the cluster that is not production: {RESET}. If nobody ran \
+                 a restore or --refound, compare relay.addresses and genesis.toml on all nodes"
             ),
             Self::StaleMembers => format!("reset the relay's member list: {RESET}"),
             // A restored cluster has a new secret too, and may have taken over the relay's address.

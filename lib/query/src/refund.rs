@@ -119,11 +119,9 @@ impl Facts {
     fn check_committed(&self, payment: &RequestId, entry: &Entry) -> Result<(), ApiError> {
         match entry.outcome {
             Outcome::Committed => Ok(()),
-            Outcome::Refused(_) => Err(self.not_reversible(
-                payment,
-                "the payment was refused, so there is nothing to \
-                refund",
-            )),
+            Outcome::Refused(_) => {
+                Err(self.not_reversible(payment, "the payment was refused, so there is nothing to refund"))
+            }
         }
     }
 

@@ -47,8 +47,7 @@ pub fn incoming_holds<'a>(
     (!ids.is_empty()).then(|| {
         format!(
             "{account} has incoming holds ({}{more}): they cannot be captured while the account is closed, and the \
-             payers' money \
-             stays held until they are voided or expire",
+             payers' money stays held until they are voided or expire",
             ids.join(", ")
         )
     })

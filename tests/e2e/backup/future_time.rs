@@ -58,7 +58,7 @@ async fn payments_warn_after_a_wrong_clock_until_the_ledger_is_restored() {
     let token = gateway.token(&["add", "app", "--role", "pay"]).unwrap();
     let batch = json!({ "transfers": [{ "id": "http", "from": "a0", "to": "a1", "amount": "4" }] });
     warns(&gateway.write(&token, "/v1/transfers/batch", "batch", &batch).unwrap().text);
-    warns(&gateway.ask("", "GET /pay", &[("cookie", &format!("raftbank={token}"))], None).unwrap().text);
+    warns(&gateway.ask("", "GET /accounts", &[("cookie", &format!("raftbank={token}"))], None).unwrap().text);
     drop(gateway);
     run(&ctl, "transfer a0 a1 6 --id dated --date 2020-01-02");
     assert_eq!(run(&ctl, "show dated")["date"], "2020-01-02");

@@ -54,7 +54,7 @@ bankctl get --list: local limit
 bankctl history a0: from to limit
 bankctl statement a0: from to limit after
 bankctl find: account amount meta from to
-bankctl export: format from to
+bankctl export: format account-type from to
 bankctl blocks: from to limit
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat rebuild restore from

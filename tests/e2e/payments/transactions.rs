@@ -64,7 +64,7 @@ fn a_capture_is_refunded_step_by_step_and_never_beyond_its_amount() -> Result<()
     assert_eq!((&refused["error"]["code"], &refused["step"]), (&json!("exceeds_original"), &Value::Null));
 
     let text = ctl.text(&words("show capture"))?;
-    for part in ["0: post", "meta     order=\"17\"", "40.00 of 100.00 EUR refunded", "4.00 of 10.00 EUR refunded"] {
+    for part in ["0: capture", "meta     order=\"17\"", "40.00 of 100.00 EUR refunded", "4.00 of 10.00 EUR refunded"] {
         assert!(text.contains(part), "{part}: {text}");
     }
     assert!(ctl.text(&words(&format!("block {}", done["height"])))?.contains("1: transfer  seller -> fees"));
@@ -167,7 +167,7 @@ fn the_statement_of_a_closed_month_stays_as_it_is() -> Result<()> {
         assert!(ctl.json(&words(line))?["warnings"].to_string().contains("stays closed through 2024-01-31"), "{line}");
     }
     assert_eq!(read()?, before);
-    assert!(ctl.text(&words("statement seller"))?.contains("1.00 given back"));
+    assert!(ctl.text(&words("statement seller"))?.contains("1.00 refunded"));
     Ok(())
 }
 

@@ -153,8 +153,7 @@ impl<'a> Plan<'a> {
         let clear = format!("only if that data is no longer needed, {clear}");
         if self.bundle.shares_machine() {
             let next = vec![
-                "check with bankctl status whether that data belongs to a working member. If so, leave it \
-                 alone"
+                "check with bankctl status whether that data belongs to a working member. If so, leave it alone"
                     .to_owned(),
                 clear,
             ];
@@ -163,8 +162,7 @@ impl<'a> Plan<'a> {
         let next = vec![
             format!(
                 "check with bankctl status whether that data belongs to a working member. If so, leave it alone: \
-                 {node} needs a machine \
-                 other than {}, and a new bundle for that machine",
+                 {node} needs a machine other than {}, and a new bundle for that machine",
                 address.host
             ),
             clear,

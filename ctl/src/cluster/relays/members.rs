@@ -118,8 +118,7 @@ pub async fn before_removal(node: &NodeClient, name: &str) -> Result<Option<Stri
         ),
         false => format!(
             "the cluster has too few relays without the relay of {name}. Before you retire its machine, run this on a \
-             member \
-             without a relay, with that member's address: {} ADDRESS",
+             member without a relay, with that member's address: {} ADDRESS",
             command(left().map(|relay| relay.address.as_str()))
         ),
     };

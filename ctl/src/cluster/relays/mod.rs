@@ -232,16 +232,15 @@ fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
     let mut next = Vec::from_iter(cluster.advice_for_old_members());
     if !cluster.relays.list.is_confirmed() {
         next.push(
-            "no quorum has stored this list yet, so any other list that a quorum has stored meanwhile will replace \
-             it"
-            .into(),
+            "no quorum has stored this list yet, so any other list that a quorum has stored meanwhile will replace it"
+                .into(),
         );
     }
     let absent = cluster.behind(false);
     if !absent.is_empty() {
         next.push(format!(
-            "not reached: {}. A member learns the list through any running relay that it knows. If it knows no \
-             running relay, run on its machine: {}",
+            "not reached: {}. A member learns the list through any running relay that it knows. If it knows no running \
+             relay, run on its machine: {}",
             absent.join(", "),
             command(list::addresses(&cluster.relays.list))
         ));

@@ -28,8 +28,8 @@ pub fn run(out: Out, dir: &Path, keep: NonZeroUsize) -> Result<(), Failure> {
         lines.push(format!("kept {}", counted(kept, "backup")));
         if kept > keep.get() {
             lines.push(
-                "that is more than --keep: a backup is kept if it is damaged, contains a file that you added, or \
-                 holds blocks or keys that the newest backup lacks (backup.md, Pruning)"
+                "that is more than --keep: a backup is kept if it is damaged, contains a file that you added, or holds \
+                 blocks or keys that the newest backup lacks (backup.md, Pruning)"
                     .to_owned(),
             );
         }

@@ -95,8 +95,7 @@ impl Rotation {
             Reason::Identity => note("beginning a new full backup, because the cluster has a new identity"),
             Reason::Fault(why) => {
                 note(&format!(
-                    "warning: beginning a new full backup, because the last backup cannot be continued: \
-                    {why}"
+                    "warning: beginning a new full backup, because the last backup cannot be continued: {why}"
                 ));
                 // Raises the alert, because the daily verification will only see the new backup.
                 let _ = node.record_verification(false).await;

@@ -68,8 +68,7 @@ impl ChainSummary {
         if checkpoint.cluster_id != cluster_id {
             let other = checkpoint.cluster_id;
             return Err(Failure::Usage(format!(
-                "the checkpoint belongs to cluster {other}, but {path} belongs to \
-                {cluster_id}"
+                "the checkpoint belongs to cluster {other}, but {path} belongs to {cluster_id}"
             )));
         }
         let covered = checkpoint.size - 1;

@@ -89,8 +89,7 @@ fn replay(
         {
             let why = format!(
                 "its block {} is not the backup's, so the two histories diverged at a restore, a --refound or a fork. \
-                 Repeat this \
-                 command without --from",
+                 Repeat this command without --from",
                 start.height
             );
             return Err(adoption::refusal(copy, &why));

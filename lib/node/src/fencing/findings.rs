@@ -63,8 +63,7 @@ impl Node {
             if peer.promises.failed_ms.is_some_and(|failed_ms| self.cx.is_recent(failed_ms)) {
                 lines.push(format!(
                     "{name} is ignored, because it has seen this node store records that this node now lacks: one of \
-                     the two \
-                     belongs to a copy of the cluster"
+                     the two belongs to a copy of the cluster"
                 ));
             }
         }

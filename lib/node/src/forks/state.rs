@@ -11,8 +11,8 @@ use crate::rules;
 pub(crate) const CHECK_FORKED: &str = "cluster.forked";
 /// The error code and message for the requests at a node that a fork has left without a quorum.
 pub(crate) const FORKED: &str = "forked";
-pub(crate) const IS_FORKED: &str = "this node's blocks conflict with its peers' blocks, so it confirms no reads or writes; bankctl status says what \
-     to do";
+pub(crate) const IS_FORKED: &str = "this node's blocks conflict with its peers' blocks, so it confirms no reads or \
+    writes; bankctl status says what to do";
 
 /// Proof that two ledgers exist. It must outlive the process: see [`Node::fork`](crate::Node::fork).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

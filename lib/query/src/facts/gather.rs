@@ -147,8 +147,7 @@ fn too_large() -> Error {
     Error::failed(
         FailKind::Usage,
         "bad_argument",
-        "the steps refer to more data than one transaction can hold; split \
-        the transaction",
+        "the steps refer to more data than one transaction can hold; split the transaction",
     )
 }
 
