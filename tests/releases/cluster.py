@@ -62,7 +62,8 @@ class Cluster:
         (self.dir / "genesis.toml").write_text(f"{genesis}\n[members]\n{members}")
         for node in nodes:
             command = [*init_under, str(self.programs / "raftbankd"), "--config", f"{node}.toml", "--init"]
-            succeeded(subprocess.run(command, cwd=self.dir, capture_output=True, text=True, timeout=TIMEOUT_S, check=False))
+            done = subprocess.run(command, cwd=self.dir, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+            succeeded(done)
         self.start_nodes(nodes)
 
     def configure_node(self, node: str) -> str:
