@@ -83,7 +83,8 @@ ABILITIES = [
     *[("find", "GET /search", method,
        f"- q text, account account account, amount amount amount, - by by, meta meta metadata, {SPAN}")
       for method in ("search", "search_page")],
-    ("export", "GET /export", "export", f"format format format, - framed -, {SPAN}"),
+    ("export", "GET /export", "export",
+     f"format format format, account-type account_type account_types, - framed -, {SPAN}"),
     ("watch", "GET /events", "events", f"{ACCOUNT}, - from from_, - follow follow"),
     ("status", "GET /status", "status", "check - -, watch - -"),
 ]
