@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -93,6 +94,16 @@ func TestUnknownFieldsCodesAndStepsAreNoError(t *testing.T) {
 	equal(t, must(bank.Request(ctx, "a")).Steps[0].Op, "novel")
 	event := all(bank.Events(ctx, raftbank.EventOptions{UntilCaughtUp: true}))[0]
 	equal(t, []any{event.Verb, event.Cursor}, "[novel 1-0]")
+}
+
+func TestEqualityIgnoresUnknownFields(t *testing.T) {
+	const hold = `{"id":"h","novel":1}`
+	bank := serve(t, respond(200, `{"accounts":[{"account":"a","novel":1}]}`), respond(200, hold), respond(200, hold))
+	equal(t, all(bank.Accounts(ctx, ""))[0] == raftbank.Account{Name: "a"}, true)
+	equal(t, *must(bank.GetHold(ctx, "h")) == raftbank.HoldState{ID: "h"}, true)
+	var raw json.RawMessage
+	must(0, bank.Call(ctx, raftbank.Call{Path: "/v1/holds/h"}, &raw))
+	equal(t, string(raw), hold)
 }
 
 func TestTransportRepeatsNoPostByItself(t *testing.T) {

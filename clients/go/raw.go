@@ -27,11 +27,7 @@ func decode(data []byte, result any) error {
 	switch result := result.(type) {
 	case *Committed:
 		result.Raw = string(data)
-	case *Account:
-		result.Raw = string(data)
 	case *Balance:
-		result.Raw = string(data)
-	case *HoldState:
 		result.Raw = string(data)
 	case *Request:
 		result.Raw = string(data)

@@ -146,10 +146,10 @@ func (c cursor) next() string { return c.Next }
 // listPage has one of its lists.
 type listPage struct {
 	cursor
-	Accounts rawList[Account]   `json:"accounts"`
-	Holds    rawList[HoldState] `json:"pending"`
-	Postings rawList[Posting]   `json:"postings"`
-	Requests rawList[Found]     `json:"requests"`
+	Accounts []Account        `json:"accounts"`
+	Holds    []HoldState      `json:"pending"`
+	Postings rawList[Posting] `json:"postings"`
+	Requests rawList[Found]   `json:"requests"`
 }
 
 type statementPage struct {

@@ -60,8 +60,6 @@ type Account struct {
 	Overdraft Amount `json:"overdraft"`
 	Frozen    bool   `json:"frozen"`
 	Closed    bool   `json:"closed"`
-	// Raw is the JSON of a call's result, including fields that this client does not know.
-	Raw string `json:"-"`
 }
 
 // Balance is the current state of an account.
@@ -112,8 +110,6 @@ type HoldState struct {
 	NotBy string `json:"not_by,omitempty"`
 	// Metadata is set by [Client.GetHold], and in the event that ends the hold.
 	Metadata Pairs `json:"metadata,omitempty"`
-	// Raw is the JSON of a call's result, including fields that this client does not know.
-	Raw string `json:"-"`
 }
 
 // Verb is the kind of a request or an event. There are more than these, and later versions may add some.
