@@ -68,8 +68,9 @@ type EventOptions struct {
 // [slog.LevelDebug].
 //
 // An error is the last element: [WrongUsage] with the code unknown_cursor if After is not in this ledger, as after a
-// restore, and [NotExecuted] if ctx ends or a stream cannot catch up. [Client.Close] ends a stream that would go on
-// forever without an error.
+// restore, and [NotExecuted] if ctx ends or a stream cannot catch up. A client that was running before the restore gets
+// [NotExecuted] with the code other_cluster instead. [Client.Close] ends a stream that would go on forever without an
+// error.
 func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[Event, error] {
 	clientOpen := c.streams.open()
 	if options.Silence <= 0 {
@@ -108,6 +109,14 @@ type stream struct {
 	schedule     *schedule
 	fatal        *Error
 	failingSince time.Time
+	attempts     attempts
+}
+
+// attempts are those to connect since a stream last opened.
+type attempts struct {
+	since     time.Time
+	links     map[*link]bool
+	rejection *Error
 }
 
 func (s *stream) run(ctx context.Context) *Error {
@@ -120,12 +129,21 @@ func (s *stream) run(ctx context.Context) *Error {
 	for ctx.Err() == nil {
 		slot := s.schedule.next()
 		s.schedule.started(slot)
+		if s.attempts.links == nil {
+			s.attempts = attempts{since: time.Now(), links: map[*link]bool{}}
+		}
+		s.attempts.links[slot.link] = true
 		failed := s.connect(ctx, slot.link)
 		if failed == nil {
 			return s.fatal
 		}
 		if err := s.reschedule(slot, failed); err != nil {
 			return err
+		}
+		// The other gateways may stay unreachable, and so never confirm the rejection.
+		isOverdue := len(s.attempts.links) == len(s.schedule.slots) && time.Since(s.attempts.since) >= s.client.timeout
+		if s.attempts.rejection != nil && isOverdue && !s.options.UntilCaughtUp && ctx.Err() == nil {
+			return s.attempts.rejection
 		}
 		if s.failingSince.IsZero() {
 			s.failingSince = time.Now()
@@ -163,6 +181,7 @@ func (s *stream) connect(ctx context.Context, link *link) *failure {
 			return turnedAway{mismatch}
 		}
 		if incoming.StatusCode == http.StatusOK && mediaType(incoming) == eventStream {
+			s.attempts = attempts{}
 			return s.deliver(ctx, &watched{body: incoming.Body, watchdog: watchdog, silence: s.options.Silence})
 		}
 		response, err := readResponse(incoming, incoming.Body, get)
@@ -189,15 +208,19 @@ func (s *stream) reschedule(slot *slot, failed *failure) *Error {
 	case !hasResponse:
 		s.schedule.failed(slot, 0)
 	case response.reply.Code == otherCluster:
+		s.attempts.rejection = &Error{Kind: NotExecuted, Code: otherCluster, Message: response.Error()}
 		if s.schedule.rejected(slot, nil) {
-			return &Error{Kind: NotExecuted, Code: otherCluster, Message: response.Error()}
+			return s.attempts.rejection
 		}
 	case isTemporaryStatus(response.status):
 		s.schedule.failed(slot, min(response.retryAfter, s.options.Silence))
-	case (response.status >= 400 && !response.isRejection()) || s.schedule.rejected(slot, nil):
+	default:
 		problem := response.reply.asError(response.status)
 		problem.Kind = WrongUsage
-		return problem
+		if (response.status >= 400 && !response.isRejection()) || s.schedule.rejected(slot, nil) {
+			return problem
+		}
+		s.attempts.rejection = problem
 	}
 	return nil
 }

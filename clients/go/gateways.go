@@ -74,7 +74,11 @@ func (g *gateways) send(ctx context.Context, request request, attempt *attempt) 
 		}
 		return mismatch, nil
 	}
-	if isWrite && response.isFromGateway && response.status < 300 {
+	isSuccess := response.isFromGateway && response.status < 300
+	if isSuccess && response.cluster == "" && link.passesHeader.Load() {
+		// The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
+		link.isIntroduced.Store(false)
+	} else if isSuccess && isWrite {
 		link.isIntroduced.Store(true)
 	}
 	if blocksAll := response.isRejection() && response.status == rejectedWith; blocksAll {
@@ -101,6 +105,9 @@ func (g *gateways) probe(ctx context.Context, request request, attempt *attempt)
 		failed.wasSent = false
 		return nil, failed
 	}
+	if response.isFromGateway && response.status < 300 && response.cluster == "" {
+		link.passesHeader.Store(false)
+	}
 	var status struct{ Cluster string }
 	if response.cluster == "" && json.Unmarshal(response.body, &status) == nil {
 		response.cluster = clusterID(status.Cluster)
@@ -112,11 +119,13 @@ func (g *gateways) probe(ctx context.Context, request request, attempt *attempt)
 func (g *gateways) ask(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
 	link := attempt.slot.link
 	response, failed := link.ask(ctx, g.pinned(request), attempt)
+	// Reads send no probe, so they stop expecting the header as soon as it is in doubt.
+	expectsHeader := link.passesHeader.Load() && (request.body != nil || link.isIntroduced.Load())
 	switch {
 	case failed != nil:
 	case response.cluster != "":
 		link.passesHeader.Store(true)
-	case link.passesHeader.Load() && response.isFromGateway && slices.Contains(genericErrors, response.status):
+	case expectsHeader && response.isFromGateway && slices.Contains(genericErrors, response.status):
 		response.isFromGateway = false
 		response.reply = reply{Detail: fmt.Sprintf(foreignFormat, response.status, response.reply.Detail)}
 	}

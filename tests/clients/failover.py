@@ -5,10 +5,11 @@ from __future__ import annotations
 import json
 import shutil
 import socket
+import time
 from collections.abc import Callable
 
-from harness import Harness, Process
-from proxy import Proxy
+from harness import Harness, Process, wait_for
+from proxy import Page, Proxy
 
 # Longer than any timeout, so that a call with no other gateway ends at once.
 LATER = {"Retry-After": "3600"}
@@ -56,6 +57,24 @@ class Failover(Harness):
         self.assertIs(self.pay("a"), False)
         self.assert_received(5)
 
+    def test_rolled_back_gateways_errors_are_believed(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        proxy.response_headers.append("Raftbank-Cluster")
+        self.assertIs(self.pay("a"), False)
+        proxy.response_headers.remove("Raftbank-Cluster")
+        self.assertIs(self.pay("b"), False)
+        self.assertEqual(self.pay("c", "0")["error"], "WrongUsage")
+
+    def test_cached_read_does_not_make_a_proxys_error_credible(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        proxy.response_headers.append("Raftbank-Cluster")
+        self.assertIs(self.pay("a"), False)
+        proxy.response_headers.remove("Raftbank-Cluster")
+        self.assertEqual(self.call("statement", self.payee), "1")
+        proxy.response_headers.append("Raftbank-Cluster")
+        proxy.page_after_write = problem(403, "forbidden")
+        self.assertEqual(self.pay("b")["error"], "Unknown")
+
     def test_behind_nginx_with_json_error_pages(self) -> None:
         upstream = self.proxy()
         upstream.response_headers.append("Raftbank-Cluster")
@@ -90,6 +109,30 @@ class Failover(Harness):
             self.call("subscribe", self.payee, self.height)
             self.assertEqual(self.call("next_event")["error"], "WrongUsage")
         self.assert_received(2)
+
+    def test_rejected_stream_ends_although_a_gateway_is_down(self) -> None:
+        down, rejecting = self.proxy(), self.proxy()
+        down.page = 502, {}, "no upstream"
+        for status, code, error in [(401, "unauthorized", "WrongUsage"), (503, "other_cluster", "NotExecuted")]:
+            rejecting.page = problem(status, code)
+            self.connect(down.url, rejecting.url, timeout_s=0.2)
+            start = time.monotonic()
+            self.call("subscribe", self.payee, self.height)
+            self.assertEqual(self.call("next_event")["error"], error)
+            self.assertGreaterEqual(time.monotonic() - start, 0.2)
+
+    def test_rejection_does_not_end_a_stream_that_opens_elsewhere(self) -> None:
+        self.bankctl("transfer", "payer", self.payee, "1", "--id", self.key("a"))
+        rejecting, healthy = self.proxy(), self.proxy()
+        rejecting.page = problem(401, "unauthorized")
+        healthy.page = 200, {"Content-Type": "text/event-stream"}, "ends before its first event"
+        # Every gateway gets an attempt, even after the timeout.
+        self.connect(rejecting.url, healthy.url, timeout_s=0.001)
+        self.call("subscribe", self.payee, self.height)
+        self.send("next_event")
+        wait_for("a reconnect", lambda: len(healthy.requests) > 1)
+        healthy.page = None
+        self.assertEqual(self.receive(), self.key("a"))
 
     def test_slow_reply_is_awaited_while_other_gateways_are_tried(self) -> None:
         slow, silent, outdated = (self.proxy() for _ in range(3))
@@ -159,6 +202,10 @@ class Failover(Harness):
             self.addCleanup(nginx.kill)
             nginx.wait_for("nginx to listen", (directory / "nginx.pid").exists)
         return f"http://127.0.0.1:{address[1]}"
+
+
+def problem(status: int, code: str) -> Page:
+    return status, {}, {"status": status, "title": "No", "code": code, "detail": "no"}
 
 
 def values(proxy: Proxy, header: str) -> list[tuple[str, str | None]]:

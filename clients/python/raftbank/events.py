@@ -9,7 +9,7 @@ from http.client import HTTPException
 from typing import Any, Optional
 
 from .answers import Event, read
-from .errors import NotExecuted, WrongUsage
+from .errors import BankError, NotExecuted, WrongUsage
 from .gateways import Gateways
 from .link import Link, NoAnswer, NotSent, Untrusted, read_object
 from .messages import CLUSTER_HEADER, OTHER_CLUSTER, Request, Response, cluster_id
@@ -29,13 +29,19 @@ class AsyncEvents(AsyncIterator[Event]):
     """
 
     def __init__(self, gateways: Gateways, path: str, after: Optional[str], silence: float,
-                 timeout: Optional[float], headers: Optional[Mapping[str, str]] = None) -> None:
-        """A connection is given up after `silence` seconds, and reconnecting after `timeout` without an event."""
+                 timeout: Optional[float], headers: Optional[Mapping[str, str]] = None, *,
+                 rejection_timeout: Optional[float] = None) -> None:
+        """A connection is given up after `silence` seconds, and reconnecting after `timeout` without an event.
+
+        One gateway's rejection is raised once no stream has opened for `rejection_timeout`.
+        """
         self._gateways = gateways
         self._request = Request(path, headers or {})
         self._after = after
         self._silence = silence
         self._timeout = timeout
+        self._rejection_timeout = rejection_timeout
+        self._attempts = _Attempts()
         self._connection: Optional[Connection] = None
         self._parser = _Parser()
         self._link = gateways.current
@@ -51,8 +57,10 @@ class AsyncEvents(AsyncIterator[Event]):
             return await self._next()
         except Interrupted:
             raise StopAsyncIteration from None
-        except BaseException:
+        except BaseException as error:
             self._disconnect()
+            if isinstance(error, BankError):
+                self._attempts = _Attempts()
             raise
         finally:
             self._is_waiting = False
@@ -94,6 +102,10 @@ class AsyncEvents(AsyncIterator[Event]):
                 self._reschedule(schedule, self._link, error)
                 why = str(error) or type(error).__name__
             now = time.monotonic()
+            # The other gateways may stay unreachable, and so never confirm the rejection.
+            is_overdue = self._rejection_timeout is not None and now - self._attempts.since >= self._rejection_timeout
+            if self._attempts.rejection and is_overdue and self._attempts.links.issuperset(self._gateways.links):
+                raise self._attempts.rejection
             failing_since = failing_since or now
             self._link, due = schedule.next()
             is_late = self._timeout is not None and max(due, now) - failing_since >= self._timeout
@@ -112,12 +124,15 @@ class AsyncEvents(AsyncIterator[Event]):
         elif not isinstance(error, _TurnedAwayError):
             schedule.failed(link)
         elif error.response.code == OTHER_CLUSTER:
+            self._attempts.rejection = NotExecuted(str(error), OTHER_CLUSTER)
             if schedule.rejected(link, error):
-                raise NotExecuted(str(error), OTHER_CLUSTER) from None
+                raise self._attempts.rejection from None
         elif error.response.is_temporary and error.response.status >= 400:
             schedule.failed(link, min(error.response.retry_after_s, self._silence))
-        elif (error.response.status >= 400 and not error.response.is_rejection) or schedule.rejected(link, error):
-            raise WrongUsage(str(error), error.response.code) from None
+        else:
+            self._attempts.rejection = WrongUsage(str(error), error.response.code)
+            if (error.response.status >= 400 and not error.response.is_rejection) or schedule.rejected(link, error):
+                raise self._attempts.rejection from None
 
     async def _receive(self, connection: Connection) -> Event:
         why = "the gateway closed the stream"
@@ -140,6 +155,8 @@ class AsyncEvents(AsyncIterator[Event]):
             self._parser.feed(chunk)
 
     async def _resume(self) -> Connection:
+        self._attempts.since = self._attempts.since or time.monotonic()
+        self._attempts.links.add(self._link)
         try:
             return await self._connect(self._after)
         except _TurnedAwayError as error:
@@ -168,6 +185,7 @@ class AsyncEvents(AsyncIterator[Event]):
         if mismatch := self._gateways.check_cluster(self._link, head.status, cluster):
             raise _TurnedAwayError(mismatch)
         if head.status == 200 and head.content_type == "text/event-stream":
+            self._attempts = _Attempts()
             return connection
         until = time.monotonic() + self._silence
         with self._closed.calling(connection.abort):
@@ -178,6 +196,15 @@ class AsyncEvents(AsyncIterator[Event]):
         connection, self._connection = self._connection, None
         if connection is not None:
             connection.close()
+
+
+class _Attempts:
+    """The attempts to connect since a stream last opened."""
+
+    def __init__(self) -> None:
+        self.since = 0.0
+        self.links: set[Link] = set()
+        self.rejection: Optional[BankError] = None
 
 
 class _TurnedAwayError(Exception):

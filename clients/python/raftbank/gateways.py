@@ -49,7 +49,11 @@ class Gateways:
             if is_write and response.code != OTHER_CLUSTER:
                 raise NoAnswer(mismatch.body["detail"])
             return mismatch
-        if is_write and response.is_from_gateway and response.status < 300:
+        is_success = response.is_from_gateway and response.status < 300
+        if is_success and not response.cluster and link in self._passing_header:
+            # The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
+            self._introduced.discard(link)
+        elif is_success and is_write:
             self._introduced.add(link)
         if probe and probe.is_rejection and response.is_rejection and probe.status == response.status:
             attempt.is_sent = False  # nothing gets through this URL
@@ -87,15 +91,20 @@ class Gateways:
         except NoAnswer as error:
             raise NotSent(str(error)) from error
         attempt.is_sent = False
+        if response.is_from_gateway and response.status < 300 and not response.cluster:
+            self._passing_header.discard(attempt.link)
         cluster = response.cluster or cluster_id(response.body.get("cluster"))
         return self.check_cluster(attempt.link, response.status, cluster) or response
 
     async def _ask(self, attempt: Attempt, request: Request) -> Response:
         """Where the cluster header gets through, its absence unmasks a proxy whose errors look like a gateway's."""
-        response = await attempt.link.ask(self.pinned(request), attempt)
+        link = attempt.link
+        response = await link.ask(self.pinned(request), attempt)
+        # Reads send no probe, so they stop expecting the header as soon as it is in doubt.
+        expects_header = link in self._passing_header and (request.body is not None or link in self._introduced)
         if response.cluster:
-            self._passing_header.add(attempt.link)
-        elif attempt.link in self._passing_header and response.is_from_gateway and response.status in _GENERIC_ERRORS:
+            self._passing_header.add(link)
+        elif expects_header and response.is_from_gateway and response.status in _GENERIC_ERRORS:
             detail = f"HTTP {response.status}, apparently not from a raftbank gateway: {response.body['detail'][:200]}"
             return replace(response, body={"detail": detail}, is_from_gateway=False)
         return response

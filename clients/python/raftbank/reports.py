@@ -249,12 +249,13 @@ class Reports(Client):
         before the iteration began. It then raises `NotExecuted` if reconnecting fails for the client's `timeout`.
 
         Raises `WrongUsage` with the code `unknown_cursor` if the cursor is not in this ledger, as after a restore
-        from a backup.
+        from a backup. A client that was running before the restore raises `NotExecuted` with the code `other_cluster`.
         """
         if after == "":  # what a file has that was cut off: all events once more would be a bad surprise
             raise ValueError("`after` is empty: pass a cursor, or None to start at block `from_`")
         path = target("events", {"from": from_, "account": account, "follow": None if follow else "false"})
-        events = AsyncEvents(self._gateways, path, after, silence, None if follow else self._timeout, self._headers)
+        events = AsyncEvents(self._gateways, path, after, silence, None if follow else self._timeout, self._headers,
+                             rejection_timeout=self._timeout if follow else None)
         if follow:  # the end of the other kind must mean that it has caught up
             self._streams.add(weakref.ref(events, self._streams.discard))
         return events

@@ -67,11 +67,16 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
   const connectMs = follow ? silence_ms : Math.min(silence_ms, timeout_ms);
   let cursor = options.after;
   let outage: { schedule: Schedule; since: number } | undefined;
+  // The attempts to connect since a stream last opened.
+  let attempts: { since: number; links: Set<Link>; rejection?: Error } | undefined;
   let link = gateways.current;
   while (!signal.aborted) {
+    attempts ??= { since: performance.now(), links: new Set() };
+    attempts.links.add(link);
     let failure: unknown = new Error("the gateway closed the stream");
     try {
       const response = await connect(gateways, link, { path, headers, signal, expects: "stream" }, cursor, connectMs);
+      attempts = undefined;
       for await (const { name, id, data } of serverSentEvents(response, silence_ms, signal)) {
         if (signal.aborted) break;
         if (name === "caught_up") return;
@@ -90,7 +95,13 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
     const now = performance.now();
     outage ??= { schedule: new Schedule(gateways), since: now };
     const { schedule, since } = outage;
-    reschedule(schedule, link, failure, silence_ms);
+    const rejection = reschedule(schedule, link, failure, silence_ms);
+    if (follow && attempts) {
+      attempts.rejection = rejection ?? attempts.rejection;
+      // The other gateways may stay unreachable, and so never confirm the rejection.
+      const isOverdue = attempts.links.size === gateways.links.length && now - attempts.since >= timeout_ms;
+      if (attempts.rejection && isOverdue) throw attempts.rejection;
+    }
     const next = schedule.next();
     if (!follow && schedule.hasTriedAll() && Math.max(next.due, now) - since >= timeout_ms) {
       throw new NotExecuted(`the event stream did not catch up: ${reason(failure)}`, "unreachable");
@@ -112,8 +123,8 @@ class TurnedAway extends Error {
   }
 }
 
-/** Throws an error that no gateway will mend. */
-function reschedule(schedule: Schedule, link: Link, error: unknown, pauseMsMax: number): void {
+/** Throws an error that no gateway will mend. Returns a rejection that another gateway may mend. */
+function reschedule(schedule: Schedule, link: Link, error: unknown, pauseMsMax: number): Error | void {
   if (error instanceof Untrusted) {
     if (schedule.rejected(link, error)) throw new WrongUsage(error.message, "untrusted_certificate");
     return;
@@ -122,12 +133,14 @@ function reschedule(schedule: Schedule, link: Link, error: unknown, pauseMsMax: 
   const { response, message } = error;
   const { status, body, retryAfterMs } = response;
   if (body.code === OTHER_CLUSTER) {
-    if (schedule.rejected(link, error)) throw new NotExecuted(message, OTHER_CLUSTER);
-  } else if (status >= 400 && isTemporary(response)) {
-    schedule.failed(link, Math.min(retryAfterMs, pauseMsMax));
-  } else if ((status >= 400 && !isRejection(response)) || schedule.rejected(link, error)) {
-    throw new WrongUsage(message, (body.code ?? `http_${status}`) as ErrorCode);
+    const mismatch = new NotExecuted(message, OTHER_CLUSTER);
+    if (schedule.rejected(link, error)) throw mismatch;
+    return mismatch;
   }
+  if (status >= 400 && isTemporary(response)) return schedule.failed(link, Math.min(retryAfterMs, pauseMsMax));
+  const rejection = new WrongUsage(message, (body.code ?? `http_${status}`) as ErrorCode);
+  if ((status >= 400 && !isRejection(response)) || schedule.rejected(link, error)) throw rejection;
+  return rejection;
 }
 
 async function connect(

@@ -41,7 +41,10 @@ export class Gateways {
     const mismatch = this.checkCluster(link, response.status, response.cluster);
     if (mismatch && isWrite && response.body.code !== OTHER_CLUSTER) throw new NoResponse(String(mismatch.body.detail));
     if (mismatch) return mismatch;
-    if (isWrite && response.isFromGateway && response.status < 300) this.#introduced.add(link);
+    const isSuccess = response.isFromGateway && response.status < 300;
+    // The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
+    if (isSuccess && !response.cluster && this.#passingHeader.has(link)) this.#introduced.delete(link);
+    else if (isSuccess && isWrite) this.#introduced.add(link);
     const blocksAll = probe && isRejection(probe) && isRejection(response) && probe.status === response.status;
     if (blocksAll) progress.isSent = false;
     return response;
@@ -87,6 +90,7 @@ export class Gateways {
       throw error instanceof NoResponse ? new NotSent(error.message, { cause: error.cause }) : error;
     });
     progress.isSent = false;
+    if (response.isFromGateway && response.status < 300 && !response.cluster) this.#passingHeader.delete(link);
     return this.checkCluster(link, response.status, response.cluster ?? clusterId(response.body.cluster)) ?? response;
   }
 
@@ -94,8 +98,10 @@ export class Gateways {
   async #ask(link: Link, request: Request, progress: Progress): Promise<Response> {
     const response = await exchange(link, this.pinned(request), progress);
     const { status, body, cluster, isFromGateway } = response;
+    // Reads send no probe, so they stop expecting the header as soon as it is in doubt.
+    const expectsHeader = this.#passingHeader.has(link) && (request.body !== undefined || this.#introduced.has(link));
     if (cluster) this.#passingHeader.add(link);
-    else if (this.#passingHeader.has(link) && isFromGateway && GENERIC_ERRORS.includes(status)) {
+    else if (expectsHeader && isFromGateway && GENERIC_ERRORS.includes(status)) {
       const detail = `HTTP ${status}, apparently not from a raftbank gateway: ${String(body.detail).slice(0, 200)}`;
       return { ...response, body: { detail }, isFromGateway: false };
     }

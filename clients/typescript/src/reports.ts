@@ -161,6 +161,7 @@ export class Reports {
    * Streams events, each once and in chain order, reconnecting as needed. `close()` or the `signal` ends it.
    *
    * Throws `WrongUsage` with the code `unknown_cursor` if `after` is not in this ledger, as after a restore.
+   * A client that was running before the restore throws `NotExecuted` with the code `other_cluster` instead.
    */
   events(options?: EventOptions): AsyncGenerator<LedgerEvent, void> {
     const query = queryOf(options, { ...QUERIES.events, after: false, silence_ms: false });

@@ -10,6 +10,7 @@ import java.net.http.HttpResponse;
 import java.time.Instant;
 import java.time.LocalDate;
 import java.time.ZoneOffset;
+import java.util.HashSet;
 import java.util.Iterator;
 import java.util.Objects;
 import java.util.Set;
@@ -27,6 +28,8 @@ import java.util.stream.Stream;
  * <p>It reconnects as needed, and logs why to the logger {@code raftbank} at the level DEBUG. Reading throws a
  * {@link WrongUsageException} with the code {@code unknown_cursor} if the cursor is not in this ledger, as after a
  * restore. It throws a {@link NotExecutedException} if the thread is interrupted, or a stream cannot catch up.
+ * A client that was running before the restore throws a {@link NotExecutedException} with the code
+ * {@code other_cluster} instead of {@code unknown_cursor}.
  */
 public final class EventStream implements Iterable<Event>, AutoCloseable {
   private static final Cleaner CLEANER = Cleaner.create();
@@ -48,6 +51,11 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
   private long failingSince;
   /** The response to the last attempt, if that was not a stream. */
   private Response refusal;
+  /** The gateways that were tried since a stream last opened. */
+  private final Set<Link> tried = new HashSet<>();
+  private long tryingSince;
+  /** The last rejection by one of them, or null. */
+  private BankException rejection;
 
   EventStream(Client client, EventOptions options, Set<EventStream> open) {
     this.client = client;
@@ -62,13 +70,15 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
     return Stream.generate(this::next).takeWhile(Objects::nonNull).iterator();
   }
 
-  /** Closes the stream at its end, and also if the action throws. */
+  /** If the action throws, this releases the connection. Reading again continues after the event that failed. */
   @Override
   public void forEach(Consumer<? super Event> action) {
     try {
       iterator().forEachRemaining(action);
     } finally {
-      close();
+      disconnect();
+      messages = null;
+      body = null;
     }
   }
 
@@ -119,6 +129,10 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
   private ServerSentEvents connect() throws Link.Failure {
     Gateways gateways = client.gateways();
     refusal = null;
+    if (tried.isEmpty()) {
+      tryingSince = System.nanoTime();
+    }
+    tried.add(link);
     long silence = options.silence.toNanos();
     long patience = options.follows ? silence : Math.min(silence, client.timeoutNanos());
     Query query = Query.NONE.with("from", options.height).with("account", options.account)
@@ -140,6 +154,8 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       HttpResponse<Body> incoming = attempt.get();
       refusal = gateways.checkCluster(link, incoming.statusCode(), Response.clusterOf(incoming));
       if (refusal == null && incoming.statusCode() == 200 && Response.hasType(incoming, "text/event-stream")) {
+        tried.clear();
+        rejection = null;
         return new ServerSentEvents(body, silence);
       }
       if (refusal == null) {
@@ -197,6 +213,12 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       failingSince = System.nanoTime();
     }
     BankException fatal = reschedule(failure);
+    // The other gateways may stay unreachable, and so never confirm the rejection.
+    boolean isOverdue =
+        tried.containsAll(client.gateways().links) && System.nanoTime() - tryingSince >= client.timeoutNanos();
+    if (fatal == null && options.follows && isOverdue && !isClosed() && !Thread.currentThread().isInterrupted()) {
+      fatal = rejection;
+    }
     long pause = schedule.pauseNanos();
     boolean isLate = schedule.haveAllFailed() && System.nanoTime() - failingSince + pause >= client.timeoutNanos();
     if (fatal == null && !options.follows && isLate) {
@@ -224,14 +246,16 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       return schedule.rejected(link, failure) ? new WrongUsageException(problem) : null;
     }
     if (refusal != null && refusal.isOtherCluster()) {
-      return schedule.rejected(link, null) ? new NotExecutedException(refusal.problem()) : null;
+      rejection = new NotExecutedException(refusal.problem());
+      return schedule.rejected(link, null) ? rejection : null;
     }
     if (refusal == null || Response.isTemporary(refusal.status())) {
       schedule.failed(link, refusal == null ? 0 : Math.min(refusal.retryAfterNanos(), options.silence.toNanos()));
       return null;
     }
     boolean isFinal = (refusal.status() >= 400 && !refusal.isRejection()) || schedule.rejected(link, null);
-    return isFinal ? new WrongUsageException(refusal.problem()) : null;
+    rejection = new WrongUsageException(refusal.problem());
+    return isFinal ? rejection : null;
   }
 
   private void disconnect() {

@@ -52,7 +52,11 @@ final class Gateways {
     if (mismatch != null) {
       return mismatch;
     }
-    if (isWrite && response.isFromGateway() && response.status() < 300) {
+    boolean isSuccess = response.isFromGateway() && response.status() < 300;
+    if (isSuccess && response.cluster() == null && passingHeader.contains(link)) {
+      // The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
+      introduced.remove(link);
+    } else if (isSuccess && isWrite) {
       introduced.add(link);
     }
     // Then nothing gets through this URL.
@@ -104,11 +108,17 @@ final class Gateways {
       return response;
     }
     boolean isAmbiguous = response.isFromGateway() && GENERIC_ERRORS.contains(response.status());
-    return isAmbiguous && passingHeader.contains(attempt.link) ? response.asForeign() : response;
+    // Reads send no probe, so they stop expecting the header as soon as it is in doubt.
+    boolean expectsHeader =
+        passingHeader.contains(attempt.link) && (request.body() != null || introduced.contains(attempt.link));
+    return isAmbiguous && expectsHeader ? response.asForeign() : response;
   }
 
   private Response probe(Attempt attempt, Link.Request request) throws Link.Failure {
     Response response = ask(attempt, request);
+    if (response.isFromGateway() && response.status() < 300 && response.cluster() == null) {
+      passingHeader.remove(attempt.link);
+    }
     String found =
         response.cluster() != null ? response.cluster() : Response.clusterId(Json.text(response.body(), "cluster"));
     return Objects.requireNonNullElse(checkCluster(attempt.link, response.status(), found), response);

@@ -18,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Queue;
@@ -101,6 +102,22 @@ class ClientTest {
       Event event = events.iterator().next();
       assertValues("novel, 1-0", event.verb(), event.cursor());
     }
+  }
+
+  @Test
+  void forEachContinuesAfterItsActionThrew() throws IOException {
+    List<String> seen = new ArrayList<>();
+    Bank bank = serve(respond(200, "event: ready\ndata: {}\n\nid: 1-0\ndata: {}\n\nid: 2-0\ndata: {}\n\n"), exchange -> {
+      assertEquals("1-0", exchange.getRequestHeaders().getFirst("Last-Event-ID"));
+      respond(200, "event: ready\ndata: {}\n\nid: 2-0\ndata: {}\n\nevent: caught_up\ndata: {}\n\n").handle(exchange);
+    });
+    try (EventStream events = bank.events(EventOptions.ALL.untilCaughtUp())) {
+      assertThrows(IllegalStateException.class, () -> events.forEach(event -> {
+        throw new IllegalStateException();
+      }));
+      events.forEach(event -> seen.add(event.cursor()));
+    }
+    assertEquals(List.of("2-0"), seen);
   }
 
   @Test
