@@ -375,7 +375,7 @@ def main() -> None:
     parser.add_argument("--asset", required=True, help="the currency of all amounts, such as EUR")
     parser.add_argument("--opening-day", required=True, type=date.fromisoformat, help="the day of the opening balances")
     parser.add_argument("--not-a-total", action="append", default=[], metavar="NAME",
-                        help="an account or id that only looks like a totals row")
+                        help="an account, id or memo that only looks like a totals row")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if not os.environ.get("RAFTBANK_TOKEN") or not shutil.which("hledger"):
