@@ -20,6 +20,9 @@ use crate::read::block_trees::BlockTrees;
 
 /// The most daemons that share a request's timeout.
 const TRIES_MAX: u32 = 3;
+/// After "not executed", a write is not resent in this last fraction of its timeout. The next verdict would arrive too
+/// late, and the silence would make a known outcome unknown.
+const LAST_ATTEMPT_DIVISOR: u32 = 25;
 /// The cap on the timeout that a daemon suggests.
 const SUGGESTED_TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 
@@ -198,7 +201,8 @@ impl<Q: Question> Client<Q> {
         self.endpoints.lock().await.sockets[0].clone()
     }
 
-    /// Returns the socket that requests go to. With several, this connects to find the first that responds.
+    /// Returns the socket that requests go to. With several, this connects to find a daemon that responds, and prefers
+    /// a node that knows a leader.
     pub async fn choose(&self) -> PathBuf {
         if self.daemons > 1 {
             let _ = self.connect().await; // the next request reports the error
@@ -320,6 +324,10 @@ impl<Q: Question> Client<Q> {
         let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
         let (mut patient, mut failed) = (self.patient, None);
         while let Some(limit) = Some(left()).filter(|left| !left.is_zero()) {
+            let is_not_executed = request.writes() && failed.is_some() && !retry.is_unknown();
+            if is_not_executed && limit < self.timeout() / LAST_ATTEMPT_DIVISOR {
+                break;
+            }
             match self.connection(limit).await {
                 Ok(connection) => {
                     patient = true;

@@ -69,6 +69,23 @@ async fn write_in_flight_moves_only_once_another_node_has_reached_a_quorum() {
 }
 
 #[tokio::test]
+async fn write_that_no_node_has_executed_is_not_resent_at_the_last_moment() {
+    let (_dir, mut nodes, write) = write_among(&[false; 4]).await;
+    let no_leader = ApiError::new(FailKind::NotExecuted, "no_leader", "");
+    for node in &mut nodes[..3] {
+        let attempt = node.next().await;
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(1_160)).await;
+        tokio::time::resume();
+        attempt.responder.finish(&no_leader.clone().into());
+    }
+    tokio::select! {
+        result = write => assert_eq!(result.unwrap(), Err(no_leader)),
+        _ = nodes[3].next() => panic!("the write was resent"),
+    }
+}
+
+#[tokio::test]
 async fn read_that_fails_over_after_the_catch_up_is_stale() {
     let (_dir, mut nodes, client) = client_among(&[true, true]).await;
     let confirm = async {
