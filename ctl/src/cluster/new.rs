@@ -114,7 +114,11 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     });
     out.result(object, || {
         let rows = bundles.iter().map(|bundle| {
-            let relay = if bundle.runs_relay() { "yes" } else { "no" };
+            let relay = match bundle.runs_relay() {
+                true if args.is_one_machine() => "shared",
+                true => "yes",
+                false => "no",
+            };
             [bundle.node.to_string(), bundle.address.host.clone(), relay.to_owned(), path(bundle).display().to_string()]
         });
         let members = table(["MEMBER", "MACHINE", "RELAY", "BUNDLE"], rows);

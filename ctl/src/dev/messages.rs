@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raftbank_api::WatchEvent;
 use raftbank_client::{RelayClient, when};
 use raftbank_frontend::faults::Faults;
 use raftbank_os::time::now_ms;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::events::{Leaders, is_running, subscribe};
@@ -30,6 +30,8 @@ const BATCH_MAX: usize = 1_024;
 /// The faults are read at least this often, so that the last reading is recent when a message arrives.
 const FAULTS_INTERVAL: Duration = Duration::from_millis(50);
 const RELAY_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a line waits for earlier lines from other nodes.
+const REORDER_DELAY: Duration = Duration::from_millis(100);
 
 /// Two node names.
 pub type Pair = [String; 2];
@@ -57,29 +59,61 @@ pub async fn run(context: &Context, dir: &Path, filter: MessageFilter) -> Result
     let mut events = subscribe(dir.to_owned(), true);
     let mut leaders = Leaders::default();
     let mut last = LastMessages::new();
+    let mut lines = ReorderBuffer(Vec::new());
+    let print = |(object, text): Line| context.out.result(object, || text);
     while !reader_has_gone() {
         let mut batch = Vec::new();
         if timeout(FAULTS_INTERVAL, events.recv_many(&mut batch, BATCH_MAX)).await == Ok(0) {
+            lines.take_due(Instant::now() + REORDER_DELAY).for_each(print);
             note("the cluster has stopped");
             break;
         }
+        let received = Instant::now();
+        let received_ms = now_ms();
         let after = Faults::read(&relays, RELAY_TIMEOUT).await;
         for event in batch {
             if let Some(new_leader) = leaders.new_leader(&event) {
-                context.out.result(watch::render(event).0, || format!("{}  {new_leader}", when::clock(now_ms())));
-            } else if let WatchEvent::Message { from, to, .. } = &event {
+                let text = format!("{}  {new_leader}", when::clock(received_ms));
+                lines.push(received_ms, received, (watch::render(event).0, text));
+            } else if let WatchEvent::Message { from, to, time_ms, .. } = &event {
                 let fate = Fate::of(from, to, before.as_ref()).or_if_changed(Fate::of(from, to, after.as_ref()));
                 if filter.includes(&event, fate, &mut last) {
-                    print(context, event, fate);
+                    lines.push(*time_ms, received, render(context, event, fate));
                 }
             }
         }
+        lines.take_due(received).for_each(print);
         before = after;
     }
     Ok(())
 }
 
-fn print(context: &Context, event: WatchEvent, fate: Fate) {
+/// An event as JSON and as text.
+type Line = (Value, String);
+
+/// Sorts lines by their time. Each node reports on its own connection, so a reply can arrive before its request.
+struct ReorderBuffer<T>(Vec<Waiting<T>>);
+
+struct Waiting<T> {
+    time_ms: u64,
+    due: Instant,
+    line: T,
+}
+
+impl<T> ReorderBuffer<T> {
+    fn push(&mut self, time_ms: u64, received: Instant, line: T) {
+        let at = self.0.partition_point(|waiting| waiting.time_ms <= time_ms);
+        self.0.insert(at, Waiting { time_ms, due: received + REORDER_DELAY, line });
+    }
+
+    /// Removes the lines that have waited long enough, together with all earlier lines.
+    fn take_due(&mut self, now: Instant) -> impl Iterator<Item = T> {
+        let count = self.0.iter().rposition(|waiting| waiting.due <= now).map_or(0, |last| last + 1);
+        self.0.drain(..count).map(|waiting| waiting.line)
+    }
+}
+
+fn render(context: &Context, event: WatchEvent, fate: Fate) -> Line {
     let (mut object, text) = watch::render(event);
     let (is_dropped, mark) = match fate {
         Fate::Forwarded => (Some(false), String::new()),
@@ -87,7 +121,7 @@ fn print(context: &Context, event: WatchEvent, fate: Fate) {
         Fate::Uncertain(why) => (None, format!("  [perhaps dropped: {why}]")),
     };
     object["dropped"] = json!(is_dropped);
-    context.out.result(object, || text + &mark);
+    (object, text + &mark)
 }
 
 /// What the injected faults do to a message.
@@ -139,7 +173,20 @@ impl MessageFilter {
 
 #[cfg(test)]
 mod tests {
-    use super::{Fate, LastMessages, MessageFilter, WatchEvent};
+    use super::{Fate, Instant, LastMessages, MessageFilter, REORDER_DELAY, ReorderBuffer, WatchEvent};
+
+    #[test]
+    fn reply_that_arrives_first_is_printed_after_its_request() {
+        let start = Instant::now();
+        let later = start + REORDER_DELAY / 2;
+        let mut lines = ReorderBuffer(Vec::new());
+        lines.push(2, start, "reply");
+        assert_eq!(lines.take_due(later).count(), 0);
+        lines.push(1, later, "request");
+        lines.push(2, later, "next");
+        assert!(lines.take_due(start + REORDER_DELAY).eq(["request", "reply"]));
+        assert!(lines.take_due(later + REORDER_DELAY).eq(["next"]));
+    }
 
     fn message(from: &str, to: &str, kind: &str, says: &str) -> WatchEvent {
         let [from, to, kind, says] = [from, to, kind, says].map(str::to_owned);

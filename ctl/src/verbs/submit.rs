@@ -150,6 +150,8 @@ fn print(context: &Context, text: String, execution: Execution) {
     report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
     let effects = match report.entry.as_ref().map(|entry| &entry.request.operation) {
         Some(Operation::Attest(attestation)) => attested(attestation),
+        Some(Operation::Freeze { account }) => vec![format!("froze {account}")],
+        Some(Operation::Unfreeze { account }) => vec![format!("unfroze {account}")],
         Some(single) if !single.has_steps() => single_effects(single, &effects.unwrap_or_default()),
         _ => report.entry.as_ref().map(describe::effects).unwrap_or_default(),
     };

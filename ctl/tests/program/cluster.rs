@@ -76,6 +76,9 @@ fn only_the_bundles_of_one_cluster_on_one_machine_are_installed_together() {
     let (result, warnings) = cluster(dir.path(), "new one n1=127.0.0.1 n2=127.0.0.1 n3=localhost");
     assert!(warnings.contains("will not survive") && warnings.contains("one relay at 127.0.0.1:7400"), "{warnings}");
     assert!(result["next"][0].as_str().unwrap().ends_with("bankctl cluster install one/*.bundle"), "{result}");
+    let mut text = Command::new(env!("CARGO_BIN_EXE_bankctl"));
+    text.current_dir(&dir).args(["cluster", "new", "two", "n1=127.0.0.1", "n2=127.0.0.1"]);
+    assert_eq!(String::from_utf8(text.output().unwrap().stdout).unwrap().matches("  shared  ").count(), 2);
     cluster(dir.path(), &format!("new apart {}", members(2)));
     for (arguments, cause) in [
         ("one/n1.bundle apart/n2.bundle", "different clusters"),

@@ -221,7 +221,11 @@ fn cluster_of(name: &str) -> Option<Hash> {
 impl fmt::Display for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (count, quorum) = (self.first.len(), self.first.len() / 2 + 1);
-        writeln!(f, "# the {count} members of {}: a head counts if {quorum} of them signed it", self.origin())?;
+        let origin = self.origin();
+        match count {
+            1 => writeln!(f, "# the only member of {origin}: a head counts if this member signed it")?,
+            _ => writeln!(f, "# the {count} members of {origin}: a head counts if {quorum} of them signed it")?,
+        }
         self.first.iter().chain(&self.witnesses).try_for_each(|key| writeln!(f, "{key}"))?;
         self.threshold.iter().try_for_each(|required| writeln!(f, "{THRESHOLD}{required}"))?;
         self.changes.iter().try_for_each(|VoterChange { height, voters, proof }| {

@@ -81,6 +81,7 @@ fn keys_file_has_one_cluster_and_no_duplicates() {
         keys(&[signers(&["n1"], &cluster), signers(&["n2"], &cluster)].concat()).is_err(),
         "one key under two names"
     );
+    assert!(keys(&signers(&["n1"], &cluster)).expect("keys").to_string().starts_with("# the only member of"));
     let witness = SignerKey::new("w", KeyKind::Witness, &[9; 32]).expect("a key");
     assert!(keys(&[witness]).is_err(), "a witness alone is not enough");
     for size in 1..=7 {

@@ -119,6 +119,7 @@ fn a_refusal_names_its_step_and_a_dry_run_leaves_the_id_free() -> Result<()> {
     assert_eq!(ctl.json(&["status"])?["height"], height);
     let (code, done) = transact(&ctl, steps("1"), "--id t")?;
     assert_eq!((code, &done["duplicate"], &done["balances"]), (0, &json!(false), &tried["balances"]));
+    assert!(ctl.text(&["freeze", "seller"])?.contains("\nfroze seller\n"));
     Ok(())
 }
 
