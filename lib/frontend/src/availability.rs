@@ -5,7 +5,7 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use raftbank_client::api::{Finding, MemberPart, NodeRole, StatusReply};
+use raftbank_client::api::{Finding, Level, MemberPart, NodeRole, StatusReply};
 use tokio::net::UnixStream;
 
 use crate::members::{self, FORKED, Member, NodeView, UNREACHABLE};
@@ -130,7 +130,7 @@ impl Evidence<'_> {
             Some(_) => status.node == *leader && self.working_voters(status) >= quorum(status),
             None => reaches(status, leader),
         });
-        credible.max_by_key(|(_, status)| (status.term, self.working_voters(status)))
+        credible.max_by_key(|(_, status)| (status.term, !waits_for_leader(status), self.working_voters(status)))
     }
 
     /// Counts the voters that a node reaches, and that nothing else speaks against.
@@ -162,7 +162,7 @@ impl Evidence<'_> {
 
     fn with_leader(&self, leader: &str, status: &StatusReply) -> Verdict {
         let voter_count = voters(status).count();
-        let impaired = self.describe_impaired(status, "cut off");
+        let mut impaired = self.describe_impaired(status, "cut off");
         if has_finding(status, "cluster.commit") || has_finding(status, "cluster.disputed") {
             let explanation = format!("{leader} leads, but no quorum has accepted its latest block.{impaired}");
             return Verdict {
@@ -172,11 +172,24 @@ impl Evidence<'_> {
                 explanation,
             };
         }
+        // Only the leader knows whether it commits.
+        if status.node != leader && waits_for_leader(status) {
+            let node = &status.node;
+            let explanation =
+                format!("{leader} leads, but requests through {node} are stalled.{impaired} Ask {leader}.");
+            return Verdict { voters: voter_count, ..Verdict::unknown(explanation) };
+        }
+        // A stall is still reported for a while after its end, so it costs tolerance but proves no outage.
+        let connected = voters(status).filter(|name| self.impairment(name, status).is_none());
+        let stalled = Vec::from_iter(connected.filter(|name| self.status_of(name).is_some_and(is_stalled)));
+        if !stalled.is_empty() {
+            impaired += &sentence(&stalled, "stalled");
+        }
         // The next failure may be the leader's, and then some follower must be able to gather a quorum.
         let others = voters(status).filter(|name| *name != leader && self.impairment(name, status).is_none());
         let successors = others.map(|name| self.working_voters(self.status_of(name).unwrap_or(status)));
         let working = self.working_voters(status).min(successors.max().unwrap_or(1));
-        let tolerance = working.saturating_sub(quorum(status));
+        let tolerance = working.saturating_sub(stalled.len() + quorum(status));
         let outlook = match tolerance {
             0 if voter_count == 1 => "It is the only voter, so its failure would stop payments.".to_owned(),
             0 => "One more failure would stop payments.".to_owned(),
@@ -220,8 +233,7 @@ impl Evidence<'_> {
         impaired.sort_by_key(|(impairment, _)| *impairment);
         let mut text = String::new();
         for group in impaired.chunk_by(|one, other| one.0 == other.0) {
-            let names = listed(&Vec::from_iter(group.iter().map(|(_, name)| *name)));
-            let verb = if group.len() == 1 { "is" } else { "are" };
+            let names = Vec::from_iter(group.iter().map(|(_, name)| *name));
             let state = match group[0].0 {
                 Impairment::Down => "down",
                 Impairment::Forked => "on a forked ledger",
@@ -230,10 +242,15 @@ impl Evidence<'_> {
                 Impairment::Unreachable => "unreachable",
                 Impairment::Joining => "catching up and cannot vote yet",
             };
-            text += &format!(" {names} {verb} {state}.");
+            text += &sentence(&names, state);
         }
         text
     }
+}
+
+fn sentence(names: &[&str], state: &str) -> String {
+    let verb = if names.len() == 1 { "is" } else { "are" };
+    format!(" {} {verb} {state}.", listed(names))
 }
 
 fn voters(status: &StatusReply) -> impl Iterator<Item = &str> {
@@ -250,6 +267,16 @@ fn reaches(status: &StatusReply, name: &str) -> bool {
 
 fn has_finding(status: &StatusReply, check: &str) -> bool {
     status.findings.iter().any(|finding| finding.check == check)
+}
+
+fn waits_for_leader(status: &StatusReply) -> bool {
+    has_finding(status, "cluster.answers") || has_finding(status, "cluster.denied")
+}
+
+/// Whether a node says that it stores no new blocks, although it may be well connected.
+fn is_stalled(status: &StatusReply) -> bool {
+    let mut problems = status.findings.iter().filter(|finding| finding.level == Level::Problem);
+    problems.any(|finding| ["disk.sync", "cluster.behind", "cluster.denied"].contains(&finding.check.as_str()))
 }
 
 fn is_fenced(status: &StatusReply) -> bool {

@@ -56,3 +56,18 @@ fn leader_cannot_be_spared_if_its_followers_do_not_reach_each_other() {
     let nodes = [following("n1", "n1", ALL), following("n2", "n1", &["n1"]), following("n3", "n1", &["n1"])];
     assert_eq!(Verdict::of(&nodes, &[]).fault_tolerance, Some(0));
 }
+
+#[test]
+fn follower_whose_requests_hang_does_not_vouch_for_its_leader() {
+    let waiting = || with_finding(following("n2", "n1", ALL), "cluster.answers");
+    assert_eq!(Verdict::of(&[waiting()], &[]).availability, Availability::Unknown);
+    assert_eq!(Verdict::of(&[following("n3", "n1", ALL), waiting()], &[]).availability, Availability::Available);
+}
+
+#[test]
+fn stalled_voter_is_no_spare() {
+    for check in ["disk.sync", "cluster.behind", "cluster.denied"] {
+        let verdict = Verdict::of(&[following("n1", "n1", ALL), with_finding(following("n3", "n1", ALL), check)], &[]);
+        assert_eq!(verdict.explanation, "n1 leads. n3 is stalled. One more failure would stop payments.");
+    }
+}
