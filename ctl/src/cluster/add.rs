@@ -73,12 +73,12 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, lear
     let status = membership::leader_status(node).await?;
     let predecessor = old.as_ref().and_then(|old| membership::member(&status, old));
     let votes = !learner && predecessor.is_none_or(|old| old.part != MemberPart::Learner);
+    // Adding a name again already replaces its member.
+    let old = old.filter(|old| old != name);
     if let Some(old) = old.as_ref().filter(|_| predecessor.is_none()) {
         return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
             .hint(format!("if the old member was removed already, run: bankctl cluster add {name}={address}")));
     }
-    // Adding a name again already replaces its member.
-    let old = old.filter(|old| old != name);
     let is_running = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str() && other.reachable);
     let is_member = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str());
     let key = bundle::new_key();
@@ -104,6 +104,12 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, lear
         None => {}
     }
     membership::add(node, name, public, votes, args.force).await?;
+    if votes && membership::member(&status, name).is_some_and(|member| member.part == MemberPart::Learner) {
+        note(&format!(
+            "warning: {name} was a learner, and will become a voter. To keep a learner, delete its bundle and run: \
+             bankctl cluster add {name}={address} --learner"
+        ));
+    }
     let replaces = old.as_ref().or(is_member(name).then_some(name)).map(NodeName::as_str);
     let enlisted = members::enlist(node, Arrival { member: &args.member, replaces, has_relay: false }).await;
     let flag = if votes { "" } else { " --learner" };

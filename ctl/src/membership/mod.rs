@@ -178,7 +178,7 @@ async fn submit(
                     return Failure::usage(&error.code, message)
                         .hint("upgrade both; bankctl upgrade lists the versions");
                 }
-                "not_caught_up" => {
+                "not_caught_up" if error.kind == FailKind::Refused => {
                     let failure = Failure::new(FailKind::NotExecuted, &error.code, error.message);
                     return failure.hint("check it with bankctl status, and rerun this command");
                 }

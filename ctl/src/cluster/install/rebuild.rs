@@ -60,11 +60,12 @@ pub async fn clear(plan: &Plan<'_>, inquiry: &Inquiry) -> Result<Option<PathBuf>
     let _ = systemd::control(&["reset-failed", old.unit]).await;
     let suffix = format!("{ASIDE}{}", utc_seconds(now_ms()).replace(['-', ':'], ""));
     let mut kept = None;
+    // Even without data, because the data disk may merely be unmounted.
+    if plan.key_file.exists() {
+        let key = with_suffix(&plan.key_file, &suffix);
+        fs::copy(&plan.key_file, &key).map_err(|error| unwritable(&key, &error))?;
+    }
     if old.has_files() {
-        if plan.key_file.exists() {
-            let key = with_suffix(&plan.key_file, &suffix);
-            fs::copy(&plan.key_file, &key).map_err(|error| unwritable(&key, &error))?;
-        }
         let aside = set_aside(old.data_dir, &suffix).map_err(|error| unwritable(old.data_dir, &error))?;
         note(&format!("moved the old data of {} to {}", old.name, aside.display()));
         kept = Some(aside);

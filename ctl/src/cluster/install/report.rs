@@ -40,7 +40,11 @@ pub async fn wait_until_caught_up(plan: &Plan<'_>) -> Result<(), Failure> {
     let name = &plan.bundle.node;
     note(&format!("waiting for {name} to catch up. If you interrupt this, {name} continues"));
     let node = NodeClient::new(&plan.node_socket, STATUS_TIMEOUT);
-    membership::wait_on_own_node(&node, name, &format!("{name} is installed, but has not caught up")).await
+    let waited =
+        membership::wait_on_own_node(&node, name, &format!("{name} is installed, but has not caught up")).await;
+    let next =
+        vec!["find the cause with bankctl doctor, and follow the progress with bankctl status --watch".to_owned()];
+    waited.map_err(|failure| Failure { next, ..failure })
 }
 
 /// Waits briefly for the new nodes to settle. `old_data` is where `--rebuild` has put the previous data directory.

@@ -33,6 +33,7 @@ pub async fn run(
         }
     };
     let listed = member(&status, name);
+    let has_key = key.is_some();
     let Some(key) = key.or(listed.filter(|_| old != name).map(|listed| MemberKey(listed.key))) else {
         let learners =
             status.members.iter().filter(|member| member.part == MemberPart::Learner && member.id != old.as_str());
@@ -52,21 +53,20 @@ pub async fn run(
         add(node, name, key, votes, force).await?;
         return invite(context, name).await;
     }
-    let adds_voter = votes && successor.is_none_or(|successor| successor.part == MemberPart::Learner);
-    if leaving.is_none() && adds_voter && !voters(&status).len().is_multiple_of(2) {
+    let is_standby = votes && successor.is_some_and(|successor| successor.part == MemberPart::Learner);
+    if leaving.is_none() && is_standby && !voters(&status).len().is_multiple_of(2) {
         let voters = voters(&status).join(", ");
         let message = format!("nothing was changed: {old} was removed earlier, and the voters are now {voters}");
         let hint = "to add another voter, use bankctl member promote or bankctl member add";
         return Err(Failure::new(FailKind::Refused, codes::UNKNOWN_MEMBER, message).hint(hint));
     }
     if let Some(successor) = successor.filter(|_| leaving.is_some()) {
-        check_role(context, &status, old, successor, votes).await?;
+        check_role(context, &status, old, successor, votes, has_key).await?;
     }
     if successor.is_none_or(|successor| successor.part != MemberPart::Voter) {
         check_successor(&status, old, name, key, force)?;
     }
 
-    let is_standby = votes && successor.is_some_and(|successor| successor.part == MemberPart::Learner);
     let is_down = leaving.is_some_and(|leaving| !leaving.reachable);
     let old_stays =
         format!("{old} remains a member until {name} {}", if votes { "is a voter" } else { "has caught up" });
@@ -132,13 +132,15 @@ pub async fn run(
 }
 
 /// Refuses a successor that has a vote of its own, because the cluster would merely shrink. A voter that an interrupted
-/// replacement has added is accepted: it has made the number of voters even, or it is the newest of them.
+/// replacement has added is accepted: it has made the number of voters even, or it is the newest of them and the
+/// operator has given its key, which rules out a mistyped name.
 async fn check_role(
     context: &Context,
     status: &StatusReply,
     old: &NodeName,
     successor: &MemberStatus,
     votes: bool,
+    has_key: bool,
 ) -> Result<(), Failure> {
     let is_newest =
         status.members.iter().all(|other| other.part != MemberPart::Voter || other.number <= successor.number);
@@ -147,7 +149,7 @@ async fn check_role(
         MemberPart::Joining => votes,
         MemberPart::Voter => {
             let is_founder = former::founders(&context.node).await?.get(successor.number).is_some();
-            votes && !is_founder && (is_newest || voters(status).len().is_multiple_of(2))
+            votes && !is_founder && (is_newest && has_key || voters(status).len().is_multiple_of(2))
         }
     };
     if is_suitable {

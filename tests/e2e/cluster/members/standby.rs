@@ -49,7 +49,13 @@ fn learner_replaces_a_dead_voter(engine: &str) {
         ctl.text(&["member", "replace", "r1", "r2", &key]).unwrap();
     }
     assert_eq!(ctl.fails(3, &["member", "replace", "n3", "r2"]).unwrap(), "unknown_member", "n3 has its successor");
+    assert_eq!(ctl.fails(3, &["member", "replace", "n2", "n4"]).unwrap(), "votes_already", "n4 is no standby now");
     assert_eq!(roles(&ctl), "n1 voter, n2 voter, n4 voter, r2 learner");
+    let rebuilt = ctl.run(&["cluster", "add", "r2=127.0.0.1"]).unwrap();
+    assert!(String::from_utf8_lossy(&rebuilt.stderr).contains("r2 was a learner"), "{rebuilt:?}");
+    // Scripts for 0.7.0 replace a member that is already gone.
+    ctl.text(&["member", "replace", "n3", "n9", &members::public(7).to_string()]).unwrap();
+    ctl.text(&["cluster", "replace", "r1", "r1=127.0.0.1"]).unwrap();
 
     run_dev(&["kill", "n2"]);
     ctl.json(&["open", "late", "--id", "late"]).unwrap();
