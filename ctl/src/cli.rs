@@ -48,7 +48,7 @@ pub struct Args {
     pub options: Options,
     #[command(subcommand)]
     pub verb: Verb,
-    /// What to ask on a terminal first. The shell does not ask, because a line typed there has no variables.
+    /// What to ask on a terminal first.
     #[arg(skip)]
     pub question: Option<&'static str>,
 }

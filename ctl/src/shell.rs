@@ -319,12 +319,20 @@ impl Shell {
     fn parse<'a>(&'a self, mut words: Vec<&'a str>) -> Result<Args, LineError> {
         let takes_account = ["balance", "transfer", "deposit", "credit", "withdraw", "debit"].contains(&words[0]);
         // With its unquoted memo, `withdraw 10 --memo order 17` would otherwise take 17 from an account named 10.
-        let is_short = matches!(
-            words[..],
-            ["deposit" | "credit" | "withdraw" | "debit", _, "--memo" | "--id" | "--date" | "--meta" | "--dry-run", ..]
-        );
-        if let Some(account) = self.account.as_deref().filter(|_| is_short) {
-            words.insert(1, account);
+        let is_option = |word: &str| ["--memo", "--id", "--date", "--meta", "--dry-run"].contains(&word);
+        let is_short = match words[..] {
+            ["deposit" | "credit" | "withdraw" | "debit", _, next, ..] => is_option(next),
+            ["transfer", _, amount, next, ..] if self.account.is_some() => {
+                is_option(next) && amount.chars().all(|c| c.is_ascii_digit() || c == '.')
+            }
+            _ => false,
+        };
+        let unselected = || {
+            let message = "no account selected; give all arguments first, or select an account with: use ACCOUNT";
+            LineError::Usage(Failure::usage("usage", message))
+        };
+        if is_short {
+            words.insert(1, self.account.as_deref().ok_or_else(unselected)?);
         }
         words.insert(0, "bankctl");
         let error = match cli::parse(&words) {
@@ -334,10 +342,7 @@ impl Shell {
         words.insert(2, self.account.as_deref().unwrap_or("ACCOUNT"));
         match (cli::parse(&words), &self.account) {
             (completed, Some(_)) => completed.map_err(LineError::Arguments),
-            (Ok(_), None) => {
-                let message = "no account selected; give all arguments, or select an account with: use ACCOUNT";
-                Err(LineError::Usage(Failure::usage("usage", message)))
-            }
+            (Ok(_), None) => Err(unselected()),
             (Err(_), None) => Err(LineError::Arguments(error)),
         }
     }

@@ -174,9 +174,10 @@ async fn selected_account_completes_only_short_commands_and_does_not_outlive_a_f
         script += &format!("{slip}\nwithdraw 100\nuse a0\n");
     }
     script += "balance\nbalance a3\nwithdraw 10 --memo order 17\n";
+    script += "transfer a1 5 --memo order 17\nuse\nwithdraw 10 --memo order 17\n";
     let responses = lines(&spawn(&cluster.sockets(), &["--json", "shell"], &script).wait_with_output().unwrap());
     assert_eq!([&responses[10]["balance"], &responses[11]["balance"]], ["999995", "1000007"], "{responses:?}");
-    assert_eq!(responses[12]["error"]["code"], "usage");
+    assert_eq!(Vec::from_iter(responses[12..].iter().map(|response| &response["error"]["code"])), ["usage"; 4]);
 }
 
 #[tokio::test]
