@@ -44,7 +44,13 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
     while !reader_has_gone() {
         let event = tokio::select! {
             Some((at, delivery)) = deliveries.recv() => match delivery {
-                Ok(Some(event)) => merge.accept(at, event),
+                Ok(Some(event)) => {
+                    if let Some(gap) = merge.gap_before(&event) {
+                        let command = format!("bankctl blocks --from {} --to {}", gap.start(), gap.end());
+                        note(&format!("warning: some blocks were missed while reconnecting. To list them: {command}"));
+                    }
+                    merge.accept(at, event)
+                }
                 // Subscribing again would hide the events that this reader was too slow for.
                 Err(error) if error.code == codes::LAGGING => return Err(error.into()),
                 end => {

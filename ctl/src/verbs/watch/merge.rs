@@ -1,5 +1,7 @@
 //! Merges the event streams of several nodes into one.
 
+use std::ops::RangeInclusive;
+
 use raftbank_api::WatchEvent;
 
 /// A block's height, and how many of its balances have followed. All nodes report them in the same order.
@@ -36,6 +38,14 @@ impl Merge {
             was_leaderless: false,
             printed: (height, usize::MAX),
         }
+    }
+
+    /// The blocks that printing this event would skip. A restarted node does not repeat what it applied meanwhile.
+    pub fn gap_before(&self, event: &WatchEvent) -> Option<RangeInclusive<u64>> {
+        let WatchEvent::Block { height, .. } = event else { return None };
+        let (last, balances) = self.printed;
+        let has_begun = balances != usize::MAX;
+        (has_begun && *height > last + 1).then(|| last + 1..=height - 1)
     }
 
     /// Returns the event if it is to be printed.
@@ -94,5 +104,6 @@ mod tests {
         assert!(!merge.has_ended());
         printed.extend(chain.iter().filter_map(|event| merge.accept(1, event.clone())));
         assert_eq!(printed, chain[2..]);
+        assert_eq!([5, 7, 9].map(|height| merge.gap_before(&block(height))), [None, None, Some(7..=8)]);
     }
 }
