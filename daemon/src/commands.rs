@@ -94,18 +94,13 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         data_dir::init(&config, &genesis, &keys).map_err(in_data_dir)?;
         return report_created(&config, &genesis);
     }
-    if args.repair {
-        let repaired = repair::run(&config, &genesis).map_err(in_data_dir);
-        // Even a repair that fails has written files.
+    if args.repair || args.refound {
+        let tool = if args.repair { repair::run } else { refound::refound };
+        let result = tool(&config, &genesis).map_err(in_data_dir);
+        // Even a run that fails has written files.
         let handed_over = hand_over(&config);
-        let summary = repaired?;
+        let summary = result?;
         handed_over?;
-        output::line(summary)?;
-        return Ok(0);
-    }
-    if args.refound {
-        let summary = refound::refound(&config, &genesis).map_err(in_data_dir)?;
-        hand_over(&config)?;
         output::line(summary)?;
         return Ok(0);
     }

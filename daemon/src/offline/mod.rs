@@ -2,8 +2,8 @@
 //!
 //! [`check_config`], [`verify`] and [`dump`] only read. [`import`], [`restore`], [`migrate`] and [`refound`] build a new
 //! data directory: each executes the blocks that no [`adoption`] supplies through a [`chain_writer`], in a [`staging`]
-//! area that is moved into place once it is complete.
-//! An interrupted run therefore leaves nothing that a node would start from.
+//! area that is moved into place once it is complete. An interrupted run therefore leaves nothing that a node would
+//! start from. Only [`repair`] works in place.
 
 pub mod adoption;
 mod chain_writer;

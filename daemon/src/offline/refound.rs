@@ -66,6 +66,8 @@ struct Survivor {
     sealed: Option<u64>,
     /// The blocks after the sealed files. A running node has as many in memory.
     tail: Vec<Entry>,
+    /// Why a sealed range needs a repair, if opening the store has already shown that.
+    damage: Option<String>,
     /// Keeps the node from starting on the old directory.
     _lock: File,
 }
@@ -73,6 +75,10 @@ struct Survivor {
 impl Survivor {
     /// Creates the new directory with the sealed files of the old one.
     fn adopt(&self, config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<(), Failure> {
+        // Otherwise the records of missing newest ranges would all go to the active range, which is held in memory.
+        if let Some(cause) = &self.damage {
+            return Err(Failure::Corrupt(cause.clone()));
+        }
         let Some(height_max) = self.sealed else { return data_dir::create(new, config, genesis, self.number) };
         let dir = &config.node.data_dir;
         let donor = Donor { is_own: true, height_max, ..adoption::donor(config, dir) };
@@ -98,10 +104,11 @@ impl Survivor {
             tail.extend(reader.block(height)?);
         }
         tail.extend(found.durable.tail.into_iter().filter_map(|record| record.entry));
+        let damage = reader.damage().pop().map(|damage| damage.cause);
         drop(reader);
         let lock = File::open(dir).map_err(|error| StoreError::io("opening", dir, error))?;
         lock.try_lock().map_err(|_| StoreError::InUse { dir: dir.clone() })?;
-        Ok(Self { number: found.meta.number, committed, sealed, tail, _lock: lock })
+        Ok(Self { number: found.meta.number, committed, sealed, tail, damage, _lock: lock })
     }
 }
 

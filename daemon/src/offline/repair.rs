@@ -6,7 +6,8 @@ use raftbank_store::{
     Damage, Expected, Reader, ScrubPosition, SledReader, SledStore, Store, StoreError, is_index_corrupt,
 };
 
-use super::progress::ProgressLine;
+use super::progress::{self, ProgressLine};
+use super::staging;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::data_dir::corruption_flag;
@@ -16,6 +17,7 @@ use crate::format::grouped;
 /// Fails unless there is something to repair. The usual advice for a missing data directory would do harm here.
 pub fn require_data(config: &Config) -> Result<(), Failure> {
     let dir = &config.node.data_dir;
+    staging::refuse_symlink(dir)?;
     if !SledStore::is_vacant(dir).map_err(of_store)? {
         return Ok(());
     }
@@ -54,7 +56,10 @@ pub fn run(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
 fn repair(config: &Config, genesis: &GenesisBlock) -> Result<u64, StoreError> {
     let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
     let limits = config.storage.limits();
-    let (store, reader, _) = SledStore::open_watched(&config.node.data_dir, &expected, limits, drop)?;
+    let (store, reader, opened) =
+        SledStore::open_watched(&config.node.data_dir, &expected, limits, progress::of_opening())?;
+    opened.notes.iter().for_each(|note| output::note(format_args!("warning: {note}")));
+    drop(opened);
     let mut progress = ProgressLine::new("checked", Some(reader.applied().1));
     let mut blocks = 0;
     let mut next = 0;

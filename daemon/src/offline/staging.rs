@@ -20,16 +20,22 @@ const UNFINISHED: &str = "creating";
 /// The only entry in the root of a fresh file system.
 const LOST_AND_FOUND: &str = "lost+found";
 
+/// A link would be replaced instead of its target, and root would not hand the target's files over to the service.
+pub(super) fn refuse_symlink(dir: &Path) -> Result<(), Failure> {
+    if dir.is_symlink() {
+        let text = format!("{} is a symbolic link: set node.data_dir to the directory itself", dir.display());
+        return Err(Failure::Usage(text));
+    }
+    Ok(())
+}
+
 /// Has `fill` create the data directory under the name `dir.suffix`, then moves it to `dir`. If `dir` exists, it may be a
 /// mount point, which cannot be replaced: the data is then built inside it.
 ///
 /// # Errors
 /// `dir` is not empty, `fill` fails, or the disk does.
 pub fn create<T>(dir: &Path, suffix: &str, fill: impl FnOnce(&Path) -> Result<T, Failure>) -> Result<T, Failure> {
-    if dir.is_symlink() {
-        let text = format!("{} is a symbolic link: set node.data_dir to the directory itself", dir.display());
-        return Err(Failure::Usage(text));
-    }
+    refuse_symlink(dir)?;
     if dir.is_dir() {
         return create_inside(dir, fill);
     }

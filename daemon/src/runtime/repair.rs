@@ -49,7 +49,7 @@ impl Repairer {
     ) -> Result<(), StoreError> {
         let is_recurring = |damage: &Damage| self.repairs.get(&damage.records.end) >= Some(&REPAIRS_MAX);
         if reader.damage().last().is_some_and(is_recurring) {
-            let why = format!("the range was damaged again after {REPAIRS_MAX} repairs; a restart allows more");
+            let why = format!("a range was damaged again after {REPAIRS_MAX} repairs; a restart allows more");
             self.postpone(why, Duration::MAX);
             return Ok(());
         }

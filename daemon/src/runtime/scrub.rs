@@ -199,15 +199,17 @@ impl Worker {
         let mut throttle =
             self.throttle(|bytes| lock(&self.status).scrubbing_bytes = Some(before.saturating_add(bytes)));
         let mut pace = |bytes| throttle(bytes) && !repairer.is_due(&self.reader);
-        let corrupt_snapshots = match self.reader.scrub_from(from, &mut save, &mut pace) {
-            Ok(Some(count)) => count,
+        let result = match self.reader.scrub_from(from, &mut save, &mut pace) {
+            Ok(Some(count)) => Ok(count),
             // The range is marked for its repair.
             Ok(None) | Err(StoreError::Corrupt { .. }) => return Ok(()),
-            Err(error) => return Err(error),
+            Err(error) => Err(error),
         };
+        // After an error too: resuming at an unreadable sector would stop the node again as soon as it has started.
         *position = ScrubPosition::default();
         // If the file stays, the next start repeats the end of this scrub.
         let _ = std::fs::remove_file(self.data_dir.join(POSITION_FILE));
+        let corrupt_snapshots = result?;
         let bytes = lock(&self.status).scrubbing_bytes.unwrap_or(0);
         let finished_ms = super::clock::now(Instant::now()).wall_ms;
         let scrub = Scrub { finished_ms, bytes, corrupt_snapshots };

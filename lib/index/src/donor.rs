@@ -72,15 +72,12 @@ pub fn select(dir: &Path, owner: u64, height_max: u64) -> Result<Selection, Erro
     if let Some(error) = unusable {
         return Err(error);
     }
-    let mut snapshots = Snapshot::list(dir)?;
-    if let Some(newest) = snapshots.last()
-        && newest.is_intact(&mut |_| true)? != Some(true)
-    {
-        snapshots.pop();
+    // A snapshot that a crash has torn stays in a healthy member's directory until the next scrub.
+    for snapshot in Snapshot::list(dir)? {
+        if snapshot.height < next && snapshot.is_intact(&mut |_| true)? == Some(true) {
+            selection.files.push(snapshot.path);
+        }
     }
-    selection
-        .files
-        .extend(snapshots.into_iter().filter(|snapshot| snapshot.height < next).map(|snapshot| snapshot.path));
     selection.files.sort();
     selection.files.dedup();
     Ok(selection)

@@ -73,7 +73,9 @@ fn adopted_directory_has_the_committed_records_and_leaves_the_copy_alone() {
     for name in ["000000000000-000000000012", "000000000017-000000000020"] {
         fs::create_dir_all(copy.path().join("index").join(name).join("tree")).unwrap();
     }
-    fs::write(copy.path().join("index/snapshot-000000000016-99999"), "torn").unwrap();
+    for name in ["snapshot-000000000002-99999", "snapshot-000000000016-99999"] {
+        fs::write(copy.path().join("index").join(name), "torn").unwrap();
+    }
     let before = common::snapshot(copy.path());
     let own = donor(copy.path());
     for (donor, links) in [(own, 2), (Donor { uid: own.uid + 1, height_max: 9, ..own }, 1)] {

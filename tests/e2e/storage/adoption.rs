@@ -147,6 +147,18 @@ async fn refound_shares_its_files_survives_damage_and_outdates_earlier_copies() 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
+async fn refound_repairs_a_missing_newest_range() {
+    let mut cluster = node_with_sealed_ranges(&[FAST]).await;
+    wait_until_compressed(&cluster.data(0));
+    cluster.stop_node(0).await.unwrap();
+    let newest = fs::read_dir(cluster.data(0).join("ranges")).unwrap().map(|entry| entry.unwrap().path()).max();
+    fs::remove_dir_all(newest.unwrap()).unwrap();
+    assert_says(&cluster.node_command(0).unwrap().arg("--refound").output().unwrap(), 0, "repaired records");
+    start_new_cluster(&mut cluster).await;
+}
+
+#[tokio::test]
 #[ignore = "slow, guards a guarantee"]
 async fn restore_from_a_copy_gives_what_the_backup_alone_gives() {
     let mut cluster = node_with_sealed_ranges(&[FAST]).await;

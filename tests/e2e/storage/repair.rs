@@ -108,3 +108,17 @@ async fn scrub_continues_after_a_restart() {
     eventually("the scrub to finish", || bytes() > Some(1_000_000_000));
     assert!(!position.exists() && !status(&cluster).contains("storage."));
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn scrub_that_stops_the_node_does_not_resume_at_the_same_place() {
+    let mut cluster = node_with_sealed_ranges(&[FAST, ("SCRUB_INTERVAL_S", "1")]).await;
+    wait_until_compressed(&cluster.data(0));
+    // Like a bad sector, a loop of links is an I/O error.
+    let newest = fs::read_dir(cluster.data(0).join("ranges")).unwrap().map(|entry| entry.unwrap().path()).max();
+    let link = cluster.file("link");
+    std::os::unix::fs::symlink("db.lz4", &link).unwrap();
+    fs::rename(link, newest.unwrap().join("db.lz4")).unwrap();
+    assert_eq!(cluster.exited(0).await.unwrap().code(), Some(7));
+    assert!(!cluster.data(0).join("scrub-position").exists());
+}

@@ -87,6 +87,10 @@ fn replay(
         if let Some(copy) = &plan.copy
             && blocks.peek().is_none_or(|(block, _)| block.hash() != start.hash)
         {
+            drop(blocks);
+            if let Err(Some(error)) = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
+                return Err(of_backup(error));
+            }
             let why = format!(
                 "its block {} is not the backup's, so the two histories diverged at a restore, a --refound or a fork. \
                  Repeat this command without --from",

@@ -30,7 +30,7 @@ impl SledReader {
     /// Compresses the oldest sealed range that is not compressed yet. Returns false if there is none, if an older
     /// release may still open the directory, or if `pace` stopped it. That receives the size of each read.
     ///
-    /// It must not run beside another call, or beside [`SledReader::scrub`] or [`SledReader::repair_next`].
+    /// It must not run beside another call, or beside [`SledReader::scrub_from`] or [`SledReader::repair_next`].
     ///
     /// # Errors
     /// `Corrupt` if the range is, which then waits for a repair. After `Io` the range is intact, in either form.

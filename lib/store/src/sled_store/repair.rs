@@ -74,7 +74,7 @@ impl SledReader {
     /// Repairs the newest damaged range, or its end if it is much longer than `range_bytes`. Returns what was repaired:
     /// `None` if nothing is damaged, or if `pace` stopped it.
     ///
-    /// It must not run beside another call, or beside [`SledReader::scrub`] or [`SledReader::compress_next`].
+    /// It must not run beside another call, or beside [`SledReader::scrub_from`] or [`SledReader::compress_next`].
     ///
     /// # Errors
     /// `Corrupt` if the index has no good copy either. After `Io` the range still waits for its repair.
