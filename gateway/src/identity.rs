@@ -29,8 +29,9 @@ impl Identity {
     pub async fn check(&self, client: &NodeClient, expected: &HeaderValue) -> Result<(), Problem> {
         let unavailable = |code: &str, why: String| Problem::new(StatusCode::SERVICE_UNAVAILABLE, code, why);
         if self.get(client).is_none() {
-            Box::pin(client.status()).await.map_err(|error| {
-                unavailable(&error.code, "this gateway has not reached a node yet. Nothing was executed".to_owned())
+            // This response lacks the header, so it needs a code by which the clients can tell it from a proxy's.
+            Box::pin(client.status()).await.map_err(|_| {
+                unavailable("no_leader", "this gateway has not reached a node yet. Nothing was executed".to_owned())
             })?;
         }
         if self.get(client).is_some_and(|own| own.as_bytes().eq_ignore_ascii_case(expected.as_bytes())) {

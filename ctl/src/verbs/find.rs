@@ -79,7 +79,7 @@ async fn point_to_other_matches(node: &NodeClient, id: &RequestId) -> Result<(),
     {
         note(&format!("{name} is an account. For its payments, run: bankctl find --account {name}"));
     }
-    let entry = node.look_up_entry(id).await?.entry;
+    let entry = node.local_entry(id).await?.entry;
     let is_hold = entry.request.id != *id || matches!(entry.request.operation, Operation::Pending { .. });
     let what = match entry.outcome {
         Outcome::Refused(why) => format!("was declined ({why}), so no money moved"),

@@ -121,9 +121,8 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 
 /// Get a request.
 ///
-/// Returns its outcome, any refunds of it, and the current state of its hold. `payment` has its amount, what its payers
-/// got back, and its state. A `spend` token gets only its own steps and legs, and neither author nor metadata of a
-/// control request.
+/// Returns its outcome, any refunds of it, and the current state of its hold. `payment` has its amount, state and
+/// refunds. A `spend` token gets only its own steps and legs, and neither author nor metadata of a control request.
 #[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The request and its outcome.", body = RequestSchema), Lookups))]
 async fn request(

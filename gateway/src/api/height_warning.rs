@@ -9,12 +9,15 @@ use axum::response::Response;
 use futures_util::TryStreamExt;
 use raftbank_frontend::dates::height_warning;
 
-/// The routes that take both dates and heights. Events and blocks go by height alone.
+/// The routes that take both dates and heights. Events, blocks and balance proofs go by height alone.
 const REPORTS: [&str; 4] = ["/v1/accounts", "/v1/export", "/v1/search", "/v1/totals"];
 
 /// The warning that a request's URL deserves.
 pub fn of(uri: &Uri) -> Option<String> {
     let query = uri.query().filter(|_| REPORTS.iter().any(|route| uri.path().starts_with(route)))?;
+    if uri.path().split('/').nth(4) == Some("proof") {
+        return None;
+    }
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     pairs.filter(|(name, _)| ["at", "from", "to"].contains(name)).find_map(|(_, value)| height_warning(value))
 }
@@ -39,4 +42,15 @@ pub fn attach(mut response: Response, warning: &str) -> Response {
         None => chunk,
     };
     response.map(|body| Body::from_stream(body.into_data_stream().map_ok(prepend)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Uri, of};
+
+    #[test]
+    fn only_a_route_that_takes_a_date_suggests_one() {
+        assert!(of(&Uri::from_static("/v1/accounts/proof?at=2026")).is_some());
+        assert_eq!(of(&Uri::from_static("/v1/accounts/ada/proof?at=2026")), None);
+    }
 }

@@ -28,7 +28,7 @@ pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
 pub async fn unredacted(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
     match unless_hidden(caller, id, caller.look_up(id).await)? {
         Some(found) if has_access(caller, id, &found).await? => Ok(found),
-        _ => Err(foreign(id).into()),
+        _ => Err(foreign(caller, id).await),
     }
 }
 
@@ -41,7 +41,7 @@ pub async fn shown(caller: &Caller, id: &str) -> Result<(Shown, Progress), Probl
     let _turn = caller.short_read().await?;
     let details = match unless_hidden(caller, &id, client.details(&id).await)? {
         Some(details) if has_access(caller, &id, &details.found).await? => details,
-        _ => return Err(foreign(&id).into()),
+        _ => return Err(foreign(caller, &id).await),
     };
     let (mut shown, progress) = client.show_with_progress(details, |_, _| {}).await?;
     caller.token.rights.redact_control(&mut shown.found.entry.request);
@@ -61,7 +61,7 @@ pub async fn payment(caller: &Caller, id: &str) -> Result<PaymentDetails, Proble
     let patterns = rights.patterns();
     let _turn = caller.short_read().await?;
     let found = unless_hidden(caller, &id, client.payment(&id, &patterns).await)?;
-    let mut payment = found.ok_or_else(|| foreign(&id))?;
+    let Some(mut payment) = found else { return Err(foreign(caller, &id).await) };
     for row in payment.related.iter_mut().chain([&mut payment.request]) {
         rights.redact_control(&mut row.entry.request);
     }
@@ -74,7 +74,7 @@ pub async fn payment(caller: &Caller, id: &str) -> Result<PaymentDetails, Proble
         }
     };
     if !is_allowed {
-        return Err(foreign(&id).into());
+        return Err(foreign(caller, &id).await);
     }
     rights.redact_drawn_parts(&payment.found.entry.request, &mut payment.refundable);
     Ok(payment)
@@ -124,8 +124,14 @@ fn unless_hidden<T>(caller: &Caller, id: &RequestId, found: Result<T, ApiError>)
     }
 }
 
-fn foreign(id: &RequestId) -> Denied {
-    Denied::Id(format!("request {id} involves only accounts that your token has no access to"))
+/// Denies a lookup. Without a quorum, the lookup of an unused id fails, so a denial would reveal that the id is in use.
+async fn foreign(caller: &Caller, id: &RequestId) -> Problem {
+    if !caller.may_learn_is_unused(id)
+        && let Err(error) = Box::pin(caller.client().catch_up()).await
+    {
+        return Problem::from(error).of_lookup();
+    }
+    Denied::Id(format!("request {id} involves only accounts that your token has no access to")).into()
 }
 
 /// The hold that a single post or void names, whether or not the caller may see it.

@@ -5,7 +5,8 @@
 //! `TRANSACTION/STEP`, which is no request's id.
 //!
 //! An event must be the same whenever it is read, but the state has a hold only as it is now. So only the events that
-//! place or end a hold describe it. Those of partial captures and adjustments say what the entry records.
+//! place or end a hold describe it. Those of partial captures and adjustments say what the entry records. The one
+//! exception is the date of an event that moves no money, which follows the ledger's current time zone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -31,7 +31,7 @@ impl FormId {
         for _ in 0..ATTEMPTS_MAX {
             let Ok(parsed) = RequestId::parse(&id) else { break };
             // If no node responds, or it lags, the same key is still safe to send.
-            let Ok(found) = visitor.caller.client().look_up_entry(&parsed).await else { break };
+            let Ok(found) = visitor.caller.client().local_entry(&parsed).await else { break };
             // The visitor must not learn the outcome of a foreign request. Submitting the form gets `id_reused`.
             if !has_access(&visitor.caller, &parsed, &found).await.unwrap_or(false) {
                 break;

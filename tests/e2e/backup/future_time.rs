@@ -51,6 +51,7 @@ async fn payments_warn_after_a_wrong_clock_until_the_ledger_is_restored() {
 
     let warns = |text: &str| assert!(text.contains("get a future date"), "{text}");
     warns(&run(&ctl, "transfer a0 a1 2 --dry-run").to_string());
+    assert_eq!(run(&ctl, "period close 2019-12-31 --dry-run").get("warnings"), None, "it would read as a no-op");
     warns(&run(&ctl, "transfer a0 a1 2 --id after").to_string());
     warns(&format!("{:?}", ctl.run(&["statement", "a1"]).unwrap()));
     warns(&format!("{:?}", ctl.run_with(&["transfer", "--batch", "-"], b"a0,a1,3,row\n").unwrap()));

@@ -149,6 +149,7 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     let gateway = Gateway::start_beside(&cluster, 2, false).await.unwrap();
     let token = gateway.token(&["add", "app", "--role", "read,pay,cash,approve,audit,operate"]).unwrap();
+    let stranger = gateway.token(&["add", "ada", "--role", "spend", "--account", "a3", "--ids", "ada:"]).unwrap();
     let ctl = cluster.ctl(2);
     let case = |state, height| Case { state, height, ctl: ctl.clone(), gateway: &gateway, token: &token };
     let height = pay(&cluster, "minority");
@@ -161,7 +162,13 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     assert_eq!(minority.ask("GET", "/v1/requests/KNOWN", None).json["stale"], true, "even before the node notices");
     pay(&cluster, "minority-missed");
     assert_eq!(ctl.json(&["show", "minority"]).unwrap()["stale"], true);
-    minority.check_all();
+    let probe = |id: &str| gateway.ask(&stranger, &format!("GET /v1/requests/{id}"), &[], None).unwrap().status;
+    thread::scope(|scope| {
+        for id in ["minority", "unused"] {
+            scope.spawn(move || assert_eq!(probe(id), 503, "a stranger must not learn whether {id} is in use"));
+        }
+        minority.check_all();
+    });
     assert_eq!(
         cluster.node(2).within(std::time::Duration::from_millis(200)).find("minority-missed").await.unwrap_err().code,
         "timeout"

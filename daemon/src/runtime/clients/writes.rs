@@ -1,7 +1,7 @@
 //! The read before a write, and the completion of its reply. Both take a worker only for what memory lacks.
 
 use raftbank_api::{ExecutedReply, FactsQuery, FailKind, NodeReply, WriteOutcome, WriteResult};
-use raftbank_ledger::State;
+use raftbank_ledger::{Entry, Operation, State};
 use raftbank_node::Node;
 use raftbank_query::{Error, Gathering, completion};
 use raftbank_wire::server::Responder;
@@ -34,7 +34,8 @@ impl Workers {
         if reply.is_partial {
             reply.cause = node.refusal_cause((height, reply.written.index)).unwrap_or_default();
         }
-        reply.warnings.extend(node.future_date_warning());
+        // The web UI, that of 0.7.0 too, takes any warning about a period to mean that the request changes nothing.
+        reply.warnings.extend(node.future_date_warning().filter(|_| !changes_period(&reply.entry)));
         if completion::from_memory(&mut reply, state, || node.today()) {
             responder.finish(&NodeReply::Executed(reply));
             return;
@@ -55,6 +56,12 @@ impl Workers {
             response
         });
     }
+}
+
+fn changes_period(entry: &[u8]) -> bool {
+    Entry::decode(entry).is_ok_and(|entry| {
+        matches!(entry.request.operation, Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. })
+    })
 }
 
 /// Adds the causes that the node remembers to the results of a batch.

@@ -97,7 +97,7 @@ impl NodeClient {
         Ok(Events(self.stream(NodeRequest::Watch(interest)).await?))
     }
 
-    /// A request's height and index in the chain.
+    /// A request's height and index in the chain. It reports `unknown_request` only after catching up with a quorum.
     pub async fn find(&self, id: impl Into<String>) -> Result<(u64, u32), ApiError> {
         let id = id.into();
         let reply = self.current(|| self.ask(NodeRequest::Find { id: id.clone() })).await?;

@@ -60,7 +60,9 @@ impl NodeClient {
         self.current(|| self.local_entry(id)).await
     }
 
-    async fn local_entry(&self, id: &RequestId) -> Result<Found, ApiError> {
+    /// Like [`NodeClient::look_up_entry`], but it needs no quorum, and so may miss a recent request.
+    #[doc(hidden)]
+    pub async fn local_entry(&self, id: &RequestId) -> Result<Found, ApiError> {
         let reply = self.ask_or_stand_in(NodeRequest::Entries { ids: vec![id.to_string()] }).await?;
         let mut reply = answer!(reply, NodeReply::Entries(reply) => reply)?;
         Found::decode(&reply.rows.pop().ok_or_else(|| unknown_request(id, reply.height))?)?.having(id)

@@ -19,7 +19,7 @@ bodies! {
         time_ms: u64,
         ;
         /// Total refunded; `all` for a linked transfer that was refunded in full; `all` or `part` if the assets differ.
-        /// It sums all steps, also fees that were only passed on. `payment` has what the payers got back.
+        /// It sums all steps, also fees that were only passed on. `payment` says who got how much back.
         returned: String,
         /// `returned`, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ in asset.
         returned_amount: String,
