@@ -18,7 +18,7 @@ pub enum RangeError {
     Unreadable(String),
 }
 
-/// Returns the number of sealed ranges. The node may be running: ranges are only ever added.
+/// Returns the number of sealed ranges. The node may be running: it adds and repairs ranges, but drops none.
 pub fn count(dir: &Path) -> Result<u64, RangeError> {
     let active = active_first(dir);
     let ranges = dir.join("ranges");

@@ -34,8 +34,7 @@ enum Action {
     /// change of the voters is signed. Run it as root or as the node's user. It is safe to run again.
     Finalize {
         /// Finalize even if old gateways or clients are connected. Programs of version 0.4.0 keep working, but cannot
-        /// take backups
-        /// or handle movement receipts. Older ones fail on new blocks.
+        /// take backups or handle movement receipts. Older ones fail on new blocks.
         #[arg(long)]
         force: bool,
     },

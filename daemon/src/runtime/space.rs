@@ -2,14 +2,9 @@
 
 use std::path::Path;
 
-use raftbank_api::Finding;
+use raftbank_api::{FREE_BYTES_WARNING, Finding, START_SPARE_BYTES};
 
 use crate::format::grouped;
-
-/// The space that a start needs beyond the copy of the active log range.
-const START_SPARE_BYTES: u64 = 32 << 20;
-/// `doctor` warns at the same figure.
-const FREE_BYTES_WARNING: u64 = 1 << 30;
 
 /// A start works on a copy of the active log range.
 fn bytes_to_start(data_dir: &Path) -> u64 {

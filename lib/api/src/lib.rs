@@ -81,7 +81,10 @@ pub use search::{
 };
 pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
-pub use storage::{BackupVerification, LastBackup, MaintenanceReply, NODE_KEEPS_RUNNING, Scrub, StorageReply};
+pub use storage::{
+    BackupVerification, FREE_BYTES_WARNING, LastBackup, MaintenanceReply, NODE_KEEPS_RUNNING, START_SPARE_BYTES, Scrub,
+    StorageReply,
+};
 pub use tags::{TAG_CLAUSES_MAX, TagClause, TaggedSearch, Tags};
 pub use turnover::{TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverReply, TurnoverSums};
 pub use upgrade::{

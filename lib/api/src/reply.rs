@@ -247,6 +247,7 @@ pub enum NodeReply {
     /// A node's part in consensus.
     Consensus(Box<crate::consensus::ConsensusReply>),
     /// A node's repairs, backup schedule and need for free space.
+    #[doc(hidden)]
     Maintenance(crate::MaintenanceReply),
 }
 

@@ -516,5 +516,6 @@ pub enum NodeRequest {
         with_log: bool,
     },
     /// The figures that `Storage` lacks. Response: `Maintenance`.
+    #[doc(hidden)]
     Maintenance,
 }

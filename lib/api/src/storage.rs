@@ -47,9 +47,17 @@ pub struct BackupVerification {
 #[doc(hidden)]
 pub const NODE_KEEPS_RUNNING: &str = "No payment was lost, and the node keeps running";
 
+/// With less free space, an operator should act.
+#[doc(hidden)]
+pub const FREE_BYTES_WARNING: u64 = 1 << 30;
+/// The space that a start needs beyond the copy of the active log range.
+#[doc(hidden)]
+pub const START_SPARE_BYTES: u64 = 32 << 20;
+
 /// The response to `Maintenance`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct MaintenanceReply {
     /// The sealed ranges that were rewritten since an operator last acknowledged that.
     pub repairs: u64,

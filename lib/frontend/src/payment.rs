@@ -162,7 +162,7 @@ pub fn refund_sentence(summary: &Summary, show: impl Fn(Asset, Balance) -> Strin
             let mut parts = Vec::from_iter(named.map(|to| format!("{} to {}", show(to.asset, to.units), to.account)));
             let others = refunded_to.len() - parts.len();
             parts.extend((others > 0).then(|| format!("more to {}", counted(others, "other account"))));
-            format!("Refunded {}.", listed(&Vec::from_iter(parts.iter().map(String::as_str))))
+            format!("Refunded {}.", listed(&parts))
         }
     };
     // The state leaves out money that was passed on, so it would not tell what is left.

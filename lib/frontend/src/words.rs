@@ -1,5 +1,6 @@
 //! Counts and durations in a sentence.
 
+use std::borrow::Borrow;
 use std::fmt::Display;
 
 /// A number with a noun whose plural ends in `s`: `1 transfer`, `2 transfers`.
@@ -9,9 +10,9 @@ pub fn counted(count: impl Display, noun: &str) -> String {
 }
 
 /// Names as in `n1, n2 and n3`.
-pub fn listed(names: &[&str]) -> String {
+pub fn listed(names: &[impl Borrow<str>]) -> String {
     match names {
-        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        [first @ .., last] if !first.is_empty() => format!("{} and {}", first.join(", "), last.borrow()),
         _ => names.concat(),
     }
 }

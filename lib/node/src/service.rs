@@ -3,10 +3,10 @@
 //! A forked or fenced node may hold payments that the cluster's ledger lacks, so it must confirm nothing from its own
 //! chain. Writes, retries, lookups, event streams and health checks all ask [`Node::service_state`].
 
-use raftbank_api::{ApiError, FailKind};
+use raftbank_api::{ApiError, FailKind, codes};
 
-use crate::fencing::state::{FENCED, IS_FENCED};
-use crate::forks::state::{FORKED, IS_FORKED};
+use crate::fencing::state::IS_FENCED;
+use crate::forks::state::IS_FORKED;
 use crate::node::Node;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +24,8 @@ impl ServiceState {
     pub fn refusal(self) -> Option<(&'static str, &'static str)> {
         match self {
             Self::Serving => None,
-            Self::Forked => Some((FORKED, IS_FORKED)),
-            Self::Fenced => Some((FENCED, IS_FENCED)),
+            Self::Forked => Some((codes::FORKED, IS_FORKED)),
+            Self::Fenced => Some((codes::FENCED, IS_FENCED)),
         }
     }
 }

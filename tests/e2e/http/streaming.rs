@@ -244,4 +244,5 @@ async fn a_journal_comes_in_bounded_pieces_when_legs_repeat_long_metadata() {
         legs.push(piece.matches(" (long-").count());
     }
     assert_eq!((legs.iter().sum(), legs.iter().max()), (5 * LEGS, Some(&LEGS)));
+    assert_eq!(journal.with_account_types(Default::default()).unwrap_err().code, "bad_argument");
 }

@@ -4,8 +4,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use raftbank_api::Finding;
-use raftbank_api::FolderFigures;
+use raftbank_api::{FREE_BYTES_WARNING, Finding, FolderFigures, START_SPARE_BYTES};
 
 use super::backup_space;
 use super::view::HostView;
@@ -15,12 +14,8 @@ use crate::local::files;
 const MAKE_ROOM: &str = "free up space or move to a larger disk (runbook.md, Larger disk)";
 /// With less free space, a node is about to stop.
 const FREE_BYTES_PROBLEM: u64 = 64 << 20;
-/// With less free space, an operator should act.
-const FREE_BYTES_WARNING: u64 = 1 << 30;
-/// The same threshold as a share of the file system.
+/// With a smaller share of the file system free, an operator should act.
 const FREE_PERCENT_WARNING: u64 = 10;
-/// The space that a start needs beyond the copy of the active log range.
-const START_SPARE_BYTES: u64 = 32 << 20;
 /// The files and directories that a start creates, at most.
 const START_INODES: u64 = 32;
 /// The first data format with log ranges and an index.

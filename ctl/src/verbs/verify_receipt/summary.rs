@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftbank_frontend::words::listed;
 use raftbank_ledger::{
     Account, AccountState, Asset, Attestation, Balance, Day, Entry, LineKind, MovementRecord, Operation, Outcome,
 };
@@ -215,13 +216,6 @@ fn summed(amounts: impl Iterator<Item = (Asset, Balance)>) -> String {
 fn parties<'a>(accounts: impl Iterator<Item = &'a str>) -> String {
     let accounts = BTreeSet::from_iter(accounts);
     if accounts.len() == 1 { String::from_iter(accounts) } else { format!("{} accounts", accounts.len()) }
-}
-
-fn listed(texts: &[String]) -> String {
-    match texts {
-        [] | [_] => texts.concat(),
-        [before @ .., last] => format!("{} and {last}", before.join(", ")),
-    }
 }
 
 /// The UTC day of a block's time, and a value date that differs from it. One that was current somewhere comes first.

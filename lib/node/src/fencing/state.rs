@@ -9,8 +9,7 @@ use raftbank_consensus::{NodeId, Promise};
 use crate::context::Context;
 use crate::rules;
 
-/// The error code and message for the requests at a fenced node.
-pub(crate) const FENCED: &str = "fenced";
+/// The error message for the requests at a fenced node.
 pub(crate) const IS_FENCED: &str =
     "this node is a copy of a member and stays out of the cluster; bankctl status says what to do";
 

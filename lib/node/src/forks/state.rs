@@ -9,8 +9,7 @@ use crate::rules;
 
 /// The name of the finding.
 pub(crate) const CHECK_FORKED: &str = "cluster.forked";
-/// The error code and message for the requests at a node that a fork has left without a quorum.
-pub(crate) const FORKED: &str = "forked";
+/// The error message for the requests at a node that a fork has left without a quorum.
 pub(crate) const IS_FORKED: &str = "this node's blocks conflict with its peers' blocks, so it confirms no reads or \
     writes; bankctl status says what to do";
 

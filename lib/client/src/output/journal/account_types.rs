@@ -65,7 +65,7 @@ impl AccountTypes {
     }
 
     /// Whether there is no rule. The journal then has the ledger's own signs.
-    pub fn is_empty(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.by_prefix.is_empty()
     }
 
@@ -73,6 +73,7 @@ impl AccountTypes {
     ///
     /// # Errors
     /// `bad_argument`.
+    #[doc(hidden)]
     pub fn require_empty(&self) -> Result<(), ApiError> {
         match self.is_empty() {
             true => Ok(()),

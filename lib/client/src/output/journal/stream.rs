@@ -7,6 +7,7 @@ use raftbank_ledger::{Account, Amount, Asset, Day, Metadata, Money, RequestId};
 
 use super::account_types::{AccountTypes, covers};
 use super::{Audience, CsvWriter, JournalFormat, beancount, hledger};
+use crate::input::names::usage_error;
 use crate::{AccountStream, NodeClient, Part, Payment, PaymentFilter, PaymentStream, Span, SpanAccount, when};
 
 /// A piece ends with the payment that reaches this size. A page of payments can yield far more text than its own size,
@@ -102,8 +103,11 @@ impl JournalStream {
     /// Gives the accounts these types, and the amounts the signs that accountants expect. Call it before the first piece.
     ///
     /// # Errors
-    /// `bad_argument`: the format is CSV.
+    /// `bad_argument`: the format is CSV, or the journal has begun.
     pub fn with_account_types(mut self, types: AccountTypes) -> Result<Self, ApiError> {
+        if !matches!(self.phase, Phase::Survey(_) | Phase::CsvHeader) {
+            return Err(usage_error("bad_argument", "the journal has begun, so its account types cannot change"));
+        }
         if let Syntax::Csv(_) = self.syntax {
             types.require_empty()?;
         }
