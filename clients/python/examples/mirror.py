@@ -173,7 +173,7 @@ def main() -> None:
                 if args.once:
                     return
             except NotExecuted as error:
-                if args.once:
+                if args.once or error.code == "other_cluster":
                     raise
                 print(f"retrying: {error}", file=sys.stderr)
             time.sleep(POLL_S)
