@@ -9,6 +9,8 @@
 # the step, unless the caller sets ALLOW_SKIPS.
 
 export CARGO_TERM_COLOR=never CARGO_INCREMENTAL=0
+# Left over from running a client's example, it would make the tests run other programs.
+unset RAFTBANK_BIN
 export TARGET=${CARGO_TARGET_DIR:-$PWD/target}
 export TOOLS=$TARGET/tools
 export PATH=$PATH:$TOOLS/cargo-deny/bin:$TOOLS/schemathesis/bin

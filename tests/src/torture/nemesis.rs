@@ -319,7 +319,7 @@ impl Nemesis {
 
     /// Heals all faults and restarts everything that is down.
     pub async fn heal_all(&mut self) -> Result<()> {
-        for (node, before) in std::mem::take(&mut self.limited) {
+        for (node, before) in self.limited.clone() {
             // Its store may just have run out of files, and then it is about to exit.
             self.failing.insert(node, None);
             if let Some(pid) = self.cluster.pid(node) {
@@ -371,6 +371,7 @@ impl Nemesis {
         for node in ending {
             self.settle(node).await?;
         }
+        self.limited.clear();
         network::heal(&self.cluster).await?;
         network::clear(&self.cluster).await?;
         self.set_latency(self.latency_ms).await

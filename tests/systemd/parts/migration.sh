@@ -2,8 +2,8 @@
 # From release 9810521 (--old) to this one, following docs/guide/migration.md with the old configuration files: a cluster
 # of three hosts and a relay, then three instances on one host.
 
-# quietly CMD...: shows the output only if CMD fails.
-quietly() { "$@" >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }; }
+# noted CMD...: keeps the output for was_said, and shows it only if CMD fails.
+noted() { "$@" >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }; }
 was_said() { grep -qF -- "$1" "$STAGE/said" || { cat "$STAGE/said"; return 1; }; }
 
 format3_starts() {
@@ -14,13 +14,13 @@ format3_starts() {
     on "$name" sed -i "s|^id = .*|id = \"$name\"|; s|^data_dir = .*|data_dir = \"/var/lib/raftbank/$name\"|
       s|^address = .*|address = \"10.77.0.10:7400\"|" /etc/raftbank/raftbankd.toml &&
       on "$name" sed -i 's|^salt = .*|salt = "format 3"|' /etc/raftbank/genesis.toml &&
-      quietly on "$name" runuser -u raftbank -- raftbankd --init || return 1
+      noted on "$name" runuser -u raftbank -- raftbankd --init || return 1
   done
   start_all
 }
 
 format3_pays() {
-  quietly on n1 sh -ec 'cd /root
+  noted on n1 sh -ec 'cd /root
     bankctl transfer alice bob 40 --id rent
     bankctl transfer alice carol 5 --pending 24h --id order
     bankctl checkpoint --min-height 2 >old-head.txt
@@ -52,13 +52,13 @@ nothing_runs() {
 }
 
 unmigrated_node_names_the_migration() {
-  fails_without_retry n2 2 && on n2 journalctl --sync && quietly on n2 journalctl -o cat -n 20 -u raftbankd && was_said "--migrate"
+  fails_without_retry n2 2 && on n2 journalctl --sync && noted on n2 journalctl -o cat -n 20 -u raftbankd && was_said "--migrate"
 }
 
 first_member_migrates() {
   local name
   for name in $NODES; do on "$name" mv "/var/lib/raftbank/$name" "/var/lib/raftbank/$name.format3" || return 1; done
-  quietly on n1 raftbankd --migrate /var/lib/raftbank/n1.format3 --checkpoint /root/old-head.txt &&
+  noted on n1 raftbankd --migrate /var/lib/raftbank/n1.format3 --checkpoint /root/old-head.txt &&
     copy n1 relay /etc/raftbank/relay.secret && on relay systemctl start raftbank-relayd &&
     on n1 systemctl start raftbankd && until_true serves n1
 }
@@ -67,15 +67,15 @@ first_member_migrates() {
 member_rejoins() {
   local command
   refused on n3 raftbankd --init --rejoin 2>"$STAGE/said" && command=$(grep -o '(umask[^`]*' "$STAGE/said") &&
-    quietly on n1 sh -c "cd /etc/raftbank && $command" && copy n1 n3 /etc/raftbank/n3.join &&
-    quietly on n3 raftbankd --init --rejoin && on n3 systemctl start raftbankd && until_true votes n3
+    noted on n1 sh -c "cd /etc/raftbank && $command" && copy n1 n3 /etc/raftbank/n3.join &&
+    noted on n3 raftbankd --init --rejoin && on n3 systemctl start raftbankd && until_true votes n3
 }
 
 ledger_is_the_same() {
-  [ "$(balance n3 bob)" = 140 ] && quietly ctl n2 transfer alice bob 40 --id rent && was_said '"duplicate":true' &&
-    quietly on n3 bankctl post order && [ "$(balance n2 carol)" = 15 ] &&
-    quietly on n1 bankctl verify-receipt /root/rent.txt --keys /root/old-keys.txt &&
-    quietly on relay bankctl partition && verify_all
+  [ "$(balance n3 bob)" = 140 ] && noted ctl n2 transfer alice bob 40 --id rent && was_said '"duplicate":true' &&
+    noted on n3 bankctl post order && [ "$(balance n2 carol)" = 15 ] &&
+    noted on n1 bankctl verify-receipt /root/rent.txt --keys /root/old-keys.txt &&
+    noted on relay bankctl partition && verify_all
 }
 
 # The old directory is still there, and must not hold back later versions.
@@ -88,7 +88,7 @@ next_upgrade_restarts_the_node() {
 format3_instances_start() {
   host up solo 20 "--bind-ro=$STAGE:/mnt" && [ "$(host wait solo)" = running ] && apt_install solo /mnt/deb/old.deb &&
     solo systemctl start raftbankd-init@n{1,2,3} && solo systemctl enable --now --quiet raftbank-relayd raftbankd@n{1,2,3} &&
-    until_true solo_serves n1 >/dev/null && quietly solo_ctl n1 transfer alice bob 40 &&
+    until_true solo_serves n1 >/dev/null && noted solo_ctl n1 transfer alice bob 40 &&
     until_true solo_serves n2 && until_true solo_serves n3
 }
 
@@ -103,12 +103,12 @@ instances_migrate() {
   solo systemctl stop raftbank.target && until_true nothing_runs solo >/dev/null &&
     apt_install solo /mnt/deb/new.deb && was_said "raftbank-n2/n2 has format 3" || return 1
   for name in $NODES; do solo mv "/var/lib/raftbank-$name/$name" "/var/lib/raftbank-$name/$name.format3" || return 1; done
-  quietly as_instance n1 --migrate /var/lib/raftbank-n1/n1.format3 &&
+  noted as_instance n1 --migrate /var/lib/raftbank-n1/n1.format3 &&
     solo systemctl start raftbank-relayd raftbankd@n1 && until_true solo_serves n1 >/dev/null &&
     key=$(as_instance n2 --new-key) &&
-    quietly solo sh -c "umask 077; bankctl --socket /run/raftbank/n1/raftbankd.sock member add n2 '$key' >/etc/raftbank/n2.join" &&
+    noted solo sh -c "umask 077; bankctl --socket /run/raftbank/n1/raftbankd.sock member add n2 '$key' >/etc/raftbank/n2.join" &&
     solo systemctl start raftbankd-rejoin@n2 && solo systemctl start raftbankd@n2 && until_true solo_serves n2 >/dev/null &&
-    quietly solo_ctl n2 balance bob && was_said '"balance":"140"' && return
+    noted solo_ctl n2 balance bob && was_said '"balance":"140"' && return
   solo journalctl -q -n 20 -o cat -u 'raftbank*'
   return 1
 }
