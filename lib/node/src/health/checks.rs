@@ -318,7 +318,9 @@ impl Node {
     /// Returns the reachable peer with the greatest height.
     fn highest(&self) -> Option<(NodeId, u64)> {
         // On a new member's slow link, the signs of life of its peers wait behind the blocks.
-        let peers = self.peers.all().filter(|(id, _)| self.is_non_voter() || self.peers.is_reachable(*id, &self.cx));
+        let peers = self.peers.all().filter(|(id, peer)| {
+            self.peers.is_reachable(*id, &self.cx) || self.is_non_voter() && !peer.comparison.is_conflict()
+        });
         peers.map(|(id, peer)| (id, peer.height)).max_by_key(|(_, height)| *height)
     }
 

@@ -53,6 +53,10 @@ impl Peer {
         self.was_disconnected = true;
         // A machine that is reverted together with its memory notices nothing but its broken connections.
         self.promises.has_passed = false;
+        // Once the conflict is forgotten, a height on another chain would look like a lead.
+        if self.comparison.is_conflict() {
+            self.height = 0;
+        }
         self.comparison.restart();
     }
 }

@@ -235,3 +235,26 @@ fn leader_refuses_a_member_that_has_committed_more_than_its_log_holds() {
     cluster.run_ms(100);
     assert!(!cluster.node((leader + 1) % 3).engine.contradicts(ahead), "a follower may lag");
 }
+
+#[test]
+fn standby_is_not_behind_a_longer_fork() {
+    let (mut cluster, leader, standby) = members::with_learner();
+    cluster.execute(leader, "open", open("alice"));
+    pay(&mut cluster, "common", 1);
+    let old = snapshots(&cluster, 2);
+    cluster.isolate(standby);
+    pay(&mut cluster, "lost", 20);
+    cluster.blocked.clear();
+    cluster.isolate(2);
+    boot_all(&mut cluster, old);
+    pay(&mut cluster, "new", 3);
+    cluster.blocked.clear();
+    for _ in 0..2 {
+        cluster.run_ms(10_000);
+        assert_eq!(cluster.node(standby).state().tip().hash, cluster.node(0).state().tip().hash);
+        assert!(!checks(&cluster, standby).contains(&"cluster.behind".to_owned()));
+        cluster.isolate(2);
+        cluster.wire.clear();
+        cluster.event(standby, Event::Link(LinkChange::Down(NodeId::at(2))));
+    }
+}

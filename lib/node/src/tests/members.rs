@@ -67,7 +67,7 @@ fn new_member_catches_up_and_counts_for_the_quorum() {
     }
 }
 
-fn with_learner() -> (Cluster, usize, usize) {
+pub(super) fn with_learner() -> (Cluster, usize, usize) {
     let (mut cluster, leader) = Cluster::with_leader(3);
     let learner = MemberChange::Add { name: name(3), key: key(3), votes: false };
     assert!(is_committed(&cluster.change_members(leader, "add", learner, false)));
