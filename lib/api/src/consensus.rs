@@ -8,6 +8,25 @@ use crate::{NodeRole, StatusReply};
 pub const LOG_RECORDS_MAX: u64 = 8;
 
 const STANDING_MARKER: &str = "standing=";
+const UNLINKED: &str = "the leader has no working link to ";
+
+/// The finding about voters that a node hears, but that cannot work with its leader.
+#[doc(hidden)]
+pub const CHECK_LINK: &str = "cluster.link";
+
+/// The message of [`CHECK_LINK`]. A status cannot gain a field, so [`is_unlinked`] reads the names back from it.
+#[doc(hidden)]
+pub fn describe_unlinked(voters: &[&str]) -> String {
+    format!("{UNLINKED}{}", voters.join(", "))
+}
+
+/// Whether a status names this voter in its finding [`CHECK_LINK`].
+#[doc(hidden)]
+pub fn is_unlinked(status: &StatusReply, voter: &str) -> bool {
+    let finding = status.findings.iter().find(|finding| finding.check == CHECK_LINK);
+    let names = finding.and_then(|finding| finding.message.strip_prefix(UNLINKED)?.split(" (").next());
+    names.is_some_and(|names| names.split(", ").any(|name| name == voter))
+}
 
 /// A node's status together with its vote and the end of its log, all from one state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

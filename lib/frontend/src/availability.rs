@@ -5,6 +5,7 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
+use raftbank_client::api::consensus::is_unlinked;
 use raftbank_client::api::{Finding, Level, MemberPart, NodeRole, StatusReply};
 use tokio::net::UnixStream;
 
@@ -152,7 +153,7 @@ impl Evidence<'_> {
             () if own.is_some_and(is_fenced) => Impairment::Fenced,
             () if is_on_fork || row.is_some_and(|row| row.role == FORKED) => Impairment::Forked,
             () if is_silent && self.stopped.iter().any(|stopped| stopped == name) => Impairment::Down,
-            () if is_leaderless || is_campaigning => Impairment::Leaderless,
+            () if is_leaderless || is_campaigning || is_unlinked(seen_by, name) => Impairment::Leaderless,
             () if own.is_some() && !reaches(seen_by, name) => Impairment::Leaderless,
             () if !reaches(seen_by, name) => Impairment::Unreachable,
             () if is_joining => Impairment::Joining,
@@ -219,10 +220,19 @@ impl Evidence<'_> {
                 format!("no node that was asked knows a working leader.{impaired} Ask a member on another machine.");
             return Verdict { voters: voter_count, ..Verdict::unknown(explanation) };
         }
-        let explanation = format!(
-            "payments have stopped, because a leader needs {needed} of {}.{impaired}",
-            counted(voter_count, "voter")
-        );
+        let is_connected = |own: &StatusReply| {
+            let is_running = |name: &&str| {
+                !self.stopped.iter().any(|stopped| stopped == name)
+                    && matches!(self.impairment(name, own), None | Some(Impairment::Leaderless))
+            };
+            voters(own).filter(|name| reaches(own, name)).filter(is_running).count() >= needed
+        };
+        let explanation = if self.statuses().any(is_connected) {
+            format!("payments are waiting for the election of a leader.{impaired} If this lasts, run bankctl doctor.")
+        } else {
+            let voters = counted(voter_count, "voter");
+            format!("payments have stopped, because a leader needs {needed} of {voters}.{impaired}")
+        };
         Verdict { availability: Availability::Unavailable, fault_tolerance: None, voters: voter_count, explanation }
     }
 

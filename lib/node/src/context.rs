@@ -12,6 +12,7 @@ use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 use crate::action::{ACTIONS_KEPT, Action, Notice};
 use crate::config::NodeConfig;
 use crate::event::Now;
+use crate::health::one_way::announce_unheard;
 use crate::message::{Body, CHECKS_PROMISES, CallId, Envelope, PROMISES_LEVEL};
 use crate::rules;
 
@@ -307,10 +308,10 @@ impl Context {
         }
     }
 
-    pub fn send_beacon(&mut self, to: NodeId, standing: Standing) {
+    pub fn send_beacon(&mut self, to: NodeId, standing: Standing, unheard: &[NodeId]) {
         let mut software = Software::announce(&self.config.software, self.config.level_max);
         if self.config.level_max >= PROMISES_LEVEL {
-            software.extend([" ", CHECKS_PROMISES, " ", &standing.announce()]);
+            software.extend([" ", CHECKS_PROMISES, " ", &standing.announce(), &announce_unheard(unheard)]);
         }
         let members = self.members.version();
         self.send(to, Body::Beacon { height: standing.height, software, members });

@@ -71,3 +71,22 @@ fn stalled_voter_is_no_spare() {
         assert_eq!(verdict.explanation, "n1 leads. n3 is stalled. One more failure would stop payments.");
     }
 }
+
+#[test]
+fn election_is_not_called_a_lost_quorum() {
+    let electing = [node("n1", NodeRole::Candidate, 1, &["n2"]), node("n2", NodeRole::Candidate, 1, &["n1"])];
+    assert!(Verdict::of(&electing, &[]).explanation.starts_with("payments are waiting for the election"));
+    assert!(Verdict::of(&[alone("n1"), alone("n2")], &[]).explanation.starts_with("payments have stopped"));
+}
+
+#[test]
+fn voter_that_only_this_follower_hears_is_no_spare() {
+    use raftbank_client::api::consensus::{CHECK_LINK, describe_unlinked};
+
+    let mut follower = following("n3", "n1", ALL);
+    follower.status.findings.push(Finding::warning(CHECK_LINK, describe_unlinked(&["n2"]), ""));
+    assert_eq!(
+        Verdict::of(&[follower], &[]).explanation,
+        "n1 leads. n2 is cut off. One more failure would stop payments."
+    );
+}

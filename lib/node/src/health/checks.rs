@@ -83,6 +83,7 @@ impl Node {
             self.members_missing(),
             self.no_leader(),
             self.leader_unresponsive(),
+            self.voters_without_leader(),
             self.unsigned_change(),
             behind,
             self.peers.ledger_time_frozen(self.chain.state().tip().time_ms, &self.cx),
@@ -250,7 +251,11 @@ impl Node {
             "the cluster is stalled or is running without this node: {voters_reachable} of {voters} voters are \
              reachable; missing: {missing}"
         );
-        Some(Finding::problem(check, message, remedy))
+        Some(Finding::problem(
+            check,
+            message,
+            format!("{remedy}, or recover if they are lost (runbook.md, Quorum loss)"),
+        ))
     }
 
     fn no_leader(&self) -> Option<Finding> {
@@ -271,7 +276,7 @@ impl Node {
         Some(Finding::problem(check, message, remedy))
     }
 
-    /// Reports a leader that sends heartbeats but leaves forwarded requests unanswered.
+    /// Reports a leader that sends heartbeats but does not hear this node, or leaves forwarded requests unanswered.
     fn leader_unresponsive(&self) -> Option<Finding> {
         let leader = self.leadership.leader()?;
         let is_overdue = |stage: &Stage| match stage {
@@ -280,7 +285,7 @@ impl Node {
             }
             _ => false,
         };
-        if !self.tracker.all().any(|tracked| is_overdue(&tracked.stage)) {
+        if !self.is_unheard_by(leader, self.cx.id()) && !self.tracker.all().any(|tracked| is_overdue(&tracked.stage)) {
             return None;
         }
         let leader = self.cx.name(leader);
@@ -309,7 +314,7 @@ impl Node {
             true => Finding::problem(
                 check,
                 format!("{message}: it is stalled"),
-                "it needs a reachable leader and a disk that keeps up: run bankctl doctor",
+                "check that this node reaches a leader, and that its disk keeps up",
             ),
             false => Finding::note(check, format!("{message}: it is {}", catch_up.describe())),
         })

@@ -13,6 +13,7 @@ pub(crate) mod consensus;
 pub(crate) mod disk;
 pub(crate) mod findings;
 mod member_checks;
+pub(crate) mod one_way;
 mod queue;
 mod status;
 pub(crate) mod watchers;

@@ -170,7 +170,7 @@ impl Node {
             }
             LinkChange::Up(peer) if self.peers.get(peer).is_some() => {
                 self.peers.session_begun(peer);
-                self.cx.send_beacon(peer, standing);
+                self.cx.send_beacon(peer, standing, &[]);
                 self.send_chain(peer);
                 self.send_promises(peer);
                 self.relay_reports.link_reset(peer);

@@ -10,6 +10,7 @@ use raftbank_consensus::NodeId;
 use crate::context::Context;
 use crate::fencing::state::PromiseCheck;
 use crate::forks::state::Comparison;
+use crate::health::one_way::announced_unheard;
 use crate::message::{Body, CHECKS_PROMISES, CallId, DropReason, Envelope, PROMISES_LEVEL};
 use crate::rules;
 
@@ -23,6 +24,8 @@ pub(crate) struct Peer {
     pub height: u64,
     /// What its last beacon said about it, and when that arrived.
     pub standing: Option<(Standing, u64)>,
+    /// The voters that it did not hear, as of its last beacon.
+    pub unheard: Vec<NodeId>,
     /// Its wall clock as of its last message.
     pub wall_ms: u64,
     /// Its program as of its last beacon.
@@ -87,14 +90,22 @@ pub(crate) struct Peers {
     relays: Vec<RelayConnection>,
     /// The height in the last round of beacons, and its time.
     announced: (u64, u64),
+    /// The voters that the last beacon named as unheard.
+    announced_unheard: Vec<NodeId>,
     /// This node is fenced, or suspects that it is a duplicate.
     pub is_suspended: bool,
 }
 
 impl Peers {
     pub fn new(incarnations: BTreeMap<NodeId, u64>, cx: &Context) -> Self {
-        let mut peers =
-            Self { all: BTreeMap::new(), incarnations, relays: Vec::new(), announced: (0, 0), is_suspended: false };
+        let mut peers = Self {
+            all: BTreeMap::new(),
+            incarnations,
+            relays: Vec::new(),
+            announced: (0, 0),
+            announced_unheard: Vec::new(),
+            is_suspended: false,
+        };
         peers.members_changed(cx);
         peers
     }
@@ -244,6 +255,7 @@ impl Peers {
         if let Body::Beacon { height, software, .. } = &body {
             peer.height = *height;
             peer.standing = Standing::announced(software, *height).map(|standing| (standing, cx.now_ms()));
+            peer.unheard = announced_unheard(software);
             peer.software = Some(Software::parse(software));
             let is_announced = software.split(' ').any(|word| word == CHECKS_PROMISES);
             peer.promises.is_supported = Some(is_announced && cx.config().level_max >= PROMISES_LEVEL);
@@ -294,9 +306,11 @@ impl Peers {
         }
     }
 
-    /// Sends beacons every ten heartbeats, and within one heartbeat of a change in height. Returns whether it did.
+    /// Sends beacons every ten heartbeats, and within one heartbeat of a change in height or in the unheard voters.
+    /// Returns whether it did.
     pub fn beacon(&mut self, standing: Standing, cx: &mut Context) -> bool {
-        let heartbeats = if self.has_announced(standing.height) { 10 } else { 1 };
+        let is_unchanged = self.has_announced(standing.height) && self.unheard_voters(cx) == self.announced_unheard;
+        let heartbeats = if is_unchanged { 10 } else { 1 };
         let is_due = self.is_linked() && cx.since_ms(self.announced.1) >= heartbeats * cx.heartbeat_ms();
         if is_due {
             self.announce(standing, cx);
@@ -306,7 +320,12 @@ impl Peers {
 
     pub fn announce(&mut self, standing: Standing, cx: &mut Context) {
         self.announced = (standing.height, cx.now_ms());
-        cx.others().into_iter().for_each(|id| cx.send_beacon(id, standing));
+        self.announced_unheard = self.unheard_voters(cx);
+        cx.others().into_iter().for_each(|id| cx.send_beacon(id, standing, &self.announced_unheard));
+    }
+
+    fn unheard_voters(&self, cx: &Context) -> Vec<NodeId> {
+        self.missing(cx).into_iter().filter(|id| cx.is_voter(*id)).collect()
     }
 
     pub fn has_announced(&self, height: u64) -> bool {

@@ -180,6 +180,29 @@ fn follower_reports_a_broken_link_to_the_leader() {
 }
 
 #[test]
+fn idle_members_learn_of_a_link_that_is_broken_in_one_direction() {
+    for is_to_leader in [true, false] {
+        let (mut cluster, leader) = Cluster::with_leader(3);
+        let cut = (leader + 1) % 3;
+        let bystander = (leader + 2) % 3;
+        cluster.blocked.insert(if is_to_leader { (cut, leader) } else { (leader, cut) });
+        cluster.run_ms(4_000);
+        let unlinked = |id: usize| {
+            let status = cluster.node(id).status();
+            Vec::from_iter((0..3).filter(|id| raftbank_api::consensus::is_unlinked(&status, &format!("n{}", id + 1))))
+        };
+        assert_eq!(unlinked(bystander), [cut]);
+        match is_to_leader {
+            true => assert_eq!(finding(&mut cluster, cut, "cluster.answers").level, Level::Problem),
+            false => assert_eq!(unlinked(leader), [cut]),
+        }
+        cluster.blocked.clear();
+        cluster.run_ms(2_000);
+        (0..3).for_each(|id| assert_eq!(findings(&mut cluster, id), []));
+    }
+}
+
+#[test]
 fn isolated_node_does_not_claim_to_receive_messages() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.leader();

@@ -1,0 +1,39 @@
+//! Finds the voters that this node hears, but that have lost the leader in at least one direction.
+//!
+//! Hearing a peer does not show that the peer hears anyone, so each beacon names the voters that its sender misses.
+
+use raftbank_api::Finding;
+use raftbank_api::consensus::{CHECK_LINK, describe_unlinked};
+use raftbank_consensus::NodeId;
+use raftbank_ledger::VOTERS_MAX;
+
+use crate::node::Node;
+
+const UNHEARD_MARKER: &str = "unheard=";
+
+/// The words for a beacon's announcement, each after a space.
+pub(crate) fn announce_unheard(voters: &[NodeId]) -> String {
+    voters.iter().map(|id| format!(" {UNHEARD_MARKER}{}", id.0)).collect()
+}
+
+/// Reads what [`announce_unheard`] has written.
+pub(crate) fn announced_unheard(text: &str) -> Vec<NodeId> {
+    let numbers = text.split(' ').filter_map(|word| word.strip_prefix(UNHEARD_MARKER)?.parse().ok());
+    numbers.take(VOTERS_MAX).map(NodeId).collect()
+}
+
+impl Node {
+    /// Whether a reachable peer has said that it does not hear `sender`.
+    pub(super) fn is_unheard_by(&self, receiver: NodeId, sender: NodeId) -> bool {
+        self.peers.reachable(&self.cx).any(|(id, peer)| id == receiver && peer.unheard.contains(&sender))
+    }
+
+    pub(super) fn voters_without_leader(&self) -> Option<Finding> {
+        let leader = self.leadership.leader()?;
+        let voters = self.peers.reachable(&self.cx).map(|(id, _)| id).filter(|id| self.cx.is_voter(*id));
+        let unlinked = voters.filter(|id| self.is_unheard_by(leader, *id) || self.is_unheard_by(*id, leader));
+        let names = Vec::from_iter(unlinked.map(|id| self.cx.name(id)));
+        let remedy = "check both directions of that link: run bankctl status on the machines at its ends";
+        (!names.is_empty()).then(|| Finding::warning(CHECK_LINK, describe_unlinked(&names), remedy))
+    }
+}
