@@ -1,5 +1,7 @@
 //! Sends or dry-runs a write, and prints its outcome.
 
+mod balances;
+
 use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
@@ -8,17 +10,13 @@ use raftbank_client::{
 };
 use raftbank_ledger::{Effect, LineKind, Operation, Refusal, Request, RequestId};
 
-use super::accounts::terms;
 use super::totals_text::attested;
 use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{self, Format, lines, note, shown};
+use crate::output::{self, Format, note};
 use crate::typed::check_amount;
 use crate::{describe, prompt};
-
-/// The maximum number of balances that are printed after a write.
-const BALANCES_SHOWN: usize = 10;
 
 /// Sends a write and prints its outcome.
 pub async fn send(context: &mut Context, write: WriteArgs, date: DateArg, operation: Operation) -> Result<(), Failure> {
@@ -110,7 +108,8 @@ async fn submit(
         Ok(_) => "dry run: the request would commit; nothing was recorded".to_owned(),
         Err(failure) => return Err(refused(context, execution, failure)),
     };
-    print(context, text, execution);
+    let balances = if context.out.is_json() { Vec::new() } else { balances::text(context, &request, report).await };
+    print(context, text, execution, balances);
     Ok(())
 }
 
@@ -145,17 +144,15 @@ fn without_outcome(id: &str, error: ApiError, options: WriteOptions) -> Failure 
 }
 
 /// Prints a write that commits, with its warnings, the effects of its steps or its totals, and the balances.
-fn print(context: &Context, text: String, execution: Execution) {
+fn print(context: &Context, text: String, execution: Execution, balances: Vec<String>) {
     let (body, Execution { report, effects, .. }) = (WrittenBody::from(&execution), execution);
     report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
     let effects = match report.entry.as_ref().map(|entry| &entry.request.operation) {
         Some(Operation::Attest(attestation)) => attested(attestation),
-        Some(Operation::Freeze { account }) => vec![format!("froze {account}")],
-        Some(Operation::Unfreeze { account }) => vec![format!("unfroze {account}")],
         Some(single) if !single.has_steps() => single_effects(single, &effects.unwrap_or_default()),
         _ => report.entry.as_ref().map(describe::effects).unwrap_or_default(),
     };
-    context.out.result(body, || [vec![text], effects, balances_text(report.balances)].concat().join("\n"));
+    context.out.result(body, || [vec![text], effects, balances].concat().join("\n"));
 }
 
 /// What a single capture, void or refund has moved or released.
@@ -189,34 +186,6 @@ fn refused(context: &Context, execution: Execution, mut failure: Failure) -> Fai
     let message =
         detail.map_or_else(|| culprit.describe(&failure.message), |detail| format!("{}: {detail}", failure.message));
     Failure { message, culprit, is_dry_run, ..failure }
-}
-
-/// Formats the balances after a write, one per line, without `world`.
-fn balances_text(mut balances: Vec<AccountAfter>) -> Vec<String> {
-    balances.retain(|after| !after.name.is_world());
-    let more = balances.len() - shown(balances.len(), BALANCES_SHOWN);
-    balances.truncate(BALANCES_SHOWN + usize::from(more == 0));
-    let row = |after: AccountAfter| {
-        let AccountAfter { name, state, held } = &after;
-        let show = |units| state.asset.show(units);
-        let notes = [
-            (*held > 0).then(|| {
-                format!(
-                    "held {}, available {}",
-                    show(*held),
-                    after.spending_limit().map_or("unlimited".to_owned(), show)
-                )
-            }),
-            Some(terms(state)).filter(|text| !text.is_empty()),
-        ];
-        let notes = notes.into_iter().flatten().collect::<Vec<_>>().join("  ");
-        [name.to_string(), show(state.balance), state.asset.to_string(), notes]
-    };
-    let mut lines: Vec<String> = lines(["", ">", "", ""], balances.into_iter().map(row));
-    if more > 0 {
-        lines.push(format!("and {more} more: bankctl accounts"));
-    }
-    lines
 }
 
 /// Generates a request id of 128 random bits.
@@ -278,26 +247,4 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
     let again = (!is_final).then_some(again);
     let next = hint.into_iter().chain(again).map(str::to_owned).collect();
     Err(Failure { id: Some(id.to_owned()), recorded: Some((height, index, duplicate)), next, ..failure })
-}
-
-#[cfg(test)]
-mod tests {
-    use raftbank_ledger::{Account, AccountState, Asset, Balance};
-
-    use super::{AccountAfter, balances_text};
-
-    fn after(account: &str, balance: Balance, held: Balance) -> AccountAfter {
-        let state = AccountState::new(Asset::NONE, 0).with_balance(balance);
-        AccountAfter { name: Account::parse(account).expect("a name"), state, held }
-    }
-
-    #[test]
-    fn balances_are_aligned_and_omit_world() {
-        let text = balances_text(vec![after("alice", 1_060, 30), after("bob", 40, 0), after("world", -1_100, 0)]);
-        assert_eq!(text, ["alice  1060    held 30, available 1030", "bob      40"]);
-        assert!(balances_text(Vec::new()).is_empty());
-        let many = |count| balances_text((0..count).map(|at| after(&format!("a{at}"), 0, 0)).collect());
-        assert_eq!((many(11).len(), many(256).len()), (11, 11));
-        assert_eq!(many(256)[10], "and 246 more: bankctl accounts");
-    }
 }

@@ -119,7 +119,16 @@ fn a_refusal_names_its_step_and_a_dry_run_leaves_the_id_free() -> Result<()> {
     assert_eq!(ctl.json(&["status"])?["height"], height);
     let (code, done) = transact(&ctl, steps("1"), "--id t")?;
     assert_eq!((code, &done["duplicate"], &done["balances"]), (0, &json!(false), &tried["balances"]));
-    assert!(ctl.text(&["freeze", "seller"])?.contains("\nfroze seller\n"));
+    ctl.json(&words("hold buyer seller 1"))?;
+    for (line, end) in [
+        ("freeze buyer --id f", "available 0.00  frozen"),
+        ("deposit buyer 1", "available 0.00  frozen"),
+        ("unfreeze buyer", "not frozen"),
+        ("freeze buyer --id f", "not frozen"),
+    ] {
+        let text = ctl.text(&words(line))?;
+        assert!(text.trim_end().ends_with(end), "{line}: {text}");
+    }
     Ok(())
 }
 
