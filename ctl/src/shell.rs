@@ -25,7 +25,7 @@ use crate::output::{
 use crate::screen;
 
 const HELP: &str = "\
-use ACCOUNT       select the account for the next four commands
+use ACCOUNT       select the account for balance, transfer, deposit and withdraw
 balance           (also: query) show its balance
 transfer TO N     pay another account
 deposit N         (also: credit N); add a description with --memo TEXT
@@ -277,10 +277,10 @@ impl Shell {
     fn read(&mut self, text: &str) -> Result<ParsedLine, LineError> {
         let usage = |message: String| Err(LineError::Usage(Failure::usage("usage", message)));
         let words = split(text);
-        // After a failed `use`, the next payment must not come from the previous account.
+        // After a failed or mistyped `use`, the next payment must not come from the previous account.
         let first_word =
             words.as_ref().map_or(text.split_whitespace().next(), |words| words.first().map(String::as_str));
-        if first_word == Some("use") {
+        if first_word.is_some_and(|word| strsim::osa_distance(&word.to_lowercase(), "use") <= 1) {
             self.account = None;
         }
         let words = match words {

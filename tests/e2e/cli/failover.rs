@@ -170,7 +170,7 @@ async fn selected_account_completes_only_short_commands_and_does_not_outlive_a_f
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
     cluster.leader().await.unwrap();
     let mut script = "use a0\ntransfer a1 5 --memo short\ntransfer a2 a3 --memo full 7\n".to_owned();
-    for slip in ["use", "use ''", "use a1 a2", "use 'a1"] {
+    for slip in ["Sue a1", "use ''", "use a1 a2", "use 'a1"] {
         script += &format!("{slip}\nwithdraw 100\nuse a0\n");
     }
     script += "balance\nbalance a3\nwithdraw 10 --memo order 17\n";
