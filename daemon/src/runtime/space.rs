@@ -1,4 +1,5 @@
-//! The free space that the node needs on its disk, and the finding `disk.space` for `status`.
+//! The free space that the node needs on its disk, and the findings `disk.space` and `storage.missing` for
+//! `status`.
 
 use std::path::Path;
 
@@ -18,6 +19,13 @@ pub fn reserve_bytes(data_dir: &Path, range_bytes: u64) -> u64 {
 
 /// Reads the disk. Returns `None` if there is enough space.
 pub fn finding(data_dir: &Path) -> Option<Finding> {
+    // The node keeps running, because its open files may be the last copy of the ledger.
+    if data_dir.join("meta").try_exists().is_ok_and(|exists| !exists) {
+        let message = "the data directory was deleted, moved or unmounted, so this node cannot restart";
+        let remedy =
+            "take a backup now. Then put the directory back, or rebuild the node (runbook.md, Lost or corrupt disk)";
+        return Some(Finding::problem("storage.missing", message, remedy));
+    }
     let disk = rustix::fs::statvfs(data_dir).ok()?;
     of_free_space(disk.f_bavail.saturating_mul(disk.f_frsize), bytes_to_start(data_dir))
 }
@@ -35,6 +43,12 @@ fn of_free_space(free: u64, to_start: u64) -> Option<Finding> {
 #[cfg(test)]
 mod tests {
     use raftbank_api::Level;
+
+    #[test]
+    fn emptied_data_directory_is_a_problem() {
+        let dir = tempfile::tempdir().expect("a directory");
+        assert_eq!(super::finding(dir.path()).map(|found| found.check).as_deref(), Some("storage.missing"));
+    }
 
     #[test]
     fn low_space_is_a_problem_once_the_node_could_not_restart() {
