@@ -131,7 +131,8 @@ Example:
     /// Start an interactive shell with history and completion
     ///
     /// Scripts can also write commands to it, one per line. Commands are pipelined and results are printed in order. A
-    /// command that may depend on an earlier one waits for it; type `help` in the shell for the rules.
+    /// command that may depend on an earlier one waits for it; type `help` in the shell for the rules. A failed command
+    /// neither ends the shell nor changes its exit code, so a script must check each result.
     #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > deposit 10\n  > transfer bob 5\n  > balance")]
     Shell,
 
@@ -277,7 +278,11 @@ pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> 
     }
     if [codes::UNREACHABLE, codes::NOT_CONFIGURED].contains(&failure.code.as_str()) && context.has_found_no_cluster() {
         failure.message += "; there is no development cluster in ./raftbank-dev either";
-        failure.next.insert(0, "if bankctl dev up is running, change to the directory where you started it".to_owned());
+        let is_installed = failure.code == codes::UNREACHABLE && std::path::Path::new(cluster::config::ETC).exists();
+        let at = if is_installed { failure.next.len() } else { 0 };
+        failure
+            .next
+            .insert(at, "if bankctl dev up is running, change to the directory where you started it".to_owned());
     }
     Err(faults::explain(context, failure).await)
 }

@@ -121,7 +121,7 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, lear
     let secret = Join::parse(&text).map_err(|error| Failure::internal(error.to_string()))?.secret;
     let mut bundle = Bundle::new(&member, &key, &relays, &secret, &Origin::Join(text), args.lifetime);
     afterwards.push(match votes {
-        true => "anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD".into(),
+        true => "anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD > NEW".into(),
         false => format!("when a voter fails, {name} takes over with: bankctl member replace VOTER {name}"),
     });
     afterwards.extend(old.iter().filter(|_| bundle.shares_machine()).map(one_machine::retire_step));

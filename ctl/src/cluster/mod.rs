@@ -3,7 +3,7 @@
 mod add;
 mod address;
 mod bundle;
-mod config;
+pub mod config;
 pub mod copy;
 mod install;
 mod new;

@@ -96,7 +96,7 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     let mut next = vec![
         "copy each bundle to its machine, and run there as root: bankctl cluster install NAME.bundle".to_owned(),
         format!("delete the originals, which hold private keys and must never be installed twice: rm {dir}/*.bundle"),
-        format!("keep {}: it verifies receipts and backups", keys_path.display()),
+        format!("keep {}: it verifies receipts and backups, unless you install with --restore", keys_path.display()),
     ];
     if args.is_one_machine() {
         next.splice(..2, [one_machine::install_step(&format!("{dir}/*.bundle"))]);

@@ -171,7 +171,7 @@ fn meaning(exit_code: u8, rejoin_advice: &str) -> Option<(&'static str, String)>
             ),
         ),
         7 => (
-            "a disk write or sync failed, or the disk is full or read-only",
+            "a disk write or sync failed, the disk is full or read-only, or the index is corrupt and will be rebuilt",
             "check the disk and dmesg, and free up space (df -h) or inodes (df -i); the node restarts \
              automatically every few seconds"
                 .to_owned(),

@@ -7,9 +7,9 @@ use std::{
 };
 
 /// The remedy that every corruption error gives.
-const REJOIN_ADVICE: &str = "keep the directory as evidence. If the other members still have a quorum, move it aside and re-add this node \
-     (`bankctl member add` on one of them). Otherwise run `raftbankd --refound` on a member that is intact, or restore \
-     a backup if none is (runbook.md, Lost or corrupt disk)";
+const REJOIN_ADVICE: &str = "keep the directory as evidence. If the other members still have a quorum, rebuild this node, \
+     starting with `bankctl cluster add` on one of them (or `bankctl member add`, without the package). Otherwise run \
+     `raftbankd --refound` on a member that is intact, or restore a backup if none is (runbook.md, Lost or corrupt disk)";
 
 /// An error of the store. The variants differ in what the process must do, see [`StoreError::exit_code`].
 #[derive(Debug, thiserror::Error)]
@@ -81,9 +81,9 @@ pub enum StoreError {
     },
     /// The data directory does not exist, or its creation did not finish.
     #[error(
-        "no data directory found at {}; on an initial member, create it once with `raftbankd --init`; on a node \
-         that joins later or has lost its disk, get a join file from `bankctl member add` and run `raftbankd --init \
-         --join FILE`",
+        "no data directory found at {}; check that its disk is mounted. If this member has run before, rebuild it \
+         (runbook.md, Lost or corrupt disk). Only for a new cluster, create the directory with `raftbankd --init`. A new \
+         member gets a join file from `bankctl member add`, and runs `raftbankd --init --join FILE`",
         dir.display()
     )]
     Missing {

@@ -94,8 +94,8 @@ fn log(dir: &Path) -> Finding {
         Ok(count) => Finding::ok(check, format!("sealed log ranges: {count}, without a gap")),
         Err(RangeError::Unreadable(why)) => Finding::note(check, why),
         Err(RangeError::Incomplete(what)) => {
-            let remedy = "do not delete index/, from which the node rewrites the range when it starts, scrubs or runs \
-                          bankctl verify. If the range is a link to another disk, mount that disk instead";
+            let remedy = "do not delete index/: if it is intact, the node rewrites the range from it at the next start or \
+                          scrub. If the range is a link to another disk, mount that disk instead";
             Finding::problem(check, format!("the log is incomplete: {what}"), remedy)
         }
     }

@@ -158,7 +158,7 @@ fn judge(check: &'static str, status: &UnitStatus, rejoin_advice: &str) -> Optio
             let message = format!("{state}: it will not start after a reboot");
             Finding::warning(check, message, format!("systemctl enable {name}"))
         }
-        (_, "active") if unit.restarts > 0 => Finding::note(check, format!("{state}; {} restarts", unit.restarts)),
+        (_, "active") if unit.restarts > 0 => Finding::note(check, format!("{state}; restarts: {}", unit.restarts)),
         (_, "active") => Finding::ok(check, state),
         (_, "inactive") if enabled == "enabled" => {
             Finding::problem(check, format!("{state}: it was stopped"), format!("systemctl start {name}"))
