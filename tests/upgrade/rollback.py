@@ -1,5 +1,5 @@
-"""A rolling upgrade from 0.6.0 under load, a rollback, and the upgrade again. None of them needs `finalize`, and each
-version searches the index segments that the other has written.
+"""A rolling upgrade from 0.6.0 or later under load, a rollback, and the upgrade again. None of them needs `finalize`,
+and each version searches the index segments that the other has written.
 
 Usage: rollback.py OLD_PROGRAMS NEW_PROGRAMS
 """
