@@ -123,6 +123,7 @@ blocks --to 7 --limit 2
 ~upgrade
 ~checkpoint
 ~status
+~status --check
 ~member
 ~queue
 GET /v1/accounts?limit=2 admin
@@ -152,6 +153,7 @@ GET /v1/search?q=CAF admin
 GET /v1/period admin
 GET /v1/export?format=hledger&from=2020-02-01&to=2020-02-29 admin
 GET /v1/export?format=hledger&from=2100-01-01&to=2100-01-01 admin
+GET /v1/export?format=hledger&from=2020-02-01&to=2020-02-29&account_type=fees=income admin
 GET /v1/totals?prefix=cash: admin
 GET /v1/totals?prefix=cash: customer
 GET /v1/accounts/cash:ada customer
@@ -265,6 +267,9 @@ refund new-56 --amount 0.50 --id new-60
 ~backup backups --rotate never --keep 1 --state backups.state
 ~cluster new bank n1=127.0.0.1 n2=localhost n3=[::1]:7500 --asset EUR --expires-in 1s
 ~cluster add n5=127.0.0.5 --expires-in 1s
+~member promote n4
+member remove nobody
+~backup prune backups --keep 1
 ~lead n2
 """
 # What `cluster new` and `cluster add` have written. They expire at once, so no test can install them.
