@@ -1857,3 +1857,8 @@ const _: () = { fn f(a0: &raftbank_client::api::consensus::Standing) { let _: st
 const _: () = { fn f(a0: &str, a1: u64) { let _: std::option::Option<raftbank_client::api::consensus::Standing> = <raftbank_client::api::consensus::Standing>::announced(a0, a1); } };
 const _: () = { fn f(value: raftbank_client::api::consensus::LogRecord) { match value { raftbank_client::api::consensus::LogRecord { index: a0, term: a1, block: a2, is_committed: a3, .. } => { let _: u64 = a0; let _: u64 = a1; let _: std::option::Option<(u64,[u8; 32],)> = a2; let _: bool = a3; } } } };
 const _: () = { fn has<T: Clone + Default + Eq + Send + Sync + std::fmt::Debug + serde::Serialize>() {} fn f() { has::<raftbank_client::api::consensus::LogRecord>() } };
+const _: () = { fn f(value: raftbank_client::journal::AccountTypes) { match value { raftbank_client::journal::AccountTypes { .. } => {  } } } };
+const _: () = { fn has<T: Clone + Default + Send + Sync + std::fmt::Debug>() {} fn f() { has::<raftbank_client::journal::AccountTypes>() } };
+const _: () = { fn f<'a>(a0: impl std::iter::IntoIterator<Item = &'a str>) { let _: std::result::Result<raftbank_client::journal::AccountTypes, raftbank_client::ApiError> = <raftbank_client::journal::AccountTypes>::parse(a0); } };
+const _: () = { fn f(a0: raftbank_client::journal::JournalStream, a1: raftbank_client::journal::AccountTypes) { let _: std::result::Result<raftbank_client::journal::JournalStream, raftbank_client::ApiError> = <raftbank_client::journal::JournalStream>::with_account_types(a0, a1); } };
+const _: () = { fn f(a0: &raftbank_client::journal::JournalStream) { let _: std::vec::Vec<std::string::String> = <raftbank_client::journal::JournalStream>::warnings(a0); } };
