@@ -43,10 +43,12 @@ fn runs_are_deterministic() {
 
 #[test]
 fn runs_with_archives_are_deterministic() {
-    let run = || run_seed::<World>(Engine::Raft, 4, true).unwrap_or_else(|failure| panic!("{failure}"));
-    let first = run();
-    assert!(first.counts.flushes > 0 && first.counts.snapshot_starts > 0, "{:?}", first.counts);
-    assert!(first == run(), "twice the same");
+    let run = |seed| run_seed::<World>(Engine::Raft, seed, true).unwrap_or_else(|failure| panic!("{failure}"));
+    // Any change to the messages shifts a seed's schedule.
+    let mut runs = (10..30).map(|seed| (seed, run(seed)));
+    let found = runs.find(|(_, run)| run.counts.flushes > 0 && run.counts.snapshot_starts > 0);
+    let (seed, first) = found.expect("some run starts from a snapshot");
+    assert!(first == run(seed), "seed {seed} gives the same run twice");
 }
 
 #[test]
