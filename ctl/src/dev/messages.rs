@@ -60,6 +60,7 @@ pub async fn run(context: &Context, dir: &Path, filter: MessageFilter) -> Result
     let mut leaders = Leaders::default();
     let mut last = LastMessages::new();
     let mut lines = ReorderBuffer(Vec::new());
+    let mut newest_ms = None;
     let print = |(object, text): Line| context.out.result(object, || text);
     while !reader_has_gone() {
         let mut batch = Vec::new();
@@ -69,13 +70,14 @@ pub async fn run(context: &Context, dir: &Path, filter: MessageFilter) -> Result
             break;
         }
         let received = Instant::now();
-        let received_ms = now_ms();
         let after = Faults::read(&relays, RELAY_TIMEOUT).await;
         for event in batch {
             if let Some(new_leader) = leaders.new_leader(&event) {
-                let text = format!("{}  {new_leader}", when::clock(received_ms));
-                lines.push(received_ms, received, (watch::render(event).0, text));
+                // This event has no time of its own, so it follows the messages that have arrived before it.
+                let text = format!("{}  {new_leader}", when::clock(newest_ms.unwrap_or_else(now_ms)));
+                lines.push(newest_ms.unwrap_or(0), received, (watch::render(event).0, text));
             } else if let WatchEvent::Message { from, to, time_ms, .. } = &event {
+                newest_ms = newest_ms.max(Some(*time_ms));
                 let fate = Fate::of(from, to, before.as_ref()).or_if_changed(Fate::of(from, to, after.as_ref()));
                 if filter.includes(&event, fate, &mut last) {
                     lines.push(*time_ms, received, render(context, event, fate));
