@@ -131,7 +131,7 @@ async fn foreign(caller: &Caller, id: &RequestId) -> Problem {
     {
         return Problem::from(error).of_lookup();
     }
-    Denied::Id(format!("your token has no access to a request with the id {id}")).into()
+    Denied::Id(format!("request {id} does not exist, or your token has no access to it")).into()
 }
 
 /// The hold that a single post or void names, whether or not the caller may see it.

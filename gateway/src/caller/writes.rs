@@ -169,7 +169,7 @@ impl Caller {
         query.entries.push(id.to_string());
         let facts = self.client().facts(query, Freshness::Current).await?;
         let hold = self.visible_hold(id, &facts).map_err(|problem| match problem.status == StatusCode::FORBIDDEN {
-            true => Denied::Id(format!("your token has no access to a request with the id {id}")).into(),
+            true => Denied::Id(format!("request {id} does not exist, or your token has no access to it")).into(),
             false => problem,
         })?;
         let metadata = facts.entries.get(id).map(|placing| placing.entry.request.metadata.clone());
