@@ -152,6 +152,8 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     let stranger = gateway.token(&["add", "ada", "--role", "spend", "--account", "a3", "--ids", "ada:"]).unwrap();
     let ctl = cluster.ctl(2);
     let case = |state, height| Case { state, height, ctl: ctl.clone(), gateway: &gateway, token: &token };
+    let freeze = || ctl.text(&["freeze", "a2", "--id", "freeze"]).unwrap();
+    assert!(freeze().contains("frozen"));
     let height = pay(&cluster, "minority");
     pay(&cluster, "fenced");
     ctl.save("first.txt", &["checkpoint"]).unwrap();
@@ -167,6 +169,7 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
         for id in ["minority", "unused"] {
             scope.spawn(move || assert_eq!(probe(id), 503, "a stranger must not learn whether {id} is in use"));
         }
+        scope.spawn(|| assert!(!freeze().contains("frozen"), "the quorum may have lifted the freeze"));
         minority.check_all();
     });
     assert_eq!(

@@ -22,12 +22,15 @@ pub async fn text(context: &Context, request: &Request, report: &WriteReport) ->
         _ => None,
     };
     let deadline = Instant::now() + FREEZES_TIMEOUT;
+    // Even a node that is cut off confirms a retry, so only a new write shows that the node is current.
+    let local = !report.written.duplicate;
     let mut frozen = Vec::new();
     for after in report.balances.iter().filter(|after| !after.name.is_world()).take(BALANCES_SHOWN + 1) {
         // A retry changes nothing, and a later request may have undone the first attempt.
         let mut is_frozen = freezes.filter(|_| !report.written.duplicate);
         if is_frozen.is_none() && (freezes.is_some() || after.held > 0) {
-            is_frozen = timeout_at(deadline, context.node.is_frozen(&after.name, true)).await.ok().and_then(Result::ok);
+            is_frozen =
+                timeout_at(deadline, context.node.is_frozen(&after.name, local)).await.ok().and_then(Result::ok);
         }
         frozen.push(is_frozen);
     }
