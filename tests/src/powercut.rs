@@ -76,7 +76,7 @@ pub async fn run(options: Options) -> Result<PowerCutReport> {
     for node in 0..NODES {
         disks.push(Disk::in_dir(base.path(), &name(node))?);
     }
-    let mut plan = Plan { engine: options.engine, ..Plan::new(NODES).aging() };
+    let mut plan = Plan { engine: options.engine, ..Plan::shipped(NODES).aging() };
     plan.data = Some(base.path().to_owned());
     if options.without_sync {
         let (source, library) = (base.path().join("no-sync.c"), base.path().join("no-sync.so"));

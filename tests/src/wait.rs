@@ -9,18 +9,24 @@ use raftbank_client::when;
 pub const PATIENCE: Duration = Duration::from_secs(30);
 /// The limit for a polled condition, which may take several steps.
 pub const POLL_TIMEOUT: Duration = Duration::from_secs(60);
-/// The pause between two probes.
-pub const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The shortest pause between two probes.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The pause before the next probe of a wait that began at `begun`. Long waits probe less often, because each probe
+/// takes CPU time from the processes that it waits for.
+pub fn backoff(begun: Instant) -> Duration {
+    (begun.elapsed() / 4).clamp(POLL_INTERVAL, 15 * POLL_INTERVAL)
+}
 
 /// Polls until `probe` returns a value or an error. It yields between probes, so other tasks of the test keep running.
 pub async fn poll<T>(what: &str, mut probe: impl AsyncFnMut() -> Result<Option<T>>) -> Result<T> {
-    let deadline = Instant::now() + POLL_TIMEOUT;
+    let begun = Instant::now();
     loop {
         if let Some(value) = probe().await? {
             return Ok(value);
         }
-        ensure!(Instant::now() < deadline, "timed out waiting for {what}");
-        tokio::time::sleep(POLL_INTERVAL).await;
+        ensure!(begun.elapsed() < POLL_TIMEOUT, "timed out waiting for {what}");
+        tokio::time::sleep(backoff(begun)).await;
     }
 }
 
@@ -31,15 +37,13 @@ pub async fn until<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> 
 
 /// Like [`poll`], but blocks the thread. It probes less often, because such probes usually run a program.
 pub fn poll_blocking<T>(what: &str, mut probe: impl FnMut() -> Result<Option<T>>) -> Result<T> {
-    let deadline = Instant::now() + POLL_TIMEOUT;
-    let mut pause = 2 * POLL_INTERVAL;
+    let begun = Instant::now();
     loop {
         if let Some(value) = probe()? {
             return Ok(value);
         }
-        ensure!(Instant::now() < deadline, "timed out waiting for: {what}");
-        std::thread::sleep(pause);
-        pause = (pause + POLL_INTERVAL).min(10 * POLL_INTERVAL);
+        ensure!(begun.elapsed() < POLL_TIMEOUT, "timed out waiting for: {what}");
+        std::thread::sleep(2 * backoff(begun));
     }
 }
 

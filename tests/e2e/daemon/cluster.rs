@@ -123,7 +123,7 @@ async fn rolling_leader_restarts_fail_no_request() {
     let mut cluster = Fixture::new(3).await;
     for number in 0..3 {
         // The leader must still lead when it is stopped, even on a busy machine.
-        cluster.reconfigure(number, "[relay]", "[timers]\nelection_min_ms = 1000\nelection_max_ms = 2000\n[relay]");
+        cluster.reconfigure(number, "[timers]", "[timers]\nelection_min_ms = 1000\nelection_max_ms = 2000");
         cluster.start(number);
     }
     for round in 0..3 {

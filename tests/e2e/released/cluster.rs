@@ -1,6 +1,6 @@
 //! A recorded cluster, unpacked into a temporary directory and run by today's programs.
 //!
-//! The configuration files are the recorded ones. Only the relay's port is overridden, through the environment.
+//! The configuration files are the recorded ones. The environment overrides only the relay's port and the tick.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -10,7 +10,7 @@ use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
 use raftbank_tests::binaries::daemon;
-use raftbank_tests::cluster::PATIENCE;
+use raftbank_tests::cluster::{PATIENCE, Plan};
 use raftbank_tests::ctl::Ctl;
 use raftbank_tests::process::{Process, tail};
 use raftbank_tests::wait::poll_blocking;
@@ -95,7 +95,7 @@ impl Restored {
     /// A daemon with the recorded configuration `NAME.toml`.
     pub fn daemon(&self, program: &str, name: &str) -> Result<Command> {
         let mut command = daemon(program, format!("{name}.toml").as_ref())?;
-        command.current_dir(&self.dir);
+        command.current_dir(&self.dir).env("RAFTBANKD_TIMERS__TICK_MS", Plan::new(NODES.len()).tick_ms.to_string());
         command.envs(self.relay.map(|relay| ("RAFTBANKD_RELAY__ADDRESSES", relay.to_string())));
         Ok(command)
     }

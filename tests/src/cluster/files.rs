@@ -117,16 +117,14 @@ impl Cluster {
         let relays: Vec<String> = self.relays.iter().map(|relay| relay.listen.to_string()).collect();
         let mut text = format!(
             "[node]\nid = \"{}\"\ndata_dir = {data:?}\ngenesis = {genesis:?}\nkey = {key:?}\nsocket = {:?}\n\n\
-             [relay]\naddresses = {relays:?}\nsecret = {:?}\n",
+             [relay]\naddresses = {relays:?}\nsecret = {:?}\n\n[timers]\ntick_ms = {}\n",
             name(node),
             self.socket(node),
-            self.file("relay.secret")
+            self.file("relay.secret"),
+            self.plan.tick_ms
         );
         if let Some([heartbeat, min, max]) = self.plan.timers {
-            let _ = write!(
-                text,
-                "\n[timers]\nheartbeat_ms = {heartbeat}\nelection_min_ms = {min}\nelection_max_ms = {max}\n"
-            );
+            let _ = write!(text, "heartbeat_ms = {heartbeat}\nelection_min_ms = {min}\nelection_max_ms = {max}\n");
         }
         text
     }

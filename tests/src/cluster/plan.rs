@@ -30,6 +30,9 @@ pub struct Plan {
     pub balance: u64,
     /// Heartbeat, shortest and longest election timeout in milliseconds, if not the defaults.
     pub timers: Option<[u64; 3]>,
+    /// The nodes' tick in milliseconds. An idle unoptimised node spends most of its CPU time on ticks, so tests use a
+    /// longer one than [`Plan::shipped`] does.
+    pub tick_ms: u64,
     /// Makes the cluster id unique.
     pub salt: String,
     /// If set, a node's data directory is below its subdirectory (`n1`, `n2`, …) of this one.
@@ -54,6 +57,8 @@ impl Plan {
             assets: &[],
             balance: 1_000_000,
             timers: None,
+            // Several nodes need finer ticks, or their election timeouts would often be equal.
+            tick_ms: if nodes == 1 { 50 } else { 25 },
             salt: "a test".to_owned(),
             data: None,
             environment: Vec::new(),
@@ -77,7 +82,12 @@ impl Plan {
 
     /// Like [`Plan::new`], with election timeouts so long that a busy machine does not depose the leader.
     pub fn stable(nodes: usize) -> Self {
-        Self { timers: Some([50, 1_000, 2_000]), ..Self::new(nodes) }
+        Self { timers: Some([100, 1_000, 2_000]), tick_ms: 50, ..Self::new(nodes) }
+    }
+
+    /// Like [`Plan::new`], with the tick of the default configuration.
+    pub fn shipped(nodes: usize) -> Self {
+        Self { tick_ms: raftbankd::config::Timers::default().tick_ms, ..Self::new(nodes) }
     }
 
     /// The genesis file.

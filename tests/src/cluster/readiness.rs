@@ -6,15 +6,15 @@ use anyhow::{Result, ensure};
 use raftbank_api::{NodeRole, StatusReply};
 
 use super::{Cluster, name};
-use crate::wait::{PATIENCE, POLL_INTERVAL};
+use crate::wait::{PATIENCE, backoff};
 
 impl Cluster {
     /// Waits until a node that has been started responds on its socket.
     pub async fn responding(&mut self, node: usize) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+        let begun = Instant::now();
         while self.status(node).await.is_none() {
-            self.keep_waiting(deadline, &format!("{} does not respond", name(node)), &[])?;
-            tokio::time::sleep(POLL_INTERVAL).await;
+            self.keep_waiting(begun, &format!("{} does not respond", name(node)), &[])?;
+            tokio::time::sleep(backoff(begun)).await;
         }
         Ok(())
     }
@@ -27,7 +27,7 @@ impl Cluster {
     /// Waits for a leader in `among` that a quorum of all members follows. Every running node of `among` has responded
     /// by then: a quorum can elect a leader before the slowest node has opened its socket.
     pub async fn leader_among(&mut self, among: &[usize]) -> Result<usize> {
-        let deadline = Instant::now() + PATIENCE;
+        let begun = Instant::now();
         loop {
             let is_running = |node: &usize| self.nodes[*node].is_some() && !self.paused.contains(node);
             let running: Vec<usize> = among.iter().copied().filter(is_running).collect();
@@ -43,14 +43,14 @@ impl Cluster {
                     return Ok(node);
                 }
             }
-            self.keep_waiting(deadline, &format!("no leader among {among:?}"), &statuses)?;
-            tokio::time::sleep(POLL_INTERVAL).await;
+            self.keep_waiting(begun, &format!("no leader among {among:?}"), &statuses)?;
+            tokio::time::sleep(backoff(begun)).await;
         }
     }
 
     /// Waits until all members have applied their whole log and report the same head twice in a row.
     pub async fn converged(&mut self) -> Result<StatusReply> {
-        let deadline = Instant::now() + PATIENCE;
+        let begun = Instant::now();
         let mut previous = None;
         loop {
             let mut all = self.statuses(&self.members()).await;
@@ -62,7 +62,7 @@ impl Cluster {
                 return Ok(all.swap_remove(0));
             }
             previous = agree.then(|| all[0].head);
-            self.keep_waiting(deadline, "the nodes did not converge", &all)?;
+            self.keep_waiting(begun, "the nodes did not converge", &all)?;
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
@@ -76,12 +76,12 @@ impl Cluster {
         statuses
     }
 
-    /// Fails with `problem` and the logs if the deadline has passed or a process has exited.
-    fn keep_waiting(&mut self, deadline: Instant, problem: &str, statuses: &[StatusReply]) -> Result<()> {
+    /// Fails with `problem` and the logs if the wait has lasted too long or a process has exited.
+    fn keep_waiting(&mut self, begun: Instant, problem: &str, statuses: &[StatusReply]) -> Result<()> {
         let exits = self.unexpected_exits();
         let summary = |status: &StatusReply| format!("{} {:?} height {}", status.node, status.role, status.height);
         ensure!(
-            Instant::now() < deadline && exits.is_empty(),
+            begun.elapsed() < PATIENCE && exits.is_empty(),
             "{problem}: {:?} {exits:?}\n{}",
             Vec::from_iter(statuses.iter().map(summary)),
             self.logs()

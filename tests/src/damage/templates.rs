@@ -63,7 +63,7 @@ pub struct Templates {
 
 /// The plan of the cluster that these directories belong to.
 pub fn plan() -> Plan {
-    Plan { balance: 5_000, salt: "damage".to_owned(), ..Plan::new(NODES) }
+    Plan { balance: 5_000, salt: "damage".to_owned(), ..Plan::shipped(NODES) }
 }
 
 impl Templates {

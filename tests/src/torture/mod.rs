@@ -100,7 +100,7 @@ pub async fn run(options: Options) -> Result<TortureReport> {
 async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &mut TortureReport) -> Result<String> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let nodes = if rng.random_bool(0.3) { 5 } else { 3 };
-    let mut plan = Plan { engine, level: LEVEL_MAX, ..Plan::new(nodes).aging() };
+    let mut plan = Plan { engine, level: LEVEL_MAX, ..Plan::shipped(nodes).aging() };
     // Low balances, so that some transfers are refused.
     plan.balance = 20_000;
     let mut nemesis = Nemesis::new(plan, disks).await?;
