@@ -343,10 +343,21 @@ impl Cluster {
         self.node(node).state().balance(&account(name))
     }
 
-    /// Sends a write, runs past its deadline, and returns the response.
+    /// Runs until a request has its response or is past its deadline, and on until the followers know of a commit.
+    /// The long form always runs past the deadline, so that a late second response or a late effect would show.
+    fn await_reply(&mut self, at: usize, token: u64) {
+        let end_ms = self.mono_ms + 3_800;
+        let is_long = std::env::var_os("RAFTBANK_LONG").is_some();
+        while (is_long || !self.replies[at].contains_key(&token)) && self.mono_ms < end_ms {
+            self.run_ms(TICK_MS);
+        }
+        self.run_ms(200);
+    }
+
+    /// Sends a write, and returns the response.
     pub fn execute(&mut self, at: usize, id: &str, operation: Operation) -> NodeReply {
         let token = self.write(at, id, operation);
-        self.run_ms(4_000);
+        self.await_reply(at, token);
         self.replies[at].get(&token).cloned().expect("every request gets a response by its deadline")
     }
 
@@ -398,12 +409,12 @@ impl Cluster {
         Host::start(config, self.disks[id].open(&expected).unwrap(), [0; 32], self.now(id))
     }
 
-    /// Sends a membership change, runs past its deadline, and returns the response.
+    /// Sends a membership change, and returns the response.
     pub fn change_members(&mut self, at: usize, id: &str, change: MemberChange, force: bool) -> NodeReply {
         let request = request(id, Operation::Member(change)).encode();
         let request = NodeRequest::ChangeMembers { request, by: String::new(), force, timeout_ms: 3_000 };
         let token = self.send(at, request);
-        self.run_ms(4_000);
+        self.await_reply(at, token);
         self.replies[at].get(&token).cloned().expect("every request gets a response by its deadline")
     }
 

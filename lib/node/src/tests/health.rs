@@ -146,6 +146,7 @@ fn stalled_follower_reports_how_far_it_is_behind() {
     cluster.blocked.extend([(leader, follower), (follower, leader)]);
     cluster.execute(leader, "b", credit("alice", 1));
     cluster.execute(leader, "c", credit("alice", 1));
+    cluster.run_ms(7_000);
     let reported = finding(&mut cluster, follower, "cluster.leader");
     assert!(
         reported

@@ -85,12 +85,13 @@ fn balances_and_listings_show_holds() {
 #[test]
 fn idle_leader_expires_a_hold_with_an_empty_block() {
     let (mut cluster, leader) = setup();
+    let placed_ms = cluster.mono_ms;
     assert!(is_committed(&cluster.execute(leader, "p", hold(40, 10_000))));
     let snapshot = |cluster: &Cluster| -> Vec<_> {
         let states = cluster.nodes().map(|node| node.state());
         states.map(|state| (state.tip().height, state.pendings().held(&account("alice")))).collect()
     };
-    cluster.run_ms(5_000);
+    cluster.run_ms(placed_ms + 9_000 - cluster.mono_ms);
     assert_eq!(snapshot(&cluster), [(4, 40); 3]);
     cluster.run_ms(2_000);
     assert_eq!(snapshot(&cluster), [(5, 0); 3]);

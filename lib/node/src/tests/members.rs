@@ -321,9 +321,11 @@ fn rekey_is_refused_if_it_loses_the_quorum() {
 fn unsigned_change_is_reported_until_the_old_key_is_back() {
     let (mut cluster, _) = Cluster::with_leader(1);
     assert!(is_committed(&cluster.change_members(0, "forced", rekey(0, 6), true)));
+    cluster.run_ms(4_000);
     assert_eq!(problems(&mut cluster, 0), ["cluster.key"]);
     assert_eq!(refusal_code(&cluster.change_members(0, "back", rekey(0, 0), false)), "no_majority_left");
     assert!(is_committed(&cluster.change_members(0, "back", rekey(0, 0), true)));
+    cluster.run_ms(4_000);
     assert_eq!(problems(&mut cluster, 0), ["cluster.unsigned"]);
     let remedy = cluster.status(0).findings.remove(0).remedy.unwrap();
     assert!(remedy.contains(&format!("n1 with key {}", key(6))) && remedy.contains("--refound"), "{remedy}");
