@@ -16,7 +16,7 @@ fn quoted(word: &String) -> Option<String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1_000))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(1_000)))]
 
     #[test]
     #[ignore = "slow"]

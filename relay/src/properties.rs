@@ -10,7 +10,7 @@ use crate::config::Config;
 use crate::groups;
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(2_000)))]
 
     #[test]
     fn invariants_hold_for_any_sequence_of_actions(program in vec(any::<u8>(), 0..600)) {

@@ -157,7 +157,7 @@ fn read(file: &[u8], flags: &[&str]) -> Result<Vec<Transfer>, Failure> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(400)))]
 
     #[test]
     fn any_table_in_any_dialect_gives_the_same_transfers(table in table(), dialect in dialect()) {

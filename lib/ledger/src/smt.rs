@@ -314,7 +314,8 @@ mod tests {
     #[test]
     fn incremental_and_bulk_insertion_agree() {
         let key = |number: u32| Hash::of(&[&number.to_be_bytes()]);
-        let all: Vec<Change> = (0..150_000).map(|number| (key(number), key(number + 1))).collect();
+        let all: Vec<Change> =
+            (0..raftbank_codec::hostile::cases(160_000)).map(|number| (key(number), key(number + 1))).collect();
         let mut bulk = Smt::default();
         let mut incremental = Smt::default();
         bulk.set(all.clone());

@@ -63,7 +63,7 @@ fn any_row() -> impl Strategy<Value = (Vec<u8>, Vec<u8>)> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(64)))]
 
     #[test]
     fn record_round_trips_and_corruption_is_detected(record in any_record(), prev_term in any::<u64>()) {
@@ -136,7 +136,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(2_000)))]
 
     #[test]
     #[ignore = "slow"]

@@ -295,7 +295,7 @@ proptest! {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: common::rounds(8, 200) as u32,
+        cases: common::rounds(4, 200) as u32,
         failure_persistence: None,
         ..ProptestConfig::default()
     })]
@@ -307,7 +307,7 @@ proptest! {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: common::rounds(4, 200) as u32,
+        cases: common::rounds(2, 200) as u32,
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -11,6 +11,7 @@ mod corruption;
 mod data_dir;
 mod disk;
 mod full_disk;
+mod huge_pages;
 mod lag;
 mod late_failures;
 mod power_cuts;

@@ -46,7 +46,7 @@ fn rollback_below_the_watermark_is_detected() {
 fn power_cut_keeps_synced_writes_and_a_prefix_of_the_rest() {
     let mut lost_total = 0;
     let mut kept_some = 0;
-    for seed in 0..100 {
+    for seed in 0..common::rounds(25, 100) {
         let mut rng = ChaCha12Rng::seed_from_u64(seed);
         let disk = disk();
         let (mut store, reader, _) = disk.open(&common::expected()).unwrap();

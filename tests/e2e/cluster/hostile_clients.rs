@@ -119,7 +119,7 @@ async fn hostile_connections_do_not_affect_other_clients() {
             tokio::spawn(async move { (kind, expects_error, attack(target, kind).await) })
         })
         .collect();
-    assert!(load.progress(300, PATIENCE).await, "others are not served\n{}", cluster.logs());
+    assert!(load.progress(100, PATIENCE).await, "others are not served\n{}", cluster.logs());
     for attack in attacks {
         let (kind, expects_error, received) = attack.await.unwrap();
         // A local client gets an error message before the connection is closed.

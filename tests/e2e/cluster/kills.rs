@@ -46,7 +46,8 @@ async fn survives_kills(engine: Engine, rounds: usize) {
     plan.balance = 5_000;
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
-    let load = Load::start(&LoadPlan { clients: 12, seed, amount_max: 4_000, ..LoadPlan::new(&cluster, "kill") });
+    let clients = if long() { 12 } else { 6 };
+    let load = Load::start(&LoadPlan { clients, seed, amount_max: 4_000, ..LoadPlan::new(&cluster, "kill") });
     let begun = Instant::now();
     let mut processes = 0;
     for (round, &victim) in victims.iter().enumerate() {

@@ -155,8 +155,7 @@ fn new_ledger_starts_with_its_zone_and_its_balances_count_today() {
 
     ctl.save("chain", &["export"]).unwrap();
     let verifier = raftbank_tests::binaries::workspace().join("verifier/verify.py");
-    let output =
-        std::process::Command::new("python3").arg(verifier).arg("export").arg(ctl.file("chain")).output().unwrap();
+    let output = raftbank_tests::python().arg(verifier).arg("export").arg(ctl.file("chain")).output().unwrap();
     assert!(output.status.success(), "{output:?}");
 
     ctl.text(&["cluster", "new", "bundles", "n1=127.0.0.1", "--time-zone", "asia/tokyo"]).unwrap();

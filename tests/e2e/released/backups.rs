@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use serde_json::json;
 
 use super::cluster::Restored;
-use super::fixtures::{CLUSTERS, each_release, is_since_0_4, text};
+use super::fixtures::{each_release, is_since_0_4, sampled_clusters, text};
 
 /// The backup directories in a cluster's archive.
 fn directories(fixture: &Path) -> &'static [&'static str] {
@@ -23,7 +23,7 @@ fn directories(fixture: &Path) -> &'static [&'static str] {
 #[test]
 fn a_backup_restores() -> Result<()> {
     each_release(|release| {
-        for fixture in CLUSTERS.map(|name| release.join(name)) {
+        for fixture in sampled_clusters().map(|name| release.join(name)) {
             for dir in directories(&fixture) {
                 restores(&fixture, dir).with_context(|| fixture.join(dir).display().to_string())?;
             }

@@ -10,6 +10,11 @@ use serde_json::Value;
 /// The recorded clusters of each release.
 pub const CLUSTERS: [&str; 3] = ["raft", "paxos", "no-assets"];
 
+/// The clusters whose proofs and backups are checked. Neither depends on the engine, so only the long form has Paxos.
+pub fn sampled_clusters() -> impl Iterator<Item = &'static str> {
+    CLUSTERS.into_iter().filter(|name| raftbank_tests::long() || *name != "paxos")
+}
+
 /// Runs a check on the directories of the oldest and the newest release, or with `RAFTBANK_LONG` on those of all.
 pub fn each_release(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
     let entries = fs::read_dir(workspace().join("tests/releases"))?;

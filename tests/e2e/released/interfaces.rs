@@ -128,19 +128,40 @@ fn commands_keep_their_flags() -> Result<()> {
 
 /// Every command and flag in a release's `flags.txt` is in today's help.
 pub fn flags_exist(release: &Path) -> Result<()> {
+    let mut bankctl = bankctl::command();
+    bankctl.build();
     for line in fs::read_to_string(release.join("flags.txt"))?.lines() {
         let (command, flags) = line.split_once(':').context("COMMAND: FLAGS")?;
         let mut words = command.split(' ');
-        let mut help = Command::new(program(words.next().context("a program")?)?);
-        let help = String::from_utf8(succeed(help.args(words).arg("--help"))?.stdout)?;
-        // Only the list of options counts: an example may still mention a flag that is gone.
-        let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
-        let mut listed: BTreeSet<_> = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3)).collect();
-        let aliases = help.lines().filter_map(|line| line.trim_start().strip_prefix("[alias"));
-        listed.extend(aliases.flat_map(|line| line.split([' ', ',', ']'])));
+        let listed = match words.next().context("a program")? {
+            // Starting bankctl for each of its hundred commands would take seconds.
+            "bankctl" => {
+                let found = words.try_fold(&bankctl, |parent, word| parent.find_subcommand(word));
+                visible_flags(found.with_context(|| format!("`{command}` no longer exists"))?)
+            }
+            name => flags_in_help(Command::new(program(name)?).args(words))?,
+        };
         for flag in flags.split_whitespace() {
             ensure!(listed.contains(flag), "`{command}` no longer has {flag}");
         }
     }
     Ok(())
+}
+
+fn visible_flags(command: &clap::Command) -> BTreeSet<String> {
+    let mut flags = BTreeSet::new();
+    for argument in command.get_arguments().filter(|argument| !argument.is_hide_set()) {
+        flags.extend(argument.get_long_and_visible_aliases().into_iter().flatten().map(|long| format!("--{long}")));
+        flags.extend(argument.get_short_and_visible_aliases().into_iter().flatten().map(|short| format!("-{short}")));
+    }
+    flags
+}
+
+fn flags_in_help(command: &mut Command) -> Result<BTreeSet<String>> {
+    let help = String::from_utf8(succeed(command.arg("--help"))?.stdout)?;
+    // Only the list of options counts: an example may still mention a flag that is gone.
+    let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
+    let names = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3));
+    let aliases = help.lines().filter_map(|line| line.trim_start().strip_prefix("[alias"));
+    Ok(names.chain(aliases.flat_map(|line| line.split([' ', ',', ']']))).map(str::to_owned).collect())
 }

@@ -8,7 +8,7 @@ use raftbank_tests::binaries::workspace;
 use raftbank_tests::ctl::Ctl;
 
 use super::cluster::succeed;
-use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5};
+use super::fixtures::{each_release, is_since_0_4, is_since_0_5, sampled_clusters};
 
 #[test]
 fn bankctl_accepts_released_proofs() -> Result<()> {
@@ -77,7 +77,7 @@ fn python_verifier_accepts_released_proofs() -> Result<()> {
 }
 
 fn each_cluster(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
-    each_release(|release| CLUSTERS.iter().try_for_each(|fixture| check(&release.join(fixture))))
+    each_release(|release| sampled_clusters().try_for_each(|fixture| check(&release.join(fixture))))
 }
 
 /// The names that start with one of the prefixes. Each prefix must match a file.

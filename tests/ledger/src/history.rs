@@ -16,6 +16,7 @@ fn operation() -> impl Strategy<Value = Operation> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
     #[test]
     fn books_match_the_executed_state(batches in prop::collection::vec(prop::collection::vec(operation(), 1..6), 1..6)) {
         let block = genesis().block().unwrap();

@@ -454,6 +454,7 @@ impl Model {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
     #[test]
     fn long_runs_agree_with_the_model(
         blocks in prop::collection::vec((0_u64..20, prop::collection::vec(any_operation(), 1..12)), 1..12)

@@ -162,7 +162,7 @@ fn nearly_a_request() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(16))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(32)))]
 
     #[test]
     fn request_round_trips_and_corruption_is_detected(request in any_request()) {

@@ -55,6 +55,7 @@ fn no_two_voters_change_in_one_block() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
     #[test]
     fn execution_verification_and_replay_agree_on_the_members(
         batches in prop::collection::vec(prop::collection::vec(any_change(), 1..4), 1..12),

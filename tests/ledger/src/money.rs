@@ -375,6 +375,7 @@ fn any_step() -> impl Strategy<Value = (u8, u8, u8, u64)> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
     #[test]
     fn any_sequence_keeps_the_books_balanced(steps in prop::collection::vec((any_step(), 0_u8..3), 1..120)) {
         let genesis = two_currencies().block().unwrap();

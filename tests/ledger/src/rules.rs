@@ -147,6 +147,7 @@ fn id_is_used_once_across_blocks_and_verbs() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
     #[test]
     fn money_is_conserved_and_only_world_goes_negative(
         batches in prop::collection::vec(prop::collection::vec((0_u8..40, any_operation()), 1..10), 1..10)

@@ -1,6 +1,8 @@
 //! Scripted scenarios, for properties that show only when nothing else goes wrong.
 #![allow(clippy::unwrap_used)]
 
+use std::ops::Range;
+
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Engine;
 
@@ -23,9 +25,14 @@ fn each<T: Clone>(seeds: impl IntoIterator<Item = T>) -> impl Iterator<Item = (E
     seeds.into_iter().flat_map(|seed| ENGINES.map(|engine| (engine, seed.clone())))
 }
 
+/// The seeds of a scenario: `count` in the long form, and otherwise a quarter of them.
+fn seeds(count: u64) -> Range<u64> {
+    0..if crate::long() { count } else { count / 4 }
+}
+
 #[test]
 fn five_nodes_serve_through_one_hub() {
-    for (engine, seed) in each(0..20) {
+    for (engine, seed) in each(seeds(20)) {
         let (mut world, leader) = healthy(engine, seed, 5);
         // The hub is the leader in some seeds, and a follower in most; its log is up to date.
         let hub = NodeId::at((seed % 5) as usize);
@@ -44,7 +51,7 @@ fn five_nodes_serve_through_one_hub() {
 #[test]
 fn a_hub_that_is_behind_leads_with_paxos_and_waits_with_raft() {
     // The only node that reaches a quorum lacks a committed record.
-    for (engine, seed) in each(0..20) {
+    for (engine, seed) in each(seeds(20)) {
         let (mut world, leader) = healthy(engine, seed, 5);
         let hub = NodeId(if leader.0 == 1 { 2 } else { 1 });
         world.kernel.links.only(|a, b| (a == hub) == (b == hub));
@@ -96,7 +103,7 @@ fn node_that_cannot_receive_does_not_depose_the_leader() {
 
 #[test]
 fn leader_that_cannot_receive_is_replaced() {
-    for (engine, seed) in each(0..10) {
+    for (engine, seed) in each(seeds(10)) {
         let (mut world, leader) = healthy(engine, seed, 3);
         for node in world.ids() {
             world.kernel.links.set(node, leader, node == leader);
@@ -114,7 +121,7 @@ fn leader_that_cannot_receive_is_replaced() {
 
 #[test]
 fn an_isolated_leader_commits_nothing_and_follows_after_healing() {
-    for (engine, seed) in each(0..10) {
+    for (engine, seed) in each(seeds(10)) {
         let (mut world, leader) = healthy(engine, seed, 5);
         world.add_clients(2, 20_000);
         world.run_for(SECOND_US).unwrap();

@@ -204,13 +204,16 @@ pub(crate) fn assert_seeds_hold<S: Simulation>(
 pub(crate) fn assert_repeats<S: Simulation>() {
     let run =
         |engine, seed, readable| run_seed::<S>(engine, seed, readable).unwrap_or_else(|failure| panic!("{failure}"));
+    let mut hashes = Vec::new();
     for (engine, seed) in ENGINES.into_iter().zip([3, 77]) {
-        let run = |readable| run(engine, seed, readable);
-        let (first, again, untraced) = (run(true), run(true), run(false));
-        assert!(first == again && first.trace.len() > 50, "seed {seed}: the same readable trace twice");
+        let first = run(engine, seed, true);
+        let untraced = run(engine, seed, false);
+        assert!(first.trace.len() > 50, "seed {seed}");
+        assert!(!crate::long() || first == run(engine, seed, true), "seed {seed}: the same readable trace twice");
         assert_eq!((first.trace_hash, first.counts), (untraced.trace_hash, untraced.counts), "seed {seed}");
+        hashes.push(first.trace_hash);
     }
-    assert_ne!(run(Engine::Raft, 3, false).trace_hash, run(Engine::Raft, 4, false).trace_hash);
+    assert_ne!(hashes[0], run(Engine::Raft, 4, false).trace_hash);
 }
 
 #[cfg(test)]

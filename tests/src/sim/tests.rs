@@ -1,7 +1,5 @@
 //! The cluster simulator in the default test run. For more seeds: `cargo run --release -p raftbank-tests -- sim`.
 
-use std::process::Command;
-
 use raftbank_ledger::{Block, Engine, Genesis, LEVEL_MAX, NodeName, Outcome, Request, State};
 use raftbank_proofs::block_json;
 
@@ -54,10 +52,14 @@ fn runs_with_archives_are_deterministic() {
 #[test]
 fn regression_seeds_pass() {
     let failed_once = [9_912_793, 61_400_569, 61_402_838, 73_100_001, 92_000_130, 92_001_197, 301_523_871, 301_524_670];
-    let on_raft = SEEDS_WITHOUT_ARCHIVE.into_iter().chain(failed_once).map(|seed| (Engine::Raft, seed));
-    let on_paxos = [122_259_666, 122_265_003, 733_105_146, 862_655_460].map(|seed| (Engine::Paxos, seed));
-    for (engine, seed) in on_raft.chain(on_paxos) {
-        run_seed::<World>(engine, seed, false).unwrap_or_else(|failure| panic!("{failure}"));
+    let on_raft = [&SEEDS_WITHOUT_ARCHIVE[..], &failed_once].concat();
+    let on_paxos = [122_259_666, 122_265_003, 733_105_146, 862_655_460];
+    // Later changes to the messages have shifted the schedules of the older seeds, which now act as random ones.
+    let count = if crate::long() { usize::MAX } else { 1 };
+    for (engine, seeds) in [(Engine::Raft, &on_raft[..]), (Engine::Paxos, &on_paxos)] {
+        for seed in seeds.iter().rev().take(count) {
+            run_seed::<World>(engine, *seed, false).unwrap_or_else(|failure| panic!("{failure}"));
+        }
     }
 }
 
@@ -96,7 +98,7 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
 
         let export = tempfile::NamedTempFile::new()?;
         std::fs::write(&export, String::from_iter(blocks.iter().map(|block| format!("{}\n", block_json(block)))))?;
-        let mut python = Command::new("python3");
+        let mut python = crate::python();
         match python.arg(workspace().join("verifier/verify.py")).arg("export").arg(export.path()).output() {
             Ok(output) => assert!(output.status.success(), "seed {seed}: {}", String::from_utf8_lossy(&output.stderr)),
             Err(error) => raftbank_os::skipped(format!("python3 ({error})")),

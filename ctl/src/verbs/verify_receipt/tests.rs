@@ -28,7 +28,9 @@ fn every_flipped_bit_exits_with_6_unless_it_raises_the_version() {
     let files = [(long, Some(&request)), (read("checkpoint-9.txt"), None)];
     for (text, request) in files {
         check(Path::new("f"), &text, request, &keys()).expect("proven");
-        for bit in 0..text.len() * 8 {
+        // The long form flips every bit. A stride of 7 still reaches every byte and every position within a byte.
+        let stride = if std::env::var_os("RAFTBANK_LONG").is_some() { 1 } else { 7 };
+        for bit in (0..text.len() * 8).step_by(stride) {
             let mut bytes = text.clone().into_bytes();
             bytes[bit / 8] ^= 1 << (bit % 8);
             // Invalid UTF-8 is rejected when the file is read.

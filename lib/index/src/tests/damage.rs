@@ -49,7 +49,7 @@ fn corrupt_file_never_changes_a_response() {
     let mut found_late = 0;
     for (name, bytes) in &intact {
         let mut corrupted = vec![None, Some(bytes[..random.below(bytes.len().max(1) as u64) as usize].to_vec())];
-        let flips = if name.to_string_lossy().contains("tables") { cases(6, 150) } else { cases(1, 10) };
+        let flips = if name.to_string_lossy().contains("tables") { cases(3, 150) } else { cases(1, 10) };
         for _ in (0..flips).filter(|_| !bytes.is_empty()) {
             let mut flipped = bytes.clone();
             flipped[random.below(bytes.len() as u64) as usize] ^= 1 << random.below(8);

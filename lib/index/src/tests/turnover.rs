@@ -87,7 +87,7 @@ fn compare(chain: &IndexedChain, random: &mut Random, prefixes: &[&str], count: 
 
 #[test]
 fn turnover_equals_the_sums_of_the_lines() {
-    for seed in 3..cases(6, 60) {
+    for seed in 3..cases(4, 60) {
         let (chain, mut random) = Random::chain(seed, 120, Limits { flush_requests: 96, merge_segments: 3 });
         assert!(compare(&chain, &mut random, &["", "", "a", "ab", "world", "nobody"], 80) > 50, "seed {seed}");
     }
@@ -107,7 +107,8 @@ fn digests_of_a_busy_account_are_split_at_the_span_and_the_height() {
         };
         chain.push(NOON + block / 12 * DAY, (0..150).map(pay).collect());
     }
-    assert!(compare(&chain, &mut random, &["alice"], 60) > 20);
+    let queries = cases(21, 60);
+    assert!(compare(&chain, &mut random, &["alice"], queries) > queries as usize / 3);
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn expected(entry: &Entry, state: &State) -> Tags {
 
 #[test]
 fn tags_follow_the_ledger_in_random_histories() {
-    for seed in 3..3 + cases(3, 60) {
+    for seed in 3..3 + cases(2, 60) {
         let (mut chain, _) = Random::chain(seed, 30, SMALL);
         if seed % 2 == 1 {
             reindex_with_restarts(&mut chain);
