@@ -321,6 +321,8 @@ async fn writes_are_idempotent_and_report_their_outcome() {
     assert_eq!((gone.status, gone.headers.get("retry-after").map(String::as_str)), (503, Some("1")), "{gone:?}");
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
+    // The gateway remembers a failed connection for a moment, and the node may have started sooner than that.
+    eventually("the gateway reconnects", || gateway.ask(token, "GET /v1/status", &[], None).unwrap().status == 200);
     assert_eq!(pay("o-3", &body).status, 201);
 }
 

@@ -44,7 +44,7 @@ fn as_move(line: EntryLine<'_>) -> Move {
 
 #[test]
 fn ledger_agrees_with_the_model_however_its_state_is_reached() {
-    // Fewer than 30 seeds miss some of the outcomes below.
+    // An eighth of the seeds would miss some of the outcomes below.
     let seen = BTreeSet::from_iter((0..cases(120).max(30)).flat_map(|seed| compare(seed.into())));
     let expected = [
         (
