@@ -69,10 +69,13 @@ class Failover(unittest.TestCase):
             self.assertEqual(untrusted.seen, [])
 
     def test_an_ipv6_url_without_a_port_uses_the_default_port(self):
+        class Dialled(Exception):
+            """Ends the call at its first connection. A short timeout could expire before that on a busy machine."""
+
         for url, address in [("https://[2001:db8::1]", ("2001:db8::1", 443)), ("http://[::1]", ("::1", 80)),
                              ("https://[2001:db8::a]:8645/", ("2001:db8::a", 8645))]:
-            with unittest.mock.patch("socket.create_connection", side_effect=ConnectionRefusedError) as connect:
-                self.assertRaises(NotExecuted, Bank(url, "secret", timeout=0.01).balance, "alice")
+            with unittest.mock.patch("socket.create_connection", side_effect=Dialled) as connect:
+                self.assertRaises(Dialled, Bank(url, "secret").balance, "alice")
             self.assertEqual(connect.call_args.args[0], address)
 
 

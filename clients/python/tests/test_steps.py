@@ -65,7 +65,7 @@ class CatchingUp(unittest.TestCase):
 
     def test_it_gives_up_on_a_cluster_that_stays_down(self) -> None:
         down = stream(b'event: unavailable\ndata: {"detail":"no quorum"}\n\n', b"")
-        with Server(down) as server, Bank(server.url, "secret", timeout=0.01) as bank:
+        with Server(down) as server, Bank(server.url, "secret", timeout=1) as bank:
             self.assertRaisesRegex(NotExecuted, "no quorum", list, bank.events(follow=False))
 
 
