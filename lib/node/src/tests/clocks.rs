@@ -56,6 +56,7 @@ fn leader_clock_jump_moves_a_timestamp_by_at_most_ten_seconds() {
             // With two clocks, a quorum has reached only the earlier one.
             let lower_ms = if jump_ms < 0 && members - down == 2 { first_ms } else { sent_ms - LEEWAY_MS };
             assert!((lower_ms..=sent_ms + LEEWAY_MS).contains(&later_ms), "{members}, {down}, {jump_ms}: {later_ms}");
+            cluster.run_ms(WAIT_MS);
             let offset = finding(&mut cluster, leader, "clock.offset").unwrap();
             let is_named = offset.starts_with("the clock of this node is ");
             assert!(is_named || members - down == 2 && offset.starts_with("the clocks of this node and n"), "{offset}");
