@@ -59,5 +59,5 @@ pub fn has_python(what: &str) -> bool {
 
 /// Whether tests run in their long form: `RAFTBANK_LONG=1`, as in `.ci/extended long`.
 pub fn long() -> bool {
-    std::env::var("RAFTBANK_LONG").is_ok_and(|long| long == "1")
+    raftbank_codec::hostile::is_long()
 }

@@ -3,9 +3,14 @@
 //! `respell` decodes bytes and encodes the result again, or returns `None` if the decoder rejects them. A decoder is
 //! canonical if every input that it accepts is encoded back to the same bytes.
 
-/// The number of cases for a slow property test: `long` with `RAFTBANK_LONG=1`, otherwise an eighth of it.
+/// Whether tests run in their long form: `RAFTBANK_LONG=1`, as in `.ci/extended long`.
+pub fn is_long() -> bool {
+    std::env::var("RAFTBANK_LONG").is_ok_and(|value| value == "1")
+}
+
+/// The number of cases for a slow property test: `long` in the long form, otherwise an eighth of it.
 pub fn cases(long: u32) -> u32 {
-    if std::env::var("RAFTBANK_LONG").is_ok_and(|value| value == "1") { long } else { long / 8 }
+    if is_long() { long } else { long / 8 }
 }
 
 /// One value of each variant of the enum `T`, with every field zero or empty, so that a test needs no list of them.

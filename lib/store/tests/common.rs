@@ -10,7 +10,7 @@ use std::path::Path;
 
 /// Returns the number of rounds for a repetitive test: `long` with `RAFTBANK_LONG=1`.
 pub fn rounds(default: u64, long: u64) -> u64 {
-    if std::env::var_os("RAFTBANK_LONG").is_some() { long } else { default }
+    if raftbank_codec::hostile::is_long() { long } else { default }
 }
 
 pub fn genesis() -> Block {

@@ -23,13 +23,13 @@ fn long() -> (String, Supplied) {
 }
 
 #[test]
-fn every_flipped_bit_exits_with_6_unless_it_raises_the_version() {
+fn a_flipped_bit_exits_with_6_unless_it_raises_the_version() {
     let (long, request) = long();
     let files = [(long, Some(&request)), (read("checkpoint-9.txt"), None)];
     for (text, request) in files {
         check(Path::new("f"), &text, request, &keys()).expect("proven");
         // The long form flips every bit. A stride of 7 still reaches every byte and every position within a byte.
-        let stride = if std::env::var_os("RAFTBANK_LONG").is_some() { 1 } else { 7 };
+        let stride = if raftbank_codec::hostile::is_long() { 1 } else { 7 };
         for bit in (0..text.len() * 8).step_by(stride) {
             let mut bytes = text.clone().into_bytes();
             bytes[bit / 8] ^= 1 << (bit % 8);

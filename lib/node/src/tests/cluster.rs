@@ -347,7 +347,7 @@ impl Cluster {
     /// The long form always runs past the deadline, so that a late second response or a late effect would show.
     fn await_reply(&mut self, at: usize, token: u64) {
         let end_ms = self.mono_ms + 3_800;
-        let is_long = std::env::var_os("RAFTBANK_LONG").is_some();
+        let is_long = raftbank_codec::hostile::is_long();
         while (is_long || !self.replies[at].contains_key(&token)) && self.mono_ms < end_ms {
             self.run_ms(TICK_MS);
         }
