@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::time::{Duration, Instant};
 
 use raftbank_tests::cluster::network::{heal, partition};
-use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
+use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
 use raftbank_tests::load;
@@ -349,31 +349,6 @@ async fn isolated_node_does_not_deny_that_a_block_exists() {
     partition(&cluster, &[&[0], &[1], &[2]]).await.unwrap();
     let status = |height| gateway.ask(token, &format!("GET /v1/blocks/{height}"), &[], None).unwrap().status;
     assert_eq!([0, 1].map(status), [200, 503]);
-}
-
-#[tokio::test]
-async fn gateway_follows_each_new_leader() {
-    let (cluster, gateway) = start_with(Plan::stable(3)).await;
-    let token = &tokens(&gateway, &[("eye", &["--role", "read"])])[0];
-    let status = || gateway.ask(token, "GET /v1/status", &[], None).unwrap().json;
-    let lead_until_asked = async |leader: usize, asked: usize| {
-        let deadline = Instant::now() + PATIENCE;
-        while status()["node"] != name(asked) {
-            let leads = cluster.node(asked).lead(name(leader)).await;
-            assert!(Instant::now() < deadline, "{} is not asked: {leads:?}", name(asked));
-        }
-    };
-    for node in [2, 1, 0] {
-        lead_until_asked(node, node).await;
-    }
-
-    // The gateway hears of the next leader, but cannot connect to it at that moment and settles for a follower.
-    let socket = &cluster.sockets()[1];
-    let hidden = socket.with_extension("hidden");
-    std::fs::rename(socket, &hidden).unwrap();
-    lead_until_asked(1, 2).await;
-    std::fs::rename(&hidden, socket).unwrap();
-    eventually("the gateway moves on to the leader", || status()["role"] == "leader");
 }
 
 #[tokio::test]

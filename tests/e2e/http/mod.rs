@@ -14,6 +14,7 @@ mod gateway;
 mod headers;
 mod hold_events;
 mod input;
+mod leader;
 mod limits;
 mod mistakes;
 mod payees;
