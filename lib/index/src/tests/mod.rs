@@ -33,7 +33,7 @@ const NOON: u64 = 1_796_040_000_000;
 
 /// How many cases to run, by default and with `RAFTBANK_LONG=1`.
 fn cases(default: u64, long: u64) -> u64 {
-    if std::env::var_os("RAFTBANK_LONG").is_some_and(|value| value == "1") { long } else { default }
+    if raftbank_codec::hostile::is_long() { long } else { default }
 }
 
 fn account(name: &str) -> Account {
