@@ -304,44 +304,11 @@ impl Assets {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use proptest::prelude::*;
-
-    use super::{Asset, Assets, Money};
-    use crate::amount::{Amount, Balance};
+    use super::{Asset, Assets};
     use crate::outcome::Refusal;
 
     fn asset(code: &str, decimals: u8) -> Asset {
         Asset::new(code, decimals).unwrap()
-    }
-
-    #[test]
-    fn balance_is_formatted_with_its_assets_decimals() {
-        let eur = asset("EUR", 2);
-        let gold = asset("GOLD", 0);
-        let wei = asset("WEI", 18);
-        for (text, shown) in [
-            (eur.show(1_250), "12.50"),
-            (eur.show(5), "0.05"),
-            (eur.show(0), "0.00"),
-            (eur.show(-5), "-0.05"),
-            (eur.show(-1_250), "-12.50"),
-            (gold.show(-7), "-7"),
-            (Asset::NONE.tell(7), "7"),
-            (eur.tell(7), "0.07 EUR"),
-            (wei.show(1), "0.000000000000000001"),
-            (eur.show(Balance::MIN), "-1701411834604692317316873037158841057.28"),
-        ] {
-            assert_eq!(text, shown);
-        }
-    }
-
-    #[test]
-    fn codes_are_limited_to_what_accounting_tools_accept() {
-        for code in ["", "E", "eur", "1INCH", "EU R", "ÉUR", "ABCDEFGHIJKLMNOP"] {
-            assert!(Asset::new(code, 2).is_err(), "{code}");
-        }
-        assert_eq!((asset("ABCDEFGHIJKLMNO", 18).code(), asset("EUR", 2).code()), ("ABCDEFGHIJKLMNO", "EUR"));
-        assert!(Asset::new("EUR", 19).is_err());
     }
 
     #[test]
@@ -359,15 +326,5 @@ mod tests {
         assert_eq!(codes, ["CHF", "EUR"]);
         assert_eq!(Assets::decode(&assets.encode()), Ok(assets));
         assert!(Assets::new(vec![eur, eur]).is_none() && Assets::new(vec![Asset::NONE]).is_none());
-    }
-
-    proptest! {
-        #[test]
-        fn formatted_amount_parses_back(units in 1..=Amount::MAX, decimals in 0_u8..=18) {
-            let asset = asset("XYZ", decimals);
-            let money = Money { amount: Amount::new(units).unwrap(), asset };
-            prop_assert_eq!(asset.amount(&money.number()), Ok(money.amount));
-            prop_assert_eq!(Money::parse(&money.number(), "XYZ"), Ok(money));
-        }
     }
 }

@@ -99,31 +99,3 @@ pub fn level_raised_by(block: &[u8]) -> Option<u32> {
     let entry = first_entry(block).filter(|entry| entry.get(4..).and_then(Verb::of) == Some(Verb::Put))?;
     Entry::decode(entry).ok()?.raised_level()
 }
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use super::check;
-    use crate::{Account, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Verb, Violation};
-
-    #[test]
-    fn verb_above_the_chains_level_is_a_violation() {
-        let genesis = Genesis {
-            time_zone: None,
-            name: "test".into(),
-            salt: "pepper".into(),
-            members: [(NodeName::parse("n1").unwrap(), MemberKey([1; 32]))].into(),
-            difficulty: 0,
-            engine: Engine::Raft,
-            level: 1,
-            time_ms: 1_000,
-            assets: [].into(),
-            accounts: vec![GenesisAccount::new(Account::parse("carol").unwrap(), 0)],
-            transfers: Vec::new(),
-        };
-        let mut block = genesis.block().unwrap();
-        block.entries.retain(|entry| entry.request.verb() == "open");
-        assert_eq!(check(&block, Verb::Open.level()), Ok(()));
-        assert_eq!(check(&block, Verb::Open.level() - 1), Err(Violation::Level { verb: "open", level: 0 }));
-    }
-}

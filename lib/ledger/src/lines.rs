@@ -7,8 +7,6 @@
 mod kind;
 pub(crate) mod refused;
 mod related;
-#[cfg(test)]
-mod tests;
 
 use std::borrow::Cow;
 use std::cell::LazyCell;

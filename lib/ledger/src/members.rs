@@ -322,6 +322,3 @@ impl Members {
         Ok(members)
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -261,6 +261,3 @@ pub fn check_consistency(
     }
     Ok(())
 }
-
-#[cfg(test)]
-mod tests;

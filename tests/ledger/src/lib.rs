@@ -3,10 +3,12 @@
 #![cfg(test)]
 #![allow(clippy::unwrap_used)]
 
+mod amounts;
 mod archive;
 mod attestations;
 mod blame;
 mod blinding;
+mod block_tree;
 mod chain;
 mod controls;
 mod costs;
@@ -20,7 +22,11 @@ mod holds;
 mod hostile;
 mod levels;
 mod limits;
+mod lines;
+mod member_list;
 mod members;
+mod merkle_tree;
+mod mining;
 mod model;
 mod money;
 mod movement_tree;
@@ -28,6 +34,7 @@ mod onboarding;
 mod properties;
 mod resolving;
 mod rules;
+mod state_tree;
 mod transaction_format;
 mod transactions;
 mod wallet;

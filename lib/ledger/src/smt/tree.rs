@@ -164,8 +164,8 @@ impl Smt {
     }
 
     /// The lengths of both slabs.
-    #[cfg(test)]
-    pub(super) fn allocated(&self) -> (usize, usize) {
+    #[cfg(feature = "testing")]
+    pub fn allocated(&self) -> (usize, usize) {
         (self.branches.len(), self.leaves.len())
     }
 

@@ -1,7 +1,6 @@
-#![allow(clippy::unwrap_used)]
+//! The lines that an entry gives to statements and histories.
 
-use super::*;
-use crate::{Asset, Pending, Refusal, Request};
+use raftbank_ledger::*;
 
 fn id(text: &str) -> RequestId {
     RequestId::parse(text).unwrap()

@@ -3,11 +3,10 @@
 use std::convert::Infallible;
 
 use proptest::prelude::*;
-
-use super::{
+use raftbank_ledger::Hash;
+use raftbank_ledger::merkle::{
     MerkleError, check_consistency, consistency, inclusion, inclusion_of, leaf_hash, node_hash, root, root_by_inclusion,
 };
-use crate::hash::Hash;
 
 /// Inputs and roots of the certificate-transparency project's own tests.
 const LEAVES: [&[u8]; 8] = [

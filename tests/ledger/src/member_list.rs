@@ -1,6 +1,6 @@
-#![allow(clippy::unwrap_used)]
+//! The rules for changing the list of members, and its encoding.
 
-use super::*;
+use raftbank_ledger::*;
 
 fn name(text: &str) -> NodeName {
     NodeName::parse(text).unwrap()
