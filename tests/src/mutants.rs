@@ -41,8 +41,8 @@ impl TestSuite {
     /// Its crate's directory, and the arguments that select its tests.
     fn tests(self) -> (&'static str, Vec<&'static str>) {
         match self {
-            Self::ClusterSim => ("tests", vec!["sim::tests::seeds_hold", "--skip", "consensus_sim"]),
-            Self::ConsensusSim => ("tests", vec!["consensus_sim::tests::seeds_hold"]),
+            Self::ClusterSim => ("tests", vec!["cluster_sim::seeds_hold"]),
+            Self::ConsensusSim => ("tests", vec!["consensus_sim::seeds_hold"]),
             Self::Named(dir, name) => (dir, vec![name]),
             Self::Crate(dir) => (dir, vec!["--include-ignored"]),
         }
@@ -142,7 +142,7 @@ const PACKAGES: [&str; 10] = [
     "raftbankd",
 ];
 /// Their integration tests that need none of the programs.
-const INTEGRATION_TESTS: [&str; 2] = ["scripts", "store"];
+const INTEGRATION_TESTS: [&str; 3] = ["harness", "scripts", "store"];
 
 /// Builds the tests of the patched `sources`. Returns the executables by crate directory.
 fn build(sources: &Path, target: &Path) -> Result<BTreeMap<String, Vec<PathBuf>>> {

@@ -14,11 +14,7 @@ mod driver;
 mod faults;
 mod operator;
 mod run;
-#[cfg(test)]
-mod scenes;
 mod server;
-#[cfg(test)]
-mod tests;
 mod world;
 
 pub use self::check::Promises;

@@ -33,20 +33,8 @@ pub fn instructions(program: &Path, execution: Execution) -> Result<f64> {
     Ok(collected as f64 / execution.transfers() as f64)
 }
 
-/// The number after `Collected :`.
-fn collected(stderr: &str) -> Option<u64> {
+/// The number after `Collected :` in callgrind's output.
+pub fn collected(stderr: &str) -> Option<u64> {
     let line = stderr.lines().find_map(|line| line.split_once("Collected :"))?.1;
     line.split_whitespace().next()?.parse().ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::collected;
-
-    #[test]
-    fn parses_the_instruction_count() {
-        let stderr = "==7== Events    : Ir\n==7== Collected : 123456\n==7== \n";
-        assert_eq!(collected(stderr), Some(123_456));
-        assert_eq!(collected("==7== Events    : Ir\n"), None);
-    }
 }

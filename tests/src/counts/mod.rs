@@ -11,8 +11,8 @@ mod record;
 mod tally;
 mod world;
 
-pub use self::callgrind::{available, instructions};
+pub use self::callgrind::{available, collected, instructions};
 pub use self::execution::Execution;
 pub use self::loads::{Load, measure};
-pub use self::record::{Counts, Row, Verdict, compare, table};
+pub use self::record::{Counts, Row, Verdict, compare, table, tolerance};
 pub use self::tally::{Meter, Tally};

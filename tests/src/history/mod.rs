@@ -365,6 +365,3 @@ fn check_real_time_order(history: &History) -> Result<(), Violation> {
     }
     Ok(())
 }
-
-#[cfg(test)]
-mod tests;

@@ -16,9 +16,7 @@ pub use self::counts::Counts;
 pub(crate) use self::counts::counts;
 pub use self::network::{Cut, LinkQuality, Links};
 pub use self::rng::Rng;
-#[cfg(test)]
-pub(crate) use self::run::{ENGINES, assert_repeats, assert_seeds_hold};
-pub use self::run::{Failure, Run, Simulation, Summary, run_seed, run_seeds};
+pub use self::run::{ENGINES, Failure, Run, Simulation, Summary, run_seed, run_seeds};
 pub use self::trace::Trace;
 
 /// The clock, event queue and network of a run.

@@ -9,6 +9,9 @@ use raftbank_ledger::Engine;
 use super::{Counts, Kernel, Rng};
 use crate::rules::Violation;
 
+/// Both consensus engines.
+pub const ENGINES: [Engine; 2] = [Engine::Raft, Engine::Paxos];
+
 /// A deterministic simulation.
 pub trait Simulation: Sized {
     /// Its events.
@@ -147,122 +150,4 @@ pub fn run_seeds<S: Simulation>(
     let (mut summary, _) = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
     summary.failures.sort_by_key(|failure| failure.seed);
     summary
-}
-
-#[cfg(test)]
-pub(crate) const ENGINES: [Engine; 2] = [Engine::Raft, Engine::Paxos];
-/// In a mutation run the engines take turns of this many seeds, because a mutant may show with only one.
-#[cfg(test)]
-const SEEDS_PER_TURN: u64 = 20;
-
-/// Asserts that the first `count` seeds pass and, with each engine, cover every event but the `rare` ones. That is the
-/// long form. By default a twentieth of the seeds run, and more until both engines together cover the required events.
-/// That search begins with `likely_seeds`, and prints each seed that it tries.
-#[cfg(test)]
-pub(crate) fn assert_seeds_hold<S: Simulation>(
-    count: u64,
-    rare: &[&str],
-    is_required: impl Fn(&str) -> bool,
-    likely_seeds: &[u64],
-) {
-    let run = |engine, first, count| {
-        let summary = run_seeds::<S>(engine, first, count, |_| {});
-        let failures = Vec::from_iter(summary.failures.iter().map(Failure::to_string));
-        assert!(failures.is_empty(), "{}", failures.join("\n"));
-        summary.counts
-    };
-    // A mutation run sets the number of seeds, and only a violation counts as killing the mutant.
-    if let Ok(seeds) = std::env::var("SEEDS") {
-        let end: u64 = seeds.parse().expect("SEEDS is a number");
-        for first in (0..end).step_by(SEEDS_PER_TURN as usize) {
-            ENGINES.into_iter().for_each(|engine| _ = run(engine, first, SEEDS_PER_TURN.min(end - first)));
-        }
-        return;
-    }
-    let mut total = S::Counts::default();
-    for engine in ENGINES {
-        let counts = run(engine, 0, if crate::long() { count } else { count / 20 });
-        counts.all().iter().for_each(|(name, count)| println!("{count:>10} {name} ({engine})"));
-        let missing: Vec<&str> = counts.missing().into_iter().filter(|name| !rare.contains(name)).collect();
-        assert!(!crate::long() || missing.is_empty(), "never seen with {engine}: {missing:?}");
-        total += counts;
-    }
-    let missing = |total: &S::Counts| Vec::from_iter(total.missing().into_iter().filter(|name| is_required(name)));
-    // Any new message shifts every schedule, and with it the first seed that reaches a rare event.
-    for seed in likely_seeds.iter().copied().chain(count / 20..count) {
-        if let Some(event) = missing(&total).first() {
-            println!("trying seed {seed} for {event}, one of {} missing events", missing(&total).len());
-            ENGINES.into_iter().for_each(|engine| total += run(engine, seed, 1));
-        }
-    }
-    let missing = missing(&total);
-    assert!(missing.is_empty(), "never seen: {missing:?}");
-}
-
-/// Asserts that a seed replays exactly, and that tracing does not change the run.
-#[cfg(test)]
-pub(crate) fn assert_repeats<S: Simulation>() {
-    let run =
-        |engine, seed, readable| run_seed::<S>(engine, seed, readable).unwrap_or_else(|failure| panic!("{failure}"));
-    let mut hashes = Vec::new();
-    for (engine, seed) in ENGINES.into_iter().zip([3, 77]) {
-        let first = run(engine, seed, true);
-        let untraced = run(engine, seed, false);
-        assert!(first.trace.len() > 50, "seed {seed}");
-        assert!(!crate::long() || first == run(engine, seed, true), "seed {seed}: the same readable trace twice");
-        assert_eq!((first.trace_hash, first.counts), (untraced.trace_hash, untraced.counts), "seed {seed}");
-        hashes.push(first.trace_hash);
-    }
-    assert_ne!(hashes[0], run(Engine::Raft, 4, false).trace_hash);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Engine, Kernel, Rng, Simulation, Violation, run_seeds};
-    use crate::sim::Counts;
-
-    /// Fails in a different way for each of the seeds 1, 3 and 5.
-    struct Faulty {
-        seed: u64,
-        kernel: Kernel<()>,
-    }
-
-    impl Simulation for Faulty {
-        type Event = ();
-        type Counts = Counts;
-        const NAME: &'static str = "faulty";
-        const SETUP: u64 = 0;
-
-        fn begin(_: Engine, seed: u64, _: &mut Rng, readable: bool) -> Result<Self, Violation> {
-            assert!(seed != 1, "at the start");
-            Ok(Self { seed, kernel: Kernel::new(Rng::new(seed), 1, readable) })
-        }
-
-        fn run_scenario(&mut self, _: &mut Rng) -> Result<(), Violation> {
-            assert!(self.seed != 3, "in the run");
-            if self.seed == 5 { Err(Violation("violated".to_owned())) } else { Ok(()) }
-        }
-
-        fn handle(&mut self, (): ()) -> Result<(), Violation> {
-            Ok(())
-        }
-
-        fn counts(&self) -> Counts {
-            Counts { events: 1, ..Counts::default() }
-        }
-
-        fn kernel(&mut self) -> &mut Kernel<()> {
-            &mut self.kernel
-        }
-    }
-
-    #[test]
-    fn run_continues_after_violations_and_panics_and_lists_them_all() {
-        let mut progress = Vec::new();
-        let summary = run_seeds::<Faulty>(Engine::Raft, 0, 8, |summary| progress.push(summary.seeds));
-        let failures = Vec::from_iter(summary.failures.iter().map(|failure| (failure.seed, &*failure.violation.0)));
-        assert_eq!(failures, [(1, "panicked: at the start"), (3, "panicked: in the run"), (5, "violated")]);
-        assert_eq!(summary.counts.events, 5);
-        assert_eq!(progress, Vec::from_iter(1..=8));
-    }
 }

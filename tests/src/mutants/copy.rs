@@ -50,36 +50,3 @@ pub fn sources(root: &Path) -> Result<BTreeSet<PathBuf>> {
     }
     Ok(files)
 }
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use std::time::SystemTime;
-
-    use super::*;
-
-    #[test]
-    fn update_touches_only_what_has_changed() {
-        let dir = tempfile::tempdir().unwrap();
-        let (from, to) = (dir.path(), &dir.path().join("target/copy"));
-        for name in ["edited", "patched", "removed", "same"] {
-            fs::write(from.join(name), "old").unwrap();
-        }
-        let patched = BTreeMap::from([("patched".into(), "mutant".to_owned())]);
-        update(from, to, &patched).unwrap();
-        for path in sources(to).unwrap() {
-            fs::File::open(to.join(path)).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
-        }
-        fs::write(from.join("edited"), "new").unwrap();
-        fs::remove_file(from.join("removed")).unwrap();
-        update(from, to, &patched).unwrap();
-
-        let describe = |path: PathBuf| {
-            let is_untouched = to.join(&path).metadata().unwrap().modified().unwrap() == SystemTime::UNIX_EPOCH;
-            format!("{} {} {is_untouched}", path.display(), fs::read_to_string(to.join(&path)).unwrap())
-        };
-        let copied = Vec::from_iter(sources(to).unwrap().into_iter().map(describe));
-        assert_eq!(copied, ["edited new false", "patched mutant true", "same old true"]);
-        assert_eq!(fs::read_to_string(from.join("patched")).unwrap(), "old");
-    }
-}

@@ -7,7 +7,7 @@ use super::TestSuite::{self, ClusterSim, ConsensusSim, Named};
 /// The consensus scripts hit corner cases that take the simulators thousands of seeds.
 const SCRIPTS: TestSuite = Named("consensus", "scripts_match");
 /// The scripted scenarios of the consensus simulator.
-const SCENES: TestSuite = Named("tests", "consensus_sim::scenes");
+const SCENES: TestSuite = Named("tests", "consensus_scenes");
 
 /// The suites that should kill a mutant, fastest first. Naming one test keeps a run of all mutants short.
 pub fn suites(mutant: Mutant) -> Vec<TestSuite> {

@@ -13,7 +13,7 @@ use crate::kernel::{Rng, Simulation};
 use crate::rules::{Violation, violated};
 
 /// Regression seeds from before archives existed. They run without one, which keeps their schedule.
-pub(super) const SEEDS_WITHOUT_ARCHIVE: [u64; 12] =
+pub const SEEDS_WITHOUT_ARCHIVE: [u64; 12] =
     [6, 14, 530, 687, 758, 4_909, 5_799, 7_936, 21_744, 12_080, 27_980, 37_071];
 
 /// Separates these choices from all others of a seed.

@@ -45,19 +45,19 @@ mod operator;
 pub(crate) mod pipeline;
 mod process;
 mod queries;
+mod random_chain;
 mod relay_list;
 mod relays;
 mod requests;
 mod revocations;
 mod run;
-#[cfg(test)]
-mod scenes;
-#[cfg(test)]
-mod tests;
+pub mod scenes;
 mod time_zones;
 mod turn;
 mod upgrade;
 mod world;
 
+pub use self::archive::SEEDS_WITHOUT_ARCHIVE;
 pub use self::counts::Counts;
+pub use self::random_chain::random_chain;
 pub use self::world::World;

@@ -1,4 +1,4 @@
-//! Scripted runs for situations that few seeds reach.
+//! Scripted runs for situations that few seeds reach. `tests/harness/cluster_sim.rs` runs each with both engines.
 
 use raftbank_api::NodeRequest;
 use raftbank_consensus::NodeId;
@@ -9,7 +9,7 @@ use super::pipeline::{Bounds, CONTESTANT};
 use super::requests::{account, asset_of, id};
 use super::run::{check_final_state, quiesce};
 use super::world::World;
-use crate::kernel::{ENGINES, Simulation};
+use crate::kernel::Simulation;
 use crate::rules::Violation;
 
 /// Returns three nodes that pipeline a block for each request, and their leader.
@@ -43,35 +43,31 @@ fn credit(world: &mut World, node: NodeId, number: u64) -> Result<(), Violation>
     world.run_for(20_000)
 }
 
-#[test]
-fn last_block_gets_a_whole_interval_for_its_checkpoint() -> Result<(), Violation> {
-    for engine in ENGINES {
-        let (mut world, leader) = cluster(engine, 4_000)?;
-        credit(&mut world, leader, 0)?;
-        assert!(!world.all_have_checkpoint(world.observer.blocks() + 1));
-        quiesce(&mut world)?;
-        check_final_state(&mut world)?;
-    }
+/// The run ends before its last block has a checkpoint. The final checks must wait for that checkpoint.
+pub fn block_just_before_the_end(engine: Engine) -> Result<(), Violation> {
+    let (mut world, leader) = cluster(engine, 4_000)?;
+    credit(&mut world, leader, 0)?;
+    assert!(!world.all_have_checkpoint(world.observer.blocks() + 1));
+    quiesce(&mut world)?;
+    check_final_state(&mut world)?;
     Ok(())
 }
 
-#[test]
-fn commit_is_observed_if_its_node_exits_in_the_same_step() -> Result<(), Violation> {
-    for engine in ENGINES {
-        let (mut world, leader) = cluster(engine, 100)?;
-        // Without acknowledgements, two blocks stay in flight and then commit together.
-        world.kernel.links.only(|_, to| to != leader);
-        credit(&mut world, leader, 0)?;
-        credit(&mut world, leader, 1)?;
-        let machine = world.machine_mut(leader);
-        machine.tainted = true;
-        let node = &mut machine.process.as_mut().expect("the leader runs").node;
-        assert_eq!(node.blocks_in_flight(), 2);
-        node.corrupt_balance_for_tests(&account(1), 7);
-        world.kernel.links.heal();
-        world.run_for(100_000)?;
-        assert_eq!(world.counts.flips_found, 1, "the leader cannot apply the second block");
-        assert!(world.blocks.recorded[&id("scene-", 0)].is_claimed, "it has responded to the first");
-    }
+/// The leader commits a block and exits in the same step. The simulator must still observe that commit.
+pub fn leader_exits_while_committing(engine: Engine) -> Result<(), Violation> {
+    let (mut world, leader) = cluster(engine, 100)?;
+    // Without acknowledgements, two blocks stay in flight and then commit together.
+    world.kernel.links.only(|_, to| to != leader);
+    credit(&mut world, leader, 0)?;
+    credit(&mut world, leader, 1)?;
+    let machine = world.machine_mut(leader);
+    machine.tainted = true;
+    let node = &mut machine.process.as_mut().expect("the leader runs").node;
+    assert_eq!(node.blocks_in_flight(), 2);
+    node.corrupt_balance_for_tests(&account(1), 7);
+    world.kernel.links.heal();
+    world.run_for(100_000)?;
+    assert_eq!(world.counts.flips_found, 1, "the leader cannot apply the second block");
+    assert!(world.blocks.recorded[&id("scene-", 0)].is_claimed, "it has responded to the first");
     Ok(())
 }

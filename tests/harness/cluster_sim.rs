@@ -1,14 +1,14 @@
 //! The cluster simulator in the default test run. For more seeds: `cargo run --release -p raftbank-tests -- sim`.
 
-use raftbank_ledger::{Block, Engine, Genesis, LEVEL_MAX, NodeName, Outcome, Request, State};
+use raftbank_ledger::{Block, Engine};
 use raftbank_proofs::block_json;
+use raftbank_tests::binaries::workspace;
+use raftbank_tests::history::{History, check_chain};
+use raftbank_tests::kernel::{Counts as _, ENGINES, run_seed};
+use raftbank_tests::rules::Violation;
+use raftbank_tests::sim::{Counts, SEEDS_WITHOUT_ARCHIVE, World, random_chain, scenes};
 
-use super::archive::SEEDS_WITHOUT_ARCHIVE;
-use super::machine::START_MS;
-use super::{Counts, World, level2, level3, requests};
-use crate::binaries::workspace;
-use crate::history::{History, check_chain};
-use crate::kernel::{Counts as _, Rng, assert_repeats, assert_seeds_hold, run_seed};
+use crate::seeds::{assert_repeats, assert_seeds_hold};
 
 /// Events that a few hundred seeds may miss.
 const RARE: [&str; 2] = ["disks rolled back and refused", "flipped balances found (exit 6)"];
@@ -55,7 +55,7 @@ fn regression_seeds_pass() {
     let on_raft = [&SEEDS_WITHOUT_ARCHIVE[..], &failed_once].concat();
     let on_paxos = [122_259_666, 122_265_003, 733_105_146, 862_655_460];
     // Changes to the messages have shifted the older seeds' schedules, so those seeds now act as random ones.
-    let count = if crate::long() { usize::MAX } else { 1 };
+    let count = if raftbank_tests::long() { usize::MAX } else { 1 };
     for (engine, seeds) in [(Engine::Raft, &on_raft[..]), (Engine::Paxos, &on_paxos)] {
         for seed in seeds.iter().rev().take(count) {
             run_seed::<World>(engine, *seed, false).unwrap_or_else(|failure| panic!("{failure}"));
@@ -63,42 +63,27 @@ fn regression_seeds_pass() {
     }
 }
 
+#[test]
+fn last_block_gets_a_whole_interval_for_its_checkpoint() -> Result<(), Violation> {
+    ENGINES.into_iter().try_for_each(scenes::block_just_before_the_end)
+}
+
+#[test]
+fn commit_is_observed_if_its_node_exits_in_the_same_step() -> Result<(), Violation> {
+    ENGINES.into_iter().try_for_each(scenes::leader_exits_while_committing)
+}
+
 /// The ledger, the history model and `verify.py` share no execution code.
 #[test]
 fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyhow::Result<()> {
     let mut counts = Counts::default();
-    for seed in 0..if crate::long() { 20 } else { 3 } {
-        let (mut rng, mut sent) = (Rng::new(seed), Vec::<Request>::new());
-        let mut blocks = vec![Genesis { level: LEVEL_MAX, ..requests::genesis(1, 0) }.block()?];
-        let (mut state, _) = State::new(&blocks[0])?;
-        state.set_secret(raftbank_ledger::Seed([1; 16]));
-        for round in 0..100 {
-            let first = sent.len();
-            for _ in 0..rng.range(1, 8) {
-                // Mostly requests that committed, or nearly every reference would be refused.
-                let with_refused = rng.chance(100);
-                let is_usable = |old: &&Request| {
-                    with_refused || state.request(&old.id).is_some_and(|record| record.outcome == Outcome::Committed)
-                };
-                let recent = Vec::from_iter(sent.iter().rev().filter(is_usable).take(6));
-                let write = if rng.chance(600) { level3::write } else { level2::write };
-                let request = write(&mut rng, "c", sent.len() as u64, &recent);
-                let attests = |request: &Request| request.attestation().is_some();
-                if !(attests(&request) && sent[first..].iter().any(attests)) {
-                    sent.push(request);
-                }
-            }
-            let executed = state.execute(&sent[first..], START_MS + 300 * round);
-            let block = executed.block(executed.seal(&state, 1, NodeName::parse("n1")?));
-            state.commit(executed, &block.header)?;
-            block.entries.iter().for_each(|entry| counts.count_level_3(entry));
-            blocks.push(block);
-        }
+    for seed in 0..if raftbank_tests::long() { 20 } else { 3 } {
+        let blocks = random_chain(seed, &mut counts)?;
         check_chain(&Vec::from_iter(blocks.iter().map(Block::encode)), &History::default())?;
 
         let export = tempfile::NamedTempFile::new()?;
         std::fs::write(&export, String::from_iter(blocks.iter().map(|block| format!("{}\n", block_json(block)))))?;
-        let mut python = crate::python();
+        let mut python = raftbank_tests::python();
         match python.arg(workspace().join("verifier/verify.py")).arg("export").arg(export.path()).output() {
             Ok(output) => assert!(output.status.success(), "seed {seed}: {}", String::from_utf8_lossy(&output.stderr)),
             Err(error) => raftbank_os::skipped(format!("python3 ({error})")),

@@ -1,13 +1,11 @@
-//! Scripted scenarios, for properties that show only when nothing else goes wrong.
-#![allow(clippy::unwrap_used)]
+//! Scripted runs of the consensus simulator, for properties that show only when nothing else goes wrong.
 
 use std::ops::Range;
 
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Engine;
-
-use super::World;
-use crate::kernel::{ENGINES, Simulation};
+use raftbank_tests::consensus_sim::World;
+use raftbank_tests::kernel::{ENGINES, Simulation};
 
 const SECOND_US: u64 = 1_000_000;
 
@@ -27,7 +25,7 @@ fn each<T: Clone>(seeds: impl IntoIterator<Item = T>) -> impl Iterator<Item = (E
 
 /// The seeds of a scenario: `count` in the long form, and otherwise a quarter of them.
 fn seeds(count: u64) -> Range<u64> {
-    0..if crate::long() { count } else { count / 4 }
+    0..if raftbank_tests::long() { count } else { count / 4 }
 }
 
 #[test]

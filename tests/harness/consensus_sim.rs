@@ -2,9 +2,10 @@
 //! --consensus`.
 
 use raftbank_ledger::Engine;
+use raftbank_tests::consensus_sim::World;
+use raftbank_tests::kernel::run_seed;
 
-use super::World;
-use crate::kernel::{assert_repeats, assert_seeds_hold, run_seed};
+use crate::seeds::{assert_repeats, assert_seeds_hold};
 
 #[test]
 fn seeds_hold_every_rule_and_see_every_fault() {

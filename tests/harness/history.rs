@@ -1,14 +1,13 @@
 //! The checker accepts a true history of a small chain, and rejects every false one.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 
 use raftbank_ledger::{
-    Account, Amount, Asset, Engine, Genesis, GenesisAccount, Header, NodeName, Operation, Request, RequestId, State,
-    pow,
+    Account, AccountState, Amount, Asset, Engine, Genesis, GenesisAccount, Header, NodeName, Operation, Request,
+    RequestId, State, pow,
 };
-
-use super::*;
+use raftbank_tests::history::*;
+use raftbank_tests::members::founders;
 
 fn account(name: &str) -> Account {
     Account::parse(name).unwrap()
@@ -31,7 +30,7 @@ fn chain_of(blocks: Vec<Vec<Request>>) -> Vec<Vec<u8>> {
         time_zone: None,
         name: "test".to_owned(),
         salt: "salt".to_owned(),
-        members: crate::members::founders(1),
+        members: founders(1),
         difficulty: 1,
         engine: Engine::Raft,
         level: 1,
