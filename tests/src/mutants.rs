@@ -159,6 +159,10 @@ fn build(sources: &Path, target: &Path) -> Result<BTreeMap<String, Vec<PathBuf>>
     let mut built: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
     for line in output.stdout.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         let message: Value = serde_json::from_slice(line)?;
+        // For an integration test, cargo also builds its package's programs.
+        if message["profile"]["test"] != true {
+            continue;
+        }
         if let (Some(program), Some(manifest)) = (message["executable"].as_str(), message["manifest_path"].as_str()) {
             let dir = Path::new(manifest).parent().and_then(Path::file_name).context("a crate's folder")?;
             built.entry(dir.to_string_lossy().into_owned()).or_default().push(program.into());
