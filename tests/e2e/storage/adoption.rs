@@ -11,6 +11,7 @@ use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use raftbank_tests::ctl::{Ctl, eventually};
 use raftbank_tests::damage::files::Files;
 use raftbank_tests::load::{Load, LoadPlan};
+use raftbank_tests::wait::until;
 use raftbank_tests::{history, long};
 
 use super::aging::{corrupt_oldest, wait_until_compressed};
@@ -63,6 +64,18 @@ async fn start_new_cluster(cluster: &mut Cluster) {
     assert_knows_the_oldest_id(&cluster.ctl(0));
 }
 
+/// A statement, a history, a past balance and the receipt of the request `id`.
+fn answers(ctl: &Ctl, id: &str) -> Vec<String> {
+    let statement = ["statement", "a0", "--from", "2000-01-01", "--to", "2999-01-01"];
+    let reads = [&statement[..], &["history", "a1", "--limit", "1000"], &["balance", "a2", "--at", "20"]];
+    let mut answers = Vec::from(reads.map(|read| ctl.json(read).unwrap().to_string()));
+    ctl.text(&["checkpoint"]).unwrap();
+    let receipt = ctl.text(&["receipt", id]).unwrap();
+    // The members collect the signatures of a checkpoint independently.
+    answers.push(receipt.split_once('—').unwrap().0.to_owned());
+    answers
+}
+
 async fn member_copied_under_load_serves_like_its_donor(engine: Engine) {
     let plan = Plan { engine, ..Plan::stable(3) }.storage(&[("RANGE_BYTES", "32768"), ("FLUSH_REQUESTS", "128"), FAST]);
     let mut cluster = Cluster::start(plan).await.unwrap();
@@ -84,36 +97,32 @@ async fn member_copied_under_load_serves_like_its_donor(engine: Engine) {
     ctl.json(&["lead", "n4"]).unwrap();
     assert!(load.progress(20, PATIENCE).await);
     let history = load.finish().await.unwrap();
-    history::check(&mut cluster, &history).await.unwrap();
-
     let oldest = cluster.node(new).block(1).await.unwrap().entries.swap_remove(0).request;
-    let height = cluster.converged().await.unwrap().height;
     assert_eq!(cluster.leader().await.unwrap(), new);
     assert_eq!(cluster.node(new).write(&oldest).await.unwrap().height, 1);
-    assert_eq!(cluster.converged().await.unwrap().height, height);
-    let statement = ["statement", "a0", "--from", "2000-01-01", "--to", "2999-01-01"];
-    for read in [&statement[..], &["history", "a1", "--limit", "1000"], &["balance", "a2", "--at", "20"]] {
-        assert_eq!(cluster.ctl(new).json(read).unwrap(), ctl.json(read).unwrap());
-    }
-    // The members collect the signatures of a checkpoint independently.
-    let receipt = |node| {
-        let ctl = cluster.ctl(node);
-        ctl.text(&["checkpoint"]).unwrap();
-        let text = ctl.text(&["receipt", oldest.id.as_str()]).unwrap();
-        text.split_once('—').unwrap().0.to_owned()
-    };
-    assert_eq!(receipt(new), receipt(donor));
+    // This also fails if the retry has put the oldest request into a second block.
+    history::check(&mut cluster, &history).await.unwrap();
+
+    // The leader adds a block whenever a hold of the load expires, and answers from different heights differ.
+    let [own, donors] = until("answers from a single height", async || {
+        let height = cluster.converged().await.unwrap().height;
+        let both = [new, donor].map(|node| answers(&cluster.ctl(node), oldest.id.as_str()));
+        (cluster.converged().await.unwrap().height == height).then_some(both)
+    })
+    .await;
+    assert_eq!(own, donors);
     wait_until_verified(&cluster, new);
     assert!(!cluster.log(new).contains("rebuilt") && cluster.unexpected_exits().is_empty(), "{}", cluster.logs());
 }
 
-#[tokio::test]
+// The load needs a thread of its own, or it would pause while the test waits for the copy.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 #[ignore = "slow, guards a guarantee"]
 async fn member_copied_under_load_leads_with_raft() {
     member_copied_under_load_serves_like_its_donor(Engine::Raft).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 #[ignore = "slow, guards a guarantee"]
 async fn member_copied_under_load_leads_with_paxos() {
     member_copied_under_load_serves_like_its_donor(Engine::Paxos).await;
