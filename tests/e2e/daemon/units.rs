@@ -20,8 +20,11 @@ fn sandboxed_output(cluster: &Fixture, read_only: &Path, arguments: &[&str]) -> 
 
 /// Reports a skip and returns true without mount namespaces.
 fn skipped() -> bool {
-    let probe = "mount --bind /tmp /tmp && mount -o remount,bind,ro /tmp";
-    let made = Command::new("unshare").args(["--map-root-user", "--mount", "sh", "-c", probe]).output();
+    // A user namespace cannot bind a directory with mounts below it, and other tests mount disks below /tmp.
+    let empty = tempfile::tempdir().unwrap();
+    let probe = "mount --bind \"$0\" \"$0\" && mount -o remount,bind,ro \"$0\"";
+    let made =
+        Command::new("unshare").args(["--map-root-user", "--mount", "sh", "-c", probe]).arg(empty.path()).output();
     let skipped = !made.is_ok_and(|output| output.status.success());
     if skipped {
         raftbank_os::skipped("mount namespaces are unavailable");
