@@ -106,6 +106,8 @@ async fn member_copied_under_load_serves_like_its_donor(engine: Engine) {
     // The leader adds a block whenever a hold of the load expires, and answers from different heights differ.
     let [own, donors] = until("answers from a single height", async || {
         let height = cluster.converged().await.unwrap().height;
+        // If a retry added any block, the height would never stay the same.
+        assert_eq!(cluster.node(new).write(&oldest).await.unwrap().height, 1);
         let both = [new, donor].map(|node| answers(&cluster.ctl(node), oldest.id.as_str()));
         (cluster.converged().await.unwrap().height == height).then_some(both)
     })
