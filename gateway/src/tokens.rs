@@ -7,24 +7,22 @@
 //! - `chain`: the tokens as settings. `kept`: the files beside the tokens file.
 //! - `secret`: generating and hashing secrets. `delivery`: printing a new one. `expiry`: when they stop working.
 
-mod chain;
+pub mod chain;
 pub mod cli;
-mod cluster;
+pub mod cluster;
 pub mod commands;
 mod delivery;
-mod document;
+pub mod document;
 mod entry;
-mod expiry;
+pub mod expiry;
 mod follower;
 mod import;
 mod kept;
-mod listing;
+pub mod listing;
 mod node;
-mod secret;
-mod storage;
+pub mod secret;
+pub mod storage;
 mod store;
-#[cfg(test)]
-mod tests;
 mod used;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +61,7 @@ pub struct Token {
     /// The prefix of its request ids, which no other token may use.
     pub ids: Option<RequestId>,
     /// When a `spend` token was created, in Unix milliseconds.
-    created_ms: Option<u64>,
+    pub created_ms: Option<u64>,
     /// Its permissions.
     pub rights: Rights,
 }
@@ -118,13 +116,13 @@ impl Token {
 /// The valid tokens.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tokens {
-    by_sha256: BTreeMap<Hash, Arc<Token>>,
+    pub by_sha256: BTreeMap<Hash, Arc<Token>>,
     /// Reserved prefixes of request ids.
-    prefixes: BTreeSet<String>,
+    pub prefixes: BTreeSet<String>,
     /// Whether the file has the gateway accept the cluster's tokens.
-    uses_cluster: bool,
+    pub uses_cluster: bool,
     /// The errors of the entries that were left out.
-    problems: Vec<String>,
+    pub problems: Vec<String>,
 }
 
 impl Tokens {
@@ -210,7 +208,7 @@ impl Tokens {
         }
     }
 
-    fn is_reserved(&self, id: &str) -> bool {
+    pub fn is_reserved(&self, id: &str) -> bool {
         // A reserved prefix of the id sorts before it, and so does everything between the two. So it is the nearest
         // one, or else a prefix of what the id shares with that.
         let mut candidate = id;

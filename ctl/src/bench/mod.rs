@@ -3,15 +3,15 @@
 //! It opens and funds its own accounts, warms up for a second, then measures. Every counted request starts and ends
 //! within the interval that throughput is computed from.
 
-mod args;
-mod generator;
+pub mod args;
+pub mod generator;
 mod pacer;
 mod report;
-mod sampler;
-mod schedule;
+pub mod sampler;
+pub mod schedule;
 mod setup;
-mod stats;
-mod workers;
+pub mod stats;
+pub mod workers;
 
 use std::io::{IsTerminal, Write};
 use std::sync::{Arc, Mutex, PoisonError};

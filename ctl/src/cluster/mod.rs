@@ -1,14 +1,14 @@
 //! `bankctl cluster`: sets up production machines from bundles, one for each member.
 
 mod add;
-mod address;
-mod bundle;
+pub mod address;
+pub mod bundle;
 pub mod config;
 pub mod copy;
-mod install;
+pub mod install;
 mod new;
 mod one_machine;
-mod relays;
+pub mod relays;
 mod retired_relay;
 mod systemd;
 

@@ -2,19 +2,19 @@
 
 mod add;
 pub mod advice;
-mod args;
+pub mod args;
 mod cluster;
 mod control;
 mod down;
 mod events;
 mod gateway;
-mod genesis;
+pub mod genesis;
 mod health;
 mod init;
-mod layout;
-mod messages;
+pub mod layout;
+pub mod messages;
 mod migrate;
-mod port;
+pub mod port;
 mod process;
 mod supervisor;
 

@@ -26,6 +26,3 @@ pub async fn in_time<T: Send + 'static>(
         Err(_) => Err(format!("the file system did not respond within {limit:?}")),
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -12,24 +12,20 @@
 mod ambiguities;
 mod amount;
 mod currency;
-mod date;
+pub mod date;
 mod heading;
 mod ignored;
 mod layout;
-mod options;
+pub mod options;
 mod parties;
 mod preview;
-mod pricing;
-#[cfg(test)]
-mod properties;
+pub mod pricing;
 mod records;
 mod row;
 mod shapes;
 mod shift;
 mod split;
 mod survey;
-#[cfg(test)]
-mod tests;
 mod text;
 
 use std::hash::{BuildHasher, RandomState};

@@ -2,12 +2,10 @@
 //! has committed since.
 
 mod branch;
-mod node_blocks;
+pub mod node_blocks;
 mod one_sided;
-mod side;
+pub mod side;
 mod suspect;
-#[cfg(test)]
-mod tests;
 
 use std::cmp::Ordering;
 
@@ -114,16 +112,16 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
 }
 
 /// The first block in which two chains differ.
-struct FirstDifference {
-    height: u64,
+pub struct FirstDifference {
+    pub height: u64,
     hashes: [Hash; 2],
     committed: [bool; 2],
-    fields: Vec<&'static str>,
+    pub fields: Vec<&'static str>,
     /// For each side, a diagnosis of the state on which it executed the block.
-    suspects: [Option<String>; 2],
+    pub suspects: [Option<String>; 2],
 }
 
-fn compare(before: &Books, left: &SideBlock, right: &SideBlock) -> FirstDifference {
+pub fn compare(before: &Books, left: &SideBlock, right: &SideBlock) -> FirstDifference {
     let (a, b) = (&left.block.header, &right.block.header);
     let fields = [
         ("height", a.height != b.height),

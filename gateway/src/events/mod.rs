@@ -1,10 +1,10 @@
 //! The state behind `/v1/events`: the [`Feed`] follows the nodes and caches the events of recent blocks. The handler is in
 //! `api::events`.
 
-mod block;
+pub mod block;
 mod body;
-pub(crate) mod cursor;
-mod feed;
+pub mod cursor;
+pub mod feed;
 mod holds;
 
 pub use body::EventBody;

@@ -34,7 +34,7 @@ pub struct Setup {
 }
 
 #[derive(Debug)]
-pub(super) struct Witness {
+pub struct Witness {
     pub key: VerifierKey,
     pub endpoint: Endpoint,
 }

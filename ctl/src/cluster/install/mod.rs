@@ -2,15 +2,13 @@
 //!
 //! Every check comes before the first change, and every change can be repeated, so a killed run can be run again.
 
-mod instances;
+pub mod instances;
 mod network;
-mod plan;
+pub mod plan;
 mod rebuild;
-mod record;
+pub mod record;
 mod report;
-mod restore;
-#[cfg(test)]
-mod tests;
+pub mod restore;
 mod units;
 
 use std::fs::{self, File};
@@ -77,7 +75,7 @@ pub struct InstallArgs {
     #[arg(long, value_name = "DIR")]
     restore: Option<PathBuf>,
     #[command(flatten)]
-    source: Source,
+    pub source: Source,
 }
 
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {

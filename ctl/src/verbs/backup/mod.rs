@@ -1,8 +1,8 @@
 //! `backup`, `backup verify` and `backup prune`.
 
-mod destination;
+pub mod destination;
 mod prune;
-mod rotation;
+pub mod rotation;
 mod take;
 mod verify;
 

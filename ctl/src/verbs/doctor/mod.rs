@@ -4,22 +4,20 @@
 //! user may not read is a note, not a failure.
 
 pub mod backup;
-mod backup_space;
+pub mod backup_space;
 pub mod blinding;
-mod clock;
-mod cluster;
-mod config;
-mod data_dir;
-mod disk;
-mod reachable;
+pub mod clock;
+pub mod cluster;
+pub mod config;
+pub mod data_dir;
+pub mod disk;
+pub mod reachable;
 mod relay;
 pub mod scrub;
-mod services;
-mod syncs;
-#[cfg(test)]
-mod tests;
-mod tokens;
-mod units;
+pub mod services;
+pub mod syncs;
+pub mod tokens;
+pub mod units;
 mod view;
 
 use std::path::PathBuf;
@@ -131,7 +129,7 @@ fn has_problem(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.level == Level::Problem)
 }
 
-fn as_text(findings: &[Finding], out: Out) -> String {
+pub fn as_text(findings: &[Finding], out: Out) -> String {
     let width = findings.iter().map(|finding| finding.check.len()).max().unwrap_or(0);
     let (mut lines, mut group) = (Vec::new(), "");
     for finding in findings {

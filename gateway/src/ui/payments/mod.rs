@@ -7,7 +7,7 @@ mod clauses;
 mod csv;
 mod filter;
 mod row;
-mod scan;
+pub mod scan;
 mod table;
 
 use std::sync::Arc;
