@@ -20,7 +20,6 @@ test:
 lint:
     cargo fmt --all --check
     cargo clippy --workspace --all-targets --features samples -- -D warnings
-    cargo clippy -- -D warnings
     RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
     .ci/lint
 

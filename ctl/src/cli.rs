@@ -1,6 +1,6 @@
 //! The list of all commands, grouped as in `--help`. Each command's arguments and examples are in its own file.
 
-pub mod parse;
+mod parse;
 
 use clap::builder::StyledStr;
 use clap::{Command, CommandFactory, Parser, Subcommand};
@@ -17,7 +17,7 @@ use crate::verbs::{
 };
 use crate::{bench, cluster, demo, dev};
 
-pub const FIRST_STEPS: &str = "\
+const FIRST_STEPS: &str = "\
 Getting started:
   bankctl dev up                  run a local cluster until Ctrl-C
   bankctl open alice              open an account; likewise for bob
@@ -360,3 +360,6 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

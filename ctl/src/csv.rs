@@ -83,7 +83,7 @@ pub fn render(columns: &[&str], object: &Value) -> String {
 }
 
 /// Columns and cells of each row.
-pub fn rows(object: &Value) -> Vec<Cells> {
+fn rows(object: &Value) -> Vec<Cells> {
     let Value::Object(fields) = object else { return Vec::new() };
     let lists =
         fields.iter().filter(|(name, _)| !DETAILS.contains(&name.as_str())).filter_map(|(_, list)| list.as_array());
@@ -91,5 +91,20 @@ pub fn rows(object: &Value) -> Vec<Cells> {
     match lists.max_by_key(|list| list.len()) {
         Some(list) => list.iter().filter_map(Value::as_object).map(|row| cells(row, audience())).collect(),
         None => vec![cells(fields, audience())],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::rows;
+
+    #[test]
+    fn list_becomes_one_row_per_item() {
+        let found = rows(&json!({ "schema": 1, "sum": "0", "accounts": [{ "account": "a", "balance": "-5" }, {}] }));
+        assert_eq!((found.len(), found[0]["balance"].as_str(), found[1].len()), (2, "-5", 0));
+        let found = rows(&json!({ "schema": 1, "id": "r", "duplicate": false, "by": null, "waited_ms": 7 }));
+        assert_eq!(found[0].values().collect::<Vec<_>>(), ["", "false", "r", "7"]);
     }
 }

@@ -1,7 +1,5 @@
 //! `bankctl`, the raftbank command-line client. Other crates use only [`command`], for manual pages, completions and
 //! tests.
-// The feature exports `internals`.
-#![cfg_attr(feature = "testing", allow(missing_docs, clippy::new_without_default))]
 
 mod args;
 mod bench;
@@ -15,15 +13,14 @@ mod describe;
 mod dev;
 mod failure;
 mod files;
-#[cfg(feature = "testing")]
-#[doc(hidden)]
-pub mod internals;
 mod interrupt;
 mod local;
 mod membership;
 mod output;
 mod payment_file;
 mod prompt;
+#[cfg(test)]
+mod properties;
 mod report;
 mod screen;
 mod shell;

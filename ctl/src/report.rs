@@ -1,6 +1,6 @@
 //! Prints reports of any length in bounded memory, with progress on a terminal.
 
-pub mod table;
+mod table;
 
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};

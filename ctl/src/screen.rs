@@ -13,11 +13,11 @@ const COLUMNS_DEFAULT: usize = 80;
 /// What the editor has drawn last. It is empty while no line is being edited.
 static DRAWN: Mutex<Drawn> = Mutex::new(Drawn::NOTHING);
 
-pub struct Drawn {
-    pub prompt: String,
-    pub line: String,
+struct Drawn {
+    prompt: String,
+    line: String,
     /// The cursor's byte offset in `line`.
-    pub cursor: usize,
+    cursor: usize,
 }
 
 pub fn set_prompt(prompt: &str) {
@@ -60,11 +60,11 @@ fn write(codes: &str) {
 impl Drawn {
     const NOTHING: Self = Self { prompt: String::new(), line: String::new(), cursor: 0 };
 
-    pub fn erase(&self, columns: usize) -> String {
+    fn erase(&self, columns: usize) -> String {
         format!("\r{}\x1b[J", moved(self.cells_before(self.cursor) / columns, 'A'))
     }
 
-    pub fn draw(&self, columns: usize) -> String {
+    fn draw(&self, columns: usize) -> String {
         let end = self.cells_before(self.line.len());
         let cursor = self.cells_before(self.cursor);
         // A terminal keeps its cursor on a full row until the next character.
@@ -81,4 +81,19 @@ impl Drawn {
 /// The escape code that moves the cursor up (`A`) or right (`C`). Terminals take a distance of 0 for 1.
 fn moved(distance: usize, direction: char) -> String {
     if distance == 0 { String::new() } else { format!("\x1b[{distance}{direction}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Drawn;
+
+    #[test]
+    fn cursor_returns_to_its_place_in_a_wrapped_line() {
+        let drawn = |line: &str, cursor| Drawn { prompt: "> ".into(), line: line.into(), cursor };
+        assert_eq!(drawn("", 0).erase(4), "\r\x1b[J");
+        assert_eq!(drawn("", 0).draw(4), "> \r\x1b[2C");
+        assert_eq!(drawn("円", 3).erase(4), "\r\x1b[1A\x1b[J");
+        assert_eq!(drawn("円", 3).draw(4), "> 円\n\r");
+        assert_eq!(drawn("abcdefg", 1).draw(4), "> abcdefg\r\x1b[2A\x1b[3C");
+    }
 }

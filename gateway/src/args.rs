@@ -153,3 +153,19 @@ pub struct AddArgs {
     #[arg(long, hide = true, value_name = "FILE")]
     pub dev_secret_file: Option<PathBuf>,
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::{CommandFactory, Parser};
+
+    use super::Args;
+
+    #[test]
+    fn command_line_is_consistent() {
+        Args::command().debug_assert();
+        let help = Args::command().render_long_help().to_string();
+        assert!(help.contains("Examples:") && help.contains("--check-config"), "{help}");
+        assert_eq!(Args::try_parse_from(["raftbank-httpd", "token", "add", "x"]).expect_err("no role").exit_code(), 2);
+        assert!(Args::try_parse_from(["raftbank-httpd", "token", "add", "x", "--role", "pay,cash"]).is_ok());
+    }
+}

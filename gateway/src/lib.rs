@@ -2,53 +2,48 @@
 //!
 //! Modules depend only on their own layer and those below it:
 //!
-//! 1. Process: [`program`] starts and stops the gateway, and `listen` accepts connections.
-//! 2. `router` mounts the handlers, and measures their responses.
-//! 3. Handlers: `api` (`/v1`), `ui` and `monitoring`. `caller` authenticates their requests, and
-//!    `streaming` sends their long responses.
-//! 4. Shared state: `app` holds `tokens`, `limits`, `assets`, `keys`, `events` and `metrics`;
-//!    `leader` tracks which node to send requests to, and `witness` gets checkpoints cosigned.
-//! 5. Types and rules: [`args`], `config`, `tls`, `proxy`, `rights`, `problem`, `link`, `position` and
-//!    `access_log`.
+//! 1. Process: [`program`] starts and stops the gateway, and [`listen`] accepts connections.
+//! 2. [`router`] mounts the handlers, and measures their responses.
+//! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests, and
+//!    [`streaming`] sends their long responses.
+//! 4. Shared state: [`app`] holds [`tokens`], [`limits`], [`assets`], [`keys`], [`events`] and [`metrics`];
+//!    [`leader`] tracks which node to send requests to, and [`witness`] gets checkpoints cosigned.
+//! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`], [`link`], [`position`] and
+//!    [`access_log`].
 //!
 //! The gateway stores only its tokens and submission key. Like `bankctl`, it talks to nodes over their Unix sockets
 //! through `raftbank-client`, so instances can be killed, restarted and added at any time.
 #![forbid(unsafe_code)]
 // These macros panic on a closed pipe: use `raftbank_service::output`.
-#![warn(clippy::print_stdout, clippy::print_stderr)]
+#![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 // The code that utoipa generates uses qualified paths.
 #![allow(unused_qualifications)]
-// The feature exports `internals`.
-#![cfg_attr(feature = "testing", allow(missing_docs))]
 
-mod access_log;
-mod api;
-mod app;
+pub mod access_log;
+pub mod api;
+pub mod app;
 pub mod args;
-mod assets;
-mod caller;
-mod config;
-mod events;
+pub mod assets;
+pub mod caller;
+pub mod config;
+pub mod events;
 mod freshness;
 mod identity;
-#[cfg(feature = "testing")]
-#[doc(hidden)]
-pub mod internals;
-mod keys;
-mod leader;
-mod limits;
-mod link;
-mod listen;
-mod metrics;
-mod monitoring;
-mod position;
-mod problem;
+pub mod keys;
+pub mod leader;
+pub mod limits;
+pub mod link;
+pub mod listen;
+pub mod metrics;
+pub mod monitoring;
+pub mod position;
+pub mod problem;
 pub mod program;
-mod proxy;
-mod rights;
-mod router;
-mod streaming;
-mod tls;
-mod tokens;
-mod ui;
-mod witness;
+pub mod proxy;
+pub mod rights;
+pub mod router;
+pub mod streaming;
+pub mod tls;
+pub mod tokens;
+pub mod ui;
+pub mod witness;

@@ -1,7 +1,7 @@
 //! Concurrency and rate limits per token and per address, so that no client starves the others.
 
-pub mod connections;
-pub mod queue;
+mod connections;
+mod queue;
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -40,7 +40,7 @@ const BATCH_BYTES_PER_TOKEN_MAX: usize = 4 << 20;
 const BATCH_BYTES_MAX: usize = 6 << 20;
 /// The most invalid secrets that one address can try per second.
 const WRONG_PER_SECOND: u32 = 10;
-pub const SECOND: Duration = Duration::from_secs(1);
+const SECOND: Duration = Duration::from_secs(1);
 
 /// The limits and their current usage.
 #[derive(Debug)]
@@ -122,10 +122,10 @@ impl Limits {
 
 /// A semaphore with a limit per key and a total limit.
 #[derive(Debug)]
-pub struct Permits<K> {
+struct Permits<K> {
     each_max: usize,
     all_max: usize,
-    pub taken: Mutex<(HashMap<K, usize>, usize)>,
+    taken: Mutex<(HashMap<K, usize>, usize)>,
 }
 
 /// A permit, which is released when it is dropped.
@@ -136,11 +136,11 @@ pub struct Permit<K: Eq + Hash> {
 }
 
 impl<K: Eq + Hash + Clone> Permits<K> {
-    pub fn new(each_max: usize, all_max: usize) -> Arc<Self> {
+    fn new(each_max: usize, all_max: usize) -> Arc<Self> {
         Arc::new(Self { each_max, all_max, taken: Mutex::default() })
     }
 
-    pub fn take(self: &Arc<Self>, key: K) -> Option<Permit<K>> {
+    fn take(self: &Arc<Self>, key: K) -> Option<Permit<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let (each, all) = &mut *taken;
         let mine = each.get(&key).copied().unwrap_or(0);
@@ -183,20 +183,20 @@ impl<K: Eq + Hash> Drop for Permit<K> {
 
 /// Counts events per key within the current second.
 #[derive(Debug)]
-pub struct Rate<K> {
+struct Rate<K> {
     max: u32,
     counts: Mutex<(Instant, HashMap<K, u32>)>,
 }
 
 impl<K: Eq + Hash + Clone> Rate<K> {
-    pub fn new(max: u32) -> Self {
+    fn new(max: u32) -> Self {
         Self { max, counts: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
     /// Adds `total` events, `counted` of which were added before. Returns false if the limit had been reached.
     ///
     /// An excess is carried into the next second. Were it refused, single requests could starve a batch for good.
-    pub fn count(&self, key: &K, counted: u32, total: u32, now: Instant) -> bool {
+    fn count(&self, key: &K, counted: u32, total: u32, now: Instant) -> bool {
         let mut guard = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let (since, counts) = &mut *guard;
         let elapsed = now.saturating_duration_since(*since);
@@ -212,5 +212,55 @@ impl<K: Eq + Hash + Clone> Rate<K> {
             *count = others.saturating_add(total);
         }
         others < self.max
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropped_permit_is_released() {
+        let permits = Permits::new(2, 3);
+        let mine = [permits.take("a").unwrap(), permits.take("a").unwrap()];
+        assert!(permits.take("a").is_none());
+        let other = permits.take("b").unwrap();
+        assert!(permits.take("b").is_none(), "three in total");
+        drop(mine);
+        assert!(permits.take("b").is_some() && permits.take("a").is_some());
+        drop(other);
+        assert_eq!(*permits.taken.lock().unwrap(), (HashMap::new(), 0));
+    }
+
+    #[test]
+    fn response_holds_its_permit_until_fully_sent() {
+        let (permits, token) = (Permits::new(1, 1), Author::parse("a").unwrap());
+        let rest = until_sent(permits.take(token.clone()).unwrap(), vec![1, 2]).split_off(1);
+        assert!(permits.take(token.clone()).is_none());
+        drop(rest);
+        assert!(permits.take(token).is_some());
+    }
+
+    #[test]
+    fn batch_fits_beside_other_requests_and_its_excess_is_carried_over() {
+        let rate = Rate::new(10);
+        let start = Instant::now();
+        let singles = |second: u32| (0..20).filter(|_| rate.count(&(), 0, 1, start + SECOND * second)).count();
+        assert!((0..5).all(|_| rate.count(&(), 0, 1, start)));
+        assert!(rate.count(&(), 1, 10, start));
+        assert!(!rate.count(&(), 1, 10, start));
+        assert_eq!([0, 1, 2].map(singles), [0, 6, 10]);
+    }
+
+    #[test]
+    fn rates_are_limited_per_token_and_per_address() {
+        let limits = Limits::new(3);
+        let [a, b] = ["a", "b"].map(|name| Author::parse(name).unwrap());
+        assert_eq!((0..5).filter(|_| limits.begin(&a).is_some()).count(), 3);
+        assert!(limits.begin(&b).is_some());
+        let address = IpAddr::from([127, 0, 0, 1]);
+        assert_eq!((0..50).filter(|_| limits.wrong_secret(address)).count(), 10);
+        assert!(Limits::new(0).begin(&a).is_some());
     }
 }

@@ -58,3 +58,13 @@ pub fn mended(path: &str) -> Option<String> {
 pub fn request_line(request: &EntryBody) -> String {
     serde_json::to_value(request).map(|value| format!("{value}\n")).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Link;
+
+    #[test]
+    fn link_has_no_marks_of_emphasis() {
+        assert_eq!(Link::of_proof("*a* _b_ ~c~ `d`\n").path, "/check#receipt=%2Aa%2A+%5Fb%5F+%7Ec%7E+%60d%60%0A");
+    }
+}

@@ -1,7 +1,7 @@
 //! Accepts connections, with or without TLS, within the connection limits and timeouts.
 
 mod closing;
-pub mod repoll;
+mod repoll;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;

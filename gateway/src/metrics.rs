@@ -21,7 +21,7 @@ use crate::witness::WitnessMetrics;
 /// Latency buckets in seconds, from a local read to a write that waits for an election.
 const BUCKETS: [f64; 14] = [0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1.0, 2.5, 5.0];
 /// Values of the `outcome` label.
-pub const OUTCOMES: [&str; 10] =
+const OUTCOMES: [&str; 10] =
     ["committed", "ok", "denied", "not_found", "refused", "too_many", "usage", "not_executed", "unknown", "failed"];
 
 /// The gateway's counters, gauges and histograms.
@@ -146,7 +146,7 @@ impl Default for Metrics {
 }
 
 /// The `outcome` label for an HTTP status.
-pub fn outcome(status: u16) -> &'static str {
+fn outcome(status: u16) -> &'static str {
     match status {
         201 => "committed",
         100..400 => "ok",
@@ -158,5 +158,17 @@ pub fn outcome(status: u16) -> &'static str {
         503 => "not_executed",
         504 => "unknown",
         _ => "failed",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{OUTCOMES, outcome};
+
+    #[test]
+    fn every_status_maps_to_a_preregistered_outcome() {
+        for status in 100..600 {
+            assert!(OUTCOMES.contains(&outcome(status)), "{status}");
+        }
     }
 }

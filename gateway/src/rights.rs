@@ -11,11 +11,14 @@ mod operation;
 mod redaction;
 mod role;
 mod scope;
+#[cfg(test)]
+mod tests;
 mod transaction;
 
 use raftbank_client::ledger::{Account, EntryLine, Prefix, Request};
 use raftbank_client::{Found, Moved};
 
+pub use self::budget::Budget;
 pub use self::denied::Denied;
 pub use self::draws::{draw_behind, involves_draw};
 pub use self::limit::Limit;

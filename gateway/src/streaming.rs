@@ -4,7 +4,7 @@
 //! [`listen`](crate::listen). When the client leaves, the body is dropped, and with it the query that feeds it.
 
 pub mod frame;
-pub mod spool;
+mod spool;
 
 use std::future::ready;
 use std::time::Duration;

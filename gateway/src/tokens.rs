@@ -7,22 +7,24 @@
 //! - `chain`: the tokens as settings. `kept`: the files beside the tokens file.
 //! - `secret`: generating and hashing secrets. `delivery`: printing a new one. `expiry`: when they stop working.
 
-pub mod chain;
+mod chain;
 pub mod cli;
-pub mod cluster;
+mod cluster;
 pub mod commands;
 mod delivery;
-pub mod document;
+mod document;
 mod entry;
-pub mod expiry;
+mod expiry;
 mod follower;
 mod import;
 mod kept;
-pub mod listing;
+mod listing;
 mod node;
-pub mod secret;
-pub mod storage;
+mod secret;
+mod storage;
 mod store;
+#[cfg(test)]
+mod tests;
 mod used;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,7 +63,7 @@ pub struct Token {
     /// The prefix of its request ids, which no other token may use.
     pub ids: Option<RequestId>,
     /// When a `spend` token was created, in Unix milliseconds.
-    pub created_ms: Option<u64>,
+    created_ms: Option<u64>,
     /// Its permissions.
     pub rights: Rights,
 }
@@ -116,13 +118,13 @@ impl Token {
 /// The valid tokens.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tokens {
-    pub by_sha256: BTreeMap<Hash, Arc<Token>>,
+    by_sha256: BTreeMap<Hash, Arc<Token>>,
     /// Reserved prefixes of request ids.
-    pub prefixes: BTreeSet<String>,
+    prefixes: BTreeSet<String>,
     /// Whether the file has the gateway accept the cluster's tokens.
-    pub uses_cluster: bool,
+    uses_cluster: bool,
     /// The errors of the entries that were left out.
-    pub problems: Vec<String>,
+    problems: Vec<String>,
 }
 
 impl Tokens {
@@ -208,7 +210,7 @@ impl Tokens {
         }
     }
 
-    pub fn is_reserved(&self, id: &str) -> bool {
+    fn is_reserved(&self, id: &str) -> bool {
         // A reserved prefix of the id sorts before it, and so does everything between the two. So it is the nearest
         // one, or else a prefix of what the id shares with that.
         let mut candidate = id;

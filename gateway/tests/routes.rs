@@ -10,12 +10,12 @@ use axum::body::{Body, to_bytes};
 use axum::extract::{MatchedPath, Request};
 use axum::http::{Method, StatusCode};
 use axum::routing::any;
-use raftbank_httpd::internals::api;
-use raftbank_httpd::internals::app::App;
-use raftbank_httpd::internals::config::Config;
-use raftbank_httpd::internals::monitoring::OperationIds;
-use raftbank_httpd::internals::router::Routes;
-use raftbank_httpd::internals::tokens::TokenStore;
+use raftbank_httpd::api;
+use raftbank_httpd::app::App;
+use raftbank_httpd::config::Config;
+use raftbank_httpd::monitoring::OperationIds;
+use raftbank_httpd::router::Routes;
+use raftbank_httpd::tokens::TokenStore;
 use raftbank_service::config::Settings;
 use tower_service::Service;
 

@@ -12,18 +12,13 @@ mod mutants;
 mod seeds;
 
 #[test]
-fn libraries_without_a_test_target_have_no_unit_test() {
-    for (library, tests) in
-        [("tests/src", "tests/harness"), ("ctl/src", "ctl/tests/unit"), ("gateway/src", "gateway/tests/unit")]
-    {
-        let root = raftbank_tests::binaries::workspace().join(library);
-        let files = raftbank_tests::mutants::copy::sources(&root).unwrap();
-        assert!(!files.is_empty());
-        for file in files {
-            let text = std::fs::read(root.join(&file)).unwrap();
-            let text = String::from_utf8_lossy(&text);
-            let has_tests = ["#[test]", "#[tokio::test", "#[cfg(test)]"].iter().any(|word| text.contains(word));
-            assert!(!has_tests, "the tests of {library}/{} would not run: move them to {tests}", file.display());
-        }
+fn harness_has_no_unit_test_because_none_would_run() {
+    let root = raftbank_tests::binaries::workspace().join("tests/src");
+    let files = raftbank_tests::mutants::copy::sources(&root).unwrap();
+    assert!(!files.is_empty());
+    for file in files {
+        let text = std::fs::read_to_string(root.join(&file)).unwrap();
+        let has_tests = ["#[test]", "#[tokio::test", "#[cfg(test)]"].iter().any(|attribute| text.contains(attribute));
+        assert!(!has_tests, "move the tests of tests/src/{} to tests/harness", file.display());
     }
 }

@@ -3,15 +3,15 @@
 //! It opens and funds its own accounts, warms up for a second, then measures. Every counted request starts and ends
 //! within the interval that throughput is computed from.
 
-pub mod args;
-pub mod generator;
+mod args;
+mod generator;
 mod pacer;
 mod report;
-pub mod sampler;
-pub mod schedule;
+mod sampler;
+mod schedule;
 mod setup;
-pub mod stats;
-pub mod workers;
+mod stats;
+mod workers;
 
 use std::io::{IsTerminal, Write};
 use std::sync::{Arc, Mutex, PoisonError};

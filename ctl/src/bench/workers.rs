@@ -26,7 +26,7 @@ const THREADS_MAX: usize = 8;
 /// Clients per connection, exceeded only to stay within `CONNECTIONS_MAX`.
 const CLIENTS_PER_CONNECTION: usize = 64;
 /// Connections per socket. A node accepts 512 in total, and other clients need some.
-pub const CONNECTIONS_MAX: usize = 64;
+const CONNECTIONS_MAX: usize = 64;
 pub const WARM_UP: Duration = Duration::from_secs(1);
 
 /// The load, shared by all workers.
@@ -62,7 +62,7 @@ impl LoadPlan {
     }
 
     /// The socket and client count of each connection that worker `index` opens.
-    pub fn connections_of(&self, index: usize) -> Vec<(PathBuf, usize)> {
+    fn connections_of(&self, index: usize) -> Vec<(PathBuf, usize)> {
         let sockets = self.sockets.len();
         let mut clients = vec![0; sockets];
         // Round-robin over workers first, then over sockets.
@@ -258,5 +258,45 @@ impl Worker {
 
     fn generator(&self) -> MutexGuard<'_, Generator> {
         self.generator.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::args::Skew;
+    use super::*;
+
+    fn plan(mode: Mode, clients: u32, sockets: usize) -> LoadPlan {
+        LoadPlan {
+            mode,
+            sockets: (0..sockets).map(|number| PathBuf::from(format!("n{number}"))).collect(),
+            clients,
+            batch: 10,
+            rate: None,
+            time: Duration::from_secs(1),
+            timeout: Duration::from_secs(1),
+            by: None,
+            sampler: Sampler::new(Skew::Uniform, 2),
+            template: Template::new("0", raftbank_ledger::Asset::NONE),
+        }
+    }
+
+    #[test]
+    fn clients_are_spread_evenly_over_connections_and_sockets() {
+        for mode in [Mode::Single, Mode::Batch] {
+            for (clients, sockets) in [(1, 1), (1, 3), (2, 3), (5, 2), (64, 3), (1_000, 1), (10_000, 3)] {
+                let plan = plan(mode, clients, sockets);
+                let connections: Vec<_> = (0..plan.threads()).flat_map(|index| plan.connections_of(index)).collect();
+                assert!(connections.iter().all(|(_, clients)| *clients > 0), "{connections:?}");
+                assert_eq!(connections.iter().map(|(_, clients)| clients).sum::<usize>(), clients as usize);
+                for socket in &plan.sockets {
+                    let mine: Vec<_> = connections.iter().filter(|(path, _)| path == socket).collect();
+                    assert!(mine.len() <= CONNECTIONS_MAX, "{mine:?}");
+                    let (share, clients) = (mine.iter().map(|(_, count)| count).sum::<usize>(), clients as usize);
+                    let slack = plan.threads();
+                    assert!((clients / sockets).abs_diff(share) <= slack, "{clients} {sockets}: {connections:?}");
+                }
+            }
+        }
     }
 }

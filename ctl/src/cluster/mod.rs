@@ -1,14 +1,14 @@
 //! `bankctl cluster`: sets up production machines from bundles, one for each member.
 
 mod add;
-pub mod address;
-pub mod bundle;
+mod address;
+mod bundle;
 pub mod config;
 pub mod copy;
-pub mod install;
+mod install;
 mod new;
 mod one_machine;
-pub mod relays;
+mod relays;
 mod retired_relay;
 mod systemd;
 

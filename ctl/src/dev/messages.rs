@@ -31,7 +31,7 @@ const BATCH_MAX: usize = 1_024;
 const FAULTS_INTERVAL: Duration = Duration::from_millis(50);
 const RELAY_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a line waits for earlier lines from other nodes.
-pub const REORDER_DELAY: Duration = Duration::from_millis(100);
+const REORDER_DELAY: Duration = Duration::from_millis(100);
 
 /// Two node names.
 pub type Pair = [String; 2];
@@ -94,22 +94,22 @@ pub async fn run(context: &Context, dir: &Path, filter: MessageFilter) -> Result
 type Line = (Value, String);
 
 /// Sorts lines by their time. Each node reports on its own connection, so a reply can arrive before its request.
-pub struct ReorderBuffer<T>(pub Vec<Waiting<T>>);
+struct ReorderBuffer<T>(Vec<Waiting<T>>);
 
-pub struct Waiting<T> {
+struct Waiting<T> {
     time_ms: u64,
     due: Instant,
     line: T,
 }
 
 impl<T> ReorderBuffer<T> {
-    pub fn push(&mut self, time_ms: u64, received: Instant, line: T) {
+    fn push(&mut self, time_ms: u64, received: Instant, line: T) {
         let at = self.0.partition_point(|waiting| waiting.time_ms <= time_ms);
         self.0.insert(at, Waiting { time_ms, due: received + REORDER_DELAY, line });
     }
 
     /// Removes the lines that have waited long enough, together with all earlier lines.
-    pub fn take_due(&mut self, now: Instant) -> impl Iterator<Item = T> {
+    fn take_due(&mut self, now: Instant) -> impl Iterator<Item = T> {
         let count = self.0.iter().rposition(|waiting| waiting.due <= now).map_or(0, |last| last + 1);
         self.0.drain(..count).map(|waiting| waiting.line)
     }
@@ -128,7 +128,7 @@ fn render(context: &Context, event: WatchEvent, fate: Fate) -> Line {
 
 /// What the injected faults do to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+enum Fate {
     Forwarded,
     Dropped(&'static str),
     Uncertain(&'static str),
@@ -152,10 +152,10 @@ impl Fate {
 }
 
 /// The most recent message and its fate, per sender, receiver and kind.
-pub type LastMessages = BTreeMap<[String; 3], (String, Fate)>;
+type LastMessages = BTreeMap<[String; 3], (String, Fate)>;
 
 impl MessageFilter {
-    pub fn includes(&self, event: &WatchEvent, fate: Fate, last: &mut LastMessages) -> bool {
+    fn includes(&self, event: &WatchEvent, fate: Fate, last: &mut LastMessages) -> bool {
         let WatchEvent::Message { from, to, kind, says, .. } = event else { return false };
         if self.between.as_ref().is_some_and(|pair| !pair.contains(from) || !pair.contains(to)) {
             return false;
@@ -170,5 +170,50 @@ impl MessageFilter {
         let message = (says.clone(), fate);
         let previous = last.insert([from, to, kind].map(String::clone), message.clone());
         previous != Some(message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Fate, Instant, LastMessages, MessageFilter, REORDER_DELAY, ReorderBuffer, WatchEvent};
+
+    #[test]
+    fn reply_that_arrives_first_is_printed_after_its_request() {
+        let start = Instant::now();
+        let later = start + REORDER_DELAY / 2;
+        let mut lines = ReorderBuffer(Vec::new());
+        lines.push(2, start, "reply");
+        assert_eq!(lines.take_due(later).count(), 0);
+        lines.push(1, later, "request");
+        lines.push(2, later, "next");
+        assert!(lines.take_due(start + REORDER_DELAY).eq(["request", "reply"]));
+        assert!(lines.take_due(later + REORDER_DELAY).eq(["next"]));
+    }
+
+    fn message(from: &str, to: &str, kind: &str, says: &str) -> WatchEvent {
+        let [from, to, kind, says] = [from, to, kind, says].map(str::to_owned);
+        WatchEvent::Message { from, to, time_ms: 0, kind, says }
+    }
+
+    #[test]
+    fn filter_hides_heartbeats_repeats_and_other_nodes() {
+        let events = [
+            message("n1", "n2", "vote", "asks"),
+            message("n2", "n1", "vote-granted", "votes"),
+            message("n1", "n2", "heartbeat", "leads"),
+            message("n2", "n1", "append-reply", "has 3"),
+            message("n2", "n1", "append-reply", "has 3"),
+            message("n3", "n1", "append-reply", "has 3"),
+            message("n2", "n1", "append-reply", "has 4"),
+        ];
+        let filter = |between: Option<[&str; 2]>, all| {
+            let (filter, mut last) =
+                (MessageFilter { between: between.map(|pair| pair.map(str::to_owned)), all }, LastMessages::new());
+            (0..events.len()).filter(|at| filter.includes(&events[*at], Fate::Forwarded, &mut last)).collect::<Vec<_>>()
+        };
+        assert_eq!(filter(None, false), [0, 1, 3, 5, 6]);
+        assert_eq!(filter(Some(["n2", "n1"]), false), [0, 1, 3, 6]);
+        assert_eq!(filter(Some(["n1", "n3"]), true), [5]);
+        assert_eq!(filter(None, true).len(), events.len());
     }
 }

@@ -2,19 +2,19 @@
 
 mod add;
 pub mod advice;
-pub mod args;
+mod args;
 mod cluster;
 mod control;
 mod down;
 mod events;
 mod gateway;
-pub mod genesis;
+mod genesis;
 mod health;
 mod init;
-pub mod layout;
-pub mod messages;
+mod layout;
+mod messages;
 mod migrate;
-pub mod port;
+mod port;
 mod process;
 mod supervisor;
 

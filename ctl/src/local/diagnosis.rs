@@ -73,11 +73,11 @@ pub async fn diagnose_at(socket: &Path, paths: Option<NodePaths>, root: &Path, l
 }
 
 /// An installation whose files are in order.
-pub struct Installation {
-    pub paths: NodePaths,
-    pub config: PathBuf,
+struct Installation {
+    paths: NodePaths,
+    config: PathBuf,
     /// A process has its data directory open.
-    pub is_locked: bool,
+    is_locked: bool,
 }
 
 /// Checks the socket's permissions, the configuration, the genesis file and the data directory.
@@ -278,7 +278,7 @@ fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
 }
 
 /// Diagnoses a complete installation that is not listening.
-pub fn not_running(installation: &Installation, unit: &UnitStatus) -> Absence {
+fn not_running(installation: &Installation, unit: &UnitStatus) -> Absence {
     let Installation { paths, config, is_locked } = installation;
     let is_of_unit = matches!(unit, UnitStatus::Unit(unit) if !matches!(unit.active.as_str(), "inactive" | "failed"));
     if *is_locked && !is_of_unit {
@@ -325,4 +325,38 @@ fn failed(unit: &Unit, installation: &Installation) -> Absence {
     }
     let next = [format!("check the log: journalctl -u {name} -n 50"), installation.paths.check_command()];
     Absence::new("failed", format!("{name} failed"), next)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Installation, NodePaths, Unit, UnitStatus, not_running};
+
+    #[test]
+    fn disk_failure_is_reported_while_the_unit_waits_to_restart() {
+        let paths = NodePaths::of_socket("/run/raftbank/raftbankd.sock".as_ref(), "/".as_ref());
+        let installation = Installation { config: "/c".into(), paths, is_locked: false };
+        let why = |active: &str, sub: &str, exit_code| {
+            let (name, load) = ("raftbankd.service".to_owned(), "loaded".to_owned());
+            let unit = Unit { name, load, active: active.into(), sub: sub.into(), exit_code, ..Unit::default() };
+            not_running(&installation, &UnitStatus::Unit(unit))
+        };
+        let disk = why("deactivating", "stop-post", Some(7));
+        assert!(
+            disk.code == "failed" && disk.message.contains("disk") && disk.next[0].contains("automatically"),
+            "{disk:?}"
+        );
+        let starting = |restarts| {
+            let (name, load) = ("raftbankd.service".to_owned(), "loaded".to_owned());
+            let (active, sub) = ("activating".to_owned(), "start".to_owned());
+            let why = not_running(
+                &installation,
+                &UnitStatus::Unit(Unit { name, load, active, sub, restarts, ..Unit::default() }),
+            );
+            (why.code, why.next.len(), why.message.contains("restarting"))
+        };
+        assert_eq!((starting(0), starting(2)), (("starting", 1, false), ("starting", 2, true)));
+        let corruption = why("failed", "failed", Some(6));
+        assert!(corruption.next[0].contains("cluster install"), "{corruption:?}");
+        assert_eq!(why("deactivating", "stop-sigterm", None).code, "silent");
+    }
 }

@@ -26,3 +26,6 @@ pub async fn in_time<T: Send + 'static>(
         Err(_) => Err(format!("the file system did not respond within {limit:?}")),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -50,7 +50,7 @@ impl Ambiguities {
         Err(Failure { next, ..prompt::cancelled() })
     }
 
-    pub fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         let mut lines = Vec::new();
         for Group { hint, shown, count } in &self.0 {
             lines.extend(shown.iter().map(|row| format!("warning: {row}")));

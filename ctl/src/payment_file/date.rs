@@ -41,7 +41,7 @@ pub fn read(text: &str, orders: &[DateOrder]) -> Result<Day, Failure> {
 }
 
 /// The only reading that is possible.
-pub fn choose(text: &str, orders: &[DateOrder], is_possible: fn(Day) -> bool) -> Result<Day, Failure> {
+fn choose(text: &str, orders: &[DateOrder], is_possible: fn(Day) -> bool) -> Result<Day, Failure> {
     let mut days: Vec<(DateOrder, Day)> =
         orders.iter().filter_map(|order| Some((*order, day(text, *order)?))).collect();
     // If every reading is impossible, the first one provides the error.
@@ -159,4 +159,24 @@ fn malformed(text: &str, orders: &[DateOrder]) -> Failure {
         _ => "is not a valid date in 1970 or later".to_owned(),
     };
     Failure::usage("bad_date", format!("{} {why}; write it like 2026-11-30", quoted(text)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn date_that_the_ledger_would_refuse_is_not_a_reading() {
+        let in_2024 = |text| choose(text, &ORDERS, |day| day.parts().0 <= 2025).ok().map(|day| day.to_string());
+        assert_eq!(in_2024("24.12.26").as_deref(), Some("2024-12-26"));
+        assert_eq!(in_2024("26.12.24").as_deref(), Some("2024-12-26"));
+        assert_eq!(in_2024("24.12.23"), None, "both readings are possible");
+    }
+
+    #[test]
+    fn day_too_far_ahead_fits_no_order() {
+        let year = when::today().parts().0;
+        assert!(fits(&format!("24.12.{year}"), DateOrder::Dmy));
+        assert!(!fits(&format!("24.12.{}", year + 3), DateOrder::Dmy));
+    }
 }

@@ -12,20 +12,24 @@
 mod ambiguities;
 mod amount;
 mod currency;
-pub mod date;
+mod date;
 mod heading;
 mod ignored;
 mod layout;
-pub mod options;
+mod options;
 mod parties;
 mod preview;
-pub mod pricing;
+mod pricing;
+#[cfg(test)]
+mod properties;
 mod records;
 mod row;
 mod shapes;
 mod shift;
 mod split;
 mod survey;
+#[cfg(test)]
+mod tests;
 mod text;
 
 use std::hash::{BuildHasher, RandomState};

@@ -44,7 +44,7 @@ pub struct FileArgs {
 
 impl FileArgs {
     /// As if these flags were on the command line.
-    #[cfg(any(feature = "testing", feature = "fuzzing"))]
+    #[cfg(any(test, feature = "fuzzing"))]
     pub fn of(flags: &[&str]) -> Self {
         let matches = Self::augment_args(clap::Command::new("file").no_binary_name(true)).try_get_matches_from(flags);
         clap::FromArgMatches::from_arg_matches(&matches.expect("valid flags")).expect("valid flags")

@@ -14,7 +14,7 @@ const SHELL_COMMANDS: [&str; 5] = ["use", "query", "help", "exit", "quit"];
 
 /// Completes the first word.
 pub struct Completion {
-    pub verbs: Vec<String>,
+    verbs: Vec<String>,
 }
 
 impl Completion {
@@ -68,3 +68,16 @@ impl Highlighter for Completion {
 
 impl Validator for Completion {}
 impl Helper for Completion {}
+
+#[cfg(test)]
+mod tests {
+    use super::Completion;
+
+    #[test]
+    fn aliases_are_completed() {
+        let verbs = Completion::new().verbs;
+        for word in ["hold", "holds", "capture", "deposit", "withdraw", "search", "refund"] {
+            assert!(verbs.iter().any(|verb| verb == word), "{word}");
+        }
+    }
+}

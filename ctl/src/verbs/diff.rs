@@ -2,10 +2,12 @@
 //! has committed since.
 
 mod branch;
-pub mod node_blocks;
+mod node_blocks;
 mod one_sided;
-pub mod side;
+mod side;
 mod suspect;
+#[cfg(test)]
+mod tests;
 
 use std::cmp::Ordering;
 
@@ -112,16 +114,16 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
 }
 
 /// The first block in which two chains differ.
-pub struct FirstDifference {
-    pub height: u64,
+struct FirstDifference {
+    height: u64,
     hashes: [Hash; 2],
     committed: [bool; 2],
-    pub fields: Vec<&'static str>,
+    fields: Vec<&'static str>,
     /// For each side, a diagnosis of the state on which it executed the block.
-    pub suspects: [Option<String>; 2],
+    suspects: [Option<String>; 2],
 }
 
-pub fn compare(before: &Books, left: &SideBlock, right: &SideBlock) -> FirstDifference {
+fn compare(before: &Books, left: &SideBlock, right: &SideBlock) -> FirstDifference {
     let (a, b) = (&left.block.header, &right.block.header);
     let fields = [
         ("height", a.height != b.height),

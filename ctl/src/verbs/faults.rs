@@ -1,7 +1,7 @@
 //! `partition` and `link`: fault injection on the relay. Also names the active faults when a command fails for lack of
 //! a leader or a quorum.
 
-pub mod route;
+mod route;
 
 use std::time::Duration;
 
@@ -312,5 +312,38 @@ pub async fn active(context: &Context) -> Vec<Finding> {
     match (partition, link) {
         (Ok(partition), Ok(link)) if faults.is_empty() => injected::findings(&partition, &link),
         _ => faults,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{delay, loss};
+
+    #[test]
+    fn parses_delay_ranges() {
+        for (text, wanted) in [
+            ("1s..5s", (1_000, 5_000)),
+            ("1..5s", (1_000, 5_000)),
+            ("10ms..200ms", (10, 200)),
+            ("10..200", (10, 200)),
+            ("0..1s", (0, 1_000)),
+            ("50ms", (50, 50)),
+            ("500us..1.5ms", (1, 2)),
+            ("0", (0, 0)),
+        ] {
+            assert_eq!(delay(text).ok(), Some(wanted), "{text}");
+        }
+        for text in ["", "..", "5s..1s", "a..b", "-1..2", "1s...2s", "99999999999"] {
+            assert!(delay(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn parses_loss_percentages() {
+        assert_eq!(loss("10").ok(), Some(10.0));
+        assert_eq!(loss("0.5%").ok(), Some(0.5));
+        for text in ["", "-1", "101", "NaN", "inf", "ten"] {
+            assert!(loss(text).is_err(), "{text}");
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Sends or dry-runs a write, and prints its outcome.
 
-pub mod balances;
+mod balances;
 
 use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};

@@ -2,7 +2,7 @@
 
 mod facts;
 mod flows;
-pub mod summary;
+mod summary;
 
 use std::path::{Path, PathBuf};
 
@@ -340,3 +340,6 @@ fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {
     let proven = Proven::new(sentence, fields, &log.checkpoint.head, signers, keys).with_signers_left(keys);
     Proven { facts: facts::of_balance(account, state.as_ref(), header.time_ms), ..proven }
 }
+
+#[cfg(test)]
+mod tests;

@@ -3,7 +3,7 @@
 //! It subscribes to every node that it may use, so that no block is missed when one of them is cut off. Each block is
 //! printed from the node that delivers it first. Roles and relay connections are those of one followed node.
 
-pub mod merge;
+mod merge;
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! `witness`: cosigns a cluster's latest checkpoint, after verifying that it extends the last one that it cosigned. It
 //! follows the rules of C2SP tlog-witness, but uses the node's socket as its transport.
 
-pub mod state;
+mod state;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

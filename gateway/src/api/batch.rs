@@ -348,3 +348,17 @@ impl Row<'_> {
         write.with_metadata(self.metadata.clone())
     }
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_borrowed_from_the_body_unless_they_have_escapes() {
+        let body = Whole(br#"{"transfers":[{"id":"a\u003ab","from":"x","to":"\u0079","amount":1}]}"#.to_vec());
+        let Batch { transfers } = body.json().unwrap();
+        assert!(matches!(transfers[0].from, Cow::Borrowed("x")));
+        assert_eq!((&*transfers[0].id, &*transfers[0].to), ("a:b", "y"));
+    }
+}

@@ -43,3 +43,14 @@ pub fn attach(mut response: Response, warning: &str) -> Response {
     };
     response.map(|body| Body::from_stream(body.into_data_stream().map_ok(prepend)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Uri, of};
+
+    #[test]
+    fn only_a_route_that_takes_a_date_suggests_one() {
+        assert!(of(&Uri::from_static("/v1/accounts/proof?at=2026")).is_some());
+        assert_eq!(of(&Uri::from_static("/v1/accounts/ada/proof?at=2026")), None);
+    }
+}

@@ -5,7 +5,7 @@
 //! [`write::Write`], and every lookup by id goes through [`lookup`].
 
 pub mod accounts;
-pub mod batch;
+mod batch;
 pub mod chain;
 mod controls;
 mod description;
@@ -14,7 +14,7 @@ pub mod export;
 mod generators;
 pub mod height_warning;
 pub mod holds;
-pub mod input;
+pub(crate) mod input;
 mod json;
 pub mod lookup;
 pub mod paging;

@@ -13,3 +13,15 @@ pub fn limit(requested: Option<usize>, default: usize, max: usize) -> Result<usi
     }
     Err(Problem::usage("bad_limit", format!("limit must be between 1 and {max}, but is {limit}")))
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::limit;
+
+    #[test]
+    fn page_size_is_between_one_and_the_maximum() {
+        assert_eq!((limit(None, 10, 20).unwrap(), limit(Some(20), 10, 20).unwrap()), (10, 20));
+        assert!(limit(Some(0), 10, 20).is_err() && limit(Some(21), 10, 20).is_err());
+    }
+}

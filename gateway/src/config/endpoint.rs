@@ -7,10 +7,10 @@ use tokio_rustls::rustls::pki_types::ServerName;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     pub(crate) is_https: bool,
-    pub host: ServerName<'static>,
-    pub port: u16,
+    pub(crate) host: ServerName<'static>,
+    pub(crate) port: u16,
     pub(crate) authority: String,
-    pub path: String,
+    pub(crate) path: String,
 }
 
 impl Endpoint {
@@ -37,5 +37,27 @@ impl Endpoint {
         let prefix = uri.path().trim_end_matches('/');
         let path = format!("{}/add-checkpoint", prefix.strip_suffix("/add-checkpoint").unwrap_or(prefix));
         Ok(Self { is_https, host, port, authority: authority.to_string(), path })
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::Endpoint;
+
+    #[test]
+    fn prefix_names_the_host_port_and_path() {
+        for (url, expected) in [
+            ("https://w.example", "w.example 443 /add-checkpoint"),
+            ("http://w.example/a/", "w.example 80 /a/add-checkpoint"),
+            ("http://[::1]:7380/add-checkpoint", "::1 7380 /add-checkpoint"),
+        ] {
+            let Endpoint { host, port, path, .. } = Endpoint::parse(url).unwrap();
+            assert_eq!(format!("{} {port} {path}", host.to_str()), expected);
+        }
+        for url in ["", "w.example", "ftp://w", "http://a:b@w", "http://w?a", "http://w#a", "http://w:99999", "http://"]
+        {
+            Endpoint::parse(url).unwrap_err();
+        }
     }
 }

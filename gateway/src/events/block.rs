@@ -33,13 +33,13 @@ pub struct Events {
     pub hash: Hash,
     /// The hash of the previous block.
     pub previous: Hash,
-    pub all: Vec<Event>,
+    all: Vec<Event>,
 }
 
 #[derive(Debug)]
-pub struct Event {
+struct Event {
     /// Its JSON.
-    pub data: String,
+    data: String,
     /// The JSON of a transaction's metadata, which belongs into `data`. Its steps share one copy.
     metadata: Option<Arc<str>>,
     /// The same for the metadata of the hold that it changes.
@@ -195,7 +195,7 @@ impl Events {
     }
 
     /// A block with one event of this size.
-    #[cfg(feature = "testing")]
+    #[cfg(test)]
     pub fn of_bytes(height: u64, bytes: usize) -> Self {
         let (hash, previous) = (Hash([1; 32]), Hash([0; 32]));
         Self {
@@ -250,4 +250,19 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds, calend
         events.into_iter().for_each(|event| push(event, metadata.clone(), prefix.clone(), day));
     }
     Events { height: header.height, time_ms: header.time_ms, hash: block.hash(), previous: header.previous, all }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Events, Rights};
+    use crate::rights::Role;
+
+    #[test]
+    fn event_with_a_flipped_bit_is_not_sent() {
+        let rights = Rights { roles: vec![Role::Audit], accounts: Vec::new(), payees: Vec::new(), up_to: Vec::new() };
+        let mut events = Events::of_bytes(7, 3);
+        assert!(events.part(&rights, None, 0, false).is_some_and(|(part, _)| part.contains("xxx")));
+        events.all[0].data = "xyx".to_owned();
+        assert!(events.part(&rights, None, 0, false).is_none());
+    }
 }

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep};
 use super::block::{Events, READ_AHEAD};
 
 /// The size of the cache.
-pub const CACHE_BYTES_MAX: usize = 32 << 20;
+const CACHE_BYTES_MAX: usize = 32 << 20;
 /// A block counts as new until this many have followed it.
 const NEW_BLOCKS: u64 = 64;
 /// The timeout of a read, after which the next node is tried.
@@ -239,7 +239,7 @@ impl Feed {
 
 /// The most recently read blocks.
 #[derive(Debug, Default)]
-pub struct Cache {
+struct Cache {
     blocks: HashMap<u64, Arc<Events>>,
     /// Height and bytes of each, in the order in which they were read.
     order: VecDeque<(u64, usize)>,
@@ -248,11 +248,11 @@ pub struct Cache {
 }
 
 impl Cache {
-    pub fn get(&self, height: u64) -> Option<Arc<Events>> {
+    fn get(&self, height: u64) -> Option<Arc<Events>> {
         self.blocks.get(&height).cloned()
     }
 
-    pub fn insert(&mut self, events: Events) -> Arc<Events> {
+    fn insert(&mut self, events: Events) -> Arc<Events> {
         let (height, bytes) = (events.height, events.bytes());
         self.bytes += bytes;
         while self.bytes > CACHE_BYTES_MAX
@@ -263,5 +263,22 @@ impl Cache {
         }
         self.order.push_back((height, bytes));
         Arc::clone(self.blocks.entry(height).or_insert(Arc::new(events)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CACHE_BYTES_MAX, Cache, Events};
+
+    #[test]
+    fn cache_is_bounded_in_bytes_and_keeps_the_last_block() {
+        let mut cache = Cache::default();
+        let heights = |cache: &Cache| Vec::from_iter((0..10).filter(|height| cache.get(*height).is_some()));
+        for height in [5, 6, 7, 8, 0] {
+            cache.insert(Events::of_bytes(height, CACHE_BYTES_MAX / 4));
+        }
+        assert_eq!(heights(&cache), [0, 7, 8]);
+        cache.insert(Events::of_bytes(9, CACHE_BYTES_MAX));
+        assert_eq!(heights(&cache), [9]);
     }
 }

@@ -1,10 +1,10 @@
 //! The state behind `/v1/events`: the [`Feed`] follows the nodes and caches the events of recent blocks. The handler is in
 //! `api::events`.
 
-pub mod block;
+mod block;
 mod body;
-pub mod cursor;
-pub mod feed;
+pub(crate) mod cursor;
+mod feed;
 mod holds;
 
 pub use body::EventBody;

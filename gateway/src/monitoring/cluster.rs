@@ -86,7 +86,7 @@ type Label<'a> = (&'static str, &'a str);
 type Named<M> = BTreeMap<&'static str, (&'static str, Family<Vec<(&'static str, String)>, M>)>;
 
 #[derive(Default)]
-pub struct Samples {
+struct Samples {
     gauges: Named<Gauge<f64, AtomicU64>>,
     counters: Named<Counter>,
 }
@@ -104,7 +104,7 @@ impl Samples {
         counters.get_or_create(&owned(labels)).inc_by(count);
     }
 
-    pub fn registry(self) -> Registry {
+    fn registry(self) -> Registry {
         let mut registry = Registry::with_prefix("raftbank");
         for (name, (help, gauges)) in self.gauges {
             registry.register(name, help, gauges);
@@ -115,20 +115,20 @@ impl Samples {
         registry
     }
 
-    pub fn fault_tolerance(&mut self, voters: usize) {
+    fn fault_tolerance(&mut self, voters: usize) {
         let help = "How many more voters can fail; absent unless the cluster is known to be available";
         self.set("fault_tolerance", help, &[], voters as f64);
     }
 
-    pub fn node_up(&mut self, socket: &str, is_up: bool) {
+    fn node_up(&mut self, socket: &str, is_up: bool) {
         self.set("node_up", "1 if the node at this socket responds", &[("socket", socket)], f64::from(is_up));
     }
 
-    pub fn relay_up(&mut self, socket: &str, is_up: bool) {
+    fn relay_up(&mut self, socket: &str, is_up: bool) {
         self.set("relay_up", "1 if the relay at this socket responds", &[("socket", socket)], f64::from(is_up));
     }
 
-    pub fn node(&mut self, socket: &str, status: &StatusReply, diagnosis: &Diagnosis) {
+    fn node(&mut self, socket: &str, status: &StatusReply, diagnosis: &Diagnosis) {
         let node = ("node", status.node.as_str());
         let cluster: String = status.cluster_id[..8].iter().map(|byte| format!("{byte:02x}")).collect();
         let about = [node, ("socket", socket), ("version", &status.software), ("bank", &cluster)];
@@ -176,7 +176,7 @@ impl Samples {
         self.members(node, status, diagnosis);
     }
 
-    pub fn storage(&mut self, node: &str, storage: &StorageReply) {
+    fn storage(&mut self, node: &str, storage: &StorageReply) {
         let labels = [("node", node)];
         for (name, help, value) in [
             ("node_log_bytes", "Disk space of the log", storage.log_bytes),
@@ -198,7 +198,7 @@ impl Samples {
         }
     }
 
-    pub fn maintenance(&mut self, node: &str, maintenance: &MaintenanceReply) {
+    fn maintenance(&mut self, node: &str, maintenance: &MaintenanceReply) {
         let labels = [("node", node)];
         let help = "Sealed log ranges that were rewritten from the index; deleting the evidence resets it";
         self.total("node_repairs", help, &labels, maintenance.repairs);
@@ -208,7 +208,7 @@ impl Samples {
         }
     }
 
-    pub fn backup_verification(&mut self, node: &str, last: Option<BackupVerification>) {
+    fn backup_verification(&mut self, node: &str, last: Option<BackupVerification>) {
         let (labels, last) = ([("node", node)], last.filter(|last| last.passed.is_some()));
         let help = "End of the last verification of a backup in Unix time, or 0";
         let time = seconds(last.map_or(0, |last| last.time_ms), 1e3);
@@ -219,7 +219,7 @@ impl Samples {
     }
 
     /// `pinned` is the cluster that the gateway serves.
-    pub fn cluster(&mut self, status: &StatusReply, pinned: Option<[u8; 32]>) {
+    fn cluster(&mut self, status: &StatusReply, pinned: Option<[u8; 32]>) {
         let is_other = pinned.is_some_and(|cluster| cluster != status.cluster_id);
         let help = "1 if the node belongs to a different cluster than the one this gateway serves";
         self.set("node_other_cluster", help, &[("node", &status.node)], f64::from(is_other));
@@ -256,7 +256,7 @@ impl Samples {
         }
     }
 
-    pub fn relay(&mut self, socket: &str, status: &RelayStatusReply) {
+    fn relay(&mut self, socket: &str, status: &RelayStatusReply) {
         let relay = ("socket", socket);
         let connected = status.members.iter().filter(|member| member.connected).count();
         self.set("relay_info", "Version of the relay", &[relay, ("version", &status.software)], 1.0);
@@ -275,3 +275,7 @@ fn owned(labels: &[Label<'_>]) -> Vec<(&'static str, String)> {
 fn seconds(time: u64, in_a_second: f64) -> f64 {
     time as f64 / in_a_second
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;

@@ -1,6 +1,6 @@
 //! Endpoints for Prometheus and load balancers: `/metrics`, `/healthz` and `/readyz`.
 
-pub mod cluster;
+mod cluster;
 mod operations;
 
 use std::sync::Arc;

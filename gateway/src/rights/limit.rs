@@ -19,7 +19,7 @@ impl Limit {
     }
 
     /// In the smallest unit of this asset.
-    pub fn units(&self, asset: Asset) -> u64 {
+    pub(super) fn units(&self, asset: Asset) -> u64 {
         let (whole, part) = self.number.split_once('.').unwrap_or((&self.number, ""));
         let part = &part[..part.len().min(asset.decimals().into())];
         let text = if part.is_empty() { whole.to_owned() } else { format!("{whole}.{part}") };

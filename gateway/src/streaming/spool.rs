@@ -8,8 +8,8 @@ use raftbank_client::api::FailKind;
 use tempfile::SpooledTempFile;
 
 /// Text beyond this size moves to an unnamed temporary file.
-pub const MEMORY_BYTES_MAX: usize = 1 << 20;
-pub const PIECE_BYTES: u64 = 64 << 10;
+const MEMORY_BYTES_MAX: usize = 1 << 20;
+const PIECE_BYTES: u64 = 64 << 10;
 
 /// The text so far, or the first error.
 #[derive(Debug)]
@@ -50,5 +50,22 @@ impl Spool {
             )
         };
         stream::try_unfold(file, move |file| std::future::ready(read(file).map_err(failed)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::TryStreamExt;
+
+    use super::{MEMORY_BYTES_MAX, PIECE_BYTES, Spool};
+
+    #[tokio::test]
+    async fn long_text_comes_back_whole_in_bounded_pieces() {
+        let (mut spool, line) = (Spool::default(), "größe\n".repeat(1_000));
+        let count = 2 * MEMORY_BYTES_MAX / line.len();
+        (0..count).for_each(|_| spool.push(&line));
+        let pieces: Vec<Vec<u8>> = spool.into_pieces().try_collect().await.expect("a temporary file");
+        assert!(pieces.iter().all(|piece| piece.len() as u64 <= PIECE_BYTES));
+        assert!(pieces.concat() == line.repeat(count).as_bytes());
     }
 }

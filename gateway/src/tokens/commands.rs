@@ -81,7 +81,7 @@ fn chosen_secret(file: &Path, path: &Path, document: &Document) -> Result<String
 }
 
 /// The token that the arguments describe, still without a secret.
-pub fn token_of(args: AddArgs) -> Result<Token, Failure> {
+pub(super) fn token_of(args: AddArgs) -> Result<Token, Failure> {
     let AddArgs { name, roles, accounts, payees, up_to, ids, expires, local: _, dev_secret_file: _ } = args;
     let name = Author::parse(&name).map_err(|error| bad_argument("name", error))?;
     if !name.is_known() {

@@ -126,7 +126,7 @@ impl TokenStore {
     }
 
     /// Takes the tokens that a node has, and stores them for the next start. Blocks. The caller serializes its calls.
-    pub fn set_chain(&self, cluster: Option<Hash>, mut tokens: ChainTokens) {
+    pub(super) fn set_chain(&self, cluster: Option<Hash>, mut tokens: ChainTokens) {
         let before = Arc::clone(&self.sources().chain);
         // A restored cluster has another identity, and its own revocations.
         if before.cluster == cluster {

@@ -14,7 +14,7 @@ pub struct History {
     /// The newest terms that were seen to have a leader.
     pub elections: BTreeMap<u64, Election>,
     /// By node and index: the last uncommitted record that was seen there, while that index is among the newest.
-    pub uncommitted: BTreeMap<String, BTreeMap<u64, LogRecord>>,
+    uncommitted: BTreeMap<String, BTreeMap<u64, LogRecord>>,
     has_polled: bool,
 }
 
@@ -45,7 +45,7 @@ impl History {
         self.has_polled = true;
     }
 
-    pub fn observe_log(&mut self, node: &str, log: &[LogRecord]) {
+    fn observe_log(&mut self, node: &str, log: &[LogRecord]) {
         let Some(oldest) = log.first() else { return };
         let uncommitted = self.uncommitted.entry(node.to_owned()).or_default();
         uncommitted.retain(|index, _| *index >= oldest.index);
@@ -58,5 +58,30 @@ impl History {
     /// The record that this node had in this one's place. Index and term identify a record.
     pub fn replaced(&self, node: &str, record: &LogRecord) -> Option<&LogRecord> {
         self.uncommitted.get(node)?.get(&record.index).filter(|earlier| earlier.term != record.term)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{History, LogRecord};
+
+    fn record(index: u64, term: u64, is_committed: bool) -> LogRecord {
+        let mut record = LogRecord::default();
+        record.index = index;
+        record.term = term;
+        record.is_committed = is_committed;
+        record
+    }
+
+    #[test]
+    fn only_a_record_of_another_term_counts_as_a_replacement() {
+        let mut history = History::default();
+        history.observe_log("n1", &[record(4, 1, false), record(5, 1, false)]);
+        history.observe_log("n1", &[record(4, 1, true), record(5, 2, false)]);
+        assert_eq!(history.replaced("n1", &record(4, 1, true)), None);
+        assert_eq!(history.replaced("n1", &record(5, 2, true)), Some(&record(5, 1, false)));
+        assert_eq!(history.replaced("n2", &record(5, 2, true)), None);
+        history.observe_log("n1", &[record(6, 2, true)]);
+        assert!(history.uncommitted["n1"].is_empty(), "the memory is bounded by the log's window");
     }
 }

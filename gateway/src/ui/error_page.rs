@@ -63,3 +63,15 @@ impl Problem {
         StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Problem, StatusCode, problem_alert};
+
+    #[test]
+    fn outage_gets_advice_for_a_browser() {
+        let unknown = Problem::new(StatusCode::GATEWAY_TIMEOUT, "outcome_unknown", "ask again with --id web-1");
+        let page = problem_alert(&unknown).into_string();
+        assert!(page.contains("Reload this page") && !page.contains("--id"), "{page}");
+    }
+}

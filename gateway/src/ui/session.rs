@@ -114,7 +114,7 @@ fn form<T: DeserializeOwned>(body: &[u8]) -> Result<T, ErrorPage> {
     serde_urlencoded::from_bytes(body).map_err(|error| Problem::usage("bad_form", error.to_string()).into())
 }
 
-pub fn guard(secret: &str) -> String {
+fn guard(secret: &str) -> String {
     Hash::of(&[b"raftbank/page/1\n", secret.as_bytes()]).to_string()
 }
 
@@ -140,7 +140,7 @@ fn to_log_in(to: &str) -> Response {
 }
 
 /// Returns `to` if it is a local path, or else `/`, to prevent open redirects.
-pub fn local_path(to: &str) -> &str {
+fn local_path(to: &str) -> &str {
     let is_local =
         to.starts_with('/') && !to.starts_with("//") && to.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     if is_local { to } else { "/" }
@@ -228,5 +228,30 @@ pub fn home(rights: &Rights) -> &'static str {
         "/month-end"
     } else {
         "/payments"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::header::{COOKIE, HeaderMap, HeaderValue};
+
+    use super::{guard, local_path, secret};
+
+    #[test]
+    fn token_is_found_among_other_cookies() {
+        let mut headers = HeaderMap::new();
+        assert_eq!(secret(&headers), None);
+        headers.append(COOKIE, HeaderValue::from_static("a=b; xraftbank=no; raftbank="));
+        headers.append(COOKIE, HeaderValue::from_static("raftbank=raftbank_x;c"));
+        assert_eq!(secret(&headers), Some("raftbank_x"));
+        assert_ne!(guard("raftbank_x"), guard("raftbank_y"));
+    }
+
+    #[test]
+    fn login_redirects_only_to_local_paths() {
+        for to in ["//evil.example", "https://evil.example", "/\\evil.example", "", "/a\nSet-Cookie: a", "/a b"] {
+            assert_eq!(local_path(to), "/", "{to}");
+        }
+        assert_eq!(local_path("/account?name=a%20b"), "/account?name=a%20b");
     }
 }

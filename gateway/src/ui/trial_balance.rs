@@ -1,6 +1,6 @@
 //! The trial balance at a date: by asset and account prefix with subtotals, or every account as CSV.
 
-pub mod groups;
+mod groups;
 
 use std::sync::Arc;
 

@@ -51,7 +51,7 @@ impl WitnessMetrics {
     }
 
     /// Records the submission of a checkpoint of this size.
-    pub fn record(&self, witness: &str, size: u64, failure: Option<&NotCosigned>, latency: Duration) {
+    pub(crate) fn record(&self, witness: &str, size: u64, failure: Option<&NotCosigned>, latency: Duration) {
         let labels = labels(witness);
         self.up.get_or_create(&labels).set(failure.is_none().into());
         self.latency.get_or_create(&labels).set(latency.as_secs_f64());

@@ -7,11 +7,11 @@
 //! reports the size that it has seen, so any number of gateways may submit, and restart.
 
 mod metrics;
-pub mod pace;
-pub mod protocol;
+mod pace;
+mod protocol;
 mod rounds;
 mod setup;
-pub mod transport;
+mod transport;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,7 @@ pub struct Witnessed {
     /// The members' signatures, then the cosignatures in the order of `witness.urls`.
     pub checkpoint: Checkpoint,
     /// How many cosignatures it has beyond those required.
-    pub surplus: usize,
+    surplus: usize,
 }
 
 impl Witnesses {
@@ -134,5 +134,29 @@ impl Witnessed {
             }
             receipt.log_mut().checkpoint.signatures.pop();
         }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use raftbank_proofs::{KeyKind, Receipt, SignerKey};
+
+    use super::*;
+
+    #[test]
+    fn long_receipt_loses_only_surplus_cosignatures() {
+        let mut long = Receipt::parse(include_str!("../../../tests/vectors/receipt-cosigned.txt")).unwrap();
+        for number in 0..15 {
+            long.log.checkpoint.sign(&SignerKey::new(&"w".repeat(128), KeyKind::Witness, &[number; 32]).unwrap(), 1);
+        }
+        let trimmed = |surplus| {
+            let mut receipt = AnyReceipt::Request(Box::new(long.clone()));
+            Witnessed { checkpoint: long.log.checkpoint.clone(), surplus }.trim(&mut receipt);
+            receipt
+        };
+        assert!((RECEIPT_BYTES_MAX - 240..=RECEIPT_BYTES_MAX).contains(&trimmed(15).to_string().len()));
+        assert_eq!(trimmed(1).log().checkpoint.signatures.len(), long.log.checkpoint.signatures.len() - 1);
+        assert_eq!(trimmed(0).to_string(), long.to_string());
     }
 }

@@ -81,7 +81,7 @@ async fn ahead(client: &NodeClient, size: u64) -> NotCosigned {
     }
 }
 
-pub fn refusal(status: StatusCode, text: &str, old_size: u64, size: u64) -> NotCosigned {
+fn refusal(status: StatusCode, text: &str, old_size: u64, size: u64) -> NotCosigned {
     let quoted: String = text.trim().chars().take(QUOTED_CHARS_MAX).collect();
     let said = format!("HTTP {}: {quoted:?}", status.as_u16());
     match status {
@@ -99,7 +99,7 @@ pub fn refusal(status: StatusCode, text: &str, old_size: u64, size: u64) -> NotC
 }
 
 /// The witness's valid cosignature in a response. Other lines, such as those of post-quantum keys, are dropped.
-pub fn cosignature(key: &VerifierKey, head: &Head, response: &str, now_s: u64) -> Result<SignatureLine, NotCosigned> {
+fn cosignature(key: &VerifierKey, head: &Head, response: &str, now_s: u64) -> Result<SignatureLine, NotCosigned> {
     let note = head.text();
     let parse = |line| Checkpoint::parse(&format!("{note}\n{line}\n")).ok()?.signatures.pop();
     let line = response.lines().filter_map(parse).find(|line| line.name == key.name() && line.id == key.id());
@@ -113,4 +113,44 @@ pub fn cosignature(key: &VerifierKey, head: &Head, response: &str, now_s: u64) -
 
 fn failed(why: impl ToString) -> NotCosigned {
     NotCosigned::Failed(why.to_string())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use raftbank_client::ledger::Hash;
+    use raftbank_proofs::{KeyKind, SignerKey};
+
+    use super::*;
+
+    #[test]
+    fn only_a_valid_cosignature_of_the_expected_key_is_kept() {
+        let head = |size| Head { cluster_id: Hash::ZERO, size, root: Hash::ZERO };
+        let key = |seed| SignerKey::new("w", KeyKind::Witness, &[seed; 32]).unwrap();
+        let line = |seed, size, time_s| {
+            let mut checkpoint = Checkpoint::new(head(size));
+            checkpoint.sign(&key(seed), time_s);
+            format!("{}\n", checkpoint.signatures[0])
+        };
+        let read = |response: &str| cosignature(&key(1).verifier(), &head(5), response, 1_000);
+        let response = format!("junk\n\u{2014} w {}\n{}{}", "A".repeat(3_244), line(2, 5, 9), line(1, 5, 9));
+        assert_eq!(format!("{}\n", read(&response).unwrap()), line(1, 5, 9));
+        for (response, why) in [
+            (String::new(), "no cosignature"),
+            (line(2, 5, 9), "no cosignature"),
+            (line(1, 4, 9), "invalid"),
+            (line(1, 5, u64::MAX), "future"),
+        ] {
+            assert!(read(&response).unwrap_err().to_string().contains(why), "{response}");
+        }
+    }
+
+    #[test]
+    fn only_a_contradiction_counts_as_inconsistent() {
+        for (status, old_size, expected) in [(422, 3, true), (409, 5, true), (409, 3, false), (403, 5, false)] {
+            let refusal = refusal(StatusCode::from_u16(status).unwrap(), &"a\n".repeat(9_000), old_size, 5);
+            assert_eq!(matches!(refusal, NotCosigned::Inconsistent(_)), expected, "{refusal}");
+            assert!(refusal.to_string().len() < 500 && !refusal.to_string().contains('\n'));
+        }
+    }
 }

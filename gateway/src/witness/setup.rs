@@ -34,7 +34,7 @@ pub struct Setup {
 }
 
 #[derive(Debug)]
-pub struct Witness {
+pub(super) struct Witness {
     pub key: VerifierKey,
     pub endpoint: Endpoint,
 }

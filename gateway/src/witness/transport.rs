@@ -36,7 +36,7 @@ const IDLE_MAX: Duration = Duration::from_secs(90);
 type AnyError = Box<dyn Error + Send + Sync>;
 
 /// The HTTP client of one witness.
-pub struct Transport {
+pub(super) struct Transport {
     endpoint: Endpoint,
     tls: TlsConnector,
     dialer: Dialer,
@@ -124,7 +124,7 @@ async fn handshake(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static)
 }
 
 /// Reads seconds or a date (RFC 9110, section 10.2.3).
-pub fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
+fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
     let until_date = || httpdate::parse_http_date(value).ok()?.duration_since(now).ok();
     value.parse().ok().map(Duration::from_secs).or_else(until_date)
 }
@@ -132,7 +132,7 @@ pub fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
 /// Trusts the certificate authorities in a PEM file, or none.
 // See `Identity::load`.
 #[allow(deprecated)]
-pub fn client_config(authorities: Option<&Path>) -> Result<Arc<ClientConfig>, AnyError> {
+pub(super) fn client_config(authorities: Option<&Path>) -> Result<Arc<ClientConfig>, AnyError> {
     let mut roots = RootCertStore::empty();
     if let Some(path) = authorities {
         let pem = fs::read(path)?;
@@ -144,4 +144,74 @@ pub fn client_config(authorities: Option<&Path>) -> Result<Arc<ClientConfig>, An
     }
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
     Ok(Arc::new(config.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth()))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::io::Write;
+    use std::process::Command;
+
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
+    use super::{Endpoint, SystemTime, Transport, client_config, retry_after};
+    use crate::tls::Identity;
+
+    #[tokio::test]
+    async fn https_needs_a_trusted_certificate() {
+        let dir = tempfile::tempdir().unwrap();
+        let arguments = "req -x509 -newkey ed25519 -nodes -subj /CN=w -keyout key -out certificate \
+                         -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
+        if Command::new("openssl").args(arguments.split(' ')).current_dir(&dir).output().is_err() {
+            // Not `eprintln`, which the test harness would hide.
+            return std::io::stderr().write_all(b"\nskipped: openssl is not installed\n").unwrap();
+        }
+        let (certificate, key) = (dir.path().join("certificate"), dir.path().join("key"));
+        let acceptor = TlsAcceptor::from(Identity::load((&certificate, &key)).unwrap().config);
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = Endpoint::parse(&format!("https://{}", listener.local_addr().unwrap())).unwrap();
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let Ok(mut stream) = acceptor.accept(stream).await else { continue };
+                while stream.read_u8().await.unwrap() != b'!' {}
+                stream.write_all(b"HTTP/1.1 409 Conflict\r\ncontent-length: 2\r\n\r\n7\n").await.unwrap();
+                stream.shutdown().await.unwrap();
+            }
+        });
+        let post = async |authorities| {
+            Transport::new(&endpoint, &client_config(authorities).unwrap()).post("!".to_owned()).await
+        };
+        assert!(post(None).await.unwrap_err().to_string().contains("certificate"));
+        let (status, text) = post(Some(&certificate)).await.unwrap();
+        assert_eq!((status.as_u16(), &*text), (409, "7\n"));
+        client_config(Some(&key)).unwrap_err();
+    }
+
+    #[tokio::test]
+    async fn connection_is_reused_until_the_witness_closes_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = Endpoint::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        tokio::spawn(async move {
+            for number in 0..2 {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                for _ in 0..2 {
+                    while stream.read_u8().await.unwrap() != b'!' {}
+                    let response = format!("HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n{number}");
+                    stream.write_all(response.as_bytes()).await.unwrap();
+                }
+            }
+        });
+        let mut transport = Transport::new(&endpoint, &client_config(None).unwrap());
+        for connection in ["0", "0", "1", "1"] {
+            assert_eq!(transport.post("!".to_owned()).await.unwrap().1, connection);
+        }
+    }
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let seconds = |value| retry_after(value, SystemTime::UNIX_EPOCH).map(|wait| wait.as_secs());
+        assert_eq!(["60", "Thu, 01 Jan 1970 00:02:00 GMT", "-1", ""].map(seconds), [Some(60), Some(120), None, None]);
+    }
 }

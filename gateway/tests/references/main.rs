@@ -25,7 +25,7 @@ fn reference(name: &str) -> PathBuf {
 }
 
 fn openapi() -> Value {
-    raftbank_httpd::internals::api::openapi_json().parse().unwrap()
+    raftbank_httpd::api::openapi_json().parse().unwrap()
 }
 
 #[test]

@@ -2,13 +2,15 @@
 //!
 //! Every check comes before the first change, and every change can be repeated, so a killed run can be run again.
 
-pub mod instances;
+mod instances;
 mod network;
-pub mod plan;
+mod plan;
 mod rebuild;
-pub mod record;
+mod record;
 mod report;
-pub mod restore;
+mod restore;
+#[cfg(test)]
+mod tests;
 mod units;
 
 use std::fs::{self, File};
@@ -75,7 +77,7 @@ pub struct InstallArgs {
     #[arg(long, value_name = "DIR")]
     restore: Option<PathBuf>,
     #[command(flatten)]
-    pub source: Source,
+    source: Source,
 }
 
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {

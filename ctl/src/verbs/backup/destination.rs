@@ -50,7 +50,7 @@ pub async fn reserve_bytes(context: &Context, dir: &Path) -> Result<u64, Failure
     Ok(if device == Some(node.device) { node.reserve_bytes.saturating_mul(nodes) } else { 0 })
 }
 
-pub fn looks_like_a_verb(word: &str) -> bool {
+fn looks_like_a_verb(word: &str) -> bool {
     let word = word.to_ascii_lowercase();
     // `restored` and `verified` describe a directory.
     if !word.bytes().all(|byte| byte.is_ascii_lowercase()) || word.ends_with("ed") {
@@ -90,4 +90,24 @@ fn resolve(dir: &Path) -> PathBuf {
         }
     }
     resolved
+}
+
+#[cfg(test)]
+mod tests {
+    use super::looks_like_a_verb;
+
+    #[test]
+    fn verbs_and_their_typos_are_distinguished_from_directory_names() {
+        let verbs = "verfiy verif veriyf vrify varify verfy Verify verification list lsit ls status stauts satus restore \
+                     resotre check chekc prune show info create validate";
+        for word in verbs.split(' ') {
+            assert!(looks_like_a_verb(word), "{word}");
+        }
+        let names = "b bk bak backup backups daily nightly full last latest new old anew copy test data state store \
+                     vault remote recovery offsite local first \
+                     restored verified verify2 list.d ./list list/ /verfiy";
+        for word in names.split(' ') {
+            assert!(!looks_like_a_verb(word), "{word}");
+        }
+    }
 }

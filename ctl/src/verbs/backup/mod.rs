@@ -1,8 +1,8 @@
 //! `backup`, `backup verify` and `backup prune`.
 
-pub mod destination;
+mod destination;
 mod prune;
-pub mod rotation;
+mod rotation;
 mod take;
 mod verify;
 

@@ -17,7 +17,7 @@ use crate::files;
 use crate::output::{note, progress};
 
 /// Shorter ages are mistakes, such as `1m` for a month, that would fill the disk.
-pub const AGE_MIN: Duration = Duration::from_secs(24 * 3_600);
+const AGE_MIN: Duration = Duration::from_secs(24 * 3_600);
 /// Fits a checksum and a path.
 const STATE_BYTES_MAX: usize = 8_192;
 
@@ -35,7 +35,7 @@ pub struct Rotation {
     state: Option<PathBuf>,
 }
 
-pub fn age(text: &str) -> Result<Duration, String> {
+fn age(text: &str) -> Result<Duration, String> {
     match text.trim().to_ascii_lowercase().as_str() {
         "now" => Ok(Duration::ZERO),
         "never" => Ok(Duration::MAX),
@@ -200,5 +200,20 @@ async fn surplus_in_chain(
 fn keep_as_evidence(dir: &Path, why: &str) {
     if let Err(error) = Backup::newest(dir).and_then(|backup| raftbank_backup::mark_damaged(dir, &backup, why)) {
         note(&format!("warning: that backup may be pruned: {error}"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_that_would_fill_the_disk_or_keep_nothing_are_refused() {
+        for (text, days) in [("30d", 30), (" 30 days\r", 30), ("2weeks", 14), ("24h", 1), ("Now", 0)] {
+            assert_eq!(age(text), Ok(AGE_MIN * days), "{text}");
+        }
+        assert_eq!((age("never"), count("All")), (Ok(Duration::MAX), Ok(NonZeroUsize::MAX)));
+        assert!(["1m", "30", "0", "", "-1d", "monthly"].into_iter().all(|text| age(text).is_err()));
+        assert!(["0", "-1", "", "30d", "none"].into_iter().all(|text| count(text).is_err()));
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! [`Private`]: raftbank_ledger::Private
 
-pub mod parts;
+mod parts;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};

@@ -47,7 +47,7 @@ pub async fn check_verification(view: &HostView, now_ms: u64) -> Option<Finding>
     verification(last, takes_backups, now_ms)
 }
 
-pub fn verification(last: BackupVerification, takes_backups: bool, now_ms: u64) -> Option<Finding> {
+fn verification(last: BackupVerification, takes_backups: bool, now_ms: u64) -> Option<Finding> {
     let (check, ago) = (VERIFICATION_CHECK, age(last.time_ms, now_ms));
     let age_max_ms = if last.passed.is_some() { VERIFICATION_AGE_MAX_MS } else { AGE_MAX_MS };
     let is_old = now_ms.saturating_sub(last.time_ms) > age_max_ms;
@@ -77,4 +77,28 @@ pub fn describe(storage: &StorageReply, now_ms: u64) -> String {
         || "none through this node".to_owned(),
         |last| format!("finished {} ago, up to block {}", age(last.finished_ms, now_ms), last.height),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::Level::{Note, Ok, Problem, Warning};
+
+    use super::*;
+
+    #[test]
+    fn failed_or_overdue_verification_is_reported_where_backups_are_taken() {
+        for (passed, hours, takes_backups, expected) in [
+            (None, 26, true, Some(Note)),
+            (None, 27, true, Some(Warning)),
+            (Some(true), 72, true, Some(Ok)),
+            (Some(true), 73, true, Some(Warning)),
+            (Some(false), 0, false, Some(Problem)),
+            (Some(false), 73, true, Some(Problem)),
+            (Some(false), 73, false, None),
+            (Some(true), 73, false, None),
+        ] {
+            let finding = verification(BackupVerification { time_ms: 0, passed }, takes_backups, hours * 3_600_000);
+            assert_eq!(finding.map(|finding| finding.level), expected, "{passed:?} after {hours} h");
+        }
+    }
 }

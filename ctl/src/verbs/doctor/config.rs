@@ -154,6 +154,19 @@ fn member(genesis: &GenesisFile, id: &str) -> Finding {
 }
 
 /// Returns the value of a report line such as `cluster id    0123…`.
-pub fn value<'a>(report: &'a str, name: &str) -> Option<&'a str> {
+fn value<'a>(report: &'a str, name: &str) -> Option<&'a str> {
     report.lines().find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(' ')?.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::value;
+
+    #[test]
+    fn parses_report_lines() {
+        let report = "bank          test\ncluster id    0a1b\nnode          n1 (member 1 of 3)\n";
+        assert_eq!(value(report, "cluster id"), Some("0a1b"));
+        assert_eq!(value(report, "node"), Some("n1 (member 1 of 3)"));
+        assert_eq!(value(report, "clu"), None);
+    }
 }

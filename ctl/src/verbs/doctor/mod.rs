@@ -4,20 +4,22 @@
 //! user may not read is a note, not a failure.
 
 pub mod backup;
-pub mod backup_space;
+mod backup_space;
 pub mod blinding;
-pub mod clock;
-pub mod cluster;
-pub mod config;
-pub mod data_dir;
-pub mod disk;
-pub mod reachable;
+mod clock;
+mod cluster;
+mod config;
+mod data_dir;
+mod disk;
+mod reachable;
 mod relay;
 pub mod scrub;
-pub mod services;
-pub mod syncs;
-pub mod tokens;
-pub mod units;
+mod services;
+mod syncs;
+#[cfg(test)]
+mod tests;
+mod tokens;
+mod units;
 mod view;
 
 use std::path::PathBuf;
@@ -129,7 +131,7 @@ fn has_problem(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.level == Level::Problem)
 }
 
-pub fn as_text(findings: &[Finding], out: Out) -> String {
+fn as_text(findings: &[Finding], out: Out) -> String {
     let width = findings.iter().map(|finding| finding.check.len()).max().unwrap_or(0);
     let (mut lines, mut group) = (Vec::new(), "");
     for finding in findings {

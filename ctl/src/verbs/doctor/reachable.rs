@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout_at};
 use super::view::HostView;
 
 const REACHABLE: &str = "relay.reachable";
-pub const LOOKUP: &str = "relay.lookup";
+const LOOKUP: &str = "relay.lookup";
 const CHECK_RELAY: &str = "check systemctl status raftbank-relayd on the relay's machine, then relay.addresses, \
                            relay.listen and any firewalls. If that machine is gone for good, move its relay \
                            (membership.md, Add a relay)";
@@ -35,7 +35,7 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
     findings
 }
 
-pub async fn probe(mut dialer: Dialer, address: String, is_connected: bool, limit: Duration) -> Vec<Finding> {
+async fn probe(mut dialer: Dialer, address: String, is_connected: bool, limit: Duration) -> Vec<Finding> {
     let begun = Instant::now();
     let unresolved = |check, message: String| match is_connected {
         true => vec![Finding::warning(LOOKUP, message, CHECK_NAME)],
@@ -58,4 +58,29 @@ pub async fn probe(mut dialer: Dialer, address: String, is_connected: bool, limi
         Err(_) => Finding::problem(REACHABLE, format!("{address} did not respond within {left:.1?}"), CHECK_RELAY),
     };
     lookup.into_iter().chain([reachable]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Barrier};
+
+    use raftbank_api::Level;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn slow_lookup_is_not_blamed_on_the_relay() {
+        for (is_connected, level) in [(true, Level::Warning), (false, Level::Problem)] {
+            let (address, done) = ("relay.invalid:7400", Arc::new(Barrier::new(2)));
+            let waiting = Arc::clone(&done);
+            let silent = move |_: &str| {
+                waiting.wait();
+                Ok(Vec::new())
+            };
+            let dialer = Dialer::with_resolver(address, Arc::new(silent));
+            let findings = probe(dialer, address.to_owned(), is_connected, Duration::from_millis(1)).await;
+            done.wait();
+            assert!(matches!(&findings[..], [only] if only.check == LOOKUP && only.level == level), "{findings:?}");
+        }
+    }
 }

@@ -46,3 +46,23 @@ pub fn gateway_without_node(config: &Path, socket: &Path) -> Option<Finding> {
         Finding::problem("unit.gateway", message, remedy)
     })
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::fs;
+
+    use super::gateway_without_node;
+
+    #[test]
+    fn gateway_needs_one_socket_that_exists_or_is_this_nodes() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name);
+        fs::write(path("other"), "").unwrap();
+        for (listed, is_reported) in [("absent", true), ("own", false), ("other", false)] {
+            let nodes = [path("gone"), path(listed)];
+            fs::write(path("httpd.toml"), format!("[bank]\nnodes = {nodes:?}\n")).unwrap();
+            assert_eq!(gateway_without_node(&path("httpd.toml"), &path("own")).is_some(), is_reported, "{listed}");
+        }
+    }
+}

@@ -90,7 +90,7 @@ fn judge(view: &HostView, measurement: Measurement) -> Finding {
 }
 
 /// Explains a failed measurement. A disk error is a problem rather than a note.
-pub fn unmeasured(why: Errno) -> Finding {
+fn unmeasured(why: Errno) -> Finding {
     let note = |why: &str| Finding::note(CHECK, format!("not measured: {why}"));
     match why {
         Errno::ACCESS | Errno::PERM => note("this user cannot write to the data directory"),
@@ -110,7 +110,7 @@ pub fn unmeasured(why: Errno) -> Finding {
 }
 
 /// Syncs an anonymous file, so that nothing is ever left behind.
-pub fn measure(dir: &Path, limit: Duration) -> Measurement {
+fn measure(dir: &Path, limit: Duration) -> Measurement {
     let number_of = |error: io::Error| Errno::from_io_error(&error).unwrap_or(Errno::IO);
     let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
     let file = File::from(rustix::fs::open(dir, unnamed, Mode::RUSR | Mode::WUSR)?);
@@ -127,4 +127,28 @@ pub fn measure(dir: &Path, limit: Duration) -> Measurement {
     }
     times.sort_unstable();
     Ok(times)
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::Level;
+
+    use super::{Duration, Errno, measure, unmeasured};
+
+    #[test]
+    fn measuring_leaves_no_file_and_explains_failures() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        if let Ok(times) = measure(dir.path(), Duration::from_secs(9)) {
+            assert!(!times.is_empty() && times.is_sorted());
+        }
+        assert_eq!(std::fs::read_dir(dir.path()).expect("listed").count(), 0);
+        assert_eq!(measure(&dir.path().join("missing"), Duration::from_secs(9)), Err(Errno::NOENT));
+        let reason = |why| unmeasured(why).message;
+        assert!(reason(Errno::ACCESS).contains("this user"));
+        for other in [Errno::OPNOTSUPP, Errno::NOSPC, Errno::ROFS, Errno::IO] {
+            assert!(!reason(other).contains("this user"), "{other}");
+        }
+        assert_eq!(unmeasured(Errno::NOSPC).level, Level::Problem);
+        assert_eq!(unmeasured(Errno::OPNOTSUPP).level, Level::Note);
+    }
 }

@@ -75,7 +75,7 @@ fn commands_to_repeat(revoked_here: &BTreeMap<String, String>, settings: &[Setti
     pending.map(command).collect()
 }
 
-pub fn judge(gateway: &GatewayTokens, members: usize, has_cluster_tokens: bool) -> Option<Finding> {
+fn judge(gateway: &GatewayTokens, members: usize, has_cluster_tokens: bool) -> Option<Finding> {
     if has_cluster_tokens && !gateway.uses_cluster {
         let message = "the cluster has tokens, and this machine's gateway does not accept them";
         let remedy = "run raftbank-httpd token import, or set http.cluster_tokens = true and restart the gateway";
@@ -92,4 +92,31 @@ pub fn judge(gateway: &GatewayTokens, members: usize, has_cluster_tokens: bool) 
     );
     let remedy = "move them to the cluster, after bankctl upgrade finalize: raftbank-httpd token import";
     Some(Finding::warning(CHECK, message, remedy))
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::Level;
+
+    use super::{GatewayTokens, judge};
+
+    #[test]
+    fn file_tokens_matter_with_several_members_and_cluster_tokens_must_be_accepted() {
+        for (uses_cluster, in_file, members, has_cluster_tokens, level) in [
+            (false, 2, 1, false, None),
+            (false, 0, 3, false, None),
+            (false, 2, 3, false, Some(Level::Warning)),
+            (false, 0, 1, true, Some(Level::Warning)),
+            (true, 2, 3, true, Some(Level::Note)),
+            (true, 0, 3, true, None),
+        ] {
+            let gateway = GatewayTokens {
+                uses_cluster,
+                file: "tokens.toml".into(),
+                in_file: Some(in_file),
+                revoked_here: [].into(),
+            };
+            assert_eq!(judge(&gateway, members, has_cluster_tokens).map(|found| found.level), level, "{gateway:?}");
+        }
+    }
 }

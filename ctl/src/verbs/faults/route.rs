@@ -64,7 +64,7 @@ async fn deliver(context: &Context, request: &RelayRequest) -> Result<(Via, Rela
 }
 
 /// The failure of a command that neither way has accepted.
-pub fn undelivered(of_socket: ApiError, of_node: ApiError, has_relay: bool) -> Failure {
+fn undelivered(of_socket: ApiError, of_node: ApiError, has_relay: bool) -> Failure {
     match has_relay {
         // As in 0.4.0, a user for whom there is no way to a relay gets `unreachable`.
         false if of_node.code == codes::NOT_PERMITTED => Failure::new(of_socket.kind, &of_socket.code, of_node.message),
@@ -99,5 +99,21 @@ impl Via {
     async fn status(self, context: &Context, limit: Duration) -> Option<RelayStatusReply> {
         let reply = self.ask(context, RelayRequest::Status, limit).await;
         if let Ok(RelayReply::Status(status)) = reply { Some(status) } else { None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn user_who_may_not_ask_the_node_gets_unreachable_and_the_remedy() {
+        for has_relay in [false, true] {
+            let of_socket = ApiError::new(FailKind::NotExecuted, "unreachable", "no relay");
+            let failure =
+                undelivered(of_socket, ApiError::new(FailKind::Refused, "not_permitted", "use sudo"), has_relay);
+            assert_eq!((failure.kind, &*failure.code), (FailKind::NotExecuted, "unreachable"));
+            assert!(failure.message.ends_with("use sudo"));
+        }
     }
 }

@@ -38,7 +38,7 @@ pub async fn text(context: &Context, request: &Request, report: &WriteReport) ->
 }
 
 /// `frozen` has an entry for each row.
-pub fn table(balances: &[AccountAfter], frozen: &[Option<bool>], is_about_freeze: bool) -> Vec<String> {
+fn table(balances: &[AccountAfter], frozen: &[Option<bool>], is_about_freeze: bool) -> Vec<String> {
     let balances = Vec::from_iter(balances.iter().filter(|after| !after.name.is_world()));
     let count = shown(balances.len(), BALANCES_SHOWN);
     let rows = balances[..count].iter().zip(frozen).map(|(after, is_frozen)| row(after, *is_frozen, is_about_freeze));
@@ -66,4 +66,30 @@ fn row(after: &AccountAfter, is_frozen: Option<bool>, is_about_freeze: bool) -> 
     ];
     let notes = Vec::from_iter(notes.into_iter().flatten()).join("  ");
     [name.to_string(), show(state.balance), state.asset.to_string(), notes]
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_ledger::{Account, AccountState, Asset, Balance};
+
+    use super::AccountAfter;
+
+    fn balances_text(balances: Vec<AccountAfter>) -> Vec<String> {
+        super::table(&balances, &[Some(false); 11], false)
+    }
+
+    fn after(account: &str, balance: Balance, held: Balance) -> AccountAfter {
+        let state = AccountState::new(Asset::NONE, 0).with_balance(balance);
+        AccountAfter { name: Account::parse(account).expect("a name"), state, held }
+    }
+
+    #[test]
+    fn balances_are_aligned_and_omit_world() {
+        let text = balances_text(vec![after("alice", 1_060, 30), after("bob", 40, 0), after("world", -1_100, 0)]);
+        assert_eq!(text, ["alice  1060    held 30, available 1030", "bob      40"]);
+        assert!(balances_text(Vec::new()).is_empty());
+        let many = |count| balances_text((0..count).map(|at| after(&format!("a{at}"), 0, 0)).collect());
+        assert_eq!((many(11).len(), many(256).len()), (11, 11));
+        assert_eq!(many(256)[10], "and 246 more: bankctl accounts");
+    }
 }

@@ -219,7 +219,7 @@ fn parties<'a>(accounts: impl Iterator<Item = &'a str>) -> String {
 }
 
 /// The UTC day of a block's time, and a value date that differs from it. One that was current somewhere comes first.
-pub fn on_day(time_ms: u64, date: Option<Day>) -> String {
+fn on_day(time_ms: u64, date: Option<Day>) -> String {
     let day = Day::of(time_ms);
     let Some(date) = date.filter(|date| *date != day) else { return format!("on {}", long_date(day)) };
     if is_local_date(date, time_ms) {
@@ -251,4 +251,29 @@ pub fn of_signers_left(left: &[(String, u64)]) -> String {
 fn long_date(date: Day) -> String {
     let (year, month, day) = date.parts();
     format!("{day} {} {year}", MONTHS.split(' ').nth(month as usize - 1).expect("a month"))
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_ledger::Day;
+
+    use super::on_day;
+
+    #[test]
+    fn value_date_is_flagged_unless_it_was_current_somewhere() {
+        const HOUR_MS: u64 = 3_600_000;
+        for (time_ms, date, words) in [
+            (36 * HOUR_MS - 1, "1970-01-01", "on 1 January 1970 (recorded on 2 January 1970 at 11:59 UTC)"),
+            (36 * HOUR_MS, "1970-01-01", "on 2 January 1970 at 12:00 UTC, with the EARLIER value date 1 January 1970"),
+            (34 * HOUR_MS, "1970-01-03", "on 3 January 1970 (recorded on 2 January 1970 at 10:00 UTC)"),
+            (
+                34 * HOUR_MS - 1,
+                "1970-01-03",
+                "on 2 January 1970 at 09:59 UTC, with the LATER value date 3 January 1970",
+            ),
+            (34 * HOUR_MS, "1970-01-02", "on 2 January 1970"),
+        ] {
+            assert_eq!(on_day(time_ms, Day::parse(date)), words);
+        }
+    }
 }

@@ -7,7 +7,7 @@ mod clauses;
 mod csv;
 mod filter;
 mod row;
-pub mod scan;
+mod scan;
 mod table;
 
 use std::sync::Arc;

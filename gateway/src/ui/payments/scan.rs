@@ -150,7 +150,7 @@ fn names_any(row: &Moved, is_wanted: impl Fn(&Account) -> bool) -> bool {
 }
 
 /// Moves a cursor back towards `start` by up to an eighth of the way, to a round position.
-pub fn rounded(cursor: (u64, u32), start: (u64, u32)) -> (u64, u32) {
+fn rounded(cursor: (u64, u32), start: (u64, u32)) -> (u64, u32) {
     let [cursor, start] = [cursor, start].map(|(height, index)| height << 16 | u64::from(index.min(0xffff)));
     let round = cursor.next_multiple_of(1 << (start.saturating_sub(cursor) / 8).max(1).ilog2());
     (round >> 16, u32::from(round as u16))
@@ -179,4 +179,10 @@ fn candidates(filter: &Filter) -> LineFilter {
         is_refused: filter.state.map(|state| state == State::Declined),
         only_forced: filter.kind == Type::Forced,
     }
+}
+
+#[test]
+fn rounded_cursor_advances_but_hides_its_request() {
+    assert_eq!([(130, 7), (131, 0), (190, 99)].map(|cursor| rounded(cursor, (1_000, 0))), [(192, 0); 3]);
+    assert_eq!([rounded((5, 1_001), (5, 8_000)), rounded((5, 1), (5, 2))], [(5, 1_024), (5, 1)]);
 }
