@@ -13,6 +13,7 @@ pub mod args;
 pub mod commands;
 pub mod config;
 pub mod data_dir;
+mod executor;
 mod failure;
 #[cfg(test)]
 mod fixtures;
@@ -22,3 +23,6 @@ mod random;
 pub mod runtime;
 mod server;
 pub mod verify;
+
+/// Name and version, as reported to peers, relays and `status`.
+const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));

@@ -5,6 +5,7 @@
 
 pub mod corruption_flag;
 pub mod fence_flag;
+pub(crate) mod first_use;
 pub mod fork_flag;
 pub mod unverified;
 
@@ -14,6 +15,7 @@ use std::path::{Path, PathBuf};
 
 use raftbank_backup::Staged;
 use raftbank_ledger::{Block, Hash, MemberKey, MemberNumber};
+use raftbank_node::has_voted;
 use raftbank_os::file::read_prefix;
 use raftbank_os::write::{Owner, replace_private};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
@@ -39,7 +41,8 @@ const GENESIS_NAME: &str = "block0";
 /// Creates the data directory of an initial member.
 pub fn init(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Result<(), Failure> {
     let (number, key) = genesis.founder(&config.node.id)?;
-    check_key(keys, key, "the genesis file")?;
+    let key = check_key(keys, key, "the genesis file")?;
+    first_use::check(config, None, genesis.cluster_id, number, key)?;
     create(&config.node.data_dir, config, genesis, number)
 }
 
@@ -74,9 +77,17 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path
             "{path} was issued for {node}, but this node is {id}: correct node.id or use this node's join file"
         )));
     }
-    if let Some(member) = join.members.get(join.number) {
-        check_key(keys, &member.key, "the join file")?;
+    let member = join.members.get(join.number).expect("parsing has found the member in its list");
+    let key = check_key(keys, &member.key, "the join file")?;
+    if has_voted(&join.members, &[], join.number) {
+        let advice = first_use::advice(config);
+        return Err(Failure::Usage(format!(
+            "{} was issued when {} was already a voter. {advice}",
+            path.display(),
+            join.node
+        )));
     }
+    first_use::check(config, Some(&join), join.members.identity(join.genesis.hash()), join.number, key)?;
     let (genesis, dir) = (GenesisBlock::of_block(join.genesis.clone())?, &config.node.data_dir);
     // Without a copy, this clears away what an interrupted run with one has left.
     if copy.is_some() || Staged::find(dir).is_some() {
@@ -106,7 +117,7 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path
 fn adopt(staged: &Path, config: &Config, join: &Join, copy: &Path) -> Result<(), Failure> {
     let meta = new_meta(config, join.genesis.hash(), join.number)?;
     let adopted = adoption::run(staged, config, &meta, adoption::donor(config, copy), || true)?;
-    let Adopted { identity, height, .. } = adopted.expect("no height limits a join");
+    let Adopted { identity, height, members, later_voters, .. } = adopted.expect("no height limits a join");
     // A restore or --refound renumbers the log's records, so the member could not follow its leader.
     let expected = join.members.identity(meta.cluster_id);
     if identity != expected {
@@ -114,6 +125,11 @@ fn adopt(staged: &Path, config: &Config, join: &Join, copy: &Path) -> Result<(),
             "it belongs to cluster {identity}, but this node joins cluster {expected}. After a restore or --refound, copy a \
              member of the new cluster"
         );
+        return Err(adoption::refusal(copy, &why));
+    }
+    if has_voted(&members, &later_voters, join.number) {
+        let advice = first_use::advice(config);
+        let why = format!("it shows that {} has already been a voter with this join file. {advice}", join.node);
         return Err(adoption::refusal(copy, &why));
     }
     output::note(format_args!("took the blocks up to {height} from {}", copy.display()));
@@ -173,10 +189,10 @@ fn read(path: &Path) -> Result<Option<Join>, Failure> {
     join.map(Some).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
 }
 
-/// Checks that this machine has the key by which the cluster knows the node.
-fn check_key(keys: &[SignerKey], wanted: &MemberKey, what: &str) -> Result<(), Failure> {
-    if keys.iter().any(|key| node_key::public(key) == *wanted) {
-        return Ok(());
+/// Checks that this machine has the key by which the cluster knows the node, and returns it.
+fn check_key<'a>(keys: &'a [SignerKey], wanted: &MemberKey, what: &str) -> Result<&'a SignerKey, Failure> {
+    if let Some(key) = keys.iter().find(|key| node_key::public(key) == *wanted) {
+        return Ok(key);
     }
     Err(Failure::Usage(format!(
         "{what} lists a key for this node that does not match node.key: run `raftbankd --key` on this machine to \

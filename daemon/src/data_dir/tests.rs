@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use raftbank_ledger::{Members, NodeName};
+use raftbank_ledger::{MemberChange, Members, NodeName};
 use raftbank_proofs::{Join, KeyKind, SignerKey};
 use raftbank_service::config::Settings;
 use raftbank_store::SledStore;
@@ -70,13 +70,17 @@ fn init_requires_a_member_with_its_key() {
 fn joining_member_is_created_from_its_join_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (config, genesis, file) = (config(dir.path(), "n3"), genesis(), dir.path().join("n3.join"));
+    let founders = Members::founders(&genesis.members);
+    let add_again = MemberChange::Add { name: config.node.id.clone(), key: node_key::public(&key(3)), votes: true };
+    // A join file omits the earlier voters.
+    let members = Members::decode(&founders.with(&add_again).expect("accepted").encode()).expect("valid");
     let issued = Join {
         level: 1,
         node: config.node.id.clone(),
-        number: 3,
+        number: 4,
         relays: vec!["r:1".to_owned()],
         secret: "s".to_owned(),
-        members: Members::founders(&genesis.members),
+        members,
         genesis: genesis.block.clone(),
     };
     let refused = |config: &Config, member: u8, word: &str| {
@@ -87,13 +91,16 @@ fn joining_member_is_created_from_its_join_file() {
     refused(&config, 3, "no such file");
     std::fs::write(&file, &issued.to_string()[1..]).expect("written");
     refused(&config, 3, "n3.join");
+    let of_a_voter = Join { number: 3, members: founders, ..issued.clone() };
+    std::fs::write(&file, of_a_voter.to_string()).expect("written");
+    refused(&config, 3, "already a voter");
     std::fs::write(&file, issued.to_string()).expect("written");
     refused(&super::tests::config(dir.path(), "n2"), 2, "was issued for n3");
     refused(&config, 2, "--key");
 
     assert_eq!(joined(&config).expect("nothing is there"), None);
     assert_eq!(join(&config, &file, &[key(3)], None).expect("created").cluster_id, genesis.cluster_id);
-    assert_eq!(SledStore::meta(&config.node.data_dir).expect("readable").number, 3);
+    assert_eq!(SledStore::meta(&config.node.data_dir).expect("readable").number, 4);
     assert_eq!(joined(&config).expect("readable"), Some(issued.clone()));
     join(&config, &file, &[key(3)], None).expect_err("an existing directory is refused");
 

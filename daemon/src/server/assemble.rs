@@ -23,6 +23,7 @@ use raftbank_wire::server::{self as socket, BindError, ServerConfig};
 use raftbank_wire::user_names::UserNames;
 use tokio::sync::{Semaphore, mpsc, watch};
 
+use crate::SOFTWARE;
 use crate::config::Config;
 use crate::failure::of_store;
 use crate::random;
@@ -48,9 +49,6 @@ const INCOMING_MAX: usize = 1_024;
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 /// Blocking threads: all concurrent reads, the current nonce search, one that it replaced, and cache upkeep.
 pub const THREADS_MAX: usize = BLOCKING_THREADS_MAX + PROBES_MAX + LOADS_MAX + 3;
-
-/// Name and version, as reported to peers, relays and `status`.
-pub const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));
 
 /// The inputs of [`run_node`].
 pub struct NodeParts {

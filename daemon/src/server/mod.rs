@@ -18,8 +18,9 @@ use raftbank_service::{EXIT_CORRUPT, Failure};
 use raftbank_store::{Expected, Opened, Reader, SledReader, SledStore};
 use tokio::sync::mpsc;
 
-use self::assemble::{NodeParts, SOFTWARE, THREADS_MAX, run_node};
+use self::assemble::{NodeParts, THREADS_MAX, run_node};
 use self::loading::StartupProgress;
+use crate::SOFTWARE;
 use crate::args::Args;
 use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};

@@ -80,6 +80,7 @@ pub use self::event::{Event, LinkChange, Now};
 pub use self::fencing::state::Fence;
 pub use self::forks::state::Fork;
 pub use self::health::consensus::log_record;
+pub use self::membership::joining::has_voted;
 pub use self::membership::roster::roster;
 pub use self::node::{Node, protocol};
 

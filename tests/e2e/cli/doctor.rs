@@ -184,7 +184,10 @@ async fn member_with_a_replaced_data_directory_reports_its_rejection() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
     fs::remove_dir_all(cluster.data(2)).unwrap();
+    // The relay would prevent this.
+    cluster.kill_relay().unwrap();
     cluster.init(2).unwrap();
+    cluster.start_relay().await.unwrap();
     cluster.start_node(2).unwrap();
 
     let wanted = "n1 and n2 refuse this node: it restarted with a different data directory";

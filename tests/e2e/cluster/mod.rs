@@ -10,6 +10,7 @@ mod members;
 mod outcomes;
 mod partitions;
 mod pipeline_kills;
+mod recreated;
 mod stale_nodes;
 mod transaction_kills;
 mod upgrade;

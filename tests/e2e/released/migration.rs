@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::net::TcpListener;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -49,7 +50,9 @@ impl Site {
 
     fn configure(&self, data_dir: &str) {
         let node = format!("id = 'n2'\ndata_dir = '{data_dir}'\ngenesis = 'none.toml'\nkey = 'node.key'");
-        let text = format!("[node]\n{node}\n[relay]\naddress = '127.0.0.1:7400'\nsecret = 'relay.secret'\n");
+        // A migration asks the relay, so this is a port that nothing uses.
+        let relay = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let text = format!("[node]\n{node}\n[relay]\naddress = '{relay}'\nsecret = 'relay.secret'\n");
         fs::write(self.path("new.toml"), text).unwrap();
     }
 
@@ -119,6 +122,23 @@ fn assert_carried_over(report: &Value, old: &Value, new: &Value) {
         };
         assert_eq!(new[field], expected, "{field} of {old} in {new}");
     }
+}
+
+#[test]
+#[ignore = "slow, guards a guarantee"]
+fn member_that_has_run_is_not_migrated_again() {
+    let site = Site::with(&[]);
+    let dir = site.path("bank");
+    let up = DevUp::start(&dir, &["--migrate", "--no-http"]).unwrap();
+    up.ctl("n1").json(&["open", "later"]).unwrap();
+    site.ctl().text(&["dev", "kill", "n1", "--dir", "bank"]).unwrap();
+    fs::remove_dir_all(dir.join("n1")).unwrap();
+
+    let mut command = Command::new(program("raftbankd").unwrap());
+    let output = command.args(["--config", "n1.toml", "--migrate", "format3/n2"]).current_dir(&dir).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(2) && said.contains("has already met n1"), "{output:?}");
+    assert!(!dir.join("n1").exists());
 }
 
 #[test]

@@ -30,7 +30,7 @@ use self::survey::ChainSummary;
 use crate::args::Args;
 use crate::config::Config;
 use crate::config::node_key;
-use crate::data_dir;
+use crate::data_dir::{self, first_use};
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::staging;
 
@@ -93,6 +93,8 @@ fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path
     let (key, created) = setup::credentials(config)?;
     let renames = survey.names.renames();
     let genesis = genesis::convert(&survey, &renames, &config.node.id, node_key::public(&key))?;
+    // With the same key, a second migration has the first one's cluster id, but none of its later payments.
+    first_use::check(config, None, genesis.cluster_id, 1, &key)?;
 
     let mut writer = ChainWriter::create(staged, config, &genesis)?;
     replay::replay(&source, &survey, &renames, &mut writer)?;

@@ -11,6 +11,7 @@
 //! - The feature level rises only if every member has just confirmed that it supports the new one.
 
 mod changes;
+pub(crate) mod joining;
 pub(crate) mod key_check;
 mod rekey;
 pub(crate) mod roster;

@@ -113,6 +113,10 @@ impl Node {
         if !self.peers.works_with(from) {
             return;
         }
+        // Only a leader's append has a commit index.
+        if message.committed().is_none() && self.awaits_first_record() {
+            return;
+        }
         // Consensus rejects an older term without looking at the records.
         if message.term() >= self.leadership.term() {
             let is_plausible = self.screen(from, &message);
@@ -121,6 +125,12 @@ impl Node {
             }
         }
         self.inputs.push_back(Input::Receive { from, message });
+    }
+
+    /// Returns whether this node has joined, and has no record yet. It then stays out of elections: a member is
+    /// promoted only after it has stored records, so if a candidate needs its vote, it has lost them.
+    fn awaits_first_record(&self) -> bool {
+        self.cx.config().joined.is_some() && self.chain.applied() == 0 && self.engine.status().last_index == 0
     }
 
     /// Returns whether consensus may see the message, and records why not.

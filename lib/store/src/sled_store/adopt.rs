@@ -12,7 +12,7 @@ use std::path::Path;
 
 use raftbank_consensus::{Entry, Index, Record};
 use raftbank_index::{Error as IndexError, Inventory, View};
-use raftbank_ledger::Hash;
+use raftbank_ledger::{Hash, MemberNumber, Members};
 use raftbank_log::summary::LogSummary;
 use raftbank_log::{FORMAT_COMPRESSED, FORMAT_UNBLINDED, Meta, StoreError, format_for};
 
@@ -54,7 +54,7 @@ pub enum AdoptionStep {
 pub type OnAdoption<'a> = &'a mut dyn FnMut(AdoptionStep, u64, u64) -> bool;
 
 /// The end of the adopted chain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adopted {
     /// The height of its last block.
     pub height: u64,
@@ -64,6 +64,10 @@ pub struct Adopted {
     pub requests: u64,
     /// The cluster's identity after that block.
     pub identity: Hash,
+    /// The members after that block, with the earlier voters.
+    pub members: Members,
+    /// The voters in the copy's later records, which are not adopted. Empty if `height_max` has cut the copy short.
+    pub later_voters: Vec<MemberNumber>,
 }
 
 /// Why nothing was adopted.
@@ -142,6 +146,10 @@ fn build(
     let log = IndexedLog { view, summary, changes };
     let last = log.summary.applied;
     let unindexed = ranges.split_off(ranges.partition_point(|range| range.last <= last));
+    let mut later_voters = Vec::new();
+    if !donor.is_own && !source.index.is_cut && unindexed.len() <= UNINDEXED_RANGES_MAX {
+        later_voters = voters_after(last, layout, &unindexed)?;
+    }
     unindexed.iter().try_for_each(|range| crashsafe::remove_dir_all(&range.seal.dir))?;
     crashsafe::sync_dir(&layout.ranges())?;
     let first = ranges.last().map_or(0, |range| range.last);
@@ -161,14 +169,31 @@ fn build(
     // This compares the state root. At a start, a mismatch would silently rebuild the whole index.
     let state = log.view.checked_state()?;
     let level = state.level();
-    let identity = state.members().identity(meta.cluster_id);
+    let members = state.members().clone();
+    let identity = members.identity(meta.cluster_id);
     drop(state);
     let format_min = if ranges.iter().any(Range::is_compressed) { FORMAT_COMPRESSED } else { FORMAT_UNBLINDED };
     let head = log.view.header(height)?.hash();
     let records = (first..=last).map(|index| log.record(index));
     let prev_term = log.summary.term_at(first.saturating_sub(1));
     create::finish(layout, meta, format_for(level).max(format_min), prev_term, records, head)?;
-    Ok(Adopted { height, head, requests: log.view.archived_requests(), identity })
+    Ok(Adopted { height, head, requests: log.view.archived_requests(), identity, members, later_voters })
+}
+
+/// Returns the voters of each membership change that these ranges have after the record `last`.
+fn voters_after(last: Index, layout: &Layout, ranges: &[Range]) -> Result<Vec<MemberNumber>, StoreError> {
+    let mut voters = Vec::new();
+    for range in ranges {
+        let (sled, _copy) = range.open_copy(layout)?;
+        let first = range.first.max(last + 1);
+        let mut cursor = LogCursor::at(sled.tree(), first)?;
+        for _ in first..=range.last {
+            if let Some(members) = cursor.read()?.record.members {
+                voters.extend(members.voters.iter().map(|voter| voter.0));
+            }
+        }
+    }
+    Ok(voters)
 }
 
 /// The log as the index has it.
