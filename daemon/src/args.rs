@@ -119,9 +119,13 @@ pub struct Args {
     pub checkpoint: Option<PathBuf>,
 
     /// After permanent quorum loss, force a new cluster with a new identity and this stopped node as its only member, and
-    /// exit. Read the procedure first (runbook.md, Quorum loss).
+    /// exit. Refuses while the old cluster has a leader. Read the procedure first (runbook.md, Quorum loss).
     #[arg(long, group = "action")]
     pub refound: bool,
+
+    /// With `--refound`: proceed although the old cluster still has a leader. Both ledgers can then accept payments.
+    #[arg(long, requires = "refound", conflicts_with_all = actions_except("refound"))]
+    pub force: bool,
 
     /// Rewrite this stopped node's damaged or missing sealed log ranges from its index, and exit. A running node does so
     /// by itself. Also use this if an earlier release has stopped the node because of such damage.

@@ -10,6 +10,7 @@ use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, gateway, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
+use crate::offline::refound::LeaderCheck;
 use crate::offline::restore;
 use crate::offline::{check_config, dump, import, migrate, refound, repair, staging, verify};
 use crate::server::{self, NodeIdentity};
@@ -95,8 +96,14 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return report_created(&config, &genesis);
     }
     if args.repair || args.refound {
-        let tool = if args.repair { repair::run } else { refound::refound };
-        let result = tool(&config, &genesis).map_err(in_data_dir);
+        let result = if args.repair {
+            repair::run(&config, &genesis)
+        } else if args.force {
+            refound::refound(&config, &genesis, LeaderCheck::Skip)
+        } else {
+            refound::refound(&config, &genesis, LeaderCheck::Probe(&keys))
+        };
+        let result = result.map_err(in_data_dir);
         // Even a run that fails has written files.
         let handed_over = hand_over(&config);
         let summary = result?;

@@ -7,6 +7,7 @@ pub mod corruption_flag;
 pub mod fence_flag;
 pub(crate) mod first_use;
 pub mod fork_flag;
+pub mod relay_file;
 pub mod unverified;
 
 use std::fs;

@@ -10,6 +10,7 @@ mod chain_writer;
 pub mod check_config;
 pub mod dump;
 pub mod import;
+mod leader_probe;
 pub mod migrate;
 mod progress;
 pub mod refound;

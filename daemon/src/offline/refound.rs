@@ -8,10 +8,11 @@ use std::fs::File;
 use std::path::Path;
 
 use raftbank_consensus::Entry;
-use raftbank_ledger::{Block, Hash, MemberChange, MemberNumber, Operation, Outcome, Request, RequestId, State};
+use raftbank_ledger::{Block, Hash, MemberChange, Operation, Outcome, Request, RequestId, State};
 use raftbank_os::time::now_ms;
+use raftbank_proofs::SignerKey;
 use raftbank_service::{Failure, output};
-use raftbank_store::{Donor, Expected, Reader, SledStore, Store, StoreError};
+use raftbank_store::{Donor, Expected, Meta, Reader, SledStore, Store, StoreError};
 
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
@@ -19,12 +20,22 @@ use crate::data_dir;
 use crate::data_dir::corruption_flag;
 use crate::failure::{invalid, of_store};
 use crate::offline::chain_writer::ChainWriter;
+use crate::offline::leader_probe::{self, Sighting};
 use crate::offline::progress::{self, ProgressLine};
 use crate::offline::{adoption, repair, staging};
 use crate::random;
 
+/// Whether to make sure first that the old cluster has no leader.
+#[derive(Clone, Copy)]
+pub enum LeaderCheck<'a> {
+    /// Look for one, with this member's private keys.
+    Probe(&'a [SignerKey]),
+    /// The operator has passed `--force`.
+    Skip,
+}
+
 /// Forces the new cluster. Returns the text for standard output.
-pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
+pub fn refound(config: &Config, genesis: &GenesisBlock, check: LeaderCheck<'_>) -> Result<String, Failure> {
     let dir = &config.node.data_dir;
     let (old, new) = (staging::beside(dir, "before-refounding")?, staging::beside(dir, "refounding")?);
     if data_dir::exists(&old) {
@@ -33,6 +44,11 @@ pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failur
     }
     corruption_flag::check(dir)?;
     let mut survivor = Survivor::read(config, genesis).map_err(of_store)?;
+    if let LeaderCheck::Probe(keys) = check
+        && let Some(sighting) = leader_probe::find(config, keys, &survivor.meta, survivor.identity)?
+    {
+        return Err(refusal(config, &sighting));
+    }
     match staging::build(&new, |new| survivor.adopt(config, genesis, new)) {
         Err(Failure::Corrupt(why)) => {
             output::note(format_args!("warning: {why}. Repairing that first; check this disk for faults"));
@@ -57,9 +73,24 @@ pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failur
     ))
 }
 
+fn refusal(config: &Config, sighting: &Sighting) -> Failure {
+    let node = &config.node.id;
+    let evidence = match sighting {
+        Sighting::Leader { name, term } => format!("{name} leads it in term {term}"),
+        Sighting::Original { address } => format!("another {node} serves in it, at {address}"),
+    };
+    Failure::Usage(format!(
+        "nothing was changed, because the old cluster still has a leader: {evidence}. A new cluster beside it would \
+         fork the ledger. If {node} is broken, rebuild it instead (membership.md, Rebuild a member). To replace the \
+         old cluster, first stop all its nodes. To run both ledgers anyway, add --force"
+    ))
+}
+
 /// What the new directory needs from the old one, besides the sealed files.
 struct Survivor {
-    number: MemberNumber,
+    meta: Meta,
+    /// The identity of the old cluster.
+    identity: Hash,
     /// The height of the last block that is known to be committed.
     committed: u64,
     /// The height of the last block in the sealed files, if there are any.
@@ -79,10 +110,10 @@ impl Survivor {
         if let Some(cause) = &self.damage {
             return Err(Failure::Corrupt(cause.clone()));
         }
-        let Some(height_max) = self.sealed else { return data_dir::create(new, config, genesis, self.number) };
+        let Some(height_max) = self.sealed else { return data_dir::create(new, config, genesis, self.meta.number) };
         let dir = &config.node.data_dir;
         let donor = Donor { is_own: true, height_max, ..adoption::donor(config, dir) };
-        let meta = data_dir::new_meta(config, genesis.cluster_id, self.number)?;
+        let meta = data_dir::new_meta(config, genesis.cluster_id, self.meta.number)?;
         match adoption::run(new, config, &meta, donor, || true)? {
             Some(adopted) if adopted.height == height_max => Ok(()),
             _ => Err(Failure::Corrupt(format!("the index in {} ends before block {height_max}", dir.display()))),
@@ -97,6 +128,7 @@ impl Survivor {
             SledStore::open_watched(dir, &expected, config.storage.limits(), progress::of_opening())?;
         store.close()?;
         found.notes.iter().for_each(|note| output::note(format_args!("warning: {note}")));
+        let identity = found.state.members().identity(genesis.cluster_id);
         let committed = found.state.tip().height;
         let sealed = reader.archived().filter(|_| reader.sealed_records() > 0);
         let mut tail = Vec::new();
@@ -108,13 +140,14 @@ impl Survivor {
         drop(reader);
         let lock = File::open(dir).map_err(|error| StoreError::io("opening", dir, error))?;
         lock.try_lock().map_err(|_| StoreError::InUse { dir: dir.clone() })?;
-        Ok(Self { number: found.meta.number, committed, sealed, tail, damage, _lock: lock })
+        Ok(Self { meta: found.meta, identity, committed, sealed, tail, damage, _lock: lock })
     }
 }
 
 /// Appends the rest of the old chain to the new data directory, followed by the block that forces the new cluster.
 fn fill(config: &Config, genesis: &GenesisBlock, survivor: &Survivor, new: &Path) -> Result<(State, Hash), Failure> {
-    let Survivor { number, committed, ref tail, .. } = *survivor;
+    let Survivor { committed, ref tail, .. } = *survivor;
+    let number = survivor.meta.number;
     let mut writer = ChainWriter::resume(new, config, genesis)?;
     let mut progress = ProgressLine::new("executed", Some(tail.len() as u64));
     for (done, entry) in (1..).zip(tail) {

@@ -362,8 +362,8 @@ fn parts(packed: &[u8]) -> Option<Vec<&[u8]>> {
     Some(parts)
 }
 
-/// Like [`parts`], but owned, and without a copy for a single message.
-fn unpack(mut packed: Vec<u8>) -> Option<Vec<Vec<u8>>> {
+/// Splits a decrypted frame into its messages, without a copy for a single one. Returns `None` if it is malformed.
+pub fn unpack(mut packed: Vec<u8>) -> Option<Vec<Vec<u8>>> {
     if packed.pop_if(|more| *more == 0).is_some() {
         return Some(vec![packed]);
     }

@@ -117,7 +117,7 @@ raftbankd --import chain: output
 raftbankd --restore copy: to-height to-time-ms from keys dry-run output
 raftbankd --restore copy --to-height 1: from keys dry-run output
 raftbankd --migrate old: inspect checkpoint output
-raftbankd --refound:
+raftbankd --refound: force
 raftbankd --repair:
 raftbankd --dump data:
 raftbank-relayd --check-config:

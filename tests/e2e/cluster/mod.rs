@@ -11,6 +11,7 @@ mod outcomes;
 mod partitions;
 mod pipeline_kills;
 mod recreated;
+mod refound;
 mod stale_nodes;
 mod transaction_kills;
 mod upgrade;

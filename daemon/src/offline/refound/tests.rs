@@ -3,6 +3,8 @@
 
 use std::fs;
 
+use raftbank_ledger::MemberNumber;
+
 use super::*;
 use crate::offline::import::import;
 use crate::offline::import::tests::{chain, fixture, write_export};
@@ -13,7 +15,7 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     let (blocks, before) = chain(&fixture.genesis, 40);
     import(&fixture.config, &fixture.genesis, &write_export(&fixture, &blocks)).unwrap();
     let dir = &fixture.config.node.data_dir;
-    let summary = refound(&fixture.config, &fixture.genesis).unwrap();
+    let summary = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip).unwrap();
     let expected = Expected { cluster_id: fixture.genesis.cluster_id, node: fixture.config.node.id.clone() };
     let (store, _reader, opened) = SledStore::open(dir, &expected).unwrap();
     let (state, genesis) = (opened.state, fixture.genesis.cluster_id);
@@ -29,14 +31,18 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     let (store, _reader, opened) = SledStore::open(&old, &expected).unwrap();
     assert_eq!(opened.state.tip(), before.tip());
     store.close().unwrap();
-    assert_eq!(refound(&fixture.config, &fixture.genesis).unwrap_err().exit_code(), 2, "the old directory is kept");
+    assert_eq!(
+        refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip).unwrap_err().exit_code(),
+        2,
+        "the old directory is kept"
+    );
 }
 
 #[test]
 fn genesis_only_chain_has_nothing_to_recover() {
     let fixture = fixture();
     import(&fixture.config, &fixture.genesis, &write_export(&fixture, &chain(&fixture.genesis, 0).0)).unwrap();
-    let failure = refound(&fixture.config, &fixture.genesis).unwrap_err();
+    let failure = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip).unwrap_err();
     assert!(failure.exit_code() == 2 && failure.to_string().contains("nothing to recover"), "{failure}");
     assert_eq!(fs::read_dir(fixture.dir.path()).unwrap().count(), 2, "the export and the data directory");
 }

@@ -189,6 +189,7 @@ where
                 }
                 Some(Control::Members(roster)) => {
                     members.version = Some(roster.version);
+                    sender.operator().members = Some(roster);
                     continue;
                 }
                 Some(Control::Elsewhere(_) | Control::Known(_) | Control::Request(..) | Control::Incumbent(_))

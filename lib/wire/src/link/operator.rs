@@ -1,4 +1,4 @@
-//! What an operator reaches through a link: the relay's injected faults, and the requests of its own socket.
+//! What an operator reaches through a link: the relay's members and faults, and the requests of its own socket.
 
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::LinkSender;
+use crate::admission::Roster;
 use crate::control::Control;
 use crate::faults::Faults;
 
@@ -18,6 +19,8 @@ pub(super) struct OperatorState {
     pub takes_requests: bool,
     /// The relay's last report, and when it arrived.
     pub faults: Option<(Faults, Instant)>,
+    /// The relay's member list.
+    pub members: Option<Roster>,
     waiting: BTreeMap<u64, oneshot::Sender<RelayReply>>,
     last_id: u64,
 }
@@ -35,6 +38,11 @@ impl LinkSender {
     /// The faults that the relay applies now; `None` if it has reported none on this connection.
     pub fn faults(&self) -> Option<Faults> {
         self.operator().faults.clone().map(|(faults, at)| faults.after(at.elapsed()))
+    }
+
+    /// The members that the relay admits; `None` if it has reported none on this connection.
+    pub fn members(&self) -> Option<Roster> {
+        self.operator().members.clone()
     }
 
     /// Whether the relay is connected, and new enough for [`LinkSender::ask`].

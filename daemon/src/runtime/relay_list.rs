@@ -1,7 +1,5 @@
 //! Performs the decisions of the node's [`RelayPolicy`]: stores the relay list, and starts and ends the links.
 
-mod file;
-
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,7 +21,7 @@ use raftbank_wire::server::Responder;
 use tokio::sync::Semaphore;
 
 use super::relays::{connections, roster, shortened};
-use crate::data_dir::RELAYS_NAME;
+use crate::data_dir::{RELAYS_NAME, relay_file};
 
 /// Concurrent `ProbeRelays` requests.
 const PROBES_MAX: usize = 4;
@@ -49,7 +47,7 @@ impl Relays {
         let path = data_dir.join(RELAYS_NAME);
         Self {
             own,
-            policy: RelayPolicy::new(configured, file::read(&path)),
+            policy: RelayPolicy::new(configured, relay_file::read(&path)),
             opened: Instant::now(),
             template,
             path,
@@ -128,7 +126,7 @@ impl Relays {
 
     fn start_write(&mut self, known: Known, now_ms: u64) {
         let path = self.path.clone();
-        match thread::Builder::new().name("relays".into()).spawn(move || file::write(&path, &known)) {
+        match thread::Builder::new().name("relays".into()).spawn(move || relay_file::write(&path, &known)) {
             Ok(writing) => self.writing = Some(writing),
             Err(error) => self.written(Err(error), now_ms),
         }

@@ -22,6 +22,7 @@ pub fn read(path: &Path) -> Known {
     Known::default()
 }
 
+/// Replaces the file durably.
 pub fn write(path: &Path, known: &Known) -> io::Result<()> {
     let json = serde_json::to_string(known)?;
     replace(path, format!("{json}\n{}\n", checksum(&json)).as_bytes(), None, Owner::Directory)

@@ -1,0 +1,196 @@
+//! Finds out whether the cluster of a stopped member still has a leader.
+//!
+//! The probe connects to the relays in the member's place, and answers its peers' handshakes. The peers then send it
+//! their beacons, which name their role and term. It sends them no message, so it neither votes nor acknowledges, and
+//! they go on counting the member as down.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raftbank_api::NodeRole;
+use raftbank_api::consensus::Standing;
+use raftbank_api::fencing::Incumbent;
+use raftbank_channel::{Channels, Identity};
+use raftbank_ledger::{Hash, MemberNumber};
+use raftbank_node::driver::unpack;
+use raftbank_node::message::{Body, Envelope};
+use raftbank_node::relay_list::{Configured, Origin};
+use raftbank_os::time::millis;
+use raftbank_proofs::SignerKey;
+use raftbank_service::{Failure, output};
+use raftbank_store::Meta;
+use raftbank_wire::admission::{Hello, Roster, RosterEntry};
+use raftbank_wire::faults::Faults;
+use raftbank_wire::link::{Introduction, LinkConfig, LinkEvent, spawn_link};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
+
+use crate::config::{Config, Timers, relays};
+use crate::data_dir::{self, RELAYS_NAME, relay_file};
+use crate::{SOFTWARE, executor, random};
+
+/// The time that members need to reconnect to a relay that was just restarted.
+const RECONNECT_MS: u64 = 2_000;
+/// Bounds the wait if the configured timers are very long.
+const WAIT_MS_MAX: u64 = 15_000;
+/// The most undelivered events of all links.
+const EVENTS_MAX: usize = 64;
+/// A relay's words are untrusted, and are truncated to this many bytes.
+const NAME_BYTES_MAX: usize = 64;
+
+/// The evidence that a cluster has a leader.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Sighting {
+    /// This member leads, without needing the stopped one.
+    Leader { name: String, term: u64 },
+    /// The stopped member is a copy: the original works under a leader, at this address.
+    Original { address: String },
+}
+
+/// Looks for a leader of the cluster with this `identity`, for about three seconds with the default timers. `meta`
+/// describes the stopped member. The caller must keep that member from starting meanwhile.
+pub fn find(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Hash) -> Result<Option<Sighting>, Failure> {
+    let dir = &config.node.data_dir;
+    let join = data_dir::joined(config)?;
+    let (addresses, secret) = match relays::resolve(config, join.as_ref()) {
+        Ok(resolved) => resolved,
+        Err(why) => {
+            output::note(format_args!("warning: cannot check whether the cluster still has a leader: {why}"));
+            return Ok(None);
+        }
+    };
+    let configured = Vec::from_iter(addresses.into_iter().map(|address| Configured { address, origin: Origin::Seed }));
+    let known = relay_file::read(&dir.join(RELAYS_NAME));
+    let keys = Vec::from_iter(keys.iter().map(SignerKey::decryption_key));
+    let mut links = Vec::new();
+    for address in known.dialled(&configured) {
+        links.push(LinkConfig::new(address, secret.clone(), keys.clone()));
+    }
+    let name = meta.node.to_string();
+    let own = RosterEntry { number: meta.number, name, key: raftbank_channel::public(&keys[0]), votes: false };
+    let hello = Hello {
+        cluster_id: identity.0,
+        number: meta.number,
+        node: own.name.clone(),
+        incarnation: meta.incarnation,
+        software: SOFTWARE.to_owned(),
+        // No relay adopts version 0. One that was reset for the new cluster must not learn the old one from this probe.
+        roster: Roster { version: 0, members: vec![own] },
+        faults: Faults::default(),
+    };
+    // The backoff does not matter, because the probe starts no handshake.
+    let channels = Channels::new(Identity { cluster: identity.0, id: meta.number, keys }, random::seed()?, 0);
+    executor::block_on(listen(links, hello, channels, &config.timers))
+}
+
+async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, timers: &Timers) -> Option<Sighting> {
+    let (sender, mut events) = mpsc::channel(EVENTS_MAX);
+    let mut links = Vec::new();
+    for (index, config) in configs.into_iter().enumerate() {
+        links.push(spawn_link(config, Introduction::new(hello.clone()), index, sender.clone()));
+    }
+    // By then, a leader that needed the stopped member has stepped down, and the others have replaced one that stopped.
+    let settled_ms = RECONNECT_MS + 2 * timers.election_max_ms;
+    // Members send a beacon every ten heartbeats.
+    let wait_ms = WAIT_MS_MAX.min(settled_ms + 12 * timers.heartbeat_ms);
+    let started = Instant::now();
+    let deadline = started + Duration::from_millis(wait_ms);
+    let mut roster = Roster::default();
+    let mut beacons = BTreeMap::new();
+    while Instant::now() < deadline {
+        let (index, event) = timeout_at(deadline, events.recv()).await.ok()??;
+        let (from, frame) = match event {
+            LinkEvent::Frame { from, payload } => (from, payload),
+            LinkEvent::Refused(reason) => match Incumbent::announced(&reason) {
+                Some(original) => {
+                    let address = raftbank_api::printable(&original.address, NAME_BYTES_MAX);
+                    return Some(Sighting::Original { address });
+                }
+                None => continue,
+            },
+            _ => continue,
+        };
+        let now_ms = millis(started.elapsed());
+        // The stopped member's own list may lack a leader that has joined since.
+        if let Some(newer) = links[index].members().filter(|listed| listed.version > roster.version) {
+            roster = newer;
+            channels.set_peers(roster.members.iter().map(|member| (member.number, member.key)), now_ms);
+        }
+        let Ok(arrival) = channels.open(from, &frame, now_ms) else { continue };
+        if let Some(reply) = arrival.reply {
+            links[index].send(from, reply);
+        }
+        let Some(standing) = arrival.payload.and_then(standing_in) else { continue };
+        beacons.insert(from, Beacon { standing, is_settled: now_ms >= settled_ms });
+        if let Some(leader) = leader(&roster, &beacons) {
+            return Some(leader);
+        }
+    }
+    None
+}
+
+/// A peer's latest beacon.
+struct Beacon {
+    standing: Standing,
+    /// Whether it arrived after the cluster had had time to notice that the member has stopped.
+    is_settled: bool,
+}
+
+/// Returns what the sender says about itself, if a decrypted frame contains a beacon.
+fn standing_in(frame: Vec<u8>) -> Option<Standing> {
+    for message in unpack(frame)? {
+        if let Ok(Envelope { body: Body::Beacon { height, software, .. }, .. }) = Envelope::decode(&message) {
+            return Standing::announced(&software, height);
+        }
+    }
+    None
+}
+
+/// Returns a leader that does without the stopped member. Its own claim is not enough at first, because a leader notices
+/// the loss of its quorum only after an election timeout.
+fn leader(roster: &Roster, beacons: &BTreeMap<MemberNumber, Beacon>) -> Option<Sighting> {
+    let voters = Vec::from_iter(roster.members.iter().filter(|member| member.votes));
+    for member in &roster.members {
+        let Some(beacon) = beacons.get(&member.number) else { continue };
+        if beacon.standing.role != NodeRole::Leader {
+            continue;
+        }
+        let term = beacon.standing.term;
+        let heard = voters.iter().filter_map(|voter| beacons.get(&voter.number));
+        let in_term = heard.filter(|other| other.standing.term == term).count();
+        if beacon.is_settled || 2 * in_term > voters.len() {
+            return Some(Sighting::Leader { name: raftbank_api::printable(&member.name, NAME_BYTES_MAX), term });
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn beacon(role: NodeRole, term: u64, is_settled: bool) -> Beacon {
+        Beacon { standing: Standing::new(role, term, 0, [0; 32]), is_settled }
+    }
+
+    #[test]
+    fn leader_counts_only_if_it_does_without_the_stopped_member() {
+        // n1 has stopped, and n4 is a learner.
+        let entry = |number| RosterEntry { number, name: format!("n{number}"), key: [0; 32], votes: number < 4 };
+        let roster = Roster { version: 1, members: (1..=4).map(entry).collect() };
+        let n2 = Some(Sighting::Leader { name: "n2".to_owned(), term: 7 });
+
+        let mut beacons = BTreeMap::from([(2, beacon(NodeRole::Leader, 7, false))]);
+        beacons.insert(4, beacon(NodeRole::Learner, 7, false));
+        assert_eq!(leader(&roster, &beacons), None, "n2 may be about to step down");
+        beacons.insert(3, beacon(NodeRole::Follower, 6, false));
+        assert_eq!(leader(&roster, &beacons), None, "n3 does not follow it");
+        beacons.insert(3, beacon(NodeRole::Follower, 7, false));
+        assert_eq!(leader(&roster, &beacons), n2);
+        beacons.insert(2, beacon(NodeRole::Follower, 7, true));
+        assert_eq!(leader(&roster, &beacons), None, "nobody leads");
+
+        let beacons = BTreeMap::from([(2, beacon(NodeRole::Leader, 7, true))]);
+        assert_eq!(leader(&roster, &beacons), n2, "it has kept a quorum, which the probe cannot hear");
+    }
+}

@@ -1,0 +1,89 @@
+//! `raftbankd --refound` does not fork a cluster that still has a leader, unless it is forced to.
+
+use std::path::PathBuf;
+use std::process::{Command, Output};
+
+use raftbank_tests::cluster::{Cluster, Plan, name};
+
+fn refound(cluster: &Cluster, node: usize, flags: &[&str]) -> Output {
+    cluster.node_command(node).unwrap().arg("--refound").args(flags).output().unwrap()
+}
+
+fn kept_directory(cluster: &Cluster, node: usize) -> PathBuf {
+    cluster.data(node).with_extension("data.before-refounding")
+}
+
+#[track_caller]
+fn assert_refused(output: &Output, evidence: &str) {
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(2) && said.contains(evidence) && said.contains("--force"), "{output:?}");
+}
+
+/// Three nodes that have all stored a payment, and their leader.
+async fn cluster_of_three() -> (Cluster, usize) {
+    let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    cluster.ctl(leader).json(&["deposit", "a0", "1"]).unwrap();
+    cluster.converged().await.unwrap();
+    (cluster, leader)
+}
+
+#[tokio::test]
+async fn refound_beside_a_leader_needs_force() {
+    let (mut cluster, leader) = cluster_of_three().await;
+    let stopped = (leader + 1) % 3;
+    cluster.stop_node(stopped).await.unwrap();
+    assert_refused(&refound(&cluster, stopped, &[]), " leads it in term ");
+    assert!(!kept_directory(&cluster, stopped).exists());
+
+    cluster.start_node(stopped).unwrap();
+    cluster.ctl(leader).json(&["deposit", "a0", "1"]).unwrap();
+    cluster.converged().await.unwrap();
+
+    cluster.stop_node(stopped).await.unwrap();
+    let forced = refound(&cluster, stopped, &["--force"]);
+    assert!(forced.status.success() && kept_directory(&cluster, stopped).exists(), "{forced:?}");
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn leader_that_needs_the_stopped_member_does_not_prevent_a_refound() {
+    let (mut cluster, leader) = cluster_of_three().await;
+    let survivor = (leader + 1) % 3;
+    cluster.kill_node((leader + 2) % 3).unwrap();
+    cluster.kill_node(survivor).unwrap();
+    let output = refound(&cluster, survivor, &[]);
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn refound_sees_the_successor_of_a_killed_leader_and_a_leader_that_joined_later() {
+    let (mut cluster, killed) = cluster_of_three().await;
+    cluster.kill_node(killed).unwrap();
+    assert_refused(&refound(&cluster, killed, &[]), " leads it in term ");
+
+    let via = (killed + 1) % 3;
+    let newcomer = cluster.add_member(via).await.unwrap();
+    cluster.ctl(via).json(&["lead", &name(newcomer)]).unwrap();
+    let term = cluster.node(newcomer).status().await.unwrap().term;
+    assert_refused(&refound(&cluster, killed, &[]), &format!("n4 leads it in term {term}"));
+    assert_eq!(cluster.node(newcomer).status().await.unwrap().term, term);
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn refound_of_a_clone_sees_the_original() {
+    let (mut cluster, leader) = cluster_of_three().await;
+    let original = (leader + 1) % 3;
+    let clone = cluster.file("clone");
+    cluster.stop_node(original).await.unwrap();
+    assert!(Command::new("cp").arg("-a").arg(cluster.data(original)).arg(&clone).status().unwrap().success());
+    cluster.start_node(original).unwrap();
+    cluster.converged().await.unwrap();
+
+    let mut command = cluster.node_command(original).unwrap();
+    command.env("RAFTBANKD_NODE__DATA_DIR", &clone).arg("--refound");
+    assert_refused(&command.output().unwrap(), &format!("another {} serves", name(original)));
+    cluster.ctl(original).json(&["deposit", "a0", "1"]).unwrap();
+}
