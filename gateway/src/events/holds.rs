@@ -12,7 +12,7 @@ use serde_json::json;
 /// The holds that the events of a block refer to.
 #[derive(Default)]
 pub(super) struct Holds {
-    /// Each with its memo. Expired holds are not among them.
+    /// Each with its memo. A hold that the block only expires is not among them.
     pub states: HashMap<RequestId, (Pending, String)>,
     /// The metadata as JSON, if a hold has any. Holds with equal metadata, as from one transaction, share one copy.
     pub metadata: HashMap<RequestId, Arc<str>>,
@@ -40,9 +40,11 @@ pub(super) async fn of_block(
         holds.states.extend(found.rows.into_iter().map(|(id, pending)| (id, (pending, String::new()))));
     }
     // The memo and the metadata are in the older block that placed the hold.
-    let all = Vec::from_iter(holds.states.keys().chain(expired.iter().map(|(id, _)| id)).cloned());
+    let mut all = BTreeSet::from_iter(holds.states.keys().cloned());
+    // A set, because a block can expire a hold and also refund its captures.
+    all.extend(expired.iter().map(|(id, _)| id.clone()));
     let mut texts: HashSet<Arc<str>> = HashSet::new();
-    for part in all.chunks(HELD_ROWS_MAX) {
+    for part in Vec::from_iter(all).chunks(HELD_ROWS_MAX) {
         let mut found = node.placed_holds(part.iter().cloned().collect()).await?;
         for id in part {
             let placed = found.remove(id).ok_or_else(behind)?;
