@@ -1,10 +1,9 @@
 //! What has become of a hold: its captures, adjustments and end, as a sentence and as a table of the captures.
 
 use maud::{Markup, html};
-use raftbank_client::ledger::{
-    Balance, EntryLine, LineKind, Original, Pending, PendingStatus, RefundBalance, RequestId,
-};
+use raftbank_client::ledger::{Balance, EntryLine, LineKind, Original, Pending, PendingStatus, RequestId};
 use raftbank_client::{Moved, PaymentDetails};
+use raftbank_frontend::payment::refund_balances;
 
 use super::activity::parties;
 use super::amounts::{balance, money};
@@ -86,9 +85,10 @@ impl<'a> HoldHistory<'a> {
         let totals = &self.payment.totals;
         let left_of = |row: &Moved| -> Balance {
             let original = Original::of(&row.entry.request);
-            let parts = original.refundable(None).into_iter().filter(|(_, part)| part.hold() == Some(self.id));
-            let left = |part| RefundBalance::of(Some(&original), &part, |_| Some(self.hold), |id| totals.get(id));
-            parts.filter_map(left).map(|part| Balance::from(part.left)).sum()
+            let mut parts = original.refundable(None);
+            parts.retain(|(_, part)| part.hold() == Some(self.id));
+            let balances = refund_balances(Some(&original), &parts, |_| Some(self.hold), |id| totals.get(id));
+            balances.values().map(|part| Balance::from(part.left)).sum()
         };
         let (asset, rights) = (self.hold.amount.asset, &visitor.caller.token.rights);
         let has_buttons = has_buttons && rights.may_refund(&self.hold.from, &self.hold.to);

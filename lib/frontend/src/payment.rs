@@ -3,9 +3,9 @@
 use raftbank_client::bodies::RequestBody;
 use raftbank_client::ledger::{Asset, Balance, Entry, EntryLine, LineKind, Money, Operation, Outcome, RequestId, Step};
 use raftbank_client::{Calendar, Shown};
-pub use raftbank_query::listed_day;
 use raftbank_query::summary::RefundedTo;
 pub use raftbank_query::summary::{Progress, State, Summary, main_step};
+pub use raftbank_query::{listed_day, refund_balances};
 use serde::Serialize;
 
 use crate::words::{counted, listed};

@@ -156,11 +156,28 @@ fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span)
                     let lines = booked.moved.lines().into_iter().filter(is_capture);
                     lines.map(|line| ((&booked.moved.entry.request.id, line.step), line.amount.amount.get()))
                 });
-                let earlier = captures.take_while(|(capture, _)| *capture != (&posting.id, posting.leg.unwrap_or(0)));
-                let offset: u64 = earlier.map(|(_, units)| units).sum();
+                // Each of this request's captures with its step and offset.
+                let mut of_request = Vec::new();
+                let mut captured = 0;
+                for ((id, step), units) in captures {
+                    if *id == posting.id {
+                        of_request.push((step, captured, units));
+                    }
+                    captured += units;
+                }
+                let position = of_request.iter().position(|(step, ..)| *step == posting.leg.unwrap_or(0)).unwrap();
+                let offset = of_request[position].1;
                 let covered = total.covered.as_ref().filter(|covered| offset < covered.end);
                 let left = covered.map_or(paid - own, |covered| {
-                    (offset + paid - own).saturating_sub(covered.start.max(offset)).min(covered.left)
+                    let uncovered =
+                        |offset: u64, units: u64| (offset + units).saturating_sub(covered.start.max(offset));
+                    // The request's later captures come first when they share what is left.
+                    let mut shared = covered.left;
+                    for &(step, offset, units) in &of_request[position + 1..] {
+                        let refunded = model.returned_to(payer.unwrap_or(name), &posting.id, Some(step));
+                        shared = shared.saturating_sub(uncovered(offset, units - refunded));
+                    }
+                    uncovered(offset, paid - own).min(shared)
                 });
                 let reduced = covered.filter(|_| left < paid - own && own_by != Some(&total.by));
                 (paid - left, reduced.map(|covered| &covered.by).or(own_by).unwrap_or(&total.by))

@@ -1,6 +1,6 @@
 //! How much of each movement of a payment has been refunded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{
     Account, Amount, Asset, Balance, Entry, Money, Original, Outcome, Pending, RefundBalance, Refundable, Request,
@@ -65,6 +65,34 @@ pub fn refunded_amount(paid: &Request, parts: &[RefundablePart]) -> Option<Strin
     })
 }
 
+/// The balances of these parts of one payment, by step or leg. `parts` are in the order of [`Original::refundable`].
+///
+/// Several captures can share what is left of their hold, and [`RefundBalance::of`] offers all of that to each of them.
+/// Here each part has what a refund of all of them would find, so the balances can be added up.
+pub fn refund_balances<'a, 's>(
+    original: Option<&'a Original>,
+    parts: &[(u8, Refundable<'a>)],
+    holds: impl Fn(&RequestId) -> Option<&'s Pending>,
+    totals: impl Fn(&RequestId) -> Option<&'s Returned>,
+) -> BTreeMap<u8, RefundBalance<'a>> {
+    let mut ids = BTreeSet::from_iter(parts.iter().filter_map(|(_, part)| part.hold()));
+    ids.extend(original.map(|original| &original.id));
+    let mut rest = BTreeMap::new();
+    for id in ids {
+        if let Some(total) = totals(id) {
+            rest.insert(id.clone(), total.clone());
+        }
+    }
+    let mut balances = BTreeMap::new();
+    for part in parts {
+        let hold = part.1.hold().and_then(&holds);
+        let Some(balance) = RefundBalance::of(original, part, |_| hold, |id| rest.get(id)) else { continue };
+        balance.count(balance.left, &RequestId::BEFORE_ALL, &mut rest);
+        balances.insert(part.0, balance);
+    }
+    balances
+}
+
 /// The movements behind `parts`, which are in the order of a full refund. The result is in the order of payment.
 fn movements_of(
     original: Option<&Original>,
@@ -72,12 +100,10 @@ fn movements_of(
     holds: &BTreeMap<RequestId, Pending>,
     totals: &BTreeMap<RequestId, Returned>,
 ) -> Vec<RefundablePart> {
-    // The parts can share what is left of a hold, so each is what a refund of all of them would find.
-    let mut rest = totals.clone();
+    let balances = refund_balances(original, parts, |id| holds.get(id), |id| totals.get(id));
     let mut movements = Vec::new();
     for part in parts {
-        let Some(balance) = RefundBalance::of(original, part, |id| holds.get(id), |id| rest.get(id)) else { continue };
-        balance.count(balance.left, &RequestId::BEFORE_ALL, &mut rest);
+        let Some(balance) = balances.get(&part.0) else { continue };
         let own = &balance.caps[0];
         let own_total = totals.get(own.id).filter(|total| total.of(own.position, balance.whole()) > 0);
         let mut counted = Vec::from_iter(own_total.map(|total| (own.id.clone(), total.by.clone())));

@@ -1,8 +1,11 @@
 //! How much of each posting has been refunded.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
 use raftbank_ledger::{Account, Original, RefundBalance, RequestId};
 
-use crate::{Error, Moved, Posting, Source};
+use crate::{Error, Moved, Posting, Source, refund_balances};
 
 /// Fills in [`Posting::returned`] as of block `head`, for an account's postings of one entry.
 pub fn fill_in(
@@ -19,7 +22,8 @@ pub fn fill_in(
     // Earlier refunds of a hold cannot have taken anything from a later capture.
     let (request, heights) = (&moved.entry.request, moved.height..=head);
     let mut own_total = source.refund_total(&request.id, heights.clone())?;
-    let mut original = None;
+    let original = LazyCell::new(|| Original::of(request));
+    let mut captures_by_hold = BTreeMap::new();
     for posting in postings.iter_mut().filter(|posting| is_refundable(posting)) {
         let (hold, hold_total) = match &posting.pending {
             Some(id) => match source.refund_total(id, heights.clone())? {
@@ -34,9 +38,23 @@ pub fn fill_in(
             own_total = source.drawn(&request.id, moved.height)?;
         }
         let totals = |id: &RequestId| if *id == request.id { own_total.as_ref() } else { hold_total.as_ref() };
-        let original: &Original = original.get_or_insert_with(|| Original::of(request));
-        let part = original.refundable(u8::try_from(posting.leg.unwrap_or(0)).ok()).pop();
-        let balance = part.and_then(|part| RefundBalance::of(Some(original), &part, |_| hold.as_ref(), totals));
+        let original: &Original = &original;
+        let Ok(step) = u8::try_from(posting.leg.unwrap_or(0)) else { continue };
+        let balance = match &posting.pending {
+            // The entry's captures of one hold can share what is left of it.
+            Some(id) => {
+                let captures = captures_by_hold.entry(id.clone()).or_insert_with(|| {
+                    let mut parts = original.refundable(None);
+                    parts.retain(|(_, part)| part.hold() == Some(id));
+                    refund_balances(Some(original), &parts, |_| hold.as_ref(), totals)
+                });
+                captures.get(&step).cloned()
+            }
+            None => {
+                let part = original.refundable(Some(step)).pop();
+                part.and_then(|part| RefundBalance::of(Some(original), &part, |_| None, totals))
+            }
+        };
         let (Some(balance), Some(paid)) = (balance, posting.amount) else { continue };
         let payer = if posting.change < 0 { Some(account) } else { posting.counterpart.as_ref() };
         let left = balance.split(balance.left).into_iter().find(|(owed, _)| Some(*owed) == payer);

@@ -6,7 +6,7 @@ use raftbank_ledger::{
     Account, Entry, EntryLine, LineKind, Original, Pending, RefundBalance, Refundable, RequestId, Returned, SOURCES_MAX,
 };
 
-use crate::PaidPart;
+use crate::{PaidPart, refund_balances};
 
 /// The present holds and refund totals of some requests.
 #[derive(Debug, Default)]
@@ -44,19 +44,21 @@ impl Progress {
         }
         let recorded = self.recorded.get(&entry.request.id);
         let original = recorded.cloned().unwrap_or_else(|| Original::of(&entry.request));
-        let parts = original.refundable(None);
+        let holds = |id: &RequestId| self.holds.get(id);
+        let totals = |id: &RequestId| self.totals.get(id);
+        let balances = refund_balances(Some(&original), &original.refundable(None), holds, totals);
         let of_line = |line: &'a EntryLine<'_>| {
+            let step = u8::try_from(line.step).ok()?;
             let total = self.totals.get(&entry.request.id).filter(|_| line.kind == LineKind::Draw);
             let sources = total.map(|total| sources(total, line, lines));
-            let part = match line.hold.filter(|_| line.kind == LineKind::Hold) {
-                None if line.kind == LineKind::Draw && recorded.is_none() => (
-                    u8::try_from(line.step).ok()?,
-                    Refundable::Drawn { from: sources.as_ref()?, to: &line.to, memo: "" },
-                ),
-                Some(hold) => (u8::try_from(line.step).ok()?, Refundable::Hold(hold)),
-                None => parts.iter().find(|(step, _)| usize::from(*step) == line.step)?.clone(),
+            let balance = match line.hold.filter(|_| line.kind == LineKind::Hold) {
+                None if line.kind == LineKind::Draw && recorded.is_none() => {
+                    let drawn = Refundable::Drawn { from: sources.as_ref()?, to: &line.to, memo: "" };
+                    RefundBalance::of(Some(&original), &(step, drawn), holds, totals)?
+                }
+                Some(hold) => RefundBalance::of(Some(&original), &(step, Refundable::Hold(hold)), holds, totals)?,
+                None => balances.get(&step)?.clone(),
             };
-            let balance = RefundBalance::of(Some(&original), &part, |id| self.holds.get(id), |id| self.totals.get(id))?;
             let (_, paid) = balance.paid.iter().find(|(payer, _)| *payer == *line.from)?;
             let left = balance.split(balance.left).into_iter().find(|(payer, _)| **payer == *line.from);
             Some(PaidPart {
