@@ -18,6 +18,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
 
 use super::block::{Events, READ_AHEAD};
+use super::failures::ReadFailures;
 
 /// The size of the cache.
 const CACHE_BYTES_MAX: usize = 32 << 20;
@@ -48,6 +49,7 @@ pub struct Feed {
     outage: watch::Sender<&'static str>,
     wanted: Notify,
     cache: Mutex<Cache>,
+    failures: Mutex<ReadFailures>,
     /// One new and one old block are read at a time, so that replaying history does not delay live streams.
     reading_new: tokio::sync::Mutex<()>,
     reading_old: tokio::sync::Mutex<()>,
@@ -66,6 +68,7 @@ impl Feed {
             outage: watch::Sender::new(""),
             wanted: Notify::new(),
             cache: Mutex::default(),
+            failures: Mutex::default(),
             reading_new: tokio::sync::Mutex::default(),
             reading_old: tokio::sync::Mutex::default(),
         })
@@ -116,6 +119,23 @@ impl Feed {
         if let Some(events) = self.cache().get(height) {
             return Ok(events);
         }
+        let result = self.read(height).await;
+        match &result {
+            Ok(_) => self.failures().clear(height),
+            Err(error) => {
+                let is_warning_due = self.failures().record(height, Instant::now());
+                if is_warning_due {
+                    tracing::warn!(
+                        "event streams are stuck at block {height}, because reading it keeps failing: {error}"
+                    );
+                }
+            }
+        }
+        result
+    }
+
+    /// Reads a block that was not in the cache, and caches it.
+    async fn read(&self, height: u64) -> Result<Arc<Events>, ApiError> {
         let is_new = self.head.borrow().saturating_sub(height) < NEW_BLOCKS;
         let _guard = if is_new { &self.reading_new } else { &self.reading_old }.lock().await;
         // The previous holder of the lock may have read it.
@@ -234,6 +254,10 @@ impl Feed {
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn failures(&self) -> MutexGuard<'_, ReadFailures> {
+        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

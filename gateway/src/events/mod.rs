@@ -4,6 +4,7 @@
 mod block;
 mod body;
 pub(crate) mod cursor;
+mod failures;
 mod feed;
 mod holds;
 

@@ -26,6 +26,7 @@ mod retries;
 mod round_trips;
 mod spend;
 mod streaming;
+mod stuck_events;
 mod time_zone;
 mod token_commands;
 mod tokens_file;
