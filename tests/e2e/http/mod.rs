@@ -18,6 +18,7 @@ mod leader;
 mod limits;
 mod mistakes;
 mod payees;
+mod random_ledgers;
 mod readiness;
 mod receipts;
 mod refusals;
