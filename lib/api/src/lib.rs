@@ -23,6 +23,8 @@ mod history;
 pub mod injected;
 mod lookup;
 mod many;
+#[doc(hidden)]
+pub mod member_health;
 mod queue;
 mod refund;
 mod relay;

@@ -249,6 +249,9 @@ pub enum NodeReply {
     /// A node's repairs, backup schedule and need for free space.
     #[doc(hidden)]
     Maintenance(crate::MaintenanceReply),
+    /// Which members work; `None` if the node has no leader, or its leader is older than 0.9.0.
+    #[doc(hidden)]
+    LeaderReport(Option<Box<crate::member_health::LeaderReport>>),
 }
 
 impl NodeReply {

@@ -518,4 +518,13 @@ pub enum NodeRequest {
     /// The figures that `Storage` lacks. Response: `Maintenance`.
     #[doc(hidden)]
     Maintenance,
+    /// The leader's decision on which members work, as far as this node knows it. Response: `LeaderReport`.
+    #[doc(hidden)]
+    LeaderReport,
+    /// The same from the leader itself, after it has probed every member's disk. Response: `LeaderReport`.
+    #[doc(hidden)]
+    CheckMembers {
+        /// Request timeout in milliseconds. A disk that hangs delays the response by a little over three seconds.
+        timeout_ms: u32,
+    },
 }

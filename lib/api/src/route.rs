@@ -68,6 +68,7 @@ pub enum StateRead {
     Get(Vec<u8>),
     Keys { prefix: Vec<u8>, after: Option<Vec<u8>> },
     Status,
+    Members,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -89,6 +90,7 @@ pub enum LocalRequest {
     Settings { after: Option<Vec<u8>> },
     Calendar,
     Consensus { with_log: bool },
+    LeaderReport,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -222,8 +224,10 @@ impl From<NodeRequest> for Routed {
             N::Get { key, local, timeout_ms } => read(StateRead::Get(key), local, timeout_ms),
             N::Keys { prefix, after, local, timeout_ms } => read(StateRead::Keys { prefix, after }, local, timeout_ms),
             N::LeaderStatus { timeout_ms } => read(StateRead::Status, false, timeout_ms),
+            N::CheckMembers { timeout_ms } => read(StateRead::Members, false, timeout_ms),
 
             N::Status => Local(L::Status),
+            N::LeaderReport => Local(L::LeaderReport),
             N::Consensus { with_log } => Local(L::Consensus { with_log }),
             N::Diagnose => Local(L::Diagnose),
             N::Queue => Local(L::Queue),

@@ -316,6 +316,8 @@ pub struct Status {
     pub term: Term,
     /// The log's last index.
     pub last_index: Index,
+    /// The log is durable up to here.
+    pub synced: Index,
     /// The commit index.
     pub committed: Index,
     /// The index that would be committed if the driver had validated every record ([`Input::Checked`]).
@@ -337,6 +339,8 @@ pub struct PeerStatus {
     pub matched: Index,
     /// Heard from within an election timeout.
     pub active: bool,
+    /// The ticks since its last answer, or since it became this leader's peer.
+    pub silent_ticks: u64,
     /// As [`Status::disputes`], of that member.
     pub disputes: Option<Index>,
 }

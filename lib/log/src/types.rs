@@ -14,13 +14,15 @@ pub struct Batch {
     pub state: Vec<StateWrite>,
     /// Incarnations of other members that this node has accepted.
     pub peers: Vec<(NodeId, u64)>,
+    /// The next sync must reach the disk even if nothing has changed, to show that the disk works.
+    pub is_probe: bool,
 }
 
 impl Batch {
     /// Returns true if there is nothing to write.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.writes.is_empty() && self.state.is_empty() && self.peers.is_empty()
+        self.writes.is_empty() && self.state.is_empty() && self.peers.is_empty() && !self.is_probe
     }
 }
 

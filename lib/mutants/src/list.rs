@@ -340,6 +340,16 @@ mutants! {
     ReseedsOnlyWithoutLinks "reseeds-only-without-links"
         "A reverted machine reuses its nonces, because the link to its own relay has survived."
 
+    // Operators' commands.
+    VoterRecreatedFromCopy "voter-recreated-from-copy"
+        "An old join file and a copy recreate a voter that has forgotten its promises."
+    PromotesBeforeRemoval "promotes-before-removal"
+        "A dead voter is removed only after its successor's promotion, so the quorum depends on the successor."
+    HungVoterCounts "hung-voter-counts"
+        "A voter that is in contact counts as working, although it stores nothing."
+    DisksNotProbed "disks-not-probed"
+        "A change of the voters relies on a member whose disk has hung since the last record."
+
     // Recovery.
     PromotedWithoutSignature "promoted-without-signature"
         "A learner that has just died becomes a voter, and the cluster tolerates one failure less."

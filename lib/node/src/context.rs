@@ -13,7 +13,7 @@ use crate::action::{ACTIONS_KEPT, Action, Notice};
 use crate::config::NodeConfig;
 use crate::event::Now;
 use crate::health::one_way::announce_unheard;
-use crate::message::{Body, CHECKS_PROMISES, CallId, Envelope, PROMISES_LEVEL};
+use crate::message::{ANSWERS_PROBES, Body, CHECKS_PROMISES, CallId, Envelope, PROBES_LEVEL, PROMISES_LEVEL};
 use crate::rules;
 
 pub(crate) const IS_STOPPING: &str = "this node is shutting down; use another node";
@@ -312,6 +312,9 @@ impl Context {
         let mut software = Software::announce(&self.config.software, self.config.level_max);
         if self.config.level_max >= PROMISES_LEVEL {
             software.extend([" ", CHECKS_PROMISES, " ", &standing.announce(), &announce_unheard(unheard)]);
+        }
+        if self.config.level_max >= PROBES_LEVEL {
+            software.extend([" ", ANSWERS_PROBES]);
         }
         let members = self.members.version();
         self.send(to, Body::Beacon { height: standing.height, software, members });

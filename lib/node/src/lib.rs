@@ -27,6 +27,7 @@
 //! | `service` | whether the node is serving, forked or fenced |
 //! | [`relay_list`] | which relays the node dials and trusts |
 //! | `leadership` | role and term, leadership transfer, graceful shutdown |
+//! | `member_health` | which members work: the leader's decision, its report and disk probes |
 //! | `membership` | membership changes, key rotation, rolling upgrades |
 //! | `checkpoints` | signing and distributing checkpoints |
 //! | `health` | findings, `status`, `doctor` and `watch` |
@@ -53,6 +54,7 @@ mod forks;
 pub mod fuzzing;
 mod health;
 mod leadership;
+mod member_health;
 mod membership;
 pub mod message;
 mod node;

@@ -3,11 +3,12 @@
 //! The [driver](crate::driver) encrypts and authenticates them: a message that reaches the node is from the member it
 //! names, and is not a replay.
 
+use raftbank_api::member_health::{LeaderReport, MemberHealth};
 use raftbank_api::relay_list::RelayReport;
 use raftbank_api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use raftbank_codec::{CodecError, decode, encode};
 use raftbank_consensus::{Message, Promise, Protocol};
-use raftbank_ledger::Header;
+use raftbank_ledger::{Header, LEARNERS_MAX, NodeName, VOTERS_MAX};
 use serde::{Deserialize, Serialize};
 
 /// The longest frame that a node accepts from a peer.
@@ -17,6 +18,10 @@ pub const FRAME_BYTES_MAX: u64 = 8 << 20;
 pub const CHECKS_PROMISES: &str = "promises";
 /// The feature level of the first binaries that do.
 pub(crate) const PROMISES_LEVEL: u32 = 4;
+/// The word in a beacon's announcement which says that its sender knows [`Body::Probe`] and [`Body::Report`].
+pub(crate) const ANSWERS_PROBES: &str = "probes";
+/// The feature level of the first binaries that do.
+pub(crate) const PROBES_LEVEL: u32 = 5;
 
 /// One message between two nodes.
 #[derive(Debug, Serialize, Deserialize)]
@@ -171,6 +176,22 @@ pub enum Body {
     },
     /// A step in the comparison of two chains. Not sent to peers whose beacon has no standing, such as 0.6.0.
     Chain(ChainReport),
+    /// The leader's decision on which members work. Sent only to peers whose beacon has the word `probes`.
+    Report(LeaderReport),
+    /// Asks the receiver to write to its disk and sync it. Sent to the same peers as `Report`.
+    Probe {
+        /// The leader's term.
+        term: u64,
+        /// Counts the probes of that term.
+        number: u64,
+    },
+    /// The response to `Probe`, once the write is durable.
+    Probed {
+        /// As in `Probe`.
+        term: u64,
+        /// As in `Probe`.
+        number: u64,
+    },
 }
 
 /// What a node tells a peer about its chain. A size is a number of blocks.
@@ -216,6 +237,7 @@ impl Body {
             Self::Survey { .. } | Self::Surveyed { .. } => 2,
             Self::Proposed { .. } | Self::Relays(_) => 3,
             Self::Promises { .. } | Self::Chain(_) => PROMISES_LEVEL,
+            Self::Report(_) | Self::Probe { .. } | Self::Probed { .. } => PROBES_LEVEL,
             Self::ConsensusAt { level, .. } => *level,
         }
     }
@@ -226,7 +248,11 @@ impl Body {
             Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.kind(),
             Self::Forward { .. } => "forward",
             Self::Answer { .. } => "answer",
-            Self::Beacon { .. } | Self::Relays(_) | Self::Promises { .. } | Self::Chain(_) => "heartbeat",
+            Self::Beacon { .. } | Self::Relays(_) | Self::Promises { .. } | Self::Chain(_) | Self::Report(_) => {
+                "heartbeat"
+            }
+            Self::Probe { .. } => "probe",
+            Self::Probed { .. } => "probed",
             Self::Members { .. } => "members",
             Self::SignHead { .. } => "sign-head",
             Self::HeadSigned { .. } => "head-signed",
@@ -268,6 +294,9 @@ impl Body {
             Self::Chain(ChainReport { root: (size, _), .. }) => {
                 format!("shows the root of its chain up to block {}", size.saturating_sub(1))
             }
+            Self::Report(_) => "reports which members work".to_owned(),
+            Self::Probe { .. } => "requests a sync of its disk".to_owned(),
+            Self::Probed { .. } => "has synced its disk".to_owned(),
             Self::Members { .. } => "sends the latest member list".to_owned(),
             Self::SignHead { size, .. } => {
                 format!("requests a signature for the chain up to block {}", size.saturating_sub(1))
@@ -283,6 +312,15 @@ impl Body {
             Self::Proposed { index, .. } => format!("has put forwarded requests into the record at index {index}"),
         }
     }
+}
+
+/// Checks a report from a peer. Clients print the names in a report, and search the subsets of its voters.
+pub(crate) fn is_well_formed(report: &LeaderReport) -> bool {
+    let is_valid = |member: &MemberHealth| NodeName::parse(&member.name).is_ok() && member.unheard.len() <= VOTERS_MAX;
+    NodeName::parse(&report.leader).is_ok()
+        && report.members.len() <= VOTERS_MAX + LEARNERS_MAX
+        && report.voters().count() <= VOTERS_MAX
+        && report.members.iter().all(is_valid)
 }
 
 /// Identifies a forwarded request. Each process numbers its requests from 1, so the id includes the process: a late

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raftbank_api::RefusalCause;
+use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_list::RelayReport;
 use raftbank_consensus::{self as consensus, Input, NodeId, Protocol, Replica, Role, Term};
 use raftbank_ledger::{self as ledger, Hash, MemberKey, Members, State};
@@ -24,6 +25,7 @@ use crate::health::findings::Health;
 use crate::health::watchers::Watchers;
 use crate::leadership::stalled_disk::FollowerLatency;
 use crate::leadership::state::{LeaderTransfer, Leadership};
+use crate::member_health::monitor::MemberMonitor;
 use crate::membership::key_check::KeyCheck;
 use crate::membership::roster::roster;
 use crate::membership::signer_check::SignerCheck;
@@ -57,6 +59,10 @@ pub struct Node {
     pub(crate) leadership: Leadership,
     pub(crate) transfer: Option<LeaderTransfer>,
     pub(crate) follower_latency: FollowerLatency,
+    /// Set while this node is the leader.
+    pub(crate) monitor: Option<MemberMonitor>,
+    /// The newest report from a leader, and when it arrived.
+    pub(crate) received_report: Option<(LeaderReport, u64)>,
     pub(crate) disk: DiskHealth,
     pub(crate) chain: Chain,
     pub(crate) writer: LogWriter,
@@ -116,6 +122,8 @@ impl Node {
             leadership,
             transfer: None,
             follower_latency: FollowerLatency::default(),
+            monitor: None,
+            received_report: None,
             disk: DiskHealth::default(),
             checkpoints: Checkpoints::new(chain.state().log()),
             chain,

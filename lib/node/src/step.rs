@@ -18,6 +18,7 @@ use crate::archive::lookups::LookupPurpose;
 use crate::blocks::chain::Validation;
 use crate::blocks::log_writer::SyncWaiter;
 use crate::event::{Event, Now};
+use crate::member_health::monitor::MemberMonitor;
 use crate::message::DropReason;
 use crate::node::Node;
 
@@ -108,6 +109,7 @@ impl Node {
         }
         self.disk.tick(!self.writer.is_idle(), &self.cx);
         self.transfer_if_disk_stalled();
+        self.monitor_members();
         self.check_health();
         if let Some(index) = self.divergence.disputed_index() {
             self.divergence.query_peers(self.leader_that_committed(index), &mut self.cx);
@@ -238,6 +240,10 @@ impl Node {
 
     fn role_changed(&mut self, role: Role, leader: Option<NodeId>, term: Term) {
         let was_deposed = self.leadership.update(role, leader, term);
+        let checks = self.monitor.take_if(|_| was_deposed).map_or_else(Vec::new, |monitor| monitor.checks);
+        if role == Role::Leader && self.monitor.is_none() {
+            self.monitor = Some(MemberMonitor::new(self.engine.status().last_index, self.cx.now_ms()));
+        }
         self.cx.notice(Notice::Role { role, leader, term });
         self.watchers.broadcast(&self.role_event(), &mut self.cx);
         self.reroute();
@@ -248,7 +254,9 @@ impl Node {
             let changes = rekeys.chain(self.signer_checks.drain(..).map(|check| check.ticket)).collect();
             let tickets =
                 [self.batcher.abandon(&mut self.cx), self.reads.abandon(), self.survey.abandon(), transfers, changes];
-            tickets.concat().into_iter().for_each(|ticket| self.route(ticket));
+            for ticket in tickets.concat().into_iter().chain(checks.into_iter().map(|(ticket, _)| ticket)) {
+                self.route(ticket);
+            }
         }
     }
 
@@ -295,6 +303,8 @@ impl Node {
                 self.inputs.push_back(Input::Synced(group));
             }
             Some(SyncWaiter::Peer { peer, incarnation }) => self.peers.incarnation_stored(peer, incarnation, &self.cx),
+            Some(SyncWaiter::Introduced { peer, incarnation }) => self.peers.remember(peer, incarnation),
+            Some(SyncWaiter::Probe { leader, term, number }) => self.probe_synced(leader, term, number),
             None => {}
         }
     }

@@ -114,6 +114,11 @@ impl WatermarkFile {
         self.write_slot(watermark)
     }
 
+    /// Writes the current watermark again, so that the next sync has to reach the disk.
+    pub fn rewrite(&mut self) -> Result<(), StoreError> {
+        self.write_slot(self.current)
+    }
+
     /// Lowers the watermark before the log is truncated. Both slots are overwritten and synced, so that later
     /// corruption of the newer one cannot bring back the withdrawn value.
     pub fn lower(&mut self, watermark: Watermark) -> Result<(), StoreError> {

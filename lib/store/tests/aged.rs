@@ -63,6 +63,7 @@ pub fn append(store: &mut SledStore, chain: &ModelLog, applied: Index, index: In
         ],
         state: (applied + 1..index).map(|index| chain.applied(index)).collect(),
         peers: vec![(NodeId(3), 77)],
+        is_probe: false,
     })?;
     store.sync()
 }

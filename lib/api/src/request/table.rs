@@ -142,6 +142,8 @@ requests! {
     AccountTotals: level 5, Read, User;
     Consensus: level 5, Read, User;
     Maintenance: level 5, Read, User;
+    LeaderReport: level 5, Read, User;
+    CheckMembers: level 5, Read, Admin("change the membership"), timeout timeout_ms;
 }
 
 #[cfg(test)]

@@ -212,16 +212,20 @@ impl Replica {
         let peers = self.peers.iter().map(|id| match &self.state {
             RoleState::Leader(leader) => {
                 let peer = leader.peer(*id);
-                let active = self.now - peer.heard < u64::from(self.timers.election_ticks_max);
-                PeerStatus { id: *id, matched: peer.matched, active, disputes: peer.disputed }
+                let silent_ticks = self.now - peer.heard;
+                let active = silent_ticks < u64::from(self.timers.election_ticks_max);
+                PeerStatus { id: *id, matched: peer.matched, active, silent_ticks, disputes: peer.disputed }
             }
-            _ => PeerStatus { id: *id, matched: 0, active: self.leader() == Some(*id), disputes: None },
+            _ => {
+                PeerStatus { id: *id, matched: 0, active: self.leader() == Some(*id), silent_ticks: 0, disputes: None }
+            }
         });
         Status {
             role: self.role(),
             leader: self.leader(),
             term: self.hard.term,
             last_index: self.log.last_index(),
+            synced: self.log.synced(),
             committed: self.log.commit(),
             decided: self.decided,
             can_propose: self.is_serving() && !self.is_transferring(),

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_consensus::{Group, Index, Message, NodeId, Write};
+use raftbank_consensus::{Group, Index, Message, NodeId, Term, Write};
 use raftbank_log::{Batch, StateWrite};
 
 use crate::action::Action;
@@ -24,6 +24,10 @@ pub(crate) enum SyncWaiter {
     Engine { group: Group, gated: Vec<(NodeId, Message)> },
     /// A peer's incarnation. Its messages are accepted once that is durable.
     Peer { peer: NodeId, incarnation: u64 },
+    /// The incarnation of a peer that this node knows only from its leader.
+    Introduced { peer: NodeId, incarnation: u64 },
+    /// A leader's disk probe, which is answered once its write is durable.
+    Probe { leader: NodeId, term: Term, number: u64 },
 }
 
 /// Writes that consensus has requested, and the messages that depend on them.
@@ -81,6 +85,16 @@ impl LogWriter {
         self.waiters.insert(self.last, waiter);
         let state = std::mem::take(&mut self.state);
         cx.act(Action::Persist { group: Some(self.last), batch: Batch { state, ..batch } });
+    }
+
+    /// Makes the store write and sync without changing anything. At most one probe is pending, since leaders repeat them.
+    pub fn probe(&mut self, leader: NodeId, term: Term, number: u64, cx: &mut Context) {
+        if self.waiters.values().any(|waiter| matches!(waiter, SyncWaiter::Probe { .. })) {
+            return;
+        }
+        self.last += 1;
+        self.waiters.insert(self.last, SyncWaiter::Probe { leader, term, number });
+        cx.act(Action::Persist { group: Some(self.last), batch: Batch { is_probe: true, ..Batch::default() } });
     }
 
     pub fn applied(&mut self, write: StateWrite) {

@@ -182,7 +182,7 @@ fn detailed(program: &mut Program<'_>, timeout_ms: u32) -> NodeRequest {
     let flag = kind & 128 != 0;
     let request = write(program).encode();
     let by = author(program);
-    match kind % 11 {
+    match kind % 12 {
         0 => NodeRequest::Execute { request, by, timeout_ms, is_remainder: flag },
         1 => NodeRequest::ExecuteUnless { setting: setting(program), request, by, timeout_ms, is_remainder: flag },
         2 => NodeRequest::WriteRemainder { request, by, timeout_ms },
@@ -193,6 +193,8 @@ fn detailed(program: &mut Program<'_>, timeout_ms: u32) -> NodeRequest {
         7 => NodeRequest::Account { account: account(program).to_string(), local: flag, timeout_ms },
         8 => NodeRequest::Settings { after: flag.then(|| program.chunk().to_vec()) },
         9 => NodeRequest::LeaderStatus { timeout_ms },
+        10 if flag => NodeRequest::CheckMembers { timeout_ms },
+        10 => NodeRequest::LeaderReport,
         _ if flag => NodeRequest::Consensus { with_log: true },
         _ => NodeRequest::Calendar,
     }

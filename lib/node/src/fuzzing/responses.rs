@@ -60,6 +60,8 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             | NodeRequest::RefundTotals { .. }
             | NodeRequest::Upgrade
             | NodeRequest::LeaderStatus { .. }
+            | NodeRequest::LeaderReport
+            | NodeRequest::CheckMembers { .. }
             | NodeRequest::Settings { .. }
             | NodeRequest::Calendar
             | NodeRequest::Assets { .. } => false,
@@ -136,6 +138,8 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
         (NodeRequest::Lead { node, .. }, NodeReply::Leads { node: answered, .. }) => node == answered,
         (NodeRequest::Queue, NodeReply::Queue(QueueReply { total, rows, .. })) => rows.len() as u64 <= *total,
         (NodeRequest::Status | NodeRequest::LeaderStatus { .. }, NodeReply::Status(_)) => true,
+        (NodeRequest::LeaderReport, NodeReply::LeaderReport(_)) => true,
+        (NodeRequest::CheckMembers { .. }, NodeReply::LeaderReport(report)) => report.is_some(),
         (NodeRequest::Consensus { with_log }, NodeReply::Consensus(reply)) => {
             let mut records = reply.log.iter().flatten().rev().zip((1..=reply.status.last_index).rev());
             reply.log.is_some() == *with_log

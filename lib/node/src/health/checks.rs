@@ -1,15 +1,17 @@
 //! The health checks, in order of cause before effect.
 
+use raftbank_api::Finding;
 use raftbank_api::catch_up::{CatchUp, Sample};
+use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_problem::{IF_REMOVED, RelayProblem, is_delisted};
-use raftbank_api::{Finding, RelayConnection};
 use raftbank_consensus::{NodeId, Status};
 use raftbank_ledger::MemberRole;
 
 use crate::health::clocks::format_duration;
+use crate::health::findings::{CHECK_COMMIT, CHECK_DISPUTED};
 use crate::message::DropReason;
 use crate::node::Node;
-use crate::peers::table::Peer;
+use crate::peers::table::{Peer, is_healthy};
 use crate::requests::tracked::Stage;
 use crate::rules;
 use crate::service::ServiceState;
@@ -64,6 +66,7 @@ impl Node {
             self.health.caught_up(self.highest().map_or(0, |(_, height)| height));
         }
         let [other_cluster, stale_relay, wrong_secret] = RelayProblem::ALL.map(|problem| self.relay_problem(problem));
+        let report = self.leader_report();
         let found = [
             self.forked(),
             self.copies(),
@@ -80,10 +83,11 @@ impl Node {
             stale_relay,
             wrong_secret,
             self.relay_down(),
-            self.members_missing(),
+            self.members_missing(report.as_ref()),
             self.no_leader(),
             self.leader_unresponsive(),
             self.voters_without_leader(),
+            self.voters_behind(report.as_ref()),
             self.unsigned_change(),
             behind,
             self.peers.ledger_time_frozen(self.chain.state().tip().time_ms, &self.cx),
@@ -93,7 +97,7 @@ impl Node {
         self.health.report(found.into_iter().flatten().collect(), self.grace_ms(), &mut self.cx);
     }
 
-    fn grace_ms(&self) -> u64 {
+    pub(crate) fn grace_ms(&self) -> u64 {
         self.cx.election_ms().max(GRACE_MS_MIN)
     }
 
@@ -123,7 +127,7 @@ impl Node {
             "{first}stop the two nodes one at a time, run raftbankd --verify on each data directory, and replace \
              the faulty node (runbook.md, Disputed block)"
         );
-        Some(Finding::problem("cluster.disputed", message, remedy))
+        Some(Finding::problem(CHECK_DISPUTED, message, remedy))
     }
 
     /// Reports a block that the leader calls committed and that conflicts with this node's state.
@@ -145,7 +149,7 @@ impl Node {
             "the cluster is stalled: this node is the leader, and {} did not store its latest block",
             self.join_names(behind)
         );
-        Some(Finding::problem("cluster.commit", message, "run bankctl doctor on their machines"))
+        Some(Finding::problem(CHECK_COMMIT, message, "run bankctl doctor on their machines"))
     }
 
     fn refused_by_others(&self) -> Option<Finding> {
@@ -221,7 +225,7 @@ impl Node {
         })
     }
 
-    fn members_missing(&self) -> Option<Finding> {
+    fn members_missing(&self, report: Option<&LeaderReport>) -> Option<Finding> {
         let check = "cluster.majority";
         let missing = self.peers.missing(&self.cx);
         // A member with another chain is not down, and has a finding of its own.
@@ -239,7 +243,8 @@ impl Node {
             }
             None => format!("{} (never seen)", self.cx.name(*id)),
         };
-        let takeover = missing.iter().find(|id| self.cx.is_voter(**id)).and_then(|id| self.takeover_advice(*id));
+        let takeover =
+            missing.iter().find(|id| self.cx.is_voter(**id)).and_then(|id| self.takeover_advice(*id, report));
         let missing: Vec<String> = missing.iter().map(describe).collect();
         let missing = missing.join(", ");
         let remedy = "run bankctl doctor on their machines";
@@ -344,10 +349,6 @@ pub(crate) fn join(names: &[&str]) -> String {
         [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
         _ => names.concat(),
     }
-}
-
-fn is_healthy(relay: &RelayConnection) -> bool {
-    relay.connected && relay.refused.is_none()
 }
 
 fn relay_noun(count: usize) -> &'static str {

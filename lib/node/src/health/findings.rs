@@ -9,6 +9,9 @@ use crate::context::Context;
 use crate::forks::state::CHECK_FORKED;
 use crate::health::clocks::{ClockJumpDetector, format_duration};
 
+pub(super) const CHECK_COMMIT: &str = "cluster.commit";
+pub(super) const CHECK_DISPUTED: &str = "cluster.disputed";
+
 /// A recurring finding is logged at most this often, and only counted in between.
 const LOG_INTERVAL_MS: u64 = 600_000;
 
@@ -45,6 +48,11 @@ pub(super) struct FindingHistory {
 }
 
 impl Health {
+    /// Returns whether the last check has found that no quorum accepts the leader's latest block.
+    pub fn reports_stalled_commit(&self) -> bool {
+        self.reported.iter().any(|finding| finding.check == CHECK_COMMIT || finding.check == CHECK_DISPUTED)
+    }
+
     /// Returns whether the next round of checks is due.
     pub(super) fn begin_check(&mut self, applied: u64, cx: &Context) -> bool {
         if cx.since_ms(self.checked_ms) < cx.heartbeat_ms() {

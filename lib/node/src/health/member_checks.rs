@@ -1,9 +1,9 @@
 //! Health checks of the membership and the feature level.
 
-use raftbank_api::Finding;
+use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_problem::is_delisted;
+use raftbank_api::{Finding, MemberPart};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::MemberRole;
 
 use crate::node::Node;
 use crate::peers::table::Peer;
@@ -32,9 +32,9 @@ impl Node {
     }
 
     /// A further sentence for the remedy, if a learner could replace this voter.
-    pub(super) fn takeover_advice(&self, voter: NodeId) -> Option<String> {
-        let mut learners = self.cx.members().iter().filter(|(_, member)| member.role == MemberRole::Learner);
-        let (_, standby) = learners.find(|(number, _)| self.peers.is_reachable(NodeId(*number), &self.cx))?;
+    pub(crate) fn takeover_advice(&self, voter: NodeId, report: Option<&LeaderReport>) -> Option<String> {
+        let standby =
+            report?.members.iter().find(|member| member.part == MemberPart::Learner && member.is_working())?;
         Some(format!(". The standby can take over: bankctl member replace {} {}", self.cx.name(voter), standby.name))
     }
 

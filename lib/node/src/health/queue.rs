@@ -59,11 +59,11 @@ fn requests(tracked: &TrackedRequest, room: usize, cx: &Context) -> Vec<NodeRequ
             let write = |request: &[u8]| NodeRequest::Write { request: request.to_vec(), by: by.clone(), timeout_ms };
             requests.map(write).collect()
         }
-        // Clients of level 1 decode this response too, and do not know `Finalize` or `LeaderStatus`.
+        // Clients of level 1 decode this response too, and do not know `Finalize` or the later reads.
         RequestKind::Write { request, .. } if request.raises_level().is_some() => {
             vec![NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms }]
         }
-        RequestKind::Read(Read::Status) => vec![NodeRequest::Status],
+        RequestKind::Read(Read::Status | Read::Members) => vec![NodeRequest::Status],
         kind => vec![kind.to_wire(timeout_ms)],
     }
 }

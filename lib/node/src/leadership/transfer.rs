@@ -4,12 +4,12 @@
 //! thesis §3.10) and forwards the read with all its other requests. So the target itself responds, once a quorum has
 //! confirmed it.
 
+use raftbank_api::member_health::Condition;
 use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::{Input, NodeId};
 use raftbank_ledger::{MemberRole, NodeName};
 
 use crate::leadership::state::LeaderTransfer;
-use crate::membership::roster::is_caught_up;
 use crate::node::Node;
 use crate::requests::kind::{Read, RequestKind};
 use crate::requests::tracked::{Stage, Ticket};
@@ -51,22 +51,16 @@ impl Node {
             return Err(("other_wish", message));
         }
         let engine = self.engine.status();
-        let peer = engine.peers.iter().find(|peer| peer.id == NodeId(number) && peer.active);
-        let Some(peer) = peer else {
-            return Err(("member_unreachable", format!("the leader, {own}, has no contact with {name}")));
-        };
-        if peer.matched == 0 {
-            let message = format!(
-                "{name} has acknowledged nothing since {own} became leader again. Retry; if this persists, it \
-                 cannot reach a quorum"
-            );
-            return Err(("member_behind", message));
+        let id = NodeId(number);
+        // Consensus gives up on a successor after a shorter silence than makes a member count as cut off.
+        let is_active = engine.peers.iter().any(|peer| peer.id == id && peer.active);
+        match self.condition(id, &engine) {
+            Condition::Working if is_active => Ok(id),
+            Condition::Behind if is_active => {
+                Err(("member_behind", format!("{name} is behind or has a stalled disk; wait until it has caught up")))
+            }
+            _ => Err(("member_unreachable", format!("the leader, {own}, has no contact with {name}"))),
         }
-        if !is_caught_up(peer, &engine) {
-            let behind = engine.last_index - peer.matched;
-            return Err(("member_behind", format!("{name} is {behind} blocks behind; wait until it has caught up")));
-        }
-        Ok(peer.id)
     }
 
     /// Returns another member to which a transfer is being requested. Two such transfers would chase each other.

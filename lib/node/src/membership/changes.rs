@@ -3,11 +3,11 @@
 //! - It records the previous voters' signatures for a change of the voters.
 //! - It promotes a new member once that has caught up.
 
+use raftbank_api::member_health::{Condition, largest_connected_group};
 use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Author, Member, MemberChange, MemberRole, Members, Metadata, Operation, Request, RequestId};
 
-use crate::membership::roster::is_caught_up;
 use crate::node::Node;
 use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
@@ -78,14 +78,13 @@ impl Node {
     /// Returns the promotion of a new member that has caught up.
     fn promotion(&self) -> Option<MemberChange> {
         let mut joining = self.chain.state().members().iter().filter(|(_, member)| member.role == MemberRole::Joining);
-        let (number, _) = joining.find(|(number, _)| self.has_caught_up(NodeId(*number)))?;
+        let (number, _) = joining.find(|(number, _)| self.is_working(NodeId(*number)))?;
         let change = MemberChange::Promote { number };
         self.membership_refusal(&change).is_none().then_some(change)
     }
 
-    fn has_caught_up(&self, id: NodeId) -> bool {
-        let engine = self.engine.status();
-        engine.peers.iter().any(|peer| peer.id == id && peer.active && is_caught_up(peer, &engine))
+    fn is_working(&self, id: NodeId) -> bool {
+        self.condition(id, &self.engine.status()) == Condition::Working
     }
 
     /// Refuses to promote a member that could not take part at once. It would raise the quorum without helping to reach it.
@@ -96,10 +95,10 @@ impl Node {
     ) -> Option<ApiError> {
         let MemberChange::Promote { number } = *change else { return None };
         let member = self.chain.state().members().get(number).filter(|member| member.role != MemberRole::Voter)?;
-        if rules::may_promote(self.has_caught_up(NodeId(number)), is_ready(NodeId(number))) {
+        if rules::may_promote(self.is_working(NodeId(number)), is_ready(NodeId(number))) {
             return None;
         }
-        let message = format!("{} was not promoted, because it is down, cut off or behind", member.name);
+        let message = format!("{} was not promoted, because it {}", member.name, self.shortcoming(NodeId(number)));
         Some(ApiError::new(FailKind::Refused, "not_caught_up", message))
     }
 
@@ -122,34 +121,68 @@ impl Node {
             );
             return Some(ApiError::new(FailKind::Refused, "member_running", message));
         }
-        self.quorum_refusal(change, |id| self.peers.is_reachable(id, &self.cx))
+        let is_reachable = |id| self.peers.is_reachable(id, &self.cx);
+        self.quorum_refusal(change, is_reachable, is_reachable)
     }
 
     /// Refuses a change of the voters unless a quorum of the resulting ones is ready to commit it, and a quorum of the
     /// current ones to sign it.
-    pub(crate) fn quorum_refusal(&self, change: &MemberChange, is_ready: impl Fn(NodeId) -> bool) -> Option<ApiError> {
+    pub(crate) fn quorum_refusal(
+        &self,
+        change: &MemberChange,
+        is_ready: impl Fn(NodeId) -> bool,
+        can_sign: impl Fn(NodeId) -> bool,
+    ) -> Option<ApiError> {
         // The previous change's signature may commit first, and the ledger would then accept this one.
         let before = self.chain.state().members();
         let signed = before.with(&MemberChange::Signed { note: String::new() });
         let after = signed.as_ref().unwrap_or(before).with(change).ok().filter(|after| after.unsigned().is_some())?;
-        let absent = |members: &Members| {
-            let absent = members.voters().filter(|(number, _)| !is_ready(NodeId(*number)));
-            Vec::from_iter(absent.map(|(_, member)| format!("{} is down, cut off or behind", member.name)))
+        let absent = |members: &Members, counts: &dyn Fn(NodeId) -> bool| {
+            let absent = members.voters().filter(|(number, _)| !counts(NodeId(*number)));
+            Vec::from_iter(
+                absent.map(|(number, member)| format!("{} {}", member.name, self.shortcoming(NodeId(number)))),
+            )
         };
         let refused = |what: &str, causes: Vec<String>| {
             let message = format!("{what}, but {}", causes.join(", and "));
             Some(ApiError::new(FailKind::Refused, "no_majority_left", message))
         };
-        let causes = absent(&after);
+        let causes = absent(&after, &is_ready);
         if 2 * causes.len() >= after.voters().count() {
             return refused("the cluster would stall: it needs a quorum of the resulting voters", causes);
         }
-        let mut causes = absent(before);
+        if !self.can_elect_successor(&after, &is_ready) {
+            let cause = "too few of them reach each other".to_owned();
+            return refused("the cluster would stall: the resulting voters must elect a new leader", vec![cause]);
+        }
+        let mut causes = absent(before, &can_sign);
         let keyless = before.get(self.cx.id().0).filter(|own| !self.cx.has_key(&own.key));
         causes.extend(keyless.map(|own| format!("{} does not hold its listed key", own.name)));
         if rules::is_signable(before.voters().count(), causes.len()) {
             return None;
         }
         refused("the change would stay unsigned: a quorum of the current voters must sign it", causes)
+    }
+
+    /// A leader that removes itself leaves voters whose links to each other it has never depended on.
+    fn can_elect_successor(&self, after: &Members, is_ready: impl Fn(NodeId) -> bool) -> bool {
+        if after.get(self.cx.id().0).is_some() {
+            return true;
+        }
+        let report = self.judge_members();
+        let ready = after.voters().map(|(number, _)| number).filter(|number| is_ready(NodeId(*number)));
+        let ready = Vec::from_iter(ready.filter_map(|number| report.member(number)));
+        2 * largest_connected_group(&ready) > after.voters().count()
+    }
+
+    /// Says why a member does not count, in words that follow its name.
+    fn shortcoming(&self, id: NodeId) -> &'static str {
+        match self.condition(id, &self.engine.status()) {
+            Condition::Unreachable | Condition::CutOff => "is down or cut off",
+            Condition::Forked => "is on a forked ledger",
+            Condition::Behind => "is behind or has a stalled disk",
+            // It has failed too recently for the leader to know how.
+            _ => "is down, cut off or has a stalled disk",
+        }
     }
 }

@@ -7,6 +7,7 @@
 //!
 //! - The leader's refusals are not recorded. The request id stays free, and older binaries never see the request.
 //! - Unless forced, the voters change only if a quorum of them has just shown that it can sign the change.
+//! - Unless forced, a quorum of the resulting voters has just shown that it works, and so has a member that is promoted.
 //! - Neither the voters nor the feature level change again until that quorum has signed.
 //! - The feature level rises only if every member has just confirmed that it supports the new one.
 

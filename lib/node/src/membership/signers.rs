@@ -1,4 +1,5 @@
-//! Before the leader proposes a change of the voters or their keys, a quorum must show that it can sign the change.
+//! Before the leader proposes a change of the voters or their keys, a quorum must show that it can sign the change, and
+//! a quorum of the resulting voters that it can store records.
 //!
 //! The resulting voters commit a change, so it can commit although the previous ones will never sign it. That a member
 //! was heard from recently is not enough: it may have died since, have stopped applying blocks, or lack its key. So
@@ -8,8 +9,7 @@ use raftbank_api::ApiError;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{MemberChange, MemberKey, MemberRole};
 
-use crate::membership::signer_check::SignerCheck;
-use crate::membership::survey::survey_timeout_ms;
+use crate::membership::signer_check::{SignerCheck, signer_timeout_ms};
 use crate::message::Body;
 use crate::node::Node;
 use crate::requests::tracked::{Origin, Ticket};
@@ -74,14 +74,17 @@ impl Node {
         if let Some(error) = self.membership_refusal(change) {
             return Some(Err(error));
         }
-        let is_ready = |id: NodeId| {
+        let can_sign = |id: NodeId| {
             id == self.cx.id() || rules::can_sign(self.peers.is_reachable(id, &self.cx), check.confirmed.contains(&id))
         };
-        let refusal = self.promotion_refusal(change, is_ready).or_else(|| self.quorum_refusal(change, is_ready));
+        let has_passed = |id: NodeId| check.probe.is_some_and(|probe| self.has_passed(id, probe));
+        let is_ready = |id: NodeId| rules::is_ready_to_vote(can_sign(id), has_passed(id));
+        let refusal =
+            self.promotion_refusal(change, is_ready).or_else(|| self.quorum_refusal(change, is_ready, can_sign));
         let Some(error) = refusal else { return Some(Ok(())) };
         // The client must get the verdict before its deadline.
         let available_ms = self.tracker.get(check.ticket)?.deadline_ms.saturating_sub(check.since_ms);
-        let timeout_ms = survey_timeout_ms(&self.cx).min(available_ms * 2 / 3);
+        let timeout_ms = signer_timeout_ms(&self.cx).min(available_ms * 2 / 3);
         (self.cx.since_ms(check.since_ms) >= timeout_ms).then_some(Err(error))
     }
 
@@ -91,6 +94,9 @@ impl Node {
             return;
         }
         check.challenged_ms = Some(self.cx.now_ms());
+        if check.probe.is_none() {
+            check.probe = Some(self.begin_probe());
+        }
         let change = self.unforced_change(check.ticket).cloned();
         for (number, member) in self.chain.state().members().iter() {
             let id = NodeId(number);

@@ -22,7 +22,7 @@ impl Node {
     pub(crate) fn check_level(&self, ticket: Ticket) -> LevelCheck {
         let Some(kind) = self.tracker.get(ticket).map(|tracked| &tracked.kind) else { return LevelCheck::Open };
         // Later releases refuse a request that they do not know, but a leader of level 1 would not respond.
-        if matches!(kind, RequestKind::Read(Read::Status))
+        if matches!(kind, RequestKind::Read(Read::Status | Read::Members))
             && let Some(leader) = self.leadership.leader().and_then(|leader| self.peers.get(leader))
             && let Some(software) = leader.software.as_ref().filter(|software| software.level == LEVEL_MIN)
         {

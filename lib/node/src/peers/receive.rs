@@ -98,6 +98,9 @@ impl Node {
                 self.survey.record(from, asked_ms, level, old_clients, cx);
                 self.conclude_surveys();
             }
+            Body::Report(report) => self.report_received(from, report),
+            Body::Probe { term, number } => self.probe_received(from, term, number),
+            Body::Probed { term, number } => self.probe_answered(from, term, number),
             Body::Refused { .. } => {} // handled by `Peers::open`
         }
     }

@@ -37,6 +37,11 @@ impl RelayReports {
         }
     }
 
+    /// Returns the length of the relay list that this node has stored.
+    pub fn listed(&self) -> usize {
+        self.own.as_ref().map_or(0, |own| own.list.relays.len())
+    }
+
     /// The peer may have restarted, so its next beacon is answered.
     pub fn link_reset(&mut self, peer: NodeId) {
         self.sent_ms.remove(&peer);

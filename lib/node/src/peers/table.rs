@@ -11,7 +11,9 @@ use crate::context::Context;
 use crate::fencing::state::PromiseCheck;
 use crate::forks::state::Comparison;
 use crate::health::one_way::announced_unheard;
-use crate::message::{Body, CHECKS_PROMISES, CallId, DropReason, Envelope, PROMISES_LEVEL};
+use crate::message::{
+    ANSWERS_PROBES, Body, CHECKS_PROMISES, CallId, DropReason, Envelope, PROBES_LEVEL, PROMISES_LEVEL,
+};
 use crate::rules;
 
 #[derive(Debug, Default)]
@@ -30,6 +32,8 @@ pub(crate) struct Peer {
     pub wall_ms: u64,
     /// Its program as of its last beacon.
     pub software: Option<Software>,
+    /// Whether it answers disk probes and reads the leader's report, as of its last beacon.
+    pub answers_probes: bool,
     /// A feature level that it requires and this node does not support, and when it last did.
     pub needs_level: Option<(u32, u64)>,
     /// Like `heard_ms`, but never cleared.
@@ -244,8 +248,11 @@ impl Peers {
             }
             // First contact. The message is dropped until the incarnation is durable; the peer will retransmit.
             None => {
-                let is_being_stored = peer.storing.replace(incarnation) == Some(incarnation);
-                return (!is_being_stored).then_some(Inbound::NewIncarnation { incarnation });
+                if peer.storing.is_some() {
+                    return None;
+                }
+                peer.storing = Some(incarnation);
+                return Some(Inbound::NewIncarnation { incarnation });
             }
         }
         peer.heard_ms = Some(cx.now_ms());
@@ -257,6 +264,8 @@ impl Peers {
             peer.standing = Standing::announced(software, *height).map(|standing| (standing, cx.now_ms()));
             peer.unheard = announced_unheard(software);
             peer.software = Some(Software::parse(software));
+            peer.answers_probes =
+                cx.config().level_max >= PROBES_LEVEL && software.split(' ').any(|word| word == ANSWERS_PROBES);
             let is_announced = software.split(' ').any(|word| word == CHECKS_PROMISES);
             peer.promises.is_supported = Some(is_announced && cx.config().level_max >= PROMISES_LEVEL);
             peer.comparison.is_supported = Some(peer.standing.is_some() && cx.config().level_max >= PROMISES_LEVEL);
@@ -268,11 +277,28 @@ impl Peers {
         Some(Inbound::Message(body))
     }
 
-    pub fn incarnation_stored(&mut self, id: NodeId, incarnation: u64, cx: &Context) {
+    /// Returns whether an incarnation that the leader has named must be stored, because this node has not met the peer.
+    pub fn introduce(&mut self, id: NodeId, incarnation: u64) -> bool {
+        let Some(peer) = self.all.get_mut(&id) else { return false };
+        let is_new = peer.storing.is_none() && !self.incarnations.contains_key(&id);
+        if is_new {
+            peer.storing = Some(incarnation);
+        }
+        is_new
+    }
+
+    /// Records an incarnation that is durable.
+    pub fn remember(&mut self, id: NodeId, incarnation: u64) {
         self.incarnations.insert(id, incarnation);
         if let Some(peer) = self.all.get_mut(&id) {
             peer.storing = None;
-            // The message that carried it was valid.
+        }
+    }
+
+    /// Like [`Peers::remember`], for an incarnation that came with a valid message of the peer.
+    pub fn incarnation_stored(&mut self, id: NodeId, incarnation: u64, cx: &Context) {
+        self.remember(id, incarnation);
+        if let Some(peer) = self.all.get_mut(&id) {
             peer.heard_ms = Some(cx.now_ms());
         }
     }
@@ -362,4 +388,9 @@ impl Peers {
             cx.send(from, Body::Refused { incarnation, why });
         }
     }
+}
+
+/// Returns whether a relay carries this node's traffic.
+pub(crate) fn is_healthy(relay: &RelayConnection) -> bool {
+    relay.connected && relay.refused.is_none()
 }

@@ -81,6 +81,7 @@ impl Node {
                 NodeReply::Keys(KeysReply { height, keys, next })
             }
             Read::Status => NodeReply::Status(self.status()),
+            Read::Members => NodeReply::LeaderReport(Some(Box::new(self.judge_members()))),
             Read::Leads(node) => NodeReply::Leads { node: node.to_string(), term: self.leadership.term() },
         }
     }

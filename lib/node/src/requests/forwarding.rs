@@ -7,7 +7,7 @@ use raftbank_ledger::{Amount, Remainder, State};
 use crate::context::Context;
 use crate::leadership::state::Leadership;
 use crate::membership::key_check::key_check_timeout_ms;
-use crate::membership::survey::survey_timeout_ms;
+use crate::membership::signer_check::signer_timeout_ms;
 use crate::message::CallId;
 use crate::requests::kind::{Read, RequestKind};
 use crate::requests::responses::{account_details, duplicate_flags, matches_request, recorded, set_duplicate_flags};
@@ -48,7 +48,7 @@ impl RequestTracker {
                 let elections = if matches!(tracked.kind, RequestKind::Batch(_)) { BATCH_RETRY_ELECTIONS } else { 1 };
                 // The leader may first wait for a silent member. A retry would turn its refusal into "unknown".
                 let asks_members = tracked.kind.raises_level().is_some() || tracked.kind.changes_members();
-                let survey_ms = if asks_members { survey_timeout_ms(cx) } else { 0 };
+                let survey_ms = if asks_members { signer_timeout_ms(cx) } else { 0 };
                 let proof_ms = if tracked.kind.is_rekey() { key_check_timeout_ms(cx) } else { 0 };
                 cx.since_ms(at_ms) >= elections * cx.election_ms() + survey_ms + proof_ms
             }

@@ -36,6 +36,8 @@ pub(crate) enum Read {
     Leads(NodeName),
     /// The leader's view of the cluster.
     Status,
+    /// The leader's report, after a probe of the members' disks.
+    Members,
 }
 
 /// The verb and the id or subject, for the log.
@@ -50,6 +52,7 @@ impl Display for RequestKind {
             Self::Read(Read::Keys(prefix, _)) => write!(f, "get --list {:?}", String::from_utf8_lossy(prefix)),
             Self::Read(Read::Leads(node)) => write!(f, "lead {node}"),
             Self::Read(Read::Status) => f.write_str("status"),
+            Self::Read(Read::Members) => f.write_str("check members"),
         }
     }
 }
@@ -83,6 +86,7 @@ impl RequestKind {
             }
             Self::Read(Read::Leads(node)) => NodeRequest::Lead { node: node.to_string(), timeout_ms },
             Self::Read(Read::Status) => NodeRequest::LeaderStatus { timeout_ms },
+            Self::Read(Read::Members) => NodeRequest::CheckMembers { timeout_ms },
         }
     }
 

@@ -102,6 +102,7 @@ impl ParsedRequest {
                     StateRead::Account(name) => (64, Read::Account(account(name)?)),
                     StateRead::Accounts => (64, Read::Accounts),
                     StateRead::Status => (64, Read::Status),
+                    StateRead::Members => (64, Read::Members),
                     StateRead::Get(key) => (key.len(), Read::Get(key)),
                     StateRead::Keys { prefix, after } => {
                         (prefix.len() + after.as_ref().map_or(0, Vec::len), Read::Keys(prefix, after))

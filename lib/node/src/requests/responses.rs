@@ -11,6 +11,7 @@ use raftbank_ledger::{
 };
 
 use crate::context::failed;
+use crate::message::is_well_formed;
 use crate::requests::kind::{Read, RequestKind};
 
 /// Returns the response to writes that are already in the ledger, or that can never be.
@@ -121,6 +122,7 @@ pub(crate) fn matches_request(kind: &RequestKind, reply: &NodeReply) -> bool {
         | (RequestKind::Write { .. }, NodeReply::Written(_) | NodeReply::RemainderWritten { .. })
         | (RequestKind::Read(Read::Status), NodeReply::Status(_))
         | (RequestKind::Read(Read::Accounts), NodeReply::Accounts(_)) => true,
+        (RequestKind::Read(Read::Members), NodeReply::LeaderReport(Some(report))) => is_well_formed(report),
         (RequestKind::Batch(batch), NodeReply::WrittenMany { results }) => batch.len() == results.len(),
         (
             RequestKind::Read(Read::Balance(requested) | Read::Account(requested)),

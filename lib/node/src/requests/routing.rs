@@ -68,6 +68,7 @@ impl Node {
         let reply = match request {
             LocalRequest::Status => NodeReply::Status(self.status()),
             LocalRequest::Consensus { with_log } => self.consensus(with_log),
+            LocalRequest::LeaderReport => NodeReply::LeaderReport(self.leader_report().map(Box::new)),
             LocalRequest::Diagnose => self.diagnosis(),
             LocalRequest::Queue => self.queue_status(),
             LocalRequest::Settings { after } => self.settings(after.as_deref()),
@@ -218,6 +219,7 @@ impl Node {
                 let name = name.clone();
                 self.transfer_leadership(ticket, &name);
             }
+            Some(RequestKind::Read(Read::Members)) => self.begin_member_check(ticket),
             _ => self.reads.add(ticket),
         }
     }

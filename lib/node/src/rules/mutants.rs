@@ -155,14 +155,24 @@ pub fn is_clone(shared: u64, common: u64, is_in_service: bool) -> bool {
     plain::is_clone(shared, common, is_in_service || mutant!(QuorumTakenForClones)) && !mutant!(CloneRaisesFork)
 }
 
+// Working members.
+
+pub fn stores_in_time(has_stored_no_op: bool, overdue_ms: u64) -> bool {
+    plain::stores_in_time(has_stored_no_op, overdue_ms) || mutant!(HungVoterCounts)
+}
+
 // Changes of the voters.
 
 pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {
     plain::can_sign(is_reachable, has_just_signed || mutant!(SignersNotAsked))
 }
 
-pub fn may_promote(has_caught_up: bool, can_sign: bool) -> bool {
-    plain::may_promote(has_caught_up, can_sign || mutant!(PromotedWithoutSignature))
+pub fn is_ready_to_vote(can_sign: bool, has_passed_probe: bool) -> bool {
+    plain::is_ready_to_vote(can_sign, has_passed_probe || mutant!(DisksNotProbed))
+}
+
+pub fn may_promote(is_working: bool, is_ready: bool) -> bool {
+    plain::may_promote(is_working, is_ready || mutant!(PromotedWithoutSignature))
 }
 
 pub fn is_signable(voters: usize, unable: usize) -> bool {

@@ -1,6 +1,7 @@
 //! The rules, as they ship.
 
 use raftbank_api::MemberVersion;
+use raftbank_api::member_health::LAG_MS_MAX;
 use raftbank_api::relay_list::RelayList;
 use raftbank_consensus::{Entry, Index, Record, Term};
 use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, LEVEL_SETTINGS, Members};
@@ -187,6 +188,13 @@ pub fn is_clone(shared: u64, common: u64, is_in_service: bool) -> bool {
     shared > common && is_in_service
 }
 
+// Working members.
+
+/// A member keeps up if it has stored the leader's no-op, and no record or probe has waited for it for long.
+pub fn stores_in_time(has_stored_no_op: bool, overdue_ms: u64) -> bool {
+    has_stored_no_op && overdue_ms < LAG_MS_MAX
+}
+
 // Changes of the voters.
 
 /// A peer counts towards a change only if it has signed a current head since the change was requested.
@@ -194,9 +202,14 @@ pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {
     is_reachable && has_just_signed
 }
 
-/// A member becomes a voter only if it has the leader's log, and has just signed its head.
-pub fn may_promote(has_caught_up: bool, can_sign: bool) -> bool {
-    has_caught_up && can_sign
+/// A voter counts towards the quorum after a change only if its disk has just been probed: a quiet ledger proves nothing.
+pub fn is_ready_to_vote(can_sign: bool, has_passed_probe: bool) -> bool {
+    can_sign && has_passed_probe
+}
+
+/// A member becomes a voter only if it works, and has just shown that it is ready to vote.
+pub fn may_promote(is_working: bool, is_ready: bool) -> bool {
+    is_working && is_ready
 }
 
 /// A change is proposed only if a quorum of the voters before it can sign it.

@@ -18,12 +18,12 @@ fn add(member: usize) -> MemberChange {
     MemberChange::Add { name: name(member as u8), key: key(member), votes: true }
 }
 
-fn remove(member: usize) -> MemberChange {
+pub(super) fn remove(member: usize) -> MemberChange {
     MemberChange::Remove { name: name(member as u8) }
 }
 
 /// Returns the code with which the leader refused a change before recording it.
-fn refusal_code(reply: &NodeReply) -> &str {
+pub(super) fn refusal_code(reply: &NodeReply) -> &str {
     match reply {
         NodeReply::Failed(ApiError { kind: FailKind::Refused, code, .. }) => code,
         other => panic!("{other:?}"),

@@ -22,6 +22,7 @@ mod health;
 mod holds;
 mod idle;
 mod leader_transfer;
+mod member_health;
 mod members;
 mod pipeline;
 mod pipeline_failover;

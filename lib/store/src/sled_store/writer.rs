@@ -90,6 +90,10 @@ impl SledStore {
     }
 
     fn write_batch(&mut self, batch: &Batch) -> Result<(), StoreError> {
+        if batch.is_probe {
+            self.watermark.rewrite()?;
+            self.watermark_needs_sync = true;
+        }
         let shared = Arc::clone(&self.reader.contents);
         let mut contents = shared.write().unwrap_or_else(PoisonError::into_inner);
         for write in &batch.writes {
