@@ -159,6 +159,19 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 3m }
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankMajorityAtRisk"}', value: 1 }] }
+  - name: "RaftbankMajorityAtRisk, for a voter that is reachable but stores nothing"
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_member_reachable{node="n1",member="n1",part="voter"}', values: "1x9" }
+      - { series: 'raftbank_node_member_reachable{node="n1",member="n2",part="voter"}', values: "1x9" }
+      - { series: 'raftbank_node_member_reachable{node="n1",member="n3",part="voter"}', values: "1x9" }
+      - { series: 'raftbank_node_member_working{node="n1",member="n1",part="voter"}', values: "1x9" }
+      - { series: 'raftbank_node_member_working{node="n1",member="n2",part="voter"}', values: "1x9" }
+      - { series: 'raftbank_node_member_working{node="n1",member="n3",part="voter"}', values: "1 1 0x7" }
+      - { series: 'raftbank_node_has_leader{node="n1"}', values: "1x9" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankMajorityAtRisk"}', value: 1 }] }
   # The lost n3 is removed after four minutes, and its successor is still catching up.
   - name: "RaftbankMajorityAtRisk, during a repair"
     interval: 1m

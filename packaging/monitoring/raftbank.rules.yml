@@ -110,12 +110,13 @@ groups:
           runbook: docs/guide/alerts.md#raftbankdiskfull
 
       - alert: RaftbankMajorityAtRisk
-        # Some node that has a leader can reach only a bare quorum of voters, as it does while a repair leaves two.
-        # Unlike raftbank_fault_tolerance, these series also come from gateways before 0.8.0.
+        # The leader can count on only a bare quorum of voters, as it can while a repair leaves two. Releases before 0.9.0
+        # report only which voters are reachable.
         expr: |
           max by (job) (
-            sum by (job, instance, node) (raftbank_node_member_reachable{part="voter"})
-              <= 1 + floor(count by (job, instance, node) (raftbank_node_member_reachable{part="voter"}) / 2)
+            sum by (job, instance, node) (
+              raftbank_node_member_working{part="voter"} or raftbank_node_member_reachable{part="voter"}
+            ) <= 1 + floor(count by (job, instance, node) (raftbank_node_member_reachable{part="voter"}) / 2)
             and count by (job, instance, node) (raftbank_node_member_reachable{part="voter"}) > 1
             and max by (job, instance, node) (raftbank_node_has_leader) == 1
           )
@@ -123,7 +124,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: One more node failure will cause quorum loss
-          description: Only {{ $value }} voters are reachable, the minimum for a quorum.
+          description: Only {{ $value }} voters work, the minimum for a quorum.
           runbook: docs/guide/alerts.md#raftbankmajorityatrisk
 
       - alert: RaftbankNodeDown

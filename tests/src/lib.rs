@@ -11,6 +11,7 @@ pub mod fill;
 pub mod gateway;
 pub mod history;
 pub mod http_load;
+pub mod hung_disk;
 pub mod kernel;
 pub mod load;
 pub mod members;

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftbank_api::{FailKind, Finding, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
-use raftbank_client::bodies::{StatusBody, StorageBody};
+use raftbank_api::member_health::LeaderReport;
+use raftbank_api::{FailKind, Finding, Level, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
+use raftbank_client::bodies::{FindingBody, StatusBody, StorageBody};
 use raftbank_frontend::availability::{Availability, Verdict};
 use raftbank_frontend::members::{self, Member, NodeView};
 use raftbank_frontend::words::counted;
@@ -75,9 +76,10 @@ impl Report {
         if needs_confirmation && survey.verdict.availability == Availability::Available {
             survey = confirm(survey, context).await?;
         }
-        let status = &mut survey.nodes[0].status;
-        survey.verdict.clarify(&status.node, &mut status.findings);
-        crate::dev::advice::adapt(&mut status.findings, &survey.clients[0].socket().await);
+        for (node, client) in survey.nodes.iter_mut().zip(&survey.clients) {
+            survey.verdict.clarify(&node.status.node, &mut node.status.findings);
+            crate::dev::advice::adapt(&mut node.status.findings, &client.socket().await);
+        }
         let storage = survey.clients[0].within(context.timeout.min(STORAGE_WAIT)).storage().await.ok();
         Ok(Self { survey, storage })
     }
@@ -90,7 +92,10 @@ impl Report {
         if out.is_json() {
             object["availability"] = json!(verdict.availability.word().to_lowercase());
             object["fault_tolerance"] = json!(verdict.fault_tolerance);
-            object["nodes"] = members::merge(nodes).iter().map(member_json).collect();
+            object["nodes"] = members::merge(nodes).iter().map(|member| member_json(member, nodes)).collect();
+            for list in ["members", "nodes"] {
+                add_health(&mut object[list], members::newest_report(nodes));
+            }
             if let Some(engine) = &node.engine {
                 object["engine"] = json!(engine);
                 object["vote"] = json!(node.vote);
@@ -105,7 +110,7 @@ impl Report {
         let mut sections = vec![
             verdict_text(verdict, out),
             member_table(&members),
-            findings_text(&nodes[0].status, out),
+            findings_text(nodes, out),
             details(&nodes[0], &members, self.storage.as_ref(), out),
         ];
         sections.retain(|section| !section.is_empty());
@@ -150,13 +155,28 @@ async fn take_survey(context: &Context) -> Result<Survey, Failure> {
 }
 
 /// The role is under `state`, because scripts search the whole output for `"role":"leader"` to learn their node's own.
-fn member_json(member: &Member) -> Value {
-    json!({
+fn member_json(member: &Member, nodes: &[NodeView]) -> Value {
+    let mut row = json!({
         "id": member.id, "state": member.role, "term": member.term, "height": member.height,
         "head": member.head.map(hex::encode),
         "via": member.via.as_ref().map(|via| &via.node),
         "age_ms": member.via.as_ref().and_then(|via| via.age_ms),
-    })
+    });
+    if let Some(own) = nodes.iter().find(|node| node.status.node == member.id) {
+        row["findings"] = json!(Vec::from_iter(own.status.findings.iter().map(FindingBody::from)));
+    }
+    row
+}
+
+/// Adds the leader's decision to each row of a JSON array of members.
+pub fn add_health(rows: &mut Value, report: Option<&LeaderReport>) {
+    let Some(report) = report else { return };
+    for row in rows.as_array_mut().into_iter().flatten() {
+        if let Some(health) = report.members.iter().find(|health| row["id"] == health.name) {
+            row["working"] = json!(health.is_working());
+            row["lag_ms"] = json!(health.lag_ms);
+        }
+    }
 }
 
 /// The object of `-o json`. A 0.2.0 node does not report its storage.
@@ -189,16 +209,30 @@ fn verdict_text(verdict: &Verdict, out: Out) -> String {
     format!("{word} {}", verdict.explanation)
 }
 
-fn findings_text(status: &StatusReply, out: Out) -> String {
-    if status.findings.is_empty() {
-        return String::new();
-    }
-    let mut lines = vec![format!("As seen from {}:", status.node)];
-    for finding in &status.findings {
-        lines.push(format!("{}  {}", out.level(finding.level), finding.message));
-        lines.extend(finding.remedy.as_ref().map(|remedy| format!("         -> {remedy}")));
+fn findings_text(nodes: &[NodeView], out: Out) -> String {
+    let mut lines = Vec::new();
+    for (at, node) in nodes.iter().enumerate() {
+        let findings = node.status.findings.iter().filter(|finding| at == 0 || is_news(finding, &nodes[..at]));
+        for (place, finding) in findings.enumerate() {
+            if place == 0 {
+                lines.push(format!("As seen from {}:", node.status.node));
+            }
+            lines.push(format!("{}  {}", out.level(finding.level), finding.message));
+            lines.extend(finding.remedy.as_ref().map(|remedy| format!("         -> {remedy}")));
+        }
     }
     lines.join("\n")
+}
+
+/// Whether a further node's finding is worth its lines. All nodes give the same warnings about the cluster and its relays.
+fn is_news(finding: &Finding, earlier: &[NodeView]) -> bool {
+    let is_shared = finding.check.starts_with("cluster.") || finding.check.starts_with("relay.");
+    let is_shown = earlier.iter().flat_map(|node| &node.status.findings).any(|shown| shown.check == finding.check);
+    match finding.level {
+        Level::Problem => true,
+        Level::Warning => !(is_shared && is_shown),
+        Level::Note | Level::Ok => false,
+    }
 }
 
 fn details(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, out: Out) -> String {
@@ -250,7 +284,7 @@ fn member_table(members: &[Member]) -> String {
     let rows = members.iter().map(|member| {
         [
             member.id.clone(),
-            member.role.to_owned(),
+            member.lag().map_or_else(|| member.role.to_owned(), |lag| format!("{}, {lag}", member.role)),
             or_unknown(member.term.map(|term| term.to_string())),
             or_unknown(member.height.map(|height| height.to_string())),
             or_unknown(member.head.map(|head| hex::encode(&head[..6]))),

@@ -11,6 +11,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use raftbank_client::api::member_health::LeaderReport;
 use raftbank_client::api::{
     ApiError, BackupVerification, Diagnosis, Level, MaintenanceReply, MemberPart, RelayStatusReply, StatusReply,
     StorageReply,
@@ -51,6 +52,9 @@ pub async fn collect(app: &App) -> Registry {
             let status = &view.status;
             samples.node(&socket, status, &diagnosis);
             samples.cluster(status, app.client.cluster());
+            if let Some(report) = &view.report {
+                samples.member_health(&status.node, report);
+            }
             if let Ok(Some((storage, maintenance))) = storage.await {
                 samples.storage(&status.node, &storage);
                 maintenance.iter().for_each(|maintenance| samples.maintenance(&status.node, maintenance));
@@ -228,12 +232,7 @@ impl Samples {
     /// The members as the node sees them, itself included.
     fn members(&mut self, node: Label<'_>, status: &StatusReply, diagnosis: &Diagnosis) {
         for member in &status.members {
-            let part = match member.part {
-                MemberPart::Voter => "voter",
-                MemberPart::Joining => "joining",
-                MemberPart::Learner => "learner",
-            };
-            let labels = [node, ("member", member.id.as_str()), ("part", part)];
+            let labels = [node, ("member", member.id.as_str()), ("part", part_label(member.part))];
             self.set("node_member_reachable", "1 if the member is reachable", &labels, f64::from(member.reachable));
             self.set("node_member_height", "The member's height, as the node knows it", &labels, member.height as f64);
             let lag = status.height.saturating_sub(member.height);
@@ -256,6 +255,17 @@ impl Samples {
         }
     }
 
+    /// The members as the node's leader sees them.
+    fn member_health(&mut self, node: &str, report: &LeaderReport) {
+        for member in &report.members {
+            let labels = [("node", node), ("member", member.name.as_str()), ("part", part_label(member.part))];
+            let help = "1 if the node's leader can count on the member";
+            self.set("node_member_working", help, &labels, f64::from(member.is_working()));
+            let help = "Age of the oldest record that the member has not stored";
+            self.set("node_member_lag_seconds", help, &labels, seconds(member.lag_ms, 1e3));
+        }
+    }
+
     fn relay(&mut self, socket: &str, status: &RelayStatusReply) {
         let relay = ("socket", socket);
         let connected = status.members.iter().filter(|member| member.connected).count();
@@ -264,6 +274,14 @@ impl Samples {
         self.set("relay_members_connected", "Members connected to the relay", &[relay], connected as f64);
         let help = "1 while a partition, link cut, delay or loss is injected at the relay";
         self.set("relay_faults", help, &[relay], f64::from(status.faults));
+    }
+}
+
+fn part_label(part: MemberPart) -> &'static str {
+    match part {
+        MemberPart::Voter => "voter",
+        MemberPart::Joining => "joining",
+        MemberPart::Learner => "learner",
     }
 }
 

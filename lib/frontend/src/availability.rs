@@ -1,14 +1,19 @@
 //! Whether the cluster takes payments, and how many more voters can fail, judged from the nodes that could be asked.
 //!
-//! `bankctl status`, `bankctl doctor`, the Cluster page and the metrics all show this verdict.
+//! `bankctl status`, `bankctl doctor`, the Cluster page and the metrics all show this verdict. It counts the members
+//! that the leader reports as working. A member's own word can only lower that count, because the member knows of its
+//! trouble a moment before the leader does.
+
+mod estimate;
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use raftbank_client::api::consensus::is_unlinked;
-use raftbank_client::api::{Finding, Level, MemberPart, NodeRole, StatusReply};
+use raftbank_client::api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth, largest_connected_group};
+use raftbank_client::api::{Finding, Level, MemberPart, StatusReply};
 use tokio::net::UnixStream;
 
+use self::estimate::estimate;
 use crate::members::{self, FORKED, Member, NodeView, UNREACHABLE};
 use crate::words::{counted, listed};
 
@@ -59,6 +64,8 @@ enum Impairment {
     Fenced,
     Leaderless,
     Unreachable,
+    Stalled,
+    Behind,
     Joining,
 }
 
@@ -67,8 +74,8 @@ impl Verdict {
     pub fn of(nodes: &[NodeView], stopped: &[String]) -> Self {
         let evidence = Evidence { nodes, stopped, rows: members::merge(nodes) };
         match (evidence.led_node(), members::newest(nodes)) {
-            (Some((leader, status)), _) => evidence.with_leader(leader, status),
-            (None, Some(newest)) => evidence.without_leader(&newest.status),
+            (Some(node), _) => evidence.with_leader(node),
+            (None, Some(newest)) => evidence.without_leader(newest),
             (None, None) => Self::unknown("no node responds."),
         }
     }
@@ -115,131 +122,148 @@ struct Evidence<'a> {
 }
 
 impl Evidence<'_> {
-    fn statuses(&self) -> impl Iterator<Item = &StatusReply> {
-        self.nodes.iter().map(|node| &node.status)
-    }
-
     fn status_of(&self, name: &str) -> Option<&StatusReply> {
-        self.statuses().find(|status| status.node == name)
+        self.nodes.iter().map(|node| &node.status).find(|status| status.node == name)
     }
 
-    /// Returns the newest working leader with its own status, or else with that of a node that follows it.
-    fn led_node(&self) -> Option<(&str, &StatusReply)> {
-        let claims = self.statuses().filter_map(|status| Some((status.leader.as_deref()?, status)));
-        let credible = claims.filter(|(leader, status)| match self.status_of(leader).filter(|own| !is_fenced(own)) {
-            _ if is_fenced(status) => false,
-            Some(_) => status.node == *leader && self.working_voters(status) >= quorum(status),
-            None => reaches(status, leader),
-        });
-        credible.max_by_key(|(_, status)| (status.term, !waits_for_leader(status), self.working_voters(status)))
+    fn report_of(&self, node: &NodeView) -> LeaderReport {
+        node.report.clone().unwrap_or_else(|| estimate(&node.status, self.nodes, &self.rows))
     }
 
-    /// Counts the voters that a node reaches, and that nothing else speaks against.
-    fn working_voters(&self, status: &StatusReply) -> usize {
-        voters(status).filter(|name| self.impairment(name, status).is_none()).count()
-    }
-
-    /// A member's own word comes first, because its peers take a while to notice that it has gone silent.
-    fn impairment(&self, name: &str, seen_by: &StatusReply) -> Option<Impairment> {
-        let row = self.rows.iter().find(|row| row.id == name);
-        let own = self.status_of(name);
-        let is_leaderless = own.is_some_and(|own| own.leader.is_none());
-        let is_on_fork = own.is_some_and(|own| own.leader.is_none() && has_finding(own, "cluster.forked"));
-        let is_campaigning =
-            row.is_some_and(|row| row.role == NodeRole::Candidate.as_str() && row.term == Some(seen_by.term));
-        let is_joining = seen_by.members.iter().any(|member| member.id == name && member.part == MemberPart::Joining);
-        let is_silent = row.is_none_or(|row| row.role == UNREACHABLE);
-        Some(match () {
-            () if own.is_some_and(is_fenced) => Impairment::Fenced,
-            () if is_on_fork || row.is_some_and(|row| row.role == FORKED) => Impairment::Forked,
-            () if is_silent && self.stopped.iter().any(|stopped| stopped == name) => Impairment::Down,
-            () if is_leaderless || is_campaigning || is_unlinked(seen_by, name) => Impairment::Leaderless,
-            () if own.is_some() && !reaches(seen_by, name) => Impairment::Leaderless,
-            () if !reaches(seen_by, name) => Impairment::Unreachable,
-            () if is_joining => Impairment::Joining,
-            () => return None,
+    /// Returns the newest leader that has a quorum, or else a node that follows it.
+    fn led_node(&self) -> Option<&NodeView> {
+        let credible = self.nodes.iter().filter(|node| self.has_credible_leader(node));
+        credible.max_by_key(|node| {
+            let reported_ms = node.report.as_ref().map(|report| report.time_ms);
+            (
+                node.status.term,
+                reported_ms,
+                !waits_for_leader(&node.status),
+                self.connected_voters(&self.report_of(node)),
+            )
         })
     }
 
-    fn with_leader(&self, leader: &str, status: &StatusReply) -> Verdict {
-        let voter_count = voters(status).count();
-        let mut impaired = self.describe_impaired(status, "cut off");
-        if has_finding(status, "cluster.commit") || has_finding(status, "cluster.disputed") {
+    fn has_credible_leader(&self, node: &NodeView) -> bool {
+        let status = &node.status;
+        let Some(leader) = status.leader.as_deref().filter(|_| !is_fenced(status)) else { return false };
+        if self.status_of(leader).is_none_or(is_fenced) {
+            return reaches(status, leader);
+        }
+        let report = self.report_of(node);
+        status.node == leader && self.connected_voters(&report) >= report.quorum()
+    }
+
+    /// Counts the voters that follow the leader, whether or not they keep up.
+    fn connected_voters(&self, report: &LeaderReport) -> usize {
+        let impairments = report.voters().map(|voter| self.impairment(voter));
+        impairments.filter(|it| matches!(it, None | Some(Impairment::Stalled | Impairment::Behind))).count()
+    }
+
+    fn impairment(&self, member: &MemberHealth) -> Option<Impairment> {
+        let role = self.rows.iter().find(|row| row.id == member.name).map_or(UNREACHABLE, |row| row.role);
+        let own = self.status_of(&member.name);
+        let is_leaderless = own.is_some_and(|own| own.leader.is_none());
+        let is_on_fork = is_leaderless && own.is_some_and(|own| has_finding(own, "cluster.forked"));
+        let is_joining = member.part == MemberPart::Joining;
+        // The leader's heartbeats queue behind the records of a member that is far behind, so it may doubt its leader.
+        let is_far_behind = member.condition == Condition::Behind && member.lag_ms >= LAG_MS_MAX;
+        Some(match member.condition {
+            _ if own.is_some_and(is_fenced) => Impairment::Fenced,
+            _ if is_on_fork || role == FORKED => Impairment::Forked,
+            _ if role == UNREACHABLE && self.stopped.contains(&member.name) => Impairment::Down,
+            _ if is_leaderless && !is_far_behind => Impairment::Leaderless,
+            Condition::Forked => Impairment::Forked,
+            Condition::CutOff => Impairment::Leaderless,
+            Condition::Unreachable if own.is_some() => Impairment::Leaderless,
+            Condition::Unreachable => Impairment::Unreachable,
+            _ if is_joining => Impairment::Joining,
+            _ if own.is_some_and(is_stalled) => Impairment::Stalled,
+            Condition::Working => return None,
+            _ => Impairment::Behind,
+        })
+    }
+
+    fn with_leader(&self, node: &NodeView) -> Verdict {
+        let report = self.report_of(node);
+        let leader = &report.leader;
+        let voters = report.voters().count();
+        let mut impaired = self.describe_impaired(&report, "cut off");
+        if report.is_stalled {
             let explanation = format!("{leader} leads, but no quorum has accepted its latest block.{impaired}");
-            return Verdict {
-                availability: Availability::Unavailable,
-                fault_tolerance: None,
-                voters: voter_count,
-                explanation,
-            };
+            return Verdict { availability: Availability::Unavailable, fault_tolerance: None, voters, explanation };
         }
         // Only the leader knows whether it commits.
-        if status.node != leader && waits_for_leader(status) {
-            let node = &status.node;
+        if node.report.is_none() && node.status.node != *leader && waits_for_leader(&node.status) {
+            let node = &node.status.node;
             let explanation =
                 format!("{leader} leads, but requests through {node} are stalled.{impaired} Ask {leader}.");
-            return Verdict { voters: voter_count, ..Verdict::unknown(explanation) };
+            return Verdict { voters, ..Verdict::unknown(explanation) };
         }
-        // A stall is still reported for a while after its end, so it costs tolerance but proves no outage.
-        let connected = voters(status).filter(|name| self.impairment(name, status).is_none());
-        let stalled = Vec::from_iter(connected.filter(|name| self.status_of(name).is_some_and(is_stalled)));
-        if !stalled.is_empty() {
-            impaired += &sentence(&stalled, "stalled");
+        // The next failure may be the leader's, so a voter counts only if it also reaches the other voters.
+        let working = Vec::from_iter(report.voters().filter(|voter| self.impairment(voter).is_none()));
+        let mut tolerance = largest_connected_group(&working).saturating_sub(report.quorum());
+        impaired += &describe_broken_link(&working).unwrap_or_default();
+        // Each voter's machine may run a relay, so the cluster can lose no more machines than it has spare relays.
+        let LeaderReport { relays_listed, relays_working, .. } = report;
+        if voters > 1 && (1..relays_listed).contains(&relays_working) {
+            tolerance = tolerance.min(relays_working as usize - 1);
+            let verb = if relays_working == 1 { "works" } else { "work" };
+            impaired += &format!(" Only {relays_working} of the {relays_listed} relays {verb}.");
         }
-        // The next failure may be the leader's, and then some follower must be able to gather a quorum.
-        let others = voters(status).filter(|name| *name != leader && self.impairment(name, status).is_none());
-        let successors = others.map(|name| self.working_voters(self.status_of(name).unwrap_or(status)));
-        let working = self.working_voters(status).min(successors.max().unwrap_or(1));
-        let tolerance = working.saturating_sub(stalled.len() + quorum(status));
         let outlook = match tolerance {
-            0 if voter_count == 1 => "It is the only voter, so its failure would stop payments.".to_owned(),
+            0 if voters == 1 => "It is the only voter, so its failure would stop payments.".to_owned(),
             0 => "One more failure would stop payments.".to_owned(),
-            _ if impaired.is_empty() => format!("{tolerance} of the {voter_count} voters can fail."),
+            _ if impaired.is_empty() => format!("{tolerance} of the {voters} voters can fail."),
             _ => format!("{} can fail.", counted(tolerance, "more voter")),
         };
         Verdict {
             availability: Availability::Available,
             fault_tolerance: Some(tolerance),
-            voters: voter_count,
+            voters,
             explanation: format!("{leader} leads.{impaired} {outlook}"),
         }
     }
 
-    fn without_leader(&self, status: &StatusReply) -> Verdict {
-        let may_be_working = |name: &&str| match self.impairment(name, status) {
+    fn without_leader(&self, newest: &NodeView) -> Verdict {
+        let report = estimate(&newest.status, self.nodes, &self.rows);
+        let may_be_working = |voter: &&MemberHealth| match self.impairment(voter) {
             Some(Impairment::Down | Impairment::Leaderless) => false,
             // The genuine member may be running elsewhere.
             Some(Impairment::Fenced) => true,
-            _ => self.status_of(name).is_none(),
+            _ => self.status_of(&voter.name).is_none(),
         };
-        let voter_count = voters(status).count();
-        let needed = quorum(status);
-        let impaired = self.describe_impaired(status, "without a leader");
-        if voters(status).filter(may_be_working).count() >= needed {
+        let voters = report.voters().count();
+        let needed = report.quorum();
+        let impaired = self.describe_impaired(&report, "without a leader");
+        if report.voters().filter(may_be_working).count() >= needed {
             let explanation =
                 format!("no node that was asked knows a working leader.{impaired} Ask a member on another machine.");
-            return Verdict { voters: voter_count, ..Verdict::unknown(explanation) };
+            return Verdict { voters, ..Verdict::unknown(explanation) };
         }
-        let is_connected = |own: &StatusReply| {
-            let is_running = |name: &&str| {
-                !self.stopped.iter().any(|stopped| stopped == name)
-                    && matches!(self.impairment(name, own), None | Some(Impairment::Leaderless))
-            };
-            voters(own).filter(|name| reaches(own, name)).filter(is_running).count() >= needed
-        };
-        let explanation = if self.statuses().any(is_connected) {
+        let explanation = if self.nodes.iter().any(|node| self.electors(&node.status) >= needed) {
             format!("payments are waiting for the election of a leader.{impaired} If this lasts, run bankctl doctor.")
         } else {
-            let voters = counted(voter_count, "voter");
-            format!("payments have stopped, because a leader needs {needed} of {voters}.{impaired}")
+            format!("payments have stopped, because a leader needs {needed} of {}.{impaired}", counted(voters, "voter"))
         };
-        Verdict { availability: Availability::Unavailable, fault_tolerance: None, voters: voter_count, explanation }
+        Verdict { availability: Availability::Unavailable, fault_tolerance: None, voters, explanation }
+    }
+
+    /// Counts the voters that a node reaches, and that could take part in an election.
+    fn electors(&self, status: &StatusReply) -> usize {
+        let can_vote = |voter: &&MemberHealth| {
+            reaches(status, &voter.name)
+                && !self.stopped.contains(&voter.name)
+                && matches!(self.impairment(voter), None | Some(Impairment::Leaderless | Impairment::Stalled))
+        };
+        estimate(status, self.nodes, &self.rows).voters().filter(can_vote).count()
     }
 
     /// Returns a sentence for each kind of impairment, each after a space.
-    fn describe_impaired(&self, status: &StatusReply, leaderless: &str) -> String {
-        let names = status.members.iter().map(|member| member.id.as_str());
-        let mut impaired = Vec::from_iter(names.filter_map(|name| Some((self.impairment(name, status)?, name))));
+    fn describe_impaired(&self, report: &LeaderReport, leaderless: &str) -> String {
+        let impaired =
+            report.members.iter().filter_map(|member| Some((self.impairment(member)?, member.name.as_str())));
+        let mut impaired = Vec::from_iter(impaired);
         impaired.sort_by_key(|(impairment, _)| *impairment);
         let mut text = String::new();
         for group in impaired.chunk_by(|one, other| one.0 == other.0) {
@@ -250,6 +274,8 @@ impl Evidence<'_> {
                 Impairment::Fenced => "fenced",
                 Impairment::Leaderless => leaderless,
                 Impairment::Unreachable => "unreachable",
+                Impairment::Stalled => "stalled",
+                Impairment::Behind => "behind",
                 Impairment::Joining => "catching up and cannot vote yet",
             };
             text += &sentence(&names, state);
@@ -258,17 +284,17 @@ impl Evidence<'_> {
     }
 }
 
+/// Names the first link that is missing among these voters, after a space.
+fn describe_broken_link(voters: &[&MemberHealth]) -> Option<String> {
+    voters.iter().find_map(|receiver| {
+        let sender = voters.iter().find(|sender| !receiver.hears(sender))?;
+        Some(format!(" {} does not hear {}.", receiver.name, sender.name))
+    })
+}
+
 fn sentence(names: &[&str], state: &str) -> String {
     let verb = if names.len() == 1 { "is" } else { "are" };
     format!(" {} {verb} {state}.", listed(names))
-}
-
-fn voters(status: &StatusReply) -> impl Iterator<Item = &str> {
-    status.members.iter().filter(|member| member.part == MemberPart::Voter).map(|member| member.id.as_str())
-}
-
-fn quorum(status: &StatusReply) -> usize {
-    voters(status).count() / 2 + 1
 }
 
 fn reaches(status: &StatusReply, name: &str) -> bool {

@@ -3,7 +3,10 @@
 //! A node speaks for itself. For a member on another machine, or one that does not respond, a row repeats what a node
 //! last heard from it, and says so.
 
+use std::time::Duration;
+
 use raftbank_client::api::consensus::{ConsensusReply, LogRecord, Standing};
+use raftbank_client::api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth};
 use raftbank_client::api::{
     FailKind, MemberPart, MemberStatus, NodeReply, NodeRequest, NodeRole, StatusReply, UNSUPPORTED,
 };
@@ -18,6 +21,9 @@ pub const FORKED: &str = "forked";
 /// The role of a leader that has yet to learn of its successor.
 pub const DEPOSED: &str = "deposed";
 
+/// A check of the members must outlast the wait for a hung disk.
+const CHECK_TIMEOUT_MIN: Duration = Duration::from_millis(2 * LAG_MS_MAX);
+
 /// What one node says. A node before 0.7.0 gives only its status.
 #[derive(Clone, Debug)]
 pub struct NodeView {
@@ -29,22 +35,29 @@ pub struct NodeView {
     pub vote: Option<String>,
     /// Its newest records, oldest first, if they were asked for.
     pub log: Option<Vec<LogRecord>>,
+    /// Its leader's decision on which members work. Both must run 0.9.0 or later.
+    pub report: Option<LeaderReport>,
     peers: Vec<(String, Standing, u64)>,
     forked: Vec<String>,
 }
 
 impl NodeView {
+    /// Combines a node's two responses. A report that an election has overtaken between them is dropped.
+    pub fn new(reply: ConsensusReply, report: Option<LeaderReport>) -> Self {
+        let ConsensusReply { status, engine, vote, peers, log, forked, .. } = reply;
+        let report =
+            report.filter(|report| report.term == status.term && status.leader.as_ref() == Some(&report.leader));
+        Self { status, engine: Some(engine), vote, log, report, peers, forked }
+    }
+
     /// Asks a node, which needs no quorum to respond.
     ///
     /// # Errors
     /// It does not respond.
     pub async fn read(node: &NodeClient, with_log: bool) -> Result<Self, ApiError> {
         match node.ask(NodeRequest::Consensus { with_log }).await {
-            Ok(NodeReply::Consensus(reply)) => {
-                let ConsensusReply { status, engine, vote, peers, log, forked, .. } = *reply;
-                Ok(Self { status, engine: Some(engine), vote, log, peers, forked })
-            }
-            Ok(_) => Err(ApiError::new(FailKind::Internal, "internal", "the response does not match the request")),
+            Ok(NodeReply::Consensus(reply)) => Ok(Self::new(*reply, leader_report(node).await?)),
+            Ok(_) => Err(mismatch()),
             Err(error) if error.code == UNSUPPORTED => node.status().await.map(Self::from),
             Err(error) => Err(error),
         }
@@ -63,6 +76,7 @@ impl NodeView {
                 height: Some(height),
                 head: Some(head),
                 via: None,
+                health: None,
             };
         }
         let heard = self.peers.iter().find(|(peer, ..)| *peer == id);
@@ -83,14 +97,45 @@ impl NodeView {
             height: Some(member.height).filter(|height| *height > 0 || member.reachable || standing.is_some()),
             head: standing.map(|standing| standing.head),
             via: Some(Via { node: status.node.clone(), age_ms: heard.map(|(.., age_ms)| *age_ms) }),
+            health: None,
         }
     }
 }
 
 impl From<StatusReply> for NodeView {
     fn from(status: StatusReply) -> Self {
-        Self { status, engine: None, vote: None, log: None, peers: Vec::new(), forked: Vec::new() }
+        Self { status, engine: None, vote: None, log: None, report: None, peers: Vec::new(), forked: Vec::new() }
     }
+}
+
+/// Asks a node for the last report of its leader.
+///
+/// # Errors
+/// It does not respond.
+pub async fn leader_report(node: &NodeClient) -> Result<Option<LeaderReport>, ApiError> {
+    ask_for_report(node, NodeRequest::LeaderReport).await
+}
+
+/// Has the leader probe every member's disk, and returns its report.
+///
+/// # Errors
+/// There is no leader, or the caller may not change the membership.
+pub async fn check_members(node: &NodeClient) -> Result<Option<LeaderReport>, ApiError> {
+    let node = node.within(node.timeout().max(CHECK_TIMEOUT_MIN));
+    ask_for_report(&node, NodeRequest::CheckMembers { timeout_ms: 0 }).await
+}
+
+async fn ask_for_report(node: &NodeClient, request: NodeRequest) -> Result<Option<LeaderReport>, ApiError> {
+    match node.ask(request).await {
+        Ok(NodeReply::LeaderReport(report)) => Ok(report.map(|report| *report)),
+        Ok(_) => Err(mismatch()),
+        Err(error) if error.code == UNSUPPORTED => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+fn mismatch() -> ApiError {
+    ApiError::new(FailKind::Internal, "internal", "the response does not match the request")
 }
 
 /// A member's state. What is unknown is `None`.
@@ -108,6 +153,8 @@ pub struct Member {
     pub head: Option<[u8; 32]>,
     /// Set if the row is second-hand.
     pub via: Option<Via>,
+    /// The leader's decision on whether it works.
+    pub health: Option<MemberHealth>,
 }
 
 /// The origin of a second-hand row.
@@ -123,6 +170,15 @@ impl Member {
     /// Whether it leads the newest term that is known to have a leader.
     pub fn is_leader(&self) -> bool {
         self.role == NodeRole::Leader.as_str()
+    }
+
+    /// Says that a member stores no records in time, which its role and height do not show.
+    pub fn lag(&self) -> Option<String> {
+        let health = self.health.as_ref().filter(|health| health.condition == Condition::Behind)?;
+        Some(match health.lag_ms / 1_000 {
+            0 => "behind".to_owned(),
+            seconds => format!("{seconds} s behind"),
+        })
     }
 
     /// Marks a row that is second-hand or old. Empty if the member has responded itself.
@@ -142,6 +198,11 @@ pub fn newest(nodes: &[NodeView]) -> Option<&NodeView> {
     nodes.iter().max_by_key(|NodeView { status, .. }| (status.members_version, status.term, status.height))
 }
 
+/// The most recent report of the newest leader.
+pub fn newest_report(nodes: &[NodeView]) -> Option<&LeaderReport> {
+    nodes.iter().filter_map(|node| node.report.as_ref()).max_by_key(|report| (report.term, report.time_ms))
+}
+
 /// The best row for each member of the newest member list: its own, or else the most recent that a peer has.
 pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
     let best_row = |id: &str| {
@@ -151,7 +212,9 @@ pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
     let listed = newest(nodes).into_iter().flat_map(|node| &node.status.members);
     let mut members = Vec::from_iter(listed.filter_map(|member| best_row(&member.id)));
     let newest_term = members.iter().filter(|member| member.is_leader()).filter_map(|member| member.term).max();
+    let judged = newest_report(nodes).map_or(&[][..], |report| &report.members);
     for member in &mut members {
+        member.health = judged.iter().find(|health| health.name == member.id).cloned();
         if member.is_leader() && member.term.is_some() && member.term < newest_term {
             member.role = DEPOSED;
         }
@@ -171,7 +234,7 @@ pub(crate) mod tests {
     pub fn node(name: &str, role: NodeRole, term: u64, reachable: &[&str]) -> NodeView {
         let member = |id: &str| MemberStatus {
             id: id.to_owned(),
-            number: 1,
+            number: id[1..].parse().expect("a numbered name"),
             part: MemberPart::Voter,
             key: [0; 32],
             reachable: id == name || reachable.contains(&id),

@@ -15,3 +15,4 @@ mod refound;
 mod stale_nodes;
 mod transaction_kills;
 mod upgrade;
+mod verdict;

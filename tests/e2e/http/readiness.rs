@@ -1,10 +1,8 @@
 //! `/readyz` passes only where a balance can be read, and a hung disk shows wherever an operator looks.
 
-use std::process::Command;
-
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::gateway::{Answer, Gateway};
-use raftbank_tests::process::Process;
+use raftbank_tests::hung_disk;
 use raftbank_tests::wait::{eventually, until};
 
 use super::transfer;
@@ -13,17 +11,10 @@ fn get(gateway: &Gateway, token: &str, path: &str) -> Answer {
     gateway.ask(token, &format!("GET {path}"), &[], None).unwrap()
 }
 
-fn strace() -> Command {
-    let mut command = Command::new("strace");
-    command.args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync,fdatasync"]);
-    command.args(["-e", "inject=fsync,fdatasync:delay_enter=600s"]);
-    command
-}
-
 #[tokio::test]
 async fn hung_disk_is_reported_and_only_its_own_gateway_is_unready() {
-    if !strace().arg("true").output().is_ok_and(|output| output.status.success()) {
-        return raftbank_os::skipped("strace may not trace here");
+    if !hung_disk::is_available() {
+        return;
     }
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     let hung = cluster.leader().await.unwrap();
@@ -33,7 +24,7 @@ async fn hung_disk_is_reported_and_only_its_own_gateway_is_unready() {
     let other = Gateway::start_at(&cluster, &[cluster.socket(healthy)]).await.unwrap();
     let both = Gateway::start_at(&cluster, &[cluster.socket(hung), cluster.socket(healthy)]).await.unwrap();
 
-    let tracer = Process::spawn(strace().args(["-p", &cluster.pid(hung).unwrap().to_string()])).unwrap();
+    let tracer = hung_disk::hang(cluster.pid(hung).unwrap()).unwrap();
     let mut payments = 0;
     eventually("the gateway of the hung node is unready", || {
         payments += 1;

@@ -1,6 +1,7 @@
 use std::collections::BTreeSet;
 
 use prometheus_client::encoding::text::encode;
+use raftbank_client::api::member_health::{Condition, MemberHealth};
 use raftbank_client::api::{
     Dropped, Finding, FolderFigures, LastBackup, MemberDiagnosis, MemberStatus, NodeRole, Refused, RelayConnection,
     RelayCounters, Scrub, SyncFigures,
@@ -76,6 +77,9 @@ fn exposition() -> String {
     samples.node_up("s", true);
     samples.relay_up("r", true);
     samples.fault_tolerance(1);
+    let mut report = LeaderReport::default();
+    report.members.push(MemberHealth::new("n2".to_owned(), 2, MemberPart::Voter, Condition::Behind));
+    samples.member_health("n1", &report);
     samples.node("s", &status(), &diagnosis());
     samples.cluster(&status(), Some([0xcd; 32]));
     let last_scrub = Some(Scrub { finished_ms: 7_500, bytes: 1, corrupt_snapshots: 0 });

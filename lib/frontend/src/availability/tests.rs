@@ -1,3 +1,5 @@
+use raftbank_client::api::NodeRole;
+
 use super::*;
 use crate::members::tests::node;
 
@@ -89,4 +91,48 @@ fn voter_that_only_this_follower_hears_is_no_spare() {
         Verdict::of(&[follower], &[]).explanation,
         "n1 leads. n2 is cut off. One more failure would stop payments."
     );
+}
+
+/// The follower n2, with a report from n1 in which n3 has this condition.
+fn informed(condition: Condition, change: impl FnOnce(&mut LeaderReport)) -> NodeView {
+    let mut view = following("n2", "n1", ALL);
+    let mut report = estimate(&view.status, &[], &[]);
+    report.members[2].condition = condition;
+    change(&mut report);
+    view.report = Some(report);
+    view
+}
+
+#[test]
+fn follower_passes_on_what_only_the_leader_knows() {
+    let verdict = Verdict::of(&[informed(Condition::Behind, |_| {})], &[]);
+    assert_eq!(verdict.explanation, "n1 leads. n3 is behind. One more failure would stop payments.");
+    let verdict = Verdict::of(&[informed(Condition::Behind, |report| report.is_stalled = true)], &[]);
+    assert_eq!(verdict.availability, Availability::Unavailable);
+    let verdict = Verdict::of(&[informed(Condition::Working, |report| report.members[2].unheard = vec![2])], &[]);
+    assert_eq!(verdict.explanation, "n1 leads. n3 does not hear n2. One more failure would stop payments.");
+}
+
+#[test]
+fn voter_that_is_far_behind_is_not_called_cut_off() {
+    let follower = informed(Condition::Behind, |report| report.members[2].lag_ms = 40_000);
+    let verdict = Verdict::of(&[follower, alone("n3")], &[]);
+    assert_eq!(verdict.explanation, "n1 leads. n3 is behind. One more failure would stop payments.");
+}
+
+#[test]
+fn last_of_several_relays_leaves_no_tolerance() {
+    let judge = |working, listed| {
+        let follower = informed(Condition::Working, |report| {
+            report.relays_working = working;
+            report.relays_listed = listed;
+        });
+        Verdict::of(&[follower], &[])
+    };
+    assert_eq!(
+        judge(1, 2).explanation,
+        "n1 leads. Only 1 of the 2 relays works. One more failure would stop payments."
+    );
+    let tolerances = [judge(1, 1), judge(1, 2), judge(2, 2), judge(2, 3)].map(|verdict| verdict.fault_tolerance);
+    assert_eq!(tolerances, [1, 0, 1, 1].map(Some));
 }

@@ -1,0 +1,41 @@
+//! Stands in for the leader's report where there is none: without a leader, or with a release before 0.9.0.
+//!
+//! A status shows only whom its node hears. So the estimate misses a voter on another machine that stores nothing.
+
+use raftbank_client::api::NodeRole;
+use raftbank_client::api::StatusReply;
+use raftbank_client::api::consensus::is_unlinked;
+use raftbank_client::api::member_health::{Condition, LeaderReport, MemberHealth};
+
+use super::has_finding;
+use crate::members::{Member, NodeView};
+
+/// Estimates the report from one node's status, and from what the other `nodes` say about their own links.
+pub(super) fn estimate(status: &StatusReply, nodes: &[NodeView], rows: &[Member]) -> LeaderReport {
+    let mut report = LeaderReport::default();
+    report.leader = status.leader.clone().unwrap_or_default();
+    report.term = status.term;
+    report.is_stalled = has_finding(status, "cluster.commit") || has_finding(status, "cluster.disputed");
+    for relay in &status.relays {
+        report.relays_listed += 1;
+        report.relays_working += u32::from(relay.connected && relay.refused.is_none());
+    }
+    for member in &status.members {
+        let is_campaigning = rows.iter().any(|row| {
+            row.id == member.id && row.role == NodeRole::Candidate.as_str() && row.term == Some(status.term)
+        });
+        let condition = if is_campaigning || is_unlinked(status, &member.id) {
+            Condition::CutOff
+        } else if member.reachable {
+            Condition::Working
+        } else {
+            Condition::Unreachable
+        };
+        let mut health = MemberHealth::new(member.id.clone(), member.number, member.part, condition);
+        if let Some(own) = nodes.iter().find(|node| node.status.node == member.id) {
+            health.unheard.extend(own.status.members.iter().filter(|other| !other.reachable).map(|other| other.number));
+        }
+        report.members.push(health);
+    }
+    report
+}
