@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_api::MemberPart;
+use raftbank_frontend::replacement::{Replacement, Step};
 use raftbank_ledger::{MemberKey, NodeName};
 use raftbank_proofs::Join;
 use serde_json::json;
@@ -16,7 +17,7 @@ use super::{copy, next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::tokens::{GATEWAY_CONFIG, cluster_has_tokens, gateway_tokens};
-use crate::membership;
+use crate::membership::{self, Overrides};
 use crate::output::note;
 
 #[derive(Clone, Debug, Args)]
@@ -48,8 +49,8 @@ pub struct NewMember {
 
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Run it as root on a member. It writes NAME.bundle into the current directory. If OLD is down, it is removed at once; if \
-it is running, remove it when the new member votes.
+Run it as root on a member. It writes NAME.bundle into the current directory. If OLD does not work, it is removed at \
+once. Otherwise, remove it when the new member votes.
 
 Example:
   bankctl cluster replace n2 n4=10.0.0.14")]
@@ -59,13 +60,28 @@ pub struct ReplaceArgs {
     pub old: NodeName,
     #[command(flatten)]
     pub new: NewMember,
+    /// Do not ask before a working voter is replaced while another voter is down.
+    #[arg(long)]
+    pub yes: bool,
+}
+
+/// What becomes of the new member.
+pub enum Purpose {
+    /// It is a further member.
+    Add { is_learner: bool },
+    /// It takes the role of another member.
+    Replace { old: NodeName, yes: bool },
 }
 
 fn member_name(text: &str) -> Result<NodeName, String> {
     NodeName::parse(text).map_err(|error| format!("expected a member's name: {error}"))
 }
 
-pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, learner: bool) -> Result<(), Failure> {
+pub async fn run(context: &Context, args: NewMember, purpose: Purpose) -> Result<(), Failure> {
+    let (old, learner, yes) = match purpose {
+        Purpose::Add { is_learner } => (None, is_learner, false),
+        Purpose::Replace { old, yes } => (Some(old), false, yes),
+    };
     let (node, Placement { name, address }) = (&context.node, &args.member);
     let path = PathBuf::from(format!("{name}.bundle"));
     // First, because a membership change cannot be undone.
@@ -79,12 +95,17 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, lear
         return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
             .hint(format!("if the old member was removed already, run: bankctl cluster add {name}={address}")));
     }
-    let is_running = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str() && other.reachable);
     let is_member = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str());
     let key = bundle::new_key();
     let public = MemberKey(key.verifier().public());
+    let mut leaves_first = false;
     if let Some(old) = &old {
-        membership::check_successor(&status, old, name, public, args.force)?;
+        let mut seats = membership::checked_seats(node, &status).await?;
+        // The bundle has a new key, so a member of the same name is not the successor.
+        seats.retain(|seat| seat.name != name.as_str());
+        leaves_first = Replacement { old: old.as_str(), new: name.as_str(), votes }.next_step(&seats) == Step::Remove;
+        membership::check_successor(&status, old, name, public, leaves_first, args.force)?;
+        membership::confirm_choice(&seats, old, Overrides { force: args.force, yes })?;
     }
     let is_configured = gateway_tokens(Path::new(GATEWAY_CONFIG)).is_ok_and(|gateway| gateway.uses_cluster);
     let uses_cluster_tokens = is_configured || cluster_has_tokens(node, true).await?;
@@ -93,12 +114,13 @@ pub async fn run(context: &Context, old: Option<NodeName>, args: NewMember, lear
 
     let mut afterwards = Vec::new();
     match &old {
-        Some(old) if is_running(old) => {
+        Some(old) if !leaves_first => {
             let ready = if votes { "as a voter" } else { "at the current height" };
             afterwards.push(format!("once bankctl member lists {name} {ready}: bankctl member remove {old}"));
         }
         Some(old) => {
-            membership::remove(node, old, args.force).await?;
+            membership::refuse_on_own_node(node, old).await?;
+            membership::remove(node, old, None, args.force).await?;
             note(&membership::removed_first(&status, old));
         }
         None => {}

@@ -54,8 +54,10 @@ pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
     match args.action {
         Action::New(args) => new::run(context.out, &args),
         Action::Install(args) => install::run(context, &args).await,
-        Action::Add(args) => add::run(context, None, args.new, args.learner).await,
-        Action::Replace(args) => add::run(context, Some(args.old), args.new, false).await,
+        Action::Add(args) => add::run(context, args.new, add::Purpose::Add { is_learner: args.learner }).await,
+        Action::Replace(args) => {
+            add::run(context, args.new, add::Purpose::Replace { old: args.old, yes: args.yes }).await
+        }
         Action::Relays(args) => relays::run(context, &args).await,
     }
 }

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use raftbank_api::catch_up::{CatchUp, Sample};
+use raftbank_api::member_health::MemberHealth;
 use raftbank_api::{FailKind, MemberPart, StatusReply};
 use raftbank_client::NodeClient;
+use raftbank_frontend::members::leader_report;
 use raftbank_ledger::NodeName;
 use tokio::time::{Instant, sleep};
 
@@ -15,10 +17,11 @@ use crate::output::note;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Like the node, this allows for a slow link.
 const PATIENCE_MS: u64 = 30_000;
-/// The leader learns a member's height only now and then, so it is compared with the leader's own of this long ago.
+/// A leader before 0.9.0 does not say who works, and learns a member's height only now and then. That height is compared
+/// with the leader's own of this long ago.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
-/// Waits until a joining member votes, or a learner has the leader's blocks. It fails after `limit`, or without one
+/// Waits until a member works, and until it votes if it is joining. It fails after `limit`, or without one
 /// when the member has stalled. `consequence` begins that error.
 pub async fn wait_until_caught_up(
     node: &NodeClient,
@@ -26,7 +29,7 @@ pub async fn wait_until_caught_up(
     limit: Option<Duration>,
     consequence: &str,
 ) -> Result<(), Failure> {
-    wait(|| leader_status(node), node.timeout(), name, limit, consequence).await
+    wait(|| leader_status(node), node, name, limit, consequence).await
 }
 
 /// [`wait_until_caught_up`] with a client of the new member itself, which cannot serve a read until then.
@@ -39,16 +42,17 @@ pub async fn wait_on_own_node(node: &NodeClient, name: &NodeName, consequence: &
         status.members.iter_mut().filter(|own| own.id == name.as_str()).for_each(|own| own.reachable = has_leader);
         Ok(status)
     };
-    wait(own_view, node.timeout(), name, None, consequence).await
+    wait(own_view, node, name, None, consequence).await
 }
 
 async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
     view: impl Fn() -> F,
-    timeout: Duration,
+    node: &NodeClient,
     name: &NodeName,
     limit: Option<Duration>,
     consequence: &str,
 ) -> Result<(), Failure> {
+    let timeout = node.timeout();
     let begun = Instant::now();
     let mut reported = begun;
     let mut goal = None;
@@ -59,8 +63,12 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
         let new = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
         goal.take_if(|(since, _): &mut (Instant, u64)| since.elapsed() >= REPORT_DELAY.max(timeout / 3));
         let (_, goal_height) = *goal.get_or_insert((Instant::now(), status.height));
-        let is_ready = new.part == MemberPart::Learner && new.height >= goal_height;
-        if new.reachable && (new.part == MemberPart::Voter || is_ready) {
+        let report = leader_report(node).await?;
+        let is_working = match &report {
+            Some(report) => report.member(new.number).is_some_and(MemberHealth::is_working),
+            None => new.part == MemberPart::Voter || new.height >= goal_height,
+        };
+        if new.reachable && is_working && new.part != MemberPart::Joining {
             return Ok(());
         }
         // A member that has not heard from a peer does not know the goal yet.
@@ -75,6 +83,8 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
         let is_stalled = catch_up.is_stalled(time_ms, PATIENCE_MS);
         let state = match (new.reachable, is_stalled) {
             (false, _) => "unreachable".to_owned(),
+            // It applies the blocks that it gets, whether or not it can store them.
+            (true, _) if !is_working && new.height >= status.height => "does not store records".to_owned(),
             (true, true) => "stalled".to_owned(),
             (true, false) => catch_up.describe(),
         };

@@ -15,15 +15,29 @@ fn id_for(name: &str, votes: bool) -> Result<RequestId, Failure> {
     Ok(request_id(&format!("members-remove-{}-{name}", if votes { "joining" } else { "learner" }))?)
 }
 
-/// The id for a member's removal, if it needs a particular one that is still free.
-pub async fn removal_id(node: &NodeClient, member: &MemberStatus) -> Result<Option<RequestId>, Failure> {
-    if member.part == MemberPart::Voter {
-        return Ok(None);
+/// The id for a member's removal, if it needs a particular one.
+pub fn removal_id(member: &MemberStatus) -> Result<Option<RequestId>, Failure> {
+    match member.part {
+        MemberPart::Voter => Ok(None),
+        part => id_for(&member.id, part == MemberPart::Joining).map(Some),
     }
-    let id = id_for(&member.id, member.part == MemberPart::Joining)?;
+}
+
+/// Returns the id if no request has used it.
+pub async fn if_unused(node: &NodeClient, id: Option<RequestId>) -> Result<Option<RequestId>, Failure> {
+    let Some(id) = id else { return Ok(None) };
     match node.find(id.as_str()).await {
         Ok(_) => Ok(None),
         Err(error) if error.code == codes::UNKNOWN_REQUEST => Ok(Some(id)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether the chain has a membership change with this id. Any client could have given the id to a payment.
+pub async fn is_member_change(node: &NodeClient, id: &RequestId) -> Result<bool, Failure> {
+    match node.look_up_entry(id).await {
+        Ok(found) => Ok(matches!(found.entry.request.operation, Operation::Member(_))),
+        Err(error) if error.code == codes::UNKNOWN_REQUEST => Ok(false),
         Err(error) => Err(error.into()),
     }
 }

@@ -5,6 +5,7 @@
 mod catch_up;
 pub mod former;
 mod signatures;
+mod slips;
 mod view;
 
 use std::time::Duration;
@@ -20,7 +21,8 @@ use tokio::time::Instant;
 pub use self::catch_up::{wait_on_own_node, wait_until_caught_up};
 use self::signatures::has_left;
 pub use self::signatures::{require_signed, wait_until_signed};
-pub use self::view::{leader_status, removed_first};
+pub use self::slips::{Overrides, confirm_choice};
+pub use self::view::{checked_seats, known_seats, leader_status, removed_first};
 use crate::failure::Failure;
 use crate::output::note;
 use crate::verbs::submit::random_id;
@@ -63,8 +65,8 @@ pub fn voters(status: &StatusReply) -> Vec<&str> {
 }
 
 /// Makes a learner a voter once it has caught up, and waits until the previous voters have signed the change. Returns
-/// false if it was a voter already.
-pub async fn promote(node: &NodeClient, name: &NodeName) -> Result<bool, Failure> {
+/// false if it was a voter already. The promotion gets the request id `marker`, if that is free.
+pub async fn promote(node: &NodeClient, name: &NodeName, marker: Option<RequestId>) -> Result<bool, Failure> {
     let status = leader_status(node).await?;
     let learner = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
     if learner.part != MemberPart::Voter {
@@ -72,7 +74,10 @@ pub async fn promote(node: &NodeClient, name: &NodeName) -> Result<bool, Failure
     }
     // The leader promotes a joining member by itself.
     let height = match learner.part {
-        MemberPart::Learner => change(node, MemberChange::Promote { number: learner.number }, false).await?,
+        MemberPart::Learner => {
+            let id = former::if_unused(node, marker).await?;
+            submit(node, MemberChange::Promote { number: learner.number }, id, false).await?
+        }
         MemberPart::Joining | MemberPart::Voter => node.newest_height().await?,
     };
     if !wait_until_signed(node, height, Instant::now() + node.timeout()).await? {
@@ -82,12 +87,14 @@ pub async fn promote(node: &NodeClient, name: &NodeName) -> Result<bool, Failure
     Ok(learner.part != MemberPart::Voter)
 }
 
-/// Checks that a successor can be added and take over, before either step is taken.
+/// Checks that a successor can be added and take over, before either step is taken. `leaves_first`: the old member makes
+/// room for it.
 pub fn check_successor(
     status: &StatusReply,
     old: &NodeName,
     name: &NodeName,
     key: MemberKey,
+    leaves_first: bool,
     force: bool,
 ) -> Result<(), Failure> {
     if !is_key(&key.0) {
@@ -106,8 +113,7 @@ pub fn check_successor(
         let message = format!("{name} is a voter with another key, so this would remove both {old} and {name}");
         return Err(Failure::new(FailKind::Refused, "votes_already", message));
     }
-    // A member that is down leaves first, and one that is running leaves last.
-    let stays = |member: &&MemberStatus| member.id != name.as_str() && (member.id != old.as_str() || member.reachable);
+    let stays = |member: &&MemberStatus| member.id != name.as_str() && (member.id != old.as_str() || !leaves_first);
     let (voters, others): (Vec<_>, Vec<_>) =
         status.members.iter().filter(stays).partition(|member| member.part == MemberPart::Voter);
     let needs_vote = member(status, old).is_some_and(|old| old.part != MemberPart::Learner);
@@ -120,9 +126,23 @@ pub fn check_successor(
     Ok(())
 }
 
+/// Refuses to remove the local node's member before the last step of a command, which the node could then not pass on.
+pub async fn refuse_on_own_node(node: &NodeClient, leaving: &NodeName) -> Result<(), Failure> {
+    if node.status().await?.node != leaving.as_str() {
+        return Ok(());
+    }
+    let message = format!("{leaving} was not removed: it must leave first, and this command would then lose its node");
+    Err(Failure::new(FailKind::Refused, codes::MEMBER_RUNNING, message).hint("run this command on another member"))
+}
+
 /// Removes a member, and waits until the previous voters have signed the change, which may need its signature. Returns
-/// false if it was removed before.
-pub async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
+/// false if it was removed before. A voter's removal gets the request id `marker`, if that is free.
+pub async fn remove(
+    node: &NodeClient,
+    name: &NodeName,
+    marker: Option<RequestId>,
+    force: bool,
+) -> Result<bool, Failure> {
     let mut status = node.status().await?;
     // The leader judges a removal when it is submitted, so it is asked only before none is. A removed node cannot ask.
     let is_own_removal = has_left(&status) && status.node == name.as_str();
@@ -136,7 +156,7 @@ pub async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<b
         }
         return Ok(false);
     };
-    let id = former::removal_id(node, leaving).await?;
+    let id = former::if_unused(node, former::removal_id(leaving)?.or(marker)).await?;
     let height = submit(node, MemberChange::Remove { name: name.clone() }, id, force).await?;
     confirm_removal(node, height).await?;
     Ok(true)

@@ -4,6 +4,8 @@
 
 use raftbank_api::{ApiError, StatusReply, UNSUPPORTED, codes};
 use raftbank_client::NodeClient;
+use raftbank_frontend::members::{check_members, leader_report};
+use raftbank_frontend::replacement::{Seat, seats};
 use raftbank_ledger::NodeName;
 
 use crate::failure::Failure;
@@ -18,6 +20,18 @@ pub async fn leader_status(node: &NodeClient) -> Result<StatusReply, Failure> {
     }
 }
 
+/// Returns the members in the leader's status, after the leader has probed which of them work.
+pub async fn checked_seats(node: &NodeClient, status: &StatusReply) -> Result<Vec<Seat>, Failure> {
+    let report = check_members(node).await.map_err(without_leader)?;
+    Ok(seats(status, report.as_ref()))
+}
+
+/// Returns the members as the local node knows them. It needs no quorum, and so works on a node that was removed.
+pub async fn known_seats(node: &NodeClient) -> Result<Vec<Seat>, Failure> {
+    let status = node.status().await?;
+    Ok(seats(&status, leader_report(node).await?.as_ref()))
+}
+
 /// The read is the first step of a change, so it fails with the code that the change would get.
 fn without_leader(error: ApiError) -> Failure {
     if error.code == codes::TIMEOUT { ApiError { code: "no_leader".to_owned(), ..error }.into() } else { error.into() }
@@ -25,7 +39,9 @@ fn without_leader(error: ApiError) -> Failure {
 
 /// Explains why a member was removed before its successor was added.
 pub fn removed_first(status: &StatusReply, old: &NodeName) -> String {
-    let text = format!("{old} is unreachable, so it was removed first");
+    let is_reachable = status.members.iter().any(|member| member.id == old.as_str() && member.reachable);
+    let state = if is_reachable { "does not keep up with the leader" } else { "is unreachable" };
+    let text = format!("{old} {state}, so it was removed first");
     match status.leader.as_ref() == Some(&status.node) {
         true => text,
         false => format!("{text}. That is the view of {}, because it or the leader is older than 0.6.0", status.node),

@@ -4,14 +4,19 @@ mod replace;
 
 use clap::{Args, Subcommand};
 use raftbank_client::bodies::MembersBody;
+use raftbank_frontend::members::leader_report;
 use raftbank_ledger::{MemberChange, MemberKey, NodeName};
 use serde_json::json;
 use tokio::time::Instant;
 
+use super::status::add_health;
 use crate::cluster::before_removal;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::membership::{NOT_SIGNED, add, change, key, leader_status, member, promote, remove, wait_until_signed};
+use crate::membership::{
+    NOT_SIGNED, Overrides, add, change, confirm_choice, key, known_seats, leader_status, member, promote, remove,
+    wait_until_signed,
+};
 use crate::output::{note, table};
 
 const UPDATE_KEYS: &str =
@@ -59,7 +64,7 @@ enum MemberAction {
         /// The member's name.
         name: String,
         #[command(flatten)]
-        force: Force,
+        overrides: Overrides,
     },
     /// Replace a member with a learner, or with a new member whose join file it prints
     Replace {
@@ -70,7 +75,7 @@ enum MemberAction {
         /// The successor's public key (64 hexadecimal digits), unless it is a member already.
         key: Option<String>,
         #[command(flatten)]
-        force: Force,
+        overrides: Overrides,
     },
     /// Rotate a member's key
     Rekey {
@@ -117,10 +122,11 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
             add(&context.node, &name, key, !learner, force.force).await?;
             invite(context, &name).await
         }
-        MemberAction::Remove { name: text, force } => {
+        MemberAction::Remove { name: text, overrides } => {
             let name = name(&text)?;
-            let relay_advice = before_removal(&context.node, name.as_str()).await?;
-            let was_member = remove(&context.node, &name, force.force).await?;
+            confirm_choice(&known_seats(&context.node).await?, &name, overrides)?;
+            let relay_advice = before_removal(&context.node, name.as_str(), false).await?;
+            let was_member = remove(&context.node, &name, None, overrides.force).await?;
             let text = match was_member {
                 true => format!("{name} was removed; stop it on its machine"),
                 false => format!("{name} is not a member any more"),
@@ -131,16 +137,16 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
         }
         MemberAction::Promote { name: text } => {
             let name = name(&text)?;
-            let text = match promote(&context.node, &name).await? {
+            let text = match promote(&context.node, &name, None).await? {
                 true => format!("{name} is now a voter; {UPDATE_KEYS}"),
                 false => format!("{name} is a voter already"),
             };
             done(context, &text);
             Ok(())
         }
-        MemberAction::Replace { old, name: new, key: text, force } => {
+        MemberAction::Replace { old, name: new, key: text, overrides } => {
             let key = text.as_deref().map(key).transpose()?;
-            replace::run(context, &name(&old)?, &name(&new)?, key, force.force).await
+            replace::run(context, &name(&old)?, &name(&new)?, key, overrides).await
         }
         MemberAction::Rekey { new, force } => {
             let (name, key) = new.read()?;
@@ -169,18 +175,35 @@ fn done(context: &Context, text: &str) {
 }
 
 async fn list(context: &mut Context) -> Result<(), Failure> {
-    let (context, status) = context.look_up(context.node.status()).await?;
+    let read = async { Ok::<_, Failure>((context.node.status().await?, leader_report(&context.node).await?)) };
+    let (context, (status, report)) = context.look_up(read).await?;
     let body = MembersBody::from(&status);
-    context.out.result(&body, || {
+    let mut object = json!(body);
+    // CSV keeps its released columns.
+    if context.out.is_json() {
+        add_health(&mut object["members"], report.as_ref());
+    }
+    context.out.result(object, || {
         let rows = body.members.iter().map(|member| {
             let role = if member.joining { "catching up" } else { &member.role };
-            let reachable = if member.reachable { "yes" } else { "no" };
-            let (number, height) = (member.number.to_string(), member.height.to_string());
-            [member.id.clone(), number, role.to_owned(), reachable.to_owned(), height, member.key.clone()]
+            let health = report.as_ref().and_then(|report| report.member(member.number));
+            [
+                member.id.clone(),
+                member.number.to_string(),
+                role.to_owned(),
+                yes_or_no(member.reachable),
+                health.map_or_else(|| "?".to_owned(), |health| yes_or_no(health.is_working())),
+                member.height.to_string(),
+                member.key.clone(),
+            ]
         });
-        table(["MEMBER", ">NUMBER", "ROLE", "REACHABLE", ">HEIGHT", "KEY"], rows)
+        table(["MEMBER", ">NUMBER", "ROLE", "REACHABLE", "WORKING", ">HEIGHT", "KEY"], rows)
     });
     Ok(())
+}
+
+fn yes_or_no(answer: bool) -> String {
+    if answer { "yes" } else { "no" }.to_owned()
 }
 
 /// Prints the join file.

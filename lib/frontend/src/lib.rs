@@ -6,6 +6,7 @@ pub mod dates;
 pub mod faults;
 pub mod members;
 pub mod payment;
+pub mod replacement;
 pub mod supervisor;
 pub mod turnover;
 pub mod words;

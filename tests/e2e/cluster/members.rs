@@ -2,6 +2,7 @@
 
 mod key_rotation;
 mod leaders_view;
+mod mistakes;
 mod signing;
 mod standby;
 

@@ -101,7 +101,9 @@ pub async fn installed(node: &NodeClient, bundle: &Bundle, is_behind_nat: bool) 
 }
 
 /// Prepares the removal of a member, and returns the advice for afterwards if its machine has a relay.
-pub async fn before_removal(node: &NodeClient, name: &str) -> Result<Option<String>, Failure> {
+///
+/// `has_standby`: a learner is about to take over the member's vote.
+pub async fn before_removal(node: &NodeClient, name: &str, has_standby: bool) -> Result<Option<String>, Failure> {
     let cluster = Cluster::read(node).await?;
     let relays = cluster.listed().to_vec();
     if !cluster.is_member(name) || !relays.iter().any(|relay| relay.member.as_deref() == Some(name)) {
@@ -110,7 +112,9 @@ pub async fn before_removal(node: &NodeClient, name: &str) -> Result<Option<Stri
     let stays = |relay: &&ListedRelay| relay.member.as_ref().is_none_or(|id| id != name && cluster.is_member(id));
     let left = || relays.iter().filter(stays).filter(|relay| cluster.is_up(&relay.address));
     let voters = cluster.status.members.iter().filter(|other| other.id != name && other.part != MemberPart::Learner);
-    let advice = match left().map(placement::machine).collect::<BTreeSet<_>>().len() >= needed(voters.count()) {
+    let advice = match left().map(placement::machine).collect::<BTreeSet<_>>().len()
+        >= needed(voters.count() + usize::from(has_standby))
+    {
         // This node's connections do not show what the others can reach.
         true => format!(
             "the relay of {name} is no longer needed, unless bankctl status on a member says that a node may still \
