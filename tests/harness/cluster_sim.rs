@@ -24,6 +24,7 @@ fn seeds_hold_every_rule_and_see_every_fault() {
             "wallets: ",
             "settings: ",
             "forks: ",
+            "careless: ",
             "upgrades finalized",
             "learners promoted",
             "movement receipts",

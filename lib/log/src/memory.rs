@@ -157,6 +157,18 @@ impl MemoryDisk {
         Self::with(inner.synced.clone(), inner.synced_watermark)
     }
 
+    /// Returns a new member's disk with this disk's committed records, like a join from a copy. It has no vote, and
+    /// remembers no peer.
+    #[must_use]
+    pub fn adopted_by(&self, meta: Meta) -> MemoryDisk {
+        let inner = self.lock();
+        let committed = inner.synced_watermark.committed;
+        let records = inner.synced.records[..=committed as usize].to_vec();
+        let hard = HardState { term: records[committed as usize].term, vote: None };
+        let image = MemoryImage { meta, hard, incarnations: Incarnations::default(), records };
+        Self::with(image, Watermark { hard, incarnations: 0, last_index: committed, committed })
+    }
+
     /// Replaces the contents with an older image, and invalidates the open store.
     pub fn roll_back(&self, image: MemoryImage) {
         let mut inner = self.lock();

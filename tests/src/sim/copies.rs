@@ -65,7 +65,7 @@ impl World {
         self.start(node)
     }
 
-    fn founders(&self) -> Members {
+    pub(super) fn founders(&self) -> Members {
         State::new(&self.spec.genesis).expect("a valid genesis block").0.members().clone()
     }
 

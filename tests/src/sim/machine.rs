@@ -179,6 +179,8 @@ pub struct Machine {
     pub sync_us: (u64, u64),
     /// That range without a fault.
     pub healthy_sync_us: (u64, u64),
+    /// Whether its syncs wait until further notice.
+    pub is_disk_hung: bool,
     /// Whether it exited with code 6 and waits for its operator.
     pub refused: bool,
     /// Whether it ran with a corrupted balance, so that its log may hold a block that no other node accepts.
@@ -215,6 +217,7 @@ impl Machine {
             past_clocks: Vec::new(),
             sync_us,
             healthy_sync_us: sync_us,
+            is_disk_hung: false,
             refused: false,
             rolled_back: false,
             is_copy: false,

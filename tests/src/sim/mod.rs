@@ -14,7 +14,7 @@
 //! some runs one member is Byzantine (`liar`).
 //!
 //! Every third seed is directed at leaders with several blocks in flight (`pipeline`). In every fourth, an operator
-//! changes the relays (`relay_list`).
+//! changes the relays (`relay_list`). In some runs a `careless` operator then acts during faults that last.
 //!
 //! `observe`, `answers`, `effects`, `block_time` and `pipeline` have the invariants of every step, and
 //! [`crate::history`] those of the end. A seed replays a run exactly.
@@ -24,6 +24,7 @@ mod answers;
 mod archive;
 mod block_time;
 mod blocks;
+mod careless;
 mod checkpoints;
 mod client;
 mod copies;

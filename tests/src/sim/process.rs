@@ -28,6 +28,11 @@ impl World {
     }
 
     pub(super) fn sync_done(&mut self, node: NodeId) -> Result<(), Violation> {
+        let machine = self.machine(node);
+        if machine.is_disk_hung {
+            self.later(100_000, Event::SyncDone { node, epoch: machine.epoch });
+            return Ok(());
+        }
         let Some(process) = self.machine_mut(node).process.as_mut() else { return Ok(()) };
         if let Err(error) = process.sync(u64::MAX) {
             return self.disk_failed(node, &error);

@@ -66,6 +66,10 @@ impl Simulation for World {
             self.hang_disks()?;
             recover(self)?;
         }
+        for _ in 0..self.careless_rounds() {
+            self.careless_round()?;
+            recover(self)?;
+        }
         // Let requests in flight finish, and everything reach the disks.
         self.resting = true;
         self.run_for(300_000)?;

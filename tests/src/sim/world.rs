@@ -9,6 +9,7 @@ use raftbank_node::message::CallId;
 use super::answers::Writes;
 use super::archive::Archiving;
 use super::blocks::Blocks;
+use super::careless::Careless;
 use super::client::Client;
 use super::counts::Counts;
 use super::event::Event;
@@ -39,6 +40,7 @@ pub struct World {
     /// `None`: every node dials every relay.
     pub(super) relay_lists: Option<RelayLists>,
     pub(super) operator: Operator,
+    pub(super) careless: Careless,
     pub(super) upgrade: Upgrade,
     /// `None`: no secret is revoked.
     pub(super) revocations: Option<Revocations>,
@@ -126,6 +128,7 @@ impl World {
             relays,
             relay_lists,
             operator: Operator::default(),
+            careless: Careless::default(),
             upgrade: Upgrade::default(),
             revocations: Revocations::draw(seed),
             time_zones: TimeZones::draw(seed),

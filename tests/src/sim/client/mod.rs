@@ -11,6 +11,7 @@ use raftbank_client::retry::{Heard, Next, Retry};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{AccountState, Request};
 
+use super::careless::CARELESS;
 use super::event::Event;
 use super::many;
 use super::operator::OPERATOR;
@@ -252,6 +253,10 @@ impl World {
         self.blocks.check_first(&asked, &reply)?;
         if client == GATEWAY {
             return self.secret_answered(&asked, &reply);
+        }
+        if client == CARELESS {
+            self.careless.reply = Some(reply);
+            return Ok(());
         }
         if client == CONTESTANT {
             self.kernel.line(format_args!("{node:?} answers {asked:?} with {reply:?}"));
