@@ -59,18 +59,22 @@ impl World {
         let commits = self.truly_commits();
         let members = Vec::from_iter(self.member_machines().map(|machine| machine.id));
         let dead = Vec::from_iter(self.voters().into_iter().filter(|node| !self.truly_works(*node)));
-        let done = if !dead.is_empty() && self.kernel.rng.chance(600) {
+        let done = if !dead.is_empty() && self.kernel.rng.chance(450) {
             if self.truly_works(standby) {
                 self.careless.doomed = Some(standby);
             }
             let old = self.kernel.rng.pick(&dead);
             self.replace(old, self.machine(standby).name.clone(), commits)?
+        } else if !dead.is_empty() && self.kernel.rng.chance(600) {
+            // It means a dead voter, but may name any.
+            let old = self.kernel.rng.pick(&self.voters());
+            self.change_once(MemberChange::Remove { name: self.machine(old).name.clone() })?
         } else {
             let old = self.kernel.rng.pick(&members);
             let other = self.kernel.rng.pick(&members);
             match self.kernel.rng.below(8) {
-                0..=2 => self.change_once(MemberChange::Remove { name: self.machine(old).name.clone() })?,
-                3 => self.change_once(MemberChange::Promote { number: standby.0 })?,
+                0 | 1 => self.change_once(MemberChange::Remove { name: self.machine(old).name.clone() })?,
+                2 | 3 => self.change_once(MemberChange::Promote { number: standby.0 })?,
                 4 => self.replace(old, self.machine(other).name.clone(), commits)?,
                 5 => self.replace(old, self.next_name(), commits)?,
                 _ => self.replace(old, self.machine(standby).name.clone(), commits)?,
