@@ -7,9 +7,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftbank_api::NodeRole;
 use raftbank_api::consensus::Standing;
 use raftbank_api::fencing::Incumbent;
+use raftbank_api::relay_problem::is_delisted;
+use raftbank_api::{NodeRole, RelayConnection};
 use raftbank_channel::{Channels, Identity};
 use raftbank_ledger::{Hash, MemberNumber};
 use raftbank_node::driver::unpack;
@@ -38,11 +39,15 @@ const EVENTS_MAX: usize = 64;
 /// A relay's words are untrusted, and are truncated to this many bytes.
 const NAME_BYTES_MAX: usize = 64;
 
-/// The evidence that a cluster has a leader.
+/// The evidence that a cluster has a leader, or may have one.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Sighting {
     /// This member leads, without needing the stopped one.
     Leader { name: String, term: u64 },
+    /// This voter follows a leader that the probe does not hear.
+    Follower { name: String, term: u64 },
+    /// A relay no longer lists the stopped member, and so hides whether the cluster that removed it has a leader.
+    Removed,
     /// The stopped member is a copy: the original works under a leader, at this address.
     Original { address: String },
 }
@@ -97,8 +102,9 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
     let deadline = started + Duration::from_millis(wait_ms);
     let mut roster = Roster::default();
     let mut beacons = BTreeMap::new();
+    let mut is_removed = false;
     while Instant::now() < deadline {
-        let (index, event) = timeout_at(deadline, events.recv()).await.ok()??;
+        let Ok(Some((index, event))) = timeout_at(deadline, events.recv()).await else { break };
         let (from, frame) = match event {
             LinkEvent::Frame { from, payload } => (from, payload),
             LinkEvent::Refused(reason) => match Incumbent::announced(&reason) {
@@ -106,7 +112,11 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
                     let address = raftbank_api::printable(&original.address, NAME_BYTES_MAX);
                     return Some(Sighting::Original { address });
                 }
-                None => continue,
+                None => {
+                    is_removed |=
+                        is_delisted(&[RelayConnection { refused: Some(reason), ..RelayConnection::default() }]);
+                    continue;
+                }
             },
             _ => continue,
         };
@@ -126,7 +136,7 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
             return Some(leader);
         }
     }
-    None
+    follower(&roster, &beacons).or(is_removed.then_some(Sighting::Removed))
 }
 
 /// A peer's latest beacon.
@@ -160,6 +170,19 @@ fn leader(roster: &Roster, beacons: &BTreeMap<MemberNumber, Beacon>) -> Option<S
         let in_term = heard.filter(|other| other.standing.term == term).count();
         if beacon.is_settled || 2 * in_term > voters.len() {
             return Some(Sighting::Leader { name: raftbank_api::printable(&member.name, NAME_BYTES_MAX), term });
+        }
+    }
+    None
+}
+
+/// Returns a voter that still follows. Without a leader it would have become a candidate by now.
+fn follower(roster: &Roster, beacons: &BTreeMap<MemberNumber, Beacon>) -> Option<Sighting> {
+    for voter in roster.members.iter().filter(|member| member.votes) {
+        if let Some(Beacon { standing, is_settled: true }) = beacons.get(&voter.number)
+            && standing.role == NodeRole::Follower
+        {
+            let name = raftbank_api::printable(&voter.name, NAME_BYTES_MAX);
+            return Some(Sighting::Follower { name, term: standing.term });
         }
     }
     None

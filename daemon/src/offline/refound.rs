@@ -5,6 +5,7 @@
 //! directory is kept beside it as evidence, and shares those files through hard links.
 
 use std::fs::File;
+use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
 use raftbank_consensus::Entry;
@@ -47,7 +48,7 @@ pub fn refound(config: &Config, genesis: &GenesisBlock, check: LeaderCheck<'_>) 
     if let LeaderCheck::Probe(keys) = check
         && let Some(sighting) = leader_probe::find(config, keys, &survivor.meta, survivor.identity)?
     {
-        return Err(refusal(config, &sighting));
+        object(config, &sighting)?;
     }
     match staging::build(&new, |new| survivor.adopt(config, genesis, new)) {
         Err(Failure::Corrupt(why)) => {
@@ -73,17 +74,40 @@ pub fn refound(config: &Config, genesis: &GenesisBlock, check: LeaderCheck<'_>) 
     ))
 }
 
-fn refusal(config: &Config, sighting: &Sighting) -> Failure {
+/// Refuses because of a leader. If there only may be one, a person is asked and a script is warned.
+fn object(config: &Config, sighting: &Sighting) -> Result<(), Failure> {
     let node = &config.node.id;
     let evidence = match sighting {
         Sighting::Leader { name, term } => format!("{name} leads it in term {term}"),
+        Sighting::Follower { name, term } => format!("{name} follows that leader in term {term}"),
         Sighting::Original { address } => format!("another {node} serves in it, at {address}"),
+        Sighting::Removed => {
+            output::note(format_args!(
+                "warning: a relay says that {node} is no longer a member. The cluster may be running without it, and \
+                 has blocks that {node} lacks. Check with bankctl status on another machine"
+            ));
+            return confirm("Make a new cluster from this node anyway?");
+        }
     };
-    Failure::Usage(format!(
+    Err(Failure::Usage(format!(
         "nothing was changed, because the old cluster still has a leader: {evidence}. A new cluster beside it would \
          fork the ledger. If {node} is broken, rebuild it instead (membership.md, Rebuild a member). To replace the \
          old cluster, first stop all its nodes. To run both ledgers anyway, add --force"
-    ))
+    )))
+}
+
+/// Fails if a person at a terminal does not answer yes.
+fn confirm(question: &str) -> Result<(), Failure> {
+    if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
+        return Ok(());
+    }
+    let mut answer = String::new();
+    write!(io::stderr(), "{question} [y/N] ").map_err(Failure::io("cannot ask"))?;
+    io::stdin().read_line(&mut answer).map_err(Failure::io("cannot read the answer"))?;
+    match answer.trim().to_ascii_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(Failure::Usage("cancelled; nothing was changed".to_owned())),
+    }
 }
 
 /// What the new directory needs from the old one, besides the sealed files.

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use raftbank_tests::cluster::network::cut;
 use raftbank_tests::cluster::{Cluster, Plan, name};
+use raftbank_tests::terminal::Terminal;
 
 fn refound(cluster: &Cluster, node: usize, flags: &[&str]) -> Output {
     cluster.node_command(node).unwrap().arg("--refound").args(flags).output().unwrap()
@@ -86,4 +88,32 @@ async fn refound_of_a_clone_sees_the_original() {
     command.env("RAFTBANKD_NODE__DATA_DIR", &clone).arg("--refound");
     assert_refused(&command.output().unwrap(), &format!("another {} serves", name(original)));
     cluster.ctl(original).json(&["deposit", "a0", "1"]).unwrap();
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn refound_believes_a_follower_whose_leader_it_cannot_hear() {
+    let (mut cluster, leader) = cluster_of_three().await;
+    let stopped = (leader + 1) % 3;
+    cut(&cluster, leader, stopped, true).await.unwrap();
+    cluster.stop_node(stopped).await.unwrap();
+    assert_refused(&refound(&cluster, stopped, &[]), " follows that leader in term ");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn refound_of_a_removed_member_asks_a_person_and_warns_a_script() {
+    let (mut cluster, leader) = cluster_of_three().await;
+    let removed = (leader + 1) % 3;
+    cluster.kill_node(removed).unwrap();
+    cluster.ctl(leader).text(&["member", "remove", &name(removed)]).unwrap();
+    let mut terminal = Terminal::start(cluster.node_command(removed).unwrap().arg("--refound")).unwrap();
+    terminal.expect("[y/N]").unwrap();
+    terminal.press("\n").unwrap();
+    assert_eq!(terminal.finish().unwrap().0, Some(2));
+    assert!(!kept_directory(&cluster, removed).exists());
+
+    let output = refound(&cluster, removed, &[]);
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("is no longer a member"), "{output:?}");
 }
