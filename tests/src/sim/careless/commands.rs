@@ -19,6 +19,8 @@ const KEYS_FROM: u64 = 5_000;
 const TIMEOUT_MS: u32 = 6_000;
 /// How long a command waits for a successor or for signatures.
 const PATIENCE_US: u64 = 4_000_000;
+/// A member that is catching up gets that time this often.
+const CATCH_UP_WAITS: u32 = 5;
 
 /// How a run of a command has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -242,7 +244,14 @@ impl World {
 
     /// Waits until the leader says that a member works, and has promoted it if it is joining.
     fn await_member(&mut self, id: NodeId) -> Result<bool, Violation> {
-        self.wait_for(|world| world.is_ready(id))
+        // A new member executes every block, and looks up the old ids in each.
+        for _ in 0..CATCH_UP_WAITS {
+            self.wait_for(|world| world.is_ready(id))?;
+            if self.is_ready(id) || !self.truly_works(id) {
+                break;
+            }
+        }
+        Ok(self.is_ready(id))
     }
 
     fn is_ready(&self, id: NodeId) -> bool {
