@@ -23,6 +23,8 @@ pub struct LeaderReport {
     pub relays_listed: u32,
     /// The number of relays that every working voter is connected to.
     pub relays_working: u32,
+    /// Whether each of those relays would fail together with a voter, on whose machine it runs.
+    pub are_relays_on_voters: bool,
     /// All members in the order of their numbers, the leader included.
     pub members: Vec<MemberHealth>,
 }

@@ -853,9 +853,17 @@ fn member_health() {
     let member = MemberHealth::new("n2".to_owned(), 2, MemberPart::Learner, Condition::Behind);
     let members = vec![MemberHealth { lag_ms: 6, unheard: vec![3], ..member }];
     let leader = "n1".to_owned();
-    let report =
-        LeaderReport { leader, term: 2, time_ms: 3, is_stalled: true, relays_listed: 5, relays_working: 4, members };
-    let head = Golden::variant(62).byte(1).text("n1").long(2).long(3).byte(1).short(5).short(4);
+    let report = LeaderReport {
+        leader,
+        term: 2,
+        time_ms: 3,
+        is_stalled: true,
+        relays_listed: 5,
+        relays_working: 4,
+        are_relays_on_voters: false,
+        members,
+    };
+    let head = Golden::variant(62).byte(1).text("n1").long(2).long(3).byte(1).short(5).short(4).byte(0);
     let golden = head.long(1).text("n2").byte(2).byte(0).short(2).short(4).long(6).long(1).byte(3).byte(0).byte(0);
     check(NodeReply::LeaderReport(Some(Box::new(report))), golden);
 }

@@ -20,6 +20,9 @@ use crate::words::{counted, listed};
 /// How a node begins its finding about a lost quorum. One node alone cannot tell which of the two is true.
 const STALLED_OR_CUT_OFF: &str = "the cluster is stalled or is running without this node";
 
+/// A verdict names at most this many voters that miss another.
+const BROKEN_LINKS_SHOWN: usize = 4;
+
 /// Whether the cluster takes payments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Availability {
@@ -203,13 +206,12 @@ impl Evidence<'_> {
         // The next failure may be the leader's, so a voter counts only if it also reaches the other voters.
         let working = Vec::from_iter(report.voters().filter(|voter| self.impairment(voter).is_none()));
         let mut tolerance = largest_connected_group(&working).saturating_sub(report.quorum());
-        impaired += &describe_broken_link(&working).unwrap_or_default();
-        // Each voter's machine may run a relay, so the cluster can lose no more machines than it has spare relays.
-        let LeaderReport { relays_listed, relays_working, .. } = report;
-        if voters > 1 && (1..relays_listed).contains(&relays_working) {
-            tolerance = tolerance.min(relays_working as usize - 1);
-            let verb = if relays_working == 1 { "works" } else { "work" };
-            impaired += &format!(" Only {relays_working} of the {relays_listed} relays {verb}.");
+        impaired += &describe_broken_links(&working);
+        if let Some((spare, why)) = spare_relays(&report).filter(|_| voters > 1) {
+            if spare < tolerance || report.relays_working < report.relays_listed {
+                impaired += &why;
+            }
+            tolerance = tolerance.min(spare);
         }
         let outlook = match tolerance {
             0 if voters == 1 => "It is the only voter, so its failure would stop payments.".to_owned(),
@@ -284,12 +286,32 @@ impl Evidence<'_> {
     }
 }
 
-/// Names the first link that is missing among these voters, after a space.
-fn describe_broken_link(voters: &[&MemberHealth]) -> Option<String> {
-    voters.iter().find_map(|receiver| {
-        let sender = voters.iter().find(|sender| !receiver.hears(sender))?;
-        Some(format!(" {} does not hear {}.", receiver.name, sender.name))
-    })
+/// If the relays limit how many machines can fail, returns that number and a sentence about it, after a space.
+fn spare_relays(report: &LeaderReport) -> Option<(usize, String)> {
+    let LeaderReport { relays_listed: listed, relays_working: working, .. } = *report;
+    let why = match working {
+        0 => return None,
+        1 if listed > 1 => format!(" Only 1 of the {listed} relays works."),
+        _ if listed > working => format!(" Only {working} of the {listed} relays work."),
+        _ if !report.are_relays_on_voters => return None,
+        1 => " The only relay runs on a voter's machine.".to_owned(),
+        _ => format!(" There are only {working} relays, each on a voter's machine."),
+    };
+    Some((working as usize - 1, why))
+}
+
+/// Names the first few links that are missing among these voters, each after a space.
+fn describe_broken_links(voters: &[&MemberHealth]) -> String {
+    let mut sentences = Vec::new();
+    for receiver in voters {
+        let senders = voters.iter().filter(|sender| !receiver.hears(sender));
+        let names = Vec::from_iter(senders.map(|sender| sender.name.as_str()));
+        if !names.is_empty() {
+            sentences.push(format!(" {} does not hear {}.", receiver.name, listed(&names)));
+        }
+    }
+    sentences.truncate(BROKEN_LINKS_SHOWN);
+    sentences.concat()
 }
 
 fn sentence(names: &[&str], state: &str) -> String {

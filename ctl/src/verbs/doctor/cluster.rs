@@ -34,7 +34,7 @@ fn fault_tolerance(verdict: &Verdict) -> Finding {
         Some(0) if verdict.voters > 1 => Finding::warning(
             check,
             message,
-            "do not stop or upgrade a voter until another voter has returned or joined",
+            "do not stop or upgrade a voter until bankctl status says that one can fail",
         ),
         _ if verdict.availability == Availability::Unavailable => {
             Finding::warning(check, message, "bankctl status shows each member")

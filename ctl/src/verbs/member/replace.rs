@@ -210,8 +210,10 @@ impl Job<'_> {
 
     async fn await_successor(&self, status: &StatusReply) -> Result<(), Failure> {
         let Self { old, name, .. } = self;
+        let is_voter = self.successor(status).is_some_and(|successor| successor.part == MemberPart::Voter);
         let consequence = match member(status, old) {
-            None => format!("{old} was removed"),
+            None => format!("{old} was removed, but {name} has not taken over yet"),
+            Some(_) if is_voter => format!("{old} remains a member until {name} works"),
             Some(_) if self.plan.votes => format!("{old} remains a member until {name} is a voter"),
             Some(_) => format!("{old} remains a member until {name} has caught up"),
         };

@@ -136,3 +136,17 @@ fn last_of_several_relays_leaves_no_tolerance() {
     let tolerances = [judge(1, 1), judge(1, 2), judge(2, 2), judge(2, 3)].map(|verdict| verdict.fault_tolerance);
     assert_eq!(tolerances, [1, 0, 1, 1].map(Some));
 }
+
+#[test]
+fn voter_whose_machine_runs_the_only_relay_cannot_fail() {
+    let explain = |relays| {
+        let follower = informed(Condition::Working, |report| {
+            report.relays_working = relays;
+            report.relays_listed = relays;
+            report.are_relays_on_voters = true;
+        });
+        Verdict::of(&[follower], &[]).explanation
+    };
+    assert_eq!(explain(1), "n1 leads. The only relay runs on a voter's machine. One more failure would stop payments.");
+    assert_eq!(explain(2), "n1 leads. 1 of the 3 voters can fail.");
+}

@@ -95,8 +95,10 @@ impl Node {
         }
         let working = Vec::from_iter(report.voters().filter(|it| it.is_working()).map(|it| NodeId(it.number)));
         report.is_stalled = working.len() < report.quorum() || self.health.reports_stalled_commit();
-        report.relays_listed = count(self.peers.relays().len().max(self.relay_reports.listed()));
-        report.relays_working = count(self.relays_shared_by(&working));
+        let relays = self.relays_shared_by(&working);
+        report.relays_listed = count(self.peers.relays().len());
+        report.relays_working = count(relays);
+        report.are_relays_on_voters = self.relay_hosts(&working).is_some_and(|hosts| hosts >= relays);
         report
     }
 
@@ -107,6 +109,19 @@ impl Node {
         let reports = voters.iter().filter_map(|id| self.relay_report(*id));
         // A voter that works has a relay, even if its last report is older than that connection.
         reports.map(|report| report.routes.iter().filter(|route| route.is_up).count().max(1)).fold(own, usize::min)
+    }
+
+    /// Counts the voters that have a relay on their own machine. Returns `None` if one has not said, or if all have
+    /// one: they then either share a machine, which no relay would help, or have a relay each.
+    fn relay_hosts(&self, voters: &[NodeId]) -> Option<usize> {
+        let mut hosts = 0;
+        for id in voters {
+            let routes = &self.relay_reports.of(*id, &self.cx)?.routes;
+            // A report from before the voter's first connection says nothing.
+            routes.iter().find(|route| route.is_up)?;
+            hosts += usize::from(routes.iter().any(|route| route.is_up && route.is_local));
+        }
+        (hosts < voters.len()).then_some(hosts)
     }
 
     /// Runs on every tick, and works once per heartbeat.
@@ -180,8 +195,9 @@ fn agree(one: &LeaderReport, other: &LeaderReport) -> bool {
     fn summary(member: &MemberHealth) -> impl PartialEq {
         (member.number, member.part, member.condition, &member.unheard)
     }
+    let relays = |report: &LeaderReport| (report.relays_listed, report.relays_working, report.are_relays_on_voters);
     one.is_stalled == other.is_stalled
-        && (one.relays_listed, one.relays_working) == (other.relays_listed, other.relays_working)
+        && relays(one) == relays(other)
         && one.members.iter().map(summary).eq(other.members.iter().map(summary))
 }
 

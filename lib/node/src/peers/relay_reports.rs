@@ -37,9 +37,9 @@ impl RelayReports {
         }
     }
 
-    /// Returns the length of the relay list that this node has stored.
-    pub fn listed(&self) -> usize {
-        self.own.as_ref().map_or(0, |own| own.list.relays.len())
+    /// Returns a member's last report. The member may be this node.
+    pub fn of(&self, id: NodeId, cx: &Context) -> Option<&RelayReport> {
+        if id == cx.id() { self.own.as_ref() } else { self.received.get(&id) }
     }
 
     /// The peer may have restarted, so its next beacon is answered.

@@ -1,6 +1,7 @@
 //! The leader's decision on which members work, and the commands that depend on it.
 
 use raftbank_api::member_health::{Condition, LeaderReport};
+use raftbank_api::relay_list::{RelayReport, RelayRoute};
 use raftbank_ledger::MemberChange;
 
 use super::members::{refusal_code, remove, with_learner};
@@ -151,4 +152,19 @@ fn follower_rejects_the_second_data_directory_of_a_voter_that_it_has_never_met()
     cluster.connect(2);
     cluster.run_ms(3_000);
     assert_eq!([1, 2].map(|at| cluster.node(at).role().1), [None; 2]);
+}
+
+#[test]
+fn leader_knows_whether_the_last_relay_would_fail_with_a_voter() {
+    for (hosts, expected) in [(0, false), (1, true), (3, false)] {
+        let (mut cluster, leader) = Cluster::pipelined(3);
+        for at in 0..3 {
+            let route =
+                RelayRoute { address: "relay".to_owned(), is_configured: true, is_local: at < hosts, is_up: true };
+            let report = RelayReport { routes: vec![route], ..RelayReport::default() };
+            cluster.event(at, Event::Link(LinkChange::Report(report)));
+        }
+        cluster.run_ms(1_000);
+        assert_eq!(report(&cluster, (leader + 1) % 3).are_relays_on_voters, expected, "{hosts} hosts");
+    }
 }
