@@ -60,12 +60,12 @@ bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat rebuild restore from
 bankctl cluster install n1.bundle --restore copy: nat rebuild to keys from
 bankctl cluster add n9=a: learner force expires-in
-bankctl cluster replace n8 n9=a: force expires-in
+bankctl cluster replace n8 n9=a: force yes expires-in
 bankctl cluster relays 127.0.0.1: force
 bankctl member add n9 KEY: learner force
 bankctl member promote n9:
-bankctl member remove n9: force
-bankctl member replace n8 n9 KEY: force
+bankctl member remove n9: force yes
+bankctl member replace n8 n9 KEY: force yes
 bankctl member rekey n9 KEY: force
 bankctl upgrade finalize: force
 bankctl doctor: config relay-config

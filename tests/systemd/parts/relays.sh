@@ -117,6 +117,8 @@ relays_are_left() {
   rm -f "$STAGE/acknowledged"
 }
 
+tolerates() { case $(ctl "$1" status | tr -d ' \n') in *"\"fault_tolerance\":$2,"*) ;; *) return 1 ;; esac; }
+
 relays_suite() {
   relays_are_left
   host down
@@ -141,6 +143,11 @@ relays_follow_members() {
   must "n4 is added" add_member n1 n4 add n4=10.77.0.14
   must "n5 is added" with_load add_member n1 n5 add n5=10.77.0.15
   check "five voters have three relays" until_true relays_are n3 10.77.0.1{1,2,5}
+  check "two of them can fail" until_true tolerates n3 2
+  must "one relay is dropped" quietly on n1 bankctl cluster relays 10.77.0.1{1,2}
+  check "only one voter can fail, because two run the relays" until_true tolerates n3 1
+  must "it is listed again" quietly on n5 bankctl cluster relays 10.77.0.1{1,2,5}
+  check "two can fail again" until_true tolerates n3 2
 
   must "two of the relays' machines are lost" with_load lose_both n1 n2
   check "status reports too few relays" until_true tells n3 relay.redundancy
