@@ -58,6 +58,8 @@ shrink() {
 replace_running() {
   local key replacing
   key=$(on n4 raftbankd --key) || return 1
+  # Otherwise the join file of n4's first membership would pass for the new one.
+  on n1 rm -f /root/n4.join || return 1
   on n1 sh -c "umask 077; bankctl --timeout 2m member replace n2 n4 '$key' >/root/n4.join" & replacing=$!
   printed() { [ -s "$(host root n1)/root/n4.join" ]; }
   until_true printed >/dev/null && copy n1 n4 /root/n4.join && join n4 && wait "$replacing" || return 1
