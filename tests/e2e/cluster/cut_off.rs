@@ -62,6 +62,8 @@ impl Case<'_> {
             code => code == Some(4),
         };
         assert!(is_right, "{}: bankctl {line}: {output:?}", self.state);
+        let judges_members = String::from_utf8_lossy(&output.stdout).contains(r#""working":"#);
+        assert!(!judges_members || self.state == "minority", "{}: bankctl {line}: {output:?}", self.state);
     }
 
     fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Answer {

@@ -1,6 +1,6 @@
 //! Every node's verdict is true, also about members on other machines and on a ledger with hardly any traffic.
 
-use raftbank_tests::cluster::network::{clear, cut, delay};
+use raftbank_tests::cluster::network::{clear, cut, delay, heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
@@ -67,6 +67,32 @@ async fn voter_that_misses_one_record_is_no_spare_and_a_second_one_stops_payment
 
     drop((first_disk, second_disk));
     await_verdict(&cluster, leader, "available", Some(1));
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn voter_that_has_returned_is_no_spare_until_it_has_caught_up() {
+    if !hung_disk::is_available() {
+        return;
+    }
+    let (cluster, [leader, absent, other]) = healthy(Plan::stable(3)).await;
+    partition(&cluster, &[&[leader, other], &[absent]]).await.unwrap();
+    for _ in 0..20 {
+        cluster.ctl(leader).json(&["deposit", "a0", "1"]).unwrap();
+    }
+    await_verdict(&cluster, absent, "unknown", None);
+    let listed = cluster.ctl(absent).within("1s").json(&["member"]).unwrap();
+    assert!(!listed.to_string().contains("working"), "a node without a leader cannot tell: {listed}");
+
+    // This keeps it catching up for as long as the test needs.
+    let disk = hung_disk::hang(cluster.pid(absent).unwrap()).unwrap();
+    heal(&cluster).await.unwrap();
+    let expected = format!("{} is behind. One more failure would stop payments.", name(absent));
+    eventually("the voter to count as behind, and not as cut off", || {
+        cluster.ctl(other).text(&["status"]).unwrap().contains(&expected)
+    });
+    drop(disk);
+    await_verdict(&cluster, other, "available", Some(1));
 }
 
 #[tokio::test]

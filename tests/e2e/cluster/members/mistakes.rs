@@ -3,9 +3,12 @@
 use std::fs;
 
 use raftbank_ledger::{MemberChange, Operation, Request, RequestId};
+use raftbank_tests::cluster::network::{clear, delay};
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::ctl::{Ctl, eventually};
+use raftbank_tests::process::Process;
 use raftbank_tests::terminal::Terminal;
+use raftbank_tests::wait::until;
 use raftbank_tests::{hung_disk, members};
 
 /// A cluster with a standby that works. Returns the leader and the standby too.
@@ -82,6 +85,43 @@ async fn standby_with_a_hung_disk_replaces_nobody() {
     drop(disk);
     ctl.text(&replace).unwrap();
     assert!(voters(&ctl).contains(&name(standby)));
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn payments_outlive_a_standby_that_dies_at_the_first_step() {
+    let (mut cluster, leader, standby) = with_standby(3).await;
+    let ctl = cluster.ctl(leader);
+    let dead = (leader + 1) % 3;
+    cluster.kill_node(dead).unwrap();
+    await_working(&ctl, 3);
+    // Each step then takes long enough for the standby to die before the next.
+    delay(&cluster, 100).await.unwrap();
+    let before = cluster.status(leader).await.unwrap().members_version;
+    let replace = ["member", "replace", &name(dead), &name(standby)];
+    let command = Process::spawn(&mut ctl.command(&replace).unwrap()).unwrap();
+    until("the first step", async || cluster.status(leader).await.filter(|status| status.members_version > before))
+        .await;
+    cluster.kill_node(standby).unwrap();
+    drop(command);
+    clear(&cluster).await.unwrap();
+    ctl.json(&["deposit", "a0", "1"]).unwrap();
+
+    cluster.start_node(standby).unwrap();
+    ctl.text(&replace).unwrap();
+    assert_eq!(voters(&ctl), Vec::from_iter((0..4).filter(|node| *node != dead).map(name)));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn voter_that_must_leave_first_is_not_replaced_through_its_own_node() {
+    let (cluster, leader, standby) = with_standby(7).await;
+    let old = (leader + 1) % 7;
+    let replace = ["member", "replace", &name(old), &name(standby)];
+    assert_eq!(cluster.ctl(old).fails(3, &replace).unwrap(), "member_running");
+    assert!(voters(&cluster.ctl(leader)).contains(&name(old)));
+    cluster.ctl(leader).text(&replace).unwrap();
+    assert_eq!(voters(&cluster.ctl(leader)), Vec::from_iter((0..8).filter(|node| *node != old).map(name)));
 }
 
 #[tokio::test]
