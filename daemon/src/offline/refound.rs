@@ -5,7 +5,7 @@
 //! directory is kept beside it as evidence, and shares those files through hard links.
 
 use std::fs::File;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 
 use raftbank_consensus::Entry;
@@ -25,6 +25,9 @@ use crate::offline::leader_probe::{self, Sighting};
 use crate::offline::progress::{self, ProgressLine};
 use crate::offline::{adoption, repair, staging};
 use crate::random;
+
+/// The most that is read of an answer on a terminal.
+const ANSWER_BYTES_MAX: u64 = 4_096;
 
 /// Whether to make sure first that the old cluster has no leader.
 #[derive(Clone, Copy)]
@@ -103,7 +106,7 @@ fn confirm(question: &str) -> Result<(), Failure> {
     }
     let mut answer = String::new();
     write!(io::stderr(), "{question} [y/N] ").map_err(Failure::io("cannot ask"))?;
-    io::stdin().read_line(&mut answer).map_err(Failure::io("cannot read the answer"))?;
+    io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut answer).map_err(Failure::io("cannot read the answer"))?;
     match answer.trim().to_ascii_lowercase().as_str() {
         "y" | "yes" => Ok(()),
         _ => Err(Failure::Usage("cancelled; nothing was changed".to_owned())),

@@ -67,7 +67,8 @@ pub struct LogRecord {
     pub is_committed: bool,
 }
 
-/// What a member says about itself in each beacon. It is only displayed: no decision depends on it.
+/// What a member says about itself in each beacon. Consensus does not depend on it: it is displayed, and
+/// `raftbankd --refound` reads it to find a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Standing {
