@@ -2,7 +2,7 @@
 
 use raftbank_ledger::LEVEL_SETTINGS;
 use raftbank_service::config::Settings;
-use raftbank_service::{EXIT_INTERNAL, Failure, disk, output};
+use raftbank_service::{EXIT_INTERNAL, Failure, output};
 use raftbank_store::SledStore;
 
 use crate::args::Args;
@@ -23,7 +23,10 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return Ok(0);
     }
     args.import.iter().try_for_each(|export| migrate::refuse_export(export))?;
-    args.verify.iter().chain(&args.dump).try_for_each(|dir| migrate::refuse_directory(dir, &args.config))?;
+    for dir in args.verify.iter().chain(&args.dump) {
+        migrate::refuse_directory(dir, &args.config)?;
+        staging::refuse_unfinished_refound(dir)?;
+    }
     if let Some(dir) = &args.verify {
         return verify::run(dir, args.against, args.output);
     }
@@ -39,10 +42,17 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::line(node_key::line(&config.node.id, &node_key::rotate(&config)?))?;
         return Ok(0);
     }
+    let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
+    // Before anything reads the data directory, whose files are then in two places.
+    if args.refound && refound::is_interrupted(&config.node.data_dir) {
+        output::line(refound::resume(&config).map_err(in_data_dir)?)?;
+        return Ok(0);
+    }
+    if !args.key {
+        staging::refuse_unfinished_refound(&config.node.data_dir)?;
+    }
     if let Some(backup) = &args.restore {
-        let restored = restore::restore(args, &config, backup);
-        let restored = restored.map_err(|failure| failure.at("node.data_dir", &config.node.data_dir))?;
-        hand_over(&config)?;
+        let restored = restore::restore(args, &config, backup).map_err(in_data_dir)?;
         output::line(restored.report(&config, args.output))?;
         return Ok(0);
     }
@@ -61,7 +71,6 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::line(node_key::line(&config.node.id, &keys[0]))?;
         return Ok(0);
     }
-    let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
     if let Some(file) = data_dir::join_file(args, &config, &keys[0])? {
         let genesis = data_dir::join(&config, &file, &keys, args.from.as_deref()).map_err(in_data_dir)?;
         report_created(&config, &genesis)?;
@@ -95,25 +104,17 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         data_dir::init(&config, &genesis, &keys).map_err(in_data_dir)?;
         return report_created(&config, &genesis);
     }
-    if args.repair || args.refound {
-        let result = if args.repair {
-            repair::run(&config, &genesis)
-        } else if args.force {
-            refound::refound(&config, &genesis, LeaderCheck::Skip)
-        } else {
-            refound::refound(&config, &genesis, LeaderCheck::Probe(&keys))
-        };
-        let result = result.map_err(in_data_dir);
-        // Even a run that fails has written files.
-        let handed_over = hand_over(&config);
-        let summary = result?;
-        handed_over?;
-        output::line(summary)?;
+    if args.repair {
+        output::line(repair::run(&config, &genesis).map_err(in_data_dir)?)?;
+        return Ok(0);
+    }
+    if args.refound {
+        let check = if args.force { LeaderCheck::Skip } else { LeaderCheck::Probe(&keys) };
+        output::line(refound::refound(&config, &genesis, check).map_err(in_data_dir)?)?;
         return Ok(0);
     }
     if let Some(export) = &args.import {
         let imported = import::import(&config, &genesis, export).map_err(in_data_dir)?;
-        hand_over(&config)?;
         output::line(imported.report(&config, args.output))?;
         return Ok(0);
     }
@@ -132,17 +133,10 @@ fn check_hashing() -> Result<(), Failure> {
 }
 
 fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<u8, Failure> {
-    hand_over(config)?;
     let (dir, node) = (config.node.data_dir.display(), &config.node.id);
     output::line(format_args!(
         "Created the data directory {dir} for node {node} of \"{}\", cluster {}",
         genesis.name, genesis.cluster_id
     ))?;
     Ok(0)
-}
-
-/// Gives the data directory to the service user, who may not be the one that created it.
-fn hand_over(config: &Config) -> Result<(), Failure> {
-    let dir = &config.node.data_dir;
-    disk::hand_over(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))
 }

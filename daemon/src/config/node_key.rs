@@ -103,8 +103,10 @@ fn renew_keeping(
     }
     let key = SignerKey::new(NAME, KeyKind::Node, &random::seed()?).expect("a name");
     let keys: String = [&key].into_iter().chain(&previous).take(KEYS_MAX).map(SignerKey::secret).collect();
-    replace_private(path, keys.as_bytes(), Owner::Previous)
-        .map_err(|source| Failure::of_setting("node.key", path, source))?;
+    let unusable = |source| Failure::of_setting("node.key", path, source);
+    // Replacing a link would move the keys to the link's volume.
+    let file = if path.exists() { path.canonicalize().map_err(unusable)? } else { path.to_owned() };
+    replace_private(&file, keys.as_bytes(), Owner::Previous).map_err(unusable)?;
     Ok(key)
 }
 

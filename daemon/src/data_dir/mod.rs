@@ -7,6 +7,7 @@ pub mod corruption_flag;
 pub mod fence_flag;
 pub(crate) mod first_use;
 pub mod fork_flag;
+pub(crate) mod owner;
 pub mod relay_file;
 pub mod unverified;
 
@@ -20,10 +21,11 @@ use raftbank_node::has_voted;
 use raftbank_os::file::read_prefix;
 use raftbank_os::write::{Owner, replace_private};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
-use raftbank_service::{Failure, disk, output};
+use raftbank_service::{Failure, output};
 use raftbank_store::{Adopted, Meta, SledStore, StoreError};
 use raftbank_wire::inquiry::NO_INCARNATION;
 
+use self::owner::DataOwner;
 use crate::args::Args;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
@@ -38,13 +40,15 @@ const JOIN_NAME: &str = "join";
 pub const RELAYS_NAME: &str = "relays";
 /// In the data directory of a node that has no genesis file: block 0.
 const GENESIS_NAME: &str = "block0";
+/// The only entry in the root of a fresh file system. It belongs to the volume, and not to the node.
+pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
 /// Creates the data directory of an initial member.
 pub fn init(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Result<(), Failure> {
     let (number, key) = genesis.founder(&config.node.id)?;
     let key = check_key(keys, key, "the genesis file")?;
     first_use::check(config, None, genesis.cluster_id, number, key)?;
-    create(&config.node.data_dir, config, genesis, number)
+    create_in_place(config, genesis, number)
 }
 
 /// The join file that `--join` names or `--rejoin` implies.
@@ -98,9 +102,7 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path
                 Some(copy) => adopt(staged, config, &join, copy)?,
                 None => create(staged, config, &genesis, join.number)?,
             }
-            write_new(staged, JOIN_NAME, join.to_string().as_bytes())?;
-            // Before the directory counts as complete, because nothing repeats this step afterwards.
-            disk::hand_over(staged).map_err(|source| Failure::of_setting("node.data_dir", staged, source))
+            write_new(staged, JOIN_NAME, join.to_string().as_bytes())
         })?;
         return Ok(genesis);
     }
@@ -109,7 +111,7 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path
         |meta: Meta| (meta.cluster_id, &meta.node, meta.number) == (genesis.cluster_id, &join.node, join.number);
     let has_origin = [JOIN_NAME, GENESIS_NAME, RELAYS_NAME].iter().any(|name| exists(&dir.join(name)));
     if has_origin || !SledStore::meta(dir).is_ok_and(is_this_member) {
-        create(dir, config, &genesis, join.number)?;
+        create_in_place(config, &genesis, join.number)?;
     }
     write_new(dir, JOIN_NAME, join.to_string().as_bytes())?;
     Ok(genesis)
@@ -138,7 +140,7 @@ fn adopt(staged: &Path, config: &Config, join: &Join, copy: &Path) -> Result<(),
 }
 
 pub(crate) fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
-    replace_private(&dir.join(name), content, Owner::Writer)
+    replace_private(&dir.join(name), content, Owner::Directory)
         .map_err(|source| of_store(StoreError::Io { what: format!("writing to {}", dir.display()), source }))
 }
 
@@ -201,9 +203,17 @@ fn check_key<'a>(keys: &'a [SignerKey], wanted: &MemberKey, what: &str) -> Resul
     )))
 }
 
-/// Creates the store at `dir`, with a new incarnation.
-pub(crate) fn create(dir: &Path, config: &Config, genesis: &GenesisBlock, number: MemberNumber) -> Result<(), Failure> {
+/// Creates the store in the node's data directory, with a new incarnation and for the service's user.
+fn create_in_place(config: &Config, genesis: &GenesisBlock, number: MemberNumber) -> Result<(), Failure> {
+    let dir = &config.node.data_dir;
     corruption_flag::check(dir)?;
+    let owner = DataOwner::of(dir);
+    let meta = new_meta(config, genesis.cluster_id, number)?;
+    SledStore::create_owned(dir, &meta, &genesis.block, &|dir| owner.chown_new(dir)).map_err(of_store)
+}
+
+/// Creates the store in the staging area `dir`, with a new incarnation.
+pub(crate) fn create(dir: &Path, config: &Config, genesis: &GenesisBlock, number: MemberNumber) -> Result<(), Failure> {
     SledStore::create(dir, &new_meta(config, genesis.cluster_id, number)?, &genesis.block).map_err(of_store)
 }
 

@@ -3,19 +3,19 @@
 
 use std::path::Path;
 
-use raftbank_service::{Failure, disk};
+use raftbank_service::Failure;
 use raftbank_store::{Adopted, AdoptionError, AdoptionStep, Donor, Meta, SledStore};
 
 use super::progress::ProgressLine;
 use crate::config::Config;
+use crate::data_dir::owner::DataOwner;
 use crate::data_dir::unverified;
 use crate::failure::of_store;
 
 /// Describes a copy of another member's files, for the data directory of this node.
 pub fn donor<'a>(config: &Config, dir: &'a Path) -> Donor<'a> {
-    let owner = disk::service_owner(&config.node.data_dir);
-    let uid = owner.map_or(rustix::process::geteuid().as_raw(), |(uid, _)| uid);
-    Donor { dir, is_own: false, height_max: u64::MAX, uid }
+    let uid = DataOwner::of(&config.node.data_dir).uid();
+    Donor { dir, index: None, is_own: false, height_max: u64::MAX, uid }
 }
 
 /// Adopts the files into a staging area, shows the progress, and has the node verify them after its start. It stops once

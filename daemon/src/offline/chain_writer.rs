@@ -12,7 +12,7 @@ use raftbank_ledger::{
 };
 use raftbank_node::roster;
 use raftbank_service::Failure;
-use raftbank_store::{Batch, Expected, SledReader, SledStore, StateWrite, Store, of_index};
+use raftbank_store::{Batch, Expected, SledReader, SledStore, StateWrite, Store, StoreError, of_index};
 
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
@@ -124,9 +124,7 @@ impl ChainWriter {
     }
 
     fn fetch<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> Result<Fetched, Failure> {
-        let Some(as_of) = self.state.archived() else { return Ok(Fetched::default()) };
-        let fetched = self.reader.index().view().fetch(self.state.lookup(requests), as_of);
-        fetched.map_err(|error| of_store(of_index(error)))
+        fetch(&self.state, &self.reader, requests).map_err(of_store)
     }
 
     fn commit(&mut self, executed: Executed, header: &Header, bytes: Vec<u8>) -> Result<(), Failure> {
@@ -164,6 +162,16 @@ impl ChainWriter {
         }
         Ok(())
     }
+}
+
+/// Reads from the index what `state` has evicted, and needs in order to execute the requests.
+pub(super) fn fetch<'a>(
+    state: &State,
+    reader: &SledReader,
+    requests: impl Iterator<Item = &'a Request>,
+) -> Result<Fetched, StoreError> {
+    let Some(as_of) = state.archived() else { return Ok(Fetched::default()) };
+    reader.index().view().fetch(state.lookup(requests), as_of).map_err(of_index)
 }
 
 fn rejected(header: &Header) -> impl FnOnce(Violation) -> Failure {

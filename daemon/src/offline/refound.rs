@@ -1,28 +1,34 @@
 //! `--refound`: after permanent quorum loss, forces a new cluster with this node as its only member.
 //!
 //! The whole log is kept, including blocks that this node does not know to be committed, because a quorum may have
-//! acknowledged them. A new data directory adopts the sealed files, and executes the blocks after them again. The old
-//! directory is kept beside it as evidence, and shares those files through hard links.
+//! acknowledged them. A new data directory adopts the sealed files, and executes the blocks after them again. Then a
+//! [`swap`] puts it into place. The old files are kept as evidence, and share the sealed ones through hard links.
+//!
+//! The old files are only read, unless they need a repair. That comes after every reason to refuse.
 
-use std::fs::File;
+mod swap;
+
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 
 use raftbank_consensus::Entry;
-use raftbank_ledger::{Block, Hash, MemberChange, Operation, Outcome, Request, RequestId, State};
+use raftbank_ledger::{Block, Hash, MemberChange, MemberNumber, Operation, Outcome, Request, RequestId};
 use raftbank_os::time::now_ms;
 use raftbank_proofs::SignerKey;
 use raftbank_service::{Failure, output};
-use raftbank_store::{Donor, Expected, Meta, Reader, SledStore, Store, StoreError};
+use raftbank_store::{Donor, Reader, SledStore, StoreError, ViewFiles};
 
+pub(crate) use self::swap::{is_interrupted, kept_dir};
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::data_dir;
 use crate::data_dir::corruption_flag;
+use crate::data_dir::owner::DataOwner;
 use crate::failure::{invalid, of_store};
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::leader_probe::{self, Sighting};
-use crate::offline::progress::{self, ProgressLine};
+use crate::offline::progress::ProgressLine;
+use crate::offline::stopped::StoppedMember;
 use crate::offline::{adoption, repair, staging};
 use crate::random;
 
@@ -41,34 +47,83 @@ pub enum LeaderCheck<'a> {
 /// Forces the new cluster. Returns the text for standard output.
 pub fn refound(config: &Config, genesis: &GenesisBlock, check: LeaderCheck<'_>) -> Result<String, Failure> {
     let dir = &config.node.data_dir;
-    let (old, new) = (staging::beside(dir, "before-refounding")?, staging::beside(dir, "refounding")?);
-    if data_dir::exists(&old) {
-        let text = format!("{} is left over from an earlier --refound: move it aside", old.display());
-        return Err(Failure::Usage(text));
+    let member = read(config, genesis)?;
+    for note in &member.notes {
+        output::note(format_args!("warning: {note}"));
     }
-    corruption_flag::check(dir)?;
-    let mut survivor = Survivor::read(config, genesis).map_err(of_store)?;
+    swap::check_movable(dir)?;
     if let LeaderCheck::Probe(keys) = check
-        && let Some(sighting) = leader_probe::find(config, keys, &survivor.meta, survivor.identity)?
+        && let Some(sighting) = leader_probe::find(config, keys, &member.meta, member.identity)?
     {
         object(config, &sighting)?;
     }
+    let new = dir.join(swap::NEW);
+    let mut survivor = Survivor::of(member).map_err(of_store)?;
     match staging::build(&new, |new| survivor.adopt(config, genesis, new)) {
         Err(Failure::Corrupt(why)) => {
             output::note(format_args!("warning: {why}. Repairing that first; check this disk for faults"));
             drop(survivor);
-            survivor = repair::sealed_files(config, genesis)
-                .and_then(|()| Survivor::read(config, genesis))
-                .map_err(of_store)?;
+            repair::in_place(config, || repair::sealed_files(config, genesis))?;
+            survivor = Survivor::of(read(config, genesis)?).map_err(of_store)?;
             staging::build(&new, |new| survivor.adopt(config, genesis, new))?;
         }
         adopted => adopted?,
     }
-    let (state, identity) =
+    let (height, identity) =
         fill(config, genesis, &survivor, &new).or_else(|failure| staging::remove(&new).and(Err(failure)))?;
-    staging::rename(dir, &old)?;
-    staging::rename(&new, dir)?;
-    let (node, height, old) = (&config.node.id, state.tip().height, old.display());
+    swap::run(dir)?;
+    summary(config, height, identity)
+}
+
+/// Finishes a run that [was interrupted](is_interrupted). That run has made all checks, and chosen the new identity.
+pub fn resume(config: &Config) -> Result<String, Failure> {
+    let dir = &config.node.data_dir;
+    let lock = SledStore::lock(dir).map_err(of_store)?;
+    // The other run may only have been slow.
+    if is_interrupted(dir) {
+        swap::run(dir)?;
+    }
+    drop(lock);
+    let meta = SledStore::meta(dir).map_err(of_store)?;
+    let member = StoppedMember::read(config, meta.cluster_id).map_err(of_store)?;
+    summary(config, member.height(), member.identity)
+}
+
+/// Reads the member, and refuses unless a new cluster can be made from it.
+fn read(config: &Config, genesis: &GenesisBlock) -> Result<StoppedMember, Failure> {
+    let dir = &config.node.data_dir;
+    refuse_kept(dir)?;
+    corruption_flag::check(dir)?;
+    let member = StoppedMember::read(config, genesis.cluster_id).map_err(of_store)?;
+    // Again, because another run may have finished while this one waited for the lock.
+    refuse_kept(dir)?;
+    if member.height() == 0 {
+        return Err(Failure::Usage(
+            "this chain contains only the genesis block: there is nothing to recover".to_owned(),
+        ));
+    }
+    if !member.is_member {
+        return Err(Failure::Usage(format!(
+            "{} had been removed from the cluster, according to its own chain: use another survivor",
+            config.node.id
+        )));
+    }
+    Ok(member)
+}
+
+fn refuse_kept(dir: &Path) -> Result<(), Failure> {
+    let kept = kept_dir(dir)?;
+    if data_dir::exists(&kept) {
+        let text = format!("{} is left over from an earlier --refound: move it aside", kept.display());
+        return Err(Failure::Usage(text));
+    }
+    Ok(())
+}
+
+fn summary(config: &Config, height: u64, identity: Hash) -> Result<String, Failure> {
+    let node = &config.node.id;
+    let kept = kept_dir(&config.node.data_dir)?;
+    let old = kept.display();
     Ok(format!(
         "forced a new cluster: {node} is its only member, at block {height}\nits new identity   {identity}\n\
          the old directory  {old}\n\n\
@@ -115,19 +170,15 @@ fn confirm(question: &str) -> Result<(), Failure> {
 
 /// What the new directory needs from the old one, besides the sealed files.
 struct Survivor {
-    meta: Meta,
-    /// The identity of the old cluster.
-    identity: Hash,
-    /// The height of the last block that is known to be committed.
-    committed: u64,
+    number: MemberNumber,
     /// The height of the last block in the sealed files, if there are any.
     sealed: Option<u64>,
     /// The blocks after the sealed files. A running node has as many in memory.
     tail: Vec<Entry>,
     /// Why a sealed range needs a repair, if opening the store has already shown that.
     damage: Option<String>,
-    /// Keeps the node from starting on the old directory.
-    _lock: File,
+    /// They also keep the node from starting.
+    files: ViewFiles,
 }
 
 impl Survivor {
@@ -137,73 +188,53 @@ impl Survivor {
         if let Some(cause) = &self.damage {
             return Err(Failure::Corrupt(cause.clone()));
         }
-        let Some(height_max) = self.sealed else { return data_dir::create(new, config, genesis, self.meta.number) };
+        let Some(height_max) = self.sealed else { return data_dir::create(new, config, genesis, self.number) };
         let dir = &config.node.data_dir;
-        let donor = Donor { is_own: true, height_max, ..adoption::donor(config, dir) };
-        let meta = data_dir::new_meta(config, genesis.cluster_id, self.meta.number)?;
+        let index = self.files.index();
+        let donor = Donor { index: Some(&index), is_own: true, height_max, ..adoption::donor(config, dir) };
+        let meta = data_dir::new_meta(config, genesis.cluster_id, self.number)?;
         match adoption::run(new, config, &meta, donor, || true)? {
             Some(adopted) if adopted.height == height_max => Ok(()),
             _ => Err(Failure::Corrupt(format!("the index in {} ends before block {height_max}", dir.display()))),
         }
     }
 
-    /// Closes the old store again, so that it is never in memory beside the new one.
-    fn read(config: &Config, genesis: &GenesisBlock) -> Result<Self, StoreError> {
-        let dir = &config.node.data_dir;
-        let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
-        let (store, reader, found) =
-            SledStore::open_watched(dir, &expected, config.storage.limits(), progress::of_opening())?;
-        store.close()?;
-        found.notes.iter().for_each(|note| output::note(format_args!("warning: {note}")));
-        let identity = found.state.members().identity(genesis.cluster_id);
-        let committed = found.state.tip().height;
+    /// Closes the old store, so that it is never in memory beside the new one.
+    fn of(member: StoppedMember) -> Result<Self, StoreError> {
+        let reader = &member.reader;
         let sealed = reader.archived().filter(|_| reader.sealed_records() > 0);
         let mut tail = Vec::new();
-        for height in sealed.unwrap_or(0) + 1..=committed {
+        for height in sealed.unwrap_or(0) + 1..=member.committed {
             tail.extend(reader.block(height)?);
         }
-        tail.extend(found.durable.tail.into_iter().filter_map(|record| record.entry));
+        for block in &member.uncommitted {
+            tail.push(Entry::from(block.encode()));
+        }
         let damage = reader.damage().pop().map(|damage| damage.cause);
-        drop(reader);
-        let lock = File::open(dir).map_err(|error| StoreError::io("opening", dir, error))?;
-        lock.try_lock().map_err(|_| StoreError::InUse { dir: dir.clone() })?;
-        Ok(Self { meta: found.meta, identity, committed, sealed, tail, damage, _lock: lock })
+        Ok(Self { number: member.meta.number, sealed, tail, damage, files: member.files })
     }
 }
 
-/// Appends the rest of the old chain to the new data directory, followed by the block that forces the new cluster.
-fn fill(config: &Config, genesis: &GenesisBlock, survivor: &Survivor, new: &Path) -> Result<(State, Hash), Failure> {
-    let Survivor { committed, ref tail, .. } = *survivor;
-    let number = survivor.meta.number;
+/// Completes the new data directory: appends the rest of the old chain and the block that forces the new cluster, and
+/// sets the owner. Returns that block's height and the new identity.
+fn fill(config: &Config, genesis: &GenesisBlock, survivor: &Survivor, new: &Path) -> Result<(u64, Hash), Failure> {
+    let dir = &config.node.data_dir;
+    let number = survivor.number;
     let mut writer = ChainWriter::resume(new, config, genesis)?;
-    let mut progress = ProgressLine::new("executed", Some(tail.len() as u64));
-    for (done, entry) in (1..).zip(tail) {
+    let mut progress = ProgressLine::new("executed", Some(survivor.tail.len() as u64));
+    for (done, entry) in (1..).zip(&survivor.tail) {
         let block = Block::decode(entry).map_err(|error| invalid(&error.clone().into(), error.to_string()))?;
-        match writer.append(&block) {
-            Ok(()) => progress.set(done),
-            // Stored but never validated, so this node has not acknowledged it.
-            Err(Failure::Corrupt(_)) if block.header.height > committed => break,
-            Err(failure) => return Err(failure),
-        }
-    }
-    if writer.state().tip().height == 0 {
-        return Err(Failure::Usage(
-            "this chain contains only the genesis block: there is nothing to recover".to_owned(),
-        ));
-    }
-    if writer.state().members().get(number).is_none() {
-        return Err(Failure::Usage(format!(
-            "{} had been removed from the cluster, according to its own chain: use another survivor",
-            config.node.id
-        )));
+        writer.append(&block)?;
+        progress.set(done);
     }
     let identity = Hash(random::seed()?);
     // Keep the previous block's term, because no leader proposed this one.
     let term = writer.state().tip().term;
     force(&mut writer, config, term, vec![MemberChange::Refound { number, identity }])?;
-    let state = writer.finish(number)?;
-    data_dir::copy_origin(&config.node.data_dir, new)?;
-    Ok((state, identity))
+    let height = writer.finish(number)?.tip().height;
+    data_dir::copy_origin(dir, new)?;
+    DataOwner::of(dir).hand_over(new)?;
+    Ok((height, identity))
 }
 
 /// Appends a block of membership changes that no quorum has agreed to.

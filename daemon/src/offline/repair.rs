@@ -7,17 +7,16 @@ use raftbank_store::{
 };
 
 use super::progress::{self, ProgressLine};
-use super::staging;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::data_dir::corruption_flag;
+use crate::data_dir::owner::DataOwner;
 use crate::failure::of_store;
 use crate::format::grouped;
 
 /// Fails unless there is something to repair. The usual advice for a missing data directory would do harm here.
 pub fn require_data(config: &Config) -> Result<(), Failure> {
     let dir = &config.node.data_dir;
-    staging::refuse_symlink(dir)?;
     if !SledStore::is_vacant(dir).map_err(of_store)? {
         return Ok(());
     }
@@ -42,7 +41,7 @@ pub fn run(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
              {reason}"
         )));
     }
-    let summary = match repair(config, genesis).map_err(of_store)? {
+    let summary = match in_place(config, || repair(config, genesis))? {
         0 => "All sealed log ranges are intact.".to_owned(),
         records => format!("Rewrote {} log records from the index. Check this disk for faults.", grouped(records)),
     };
@@ -50,6 +49,25 @@ pub fn run(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
         corruption_flag::clear(dir).map_err(Failure::io(format!("cannot clear the flag in {}", dir.display())))?;
     }
     Ok(format!("{summary} You can start the node."))
+}
+
+/// Runs `work`, which opens the store, and gives what it has written to the owner of the data directory.
+pub(super) fn in_place<T>(config: &Config, work: impl FnOnce() -> Result<T, StoreError>) -> Result<T, Failure> {
+    let dir = &config.node.data_dir;
+    let owner = DataOwner::of(dir);
+    let error = match work() {
+        Ok(result) => return owner.hand_over_contents(dir).map(|()| result),
+        Err(error) => error,
+    };
+    let is_refusal = matches!(
+        error,
+        StoreError::InUse { .. } | StoreError::Mismatch { .. } | StoreError::Format { .. } | StoreError::Missing { .. }
+    );
+    // After any other error, the store may have written files.
+    if !is_refusal && let Err(failure) = owner.hand_over_contents(dir) {
+        output::note(format_args!("warning: {failure}"));
+    }
+    Err(of_store(error))
 }
 
 /// Returns the number of records that were rewritten.

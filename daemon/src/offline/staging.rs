@@ -12,32 +12,34 @@ use raftbank_os::file::{parent_dir, sync_dir};
 use raftbank_service::Failure;
 use raftbank_store::SledStore;
 
+use crate::data_dir::LOST_AND_FOUND;
+use crate::data_dir::owner::DataOwner;
 use crate::failure::of_store;
 
 const INSIDE: &str = Staged::INSIDE;
 /// The store's marker of an unfinished data directory. No node starts while it is there.
 const UNFINISHED: &str = "creating";
-/// The only entry in the root of a fresh file system.
-const LOST_AND_FOUND: &str = "lost+found";
 
-/// A link would be replaced instead of its target, and root would not hand the target's files over to the service.
-pub(super) fn refuse_symlink(dir: &Path) -> Result<(), Failure> {
-    if dir.is_symlink() {
-        let text = format!("{} is a symbolic link: set node.data_dir to the directory itself", dir.display());
-        return Err(Failure::Usage(text));
-    }
-    Ok(())
-}
-
-/// Has `fill` create the data directory under the name `dir.suffix`, then moves it to `dir`. If `dir` exists, it may be a
-/// mount point, which cannot be replaced: the data is then built inside it.
+/// Has `fill` create the data directory under the name `dir.suffix`, gives it to the service's user, and moves it to
+/// `dir`. If `dir` exists, it may be a mount point or a link, which must stay: the data is then built inside it.
 ///
 /// # Errors
 /// `dir` is not empty, `fill` fails, or the disk does.
 pub fn create<T>(dir: &Path, suffix: &str, fill: impl FnOnce(&Path) -> Result<T, Failure>) -> Result<T, Failure> {
-    refuse_symlink(dir)?;
+    refuse_unfinished_refound(dir)?;
+    let owner = DataOwner::of(dir);
+    let fill = |staged: &Path| {
+        let result = fill(staged)?;
+        // Before the directory counts as complete, because nothing repeats this step afterwards.
+        owner.hand_over(staged)?;
+        Ok(result)
+    };
     if dir.is_dir() {
-        return create_inside(dir, fill);
+        return create_inside(dir, owner, fill);
+    }
+    if dir.components().as_path().is_symlink() {
+        let text = format!("{} is a symbolic link to no directory: check that its disk is mounted", dir.display());
+        return Err(Failure::Usage(text));
     }
     if !SledStore::is_vacant(dir).map_err(of_store)? {
         return Err(not_empty(dir));
@@ -84,7 +86,22 @@ pub fn refuse_unfinished(dir: &Path) -> Result<(), Failure> {
     )))
 }
 
-fn create_inside<T>(dir: &Path, fill: impl FnOnce(&Path) -> Result<T, Failure>) -> Result<T, Failure> {
+/// Fails if `dir` has neither its old nor its new files.
+pub fn refuse_unfinished_refound(dir: &Path) -> Result<(), Failure> {
+    if !Staged::is_refound_unfinished(dir) {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "the --refound in {} has not finished: unless it is still running, repeat `raftbankd --refound`. No data is lost",
+        dir.display()
+    )))
+}
+
+fn create_inside<T>(
+    dir: &Path,
+    owner: DataOwner,
+    fill: impl FnOnce(&Path) -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let failed = || Failure::io(format!("writing to {}", dir.display()));
     let handle = File::open(dir).map_err(Failure::io(format!("opening {}", dir.display())))?;
     let is_busy = matches!(handle.try_lock(), Err(fs::TryLockError::WouldBlock));
@@ -106,6 +123,7 @@ fn create_inside<T>(dir: &Path, fill: impl FnOnce(&Path) -> Result<T, Failure>) 
         handle.sync_all().and_then(|()| fs::remove_file(&marker)).map_err(failed())?;
     }
     let result = build(&staged, fill)?;
+    owner.hand_over(dir)?;
     // A fresh volume is world-readable. If it is another user's, `doctor` reports the mode.
     let _ = fs::metadata(&staged).and_then(|staged| handle.set_permissions(staged.permissions()));
     let move_up = || {
@@ -121,7 +139,7 @@ fn create_inside<T>(dir: &Path, fill: impl FnOnce(&Path) -> Result<T, Failure>) 
     Ok(result)
 }
 
-fn names(dir: &Path) -> io::Result<Vec<OsString>> {
+pub(super) fn names(dir: &Path) -> io::Result<Vec<OsString>> {
     fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name())).collect()
 }
 
@@ -149,7 +167,7 @@ pub fn build<T>(staged: &Path, fill: impl FnOnce(&Path) -> Result<T, Failure>) -
 }
 
 /// Renames a directory durably. `to` must be absent or empty.
-pub fn rename(from: &Path, to: &Path) -> Result<(), Failure> {
+fn rename(from: &Path, to: &Path) -> Result<(), Failure> {
     fs::rename(from, to).map_err(Failure::io(format!("moving {} to {}", from.display(), to.display())))?;
     let parent = parent_dir(to);
     sync_dir(parent).map_err(Failure::io(format!("syncing {}", parent.display())))

@@ -8,7 +8,6 @@
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::Path;
 
 use rustix::fs::{Mode, OFlags};
@@ -123,35 +122,6 @@ fn inode_advice(path: &Path) -> Option<String> {
     })
 }
 
-/// The user and group that a service's directory is meant for: those of its parent, or else its own. `None` if both belong
-/// to root, or unless the process runs as root.
-pub fn service_owner(dir: &Path) -> Option<(u32, u32)> {
-    let dir = std::path::absolute(dir).ok().filter(|_| rustix::process::geteuid().is_root())?;
-    let found = [dir.parent()?, &dir].into_iter().filter_map(|path| fs::metadata(path).ok());
-    found.map(|dir| (dir.uid(), dir.gid())).find(|(uid, _)| *uid != 0)
-}
-
-/// Recursively gives `dir` to its [`service_owner`], so that the service can open it.
-///
-/// # Errors
-/// Any I/O error.
-pub fn hand_over(dir: &Path) -> io::Result<()> {
-    let Some((uid, gid)) = service_owner(dir) else { return Ok(()) };
-    let mut remaining = vec![dir.to_owned()];
-    while let Some(path) = remaining.pop() {
-        let file = fs::symlink_metadata(&path)?;
-        // It may be a hard link to the operator's copy, which must keep its group.
-        if file.uid() != uid {
-            lchown(&path, Some(uid), Some(gid))?;
-        }
-        if file.is_dir() {
-            let entries = fs::read_dir(&path)?.map(|entry| Ok(entry?.path()));
-            remaining.extend(entries.collect::<io::Result<Vec<_>>>()?);
-        }
-    }
-    Ok(())
-}
-
 /// Looks up a user name through NSS. Blocks while a directory service is unresponsive.
 pub fn user_name(id: u32) -> Option<String> {
     nix::unistd::User::from_uid(id.into()).ok().flatten().map(|user| user.name)
@@ -207,24 +177,7 @@ mod tests {
     use std::io;
     use std::path::Path;
 
-    use super::{Diagnosis, diagnose, hand_over, is_read_only_in, is_read_only_mount, outside_unit};
-
-    #[test]
-    fn hand_over_gives_a_directory_to_the_owner_of_its_parent() {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let created = dir.path().join("n1");
-        std::fs::create_dir(&created).expect("created");
-        std::fs::write(created.join("meta"), "").expect("written");
-        let owner = |path: &Path| std::os::unix::fs::MetadataExt::uid(&std::fs::metadata(path).expect("exists"));
-        let before = owner(&created);
-        hand_over(&created).expect("nothing to do");
-        assert_eq!(owner(&created), before);
-        // Only root can change the owner.
-        if std::os::unix::fs::chown(dir.path(), Some(4_242), None).is_ok() {
-            hand_over(&created).expect("handed over");
-            assert_eq!((owner(&created), owner(&created.join("meta"))), (4_242, 4_242));
-        }
-    }
+    use super::{Diagnosis, diagnose, is_read_only_in, is_read_only_mount, outside_unit};
 
     #[test]
     fn a_healthy_directory_yields_only_the_ownership_diagnosis() {

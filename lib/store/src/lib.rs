@@ -30,6 +30,6 @@ pub use raftbank_log::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
 #[cfg(feature = "testing")]
 pub use sled_db::sled_for_tests;
 pub use sled_store::{
-    Adopted, AdoptionError, AdoptionStep, Damage, DataDirCopy, Donor, Limits, OnAdoption, RawRows, Repairs, Salvage,
-    ScrubPosition, SledReader, SledStore, is_index_corrupt, of_index,
+    Adopted, AdoptionError, AdoptionStep, Damage, DataDirCopy, DataDirView, Donor, Limits, OnAdoption, RawRows,
+    Repairs, Salvage, ScrubPosition, SledReader, SledStore, ViewFiles, is_index_corrupt, of_index,
 };

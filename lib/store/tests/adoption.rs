@@ -35,7 +35,7 @@ fn copy(chain: &ModelLog) -> TempDir {
 }
 
 fn donor(dir: &Path) -> Donor<'_> {
-    Donor { dir, is_own: false, height_max: u64::MAX, uid: dir.metadata().unwrap().uid() }
+    Donor { dir, index: None, is_own: false, height_max: u64::MAX, uid: dir.metadata().unwrap().uid() }
 }
 
 fn adopt(dir: &Path, donor: Donor<'_>) -> Result<Option<Adopted>, AdoptionError> {

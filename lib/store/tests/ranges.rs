@@ -3,7 +3,7 @@
 use crate::aged::{self, SMALL};
 use crate::common;
 use raftbank_consensus::{HardState, Index, NodeId, Write};
-use raftbank_store::{Reader, Salvage, SledStore, Store};
+use raftbank_store::{Reader, Salvage, SledStore, Store, StoreError};
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -56,6 +56,24 @@ fn all_readers_agree_across_ranges() {
         expected.truncate(fitting.count().max(1));
         assert!(reader.records(from, bytes_max).unwrap() == expected, "{bytes_max} bytes from {from}");
     }
+}
+
+#[test]
+fn view_changes_nothing_and_reads_no_sealed_range() {
+    let chain = aged::chain(LAST);
+    let dir = aged::directory(SMALL, &chain, LAST);
+    let view = || SledStore::open_view(dir.path(), &common::expected(), SMALL, |_| ());
+    let (store, reader, _) = aged::open(dir.path()).unwrap();
+    store.flush_index().unwrap();
+    assert!(matches!(view(), Err(StoreError::InUse { .. })));
+    drop((store, reader));
+    fs::write(dir.path().join("index/leftover"), "a start would remove this").unwrap();
+    crate::repairs::flip(&ranges(dir.path())[0].join("db"));
+    let before = common::snapshot(dir.path());
+    let view = view().unwrap();
+    aged::assert_contains(&chain, LAST, &view.reader, &view.opened);
+    drop(view);
+    assert!(common::snapshot(dir.path()) == before);
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod fixture;
 mod journal;
 mod logs;
 mod mount;
+mod offline_tools;
 mod operations;
 mod refusals;
 mod supervision;

@@ -85,3 +85,15 @@ fn genesis_line_is_valid_toml() {
         assert_eq!(table[name].as_str(), Some(&*public(&key).to_string()), "{line}");
     }
 }
+
+#[test]
+fn new_key_follows_a_link() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("elsewhere.key");
+    let link = dir.path().join("node.key");
+    renew(&file).expect("created");
+    std::os::unix::fs::symlink(&file, &link).expect("linked");
+    renew(&link).expect("renewed");
+    assert!(link.is_symlink());
+    assert_eq!(load(&file).expect("read").len(), 2);
+}

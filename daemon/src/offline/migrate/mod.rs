@@ -17,12 +17,12 @@ mod survey;
 
 use std::fs::File;
 use std::io::BufReader;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use raftbank_os::file::read_prefix;
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, Export, ExportError, Head, ProofError, normalize, read_limit};
 use raftbank_service::config::Settings;
-use raftbank_service::{Failure, disk, output};
+use raftbank_service::{Failure, output};
 
 use self::report::{MigrationReport, REPORT_NAME};
 use self::source::{Scratch, Source};
@@ -52,9 +52,11 @@ pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
     }
     setup::check_target(&config, &args.config, old)?;
     staging::check_outside(dir, "migrating", old)?;
-    let report = staging::create(dir, "migrating", |staged| migrate(&config, old, checkpoint.as_ref(), staged));
+    let report = staging::create(dir, "migrating", |staged| {
+        let mut created = Vec::new();
+        migrate(&config, old, checkpoint.as_ref(), staged, &mut created).inspect_err(|_| setup::remove(&created))
+    });
     let report = report.map_err(|failure| failure.at("node.data_dir", dir))?;
-    disk::hand_over(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))?;
     if let Some(warning) = report.warning() {
         output::note(format_args!("raftbankd: warning: {warning}"));
     }
@@ -85,12 +87,19 @@ pub fn refuse_export(export: &Path) -> Result<(), Failure> {
     }
 }
 
-fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path) -> Result<MigrationReport, Failure> {
+/// Lists in `created` the files that it creates outside the data directory.
+fn migrate(
+    config: &Config,
+    old: &Path,
+    checkpoint: Option<&Head>,
+    staged: &Path,
+    created: &mut Vec<PathBuf>,
+) -> Result<MigrationReport, Failure> {
     let scratch = Scratch::beside(&config.node.data_dir)?;
     let source = Source::open(old, &scratch)?;
     let survey = ChainSummary::of(&source, checkpoint)?;
     let comparison = peers::compare(&source, &survey, &scratch)?;
-    let (key, created) = setup::credentials(config)?;
+    let key = setup::credentials(config, created)?;
     let renames = survey.names.renames();
     let genesis = genesis::convert(&survey, &renames, &config.node.id, node_key::public(&key))?;
     // With the same key, a second migration has the first one's cluster id, but none of its later payments.
@@ -100,7 +109,7 @@ fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path
     replay::replay(&source, &survey, &renames, &mut writer)?;
     let state = writer.finish(1)?;
     data_dir::keep_genesis(staged, &genesis.block)?;
-    let report = MigrationReport::new(config, &state, survey, comparison, renames, created);
+    let report = MigrationReport::new(config, &state, survey, comparison, renames, created.clone());
     data_dir::write_new(staged, REPORT_NAME, format!("{:#}\n", report.json()).as_bytes())?;
     Ok(report)
 }

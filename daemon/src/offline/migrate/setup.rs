@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use raftbank_os::write::create_private;
 use raftbank_proofs::SignerKey;
-use raftbank_service::Failure;
+use raftbank_service::{Failure, output};
 use raftbank_wire::admission::Secret;
 
 use super::directory;
@@ -43,9 +43,10 @@ pub fn commands(dir: &Path, config_file: &Path) -> String {
     format!("mv {dir} {aside} && raftbankd --migrate {aside} --config {config}")
 }
 
-/// Returns the node's key. Creates it and the relay secret unless they exist, and lists the files that it created.
-pub fn credentials(config: &Config) -> Result<(SignerKey, Vec<PathBuf>), Failure> {
-    let (key, secret, mut created) = (&config.node.key, &config.relay.secret, Vec::new());
+/// Returns the node's key. Creates it and the relay secret unless they exist, and lists those files in `created`.
+pub fn credentials(config: &Config, created: &mut Vec<PathBuf>) -> Result<SignerKey, Failure> {
+    let key = &config.node.key;
+    let secret = &config.relay.secret;
     if !data_dir::exists(key) {
         node_key::renew(key).map_err(|failure| with_remedy(failure, "key", "node"))?;
         created.push(key.clone());
@@ -55,7 +56,16 @@ pub fn credentials(config: &Config) -> Result<(SignerKey, Vec<PathBuf>), Failure
         written.map_err(|error| with_remedy(Failure::of_setting("relay.secret", secret, error), "secret", "relay"))?;
         created.push(secret.clone());
     }
-    Ok((node_key::load(key)?.swap_remove(0), created))
+    Ok(node_key::load(key)?.swap_remove(0))
+}
+
+/// Removes the credentials that a failed migration has created. Nothing has used them.
+pub fn remove(created: &[PathBuf]) {
+    for path in created {
+        if let Err(error) = std::fs::remove_file(path) {
+            output::note(format_args!("warning: cannot remove {}: {error}", path.display()));
+        }
+    }
 }
 
 /// The default paths are in `/etc/raftbank`, which only the package creates.

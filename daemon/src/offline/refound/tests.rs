@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use raftbank_ledger::MemberNumber;
+use raftbank_store::{Expected, Store};
 
 use super::*;
 use crate::offline::import::import;
@@ -45,4 +45,42 @@ fn genesis_only_chain_has_nothing_to_recover() {
     let failure = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip).unwrap_err();
     assert!(failure.exit_code() == 2 && failure.to_string().contains("nothing to recover"), "{failure}");
     assert_eq!(fs::read_dir(fixture.dir.path()).unwrap().count(), 2, "the export and the data directory");
+}
+
+#[test]
+fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
+    let fixture = fixture();
+    let config = &fixture.config;
+    let dir = &config.node.data_dir;
+    let kept = kept_dir(dir).unwrap();
+    let export = write_export(&fixture, &chain(&fixture.genesis, 3).0);
+    for steps in 1.. {
+        import(config, &fixture.genesis, &export).unwrap();
+        let old = SledStore::meta(dir).unwrap();
+        let survivor = Survivor::of(read(config, &fixture.genesis).unwrap()).unwrap();
+        let new = dir.join(swap::NEW);
+        survivor.adopt(config, &fixture.genesis, &new).unwrap();
+        let (_, identity) = fill(config, &fixture.genesis, &survivor, &new).unwrap();
+        drop(survivor);
+        for _ in 1..steps {
+            swap::step(dir, &kept).unwrap();
+        }
+        if swap::step(dir, &kept).unwrap() == swap::Swap::Finished {
+            assert!(!is_interrupted(dir) && steps > 8, "{steps} steps");
+            return;
+        }
+
+        assert!(is_interrupted(dir), "step {steps}");
+        // This much also holds for releases that know nothing of the swap.
+        assert!(!SledStore::is_vacant(dir).unwrap(), "step {steps}");
+        assert!(SledStore::meta(dir).ok().is_none_or(|meta| meta != old), "step {steps}");
+        let failure = import(config, &fixture.genesis, &export).unwrap_err();
+        assert!(failure.to_string().contains("repeat `raftbankd --refound`"), "{failure}");
+
+        let summary = resume(config).unwrap();
+        assert!(summary.contains(&identity.to_string()) && summary.contains("at block 4"), "{summary}");
+        assert_eq!(SledStore::open_copy(&kept).unwrap().opened.meta, old);
+        fs::remove_dir_all(dir).unwrap();
+        fs::remove_dir_all(&kept).unwrap();
+    }
 }

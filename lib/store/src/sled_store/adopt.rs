@@ -33,6 +33,8 @@ const UNINDEXED_RANGES_MAX: usize = 2;
 pub struct Donor<'a> {
     /// The directory with `ranges/` and `index/`. It is only read.
     pub dir: &'a Path,
+    /// Takes the place of its `index/`.
+    pub index: Option<&'a Path>,
     /// They are this node's own files, on which it has relied so far. Only their checksums are compared.
     pub is_own: bool,
     /// No later block is adopted.
@@ -176,7 +178,8 @@ fn build(
     let head = log.view.header(height)?.hash();
     let records = (first..=last).map(|index| log.record(index));
     let prev_term = log.summary.term_at(first.saturating_sub(1));
-    create::finish(layout, meta, format_for(level).max(format_min), prev_term, records, head)?;
+    create::fill(layout, meta, format_for(level).max(format_min), prev_term, records, head)?;
+    create::finish(layout)?;
     Ok(Adopted { height, head, requests: log.view.archived_requests(), identity, members, later_voters })
 }
 

@@ -7,7 +7,12 @@ use super::{
     writer::{Limits, SledStore},
 };
 use raftbank_log::{Opened, StoreError};
-use std::{fs, io::ErrorKind, path::Path};
+use std::{
+    fs::{self, File, Permissions},
+    io::{self, ErrorKind},
+    os::unix::fs::PermissionsExt,
+    path::Path,
+};
 use tempfile::TempDir;
 
 /// An open copy of a data directory, which is removed on drop.
@@ -22,12 +27,13 @@ pub struct DataDirCopy {
 }
 
 pub(super) fn open_copy(dir: &Path) -> Result<DataDirCopy, StoreError> {
+    // The index is rebuilt, so that the verdict rests on the log alone.
     let copy = copied(dir)?;
     let (store, reader, opened) = open::open(Layout::copy_of(dir, copy.path()), None, Limits::default(), &mut |_| ())?;
     Ok(DataDirCopy { reader, opened, _store: store, _copy: copy })
 }
 
-/// Copies a data directory to a temporary one.
+/// Copies a data directory to a temporary one, without its sealed ranges and its index.
 pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     let original = Layout::new(dir);
     if original.state()? != DirState::Complete {
@@ -35,8 +41,16 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     }
     // Keeps a node from starting during the copy.
     let _lock = super::lock::lock(&original)?;
+    of_locked(&original)
+}
+
+/// [`copied`] for a directory that the caller has locked.
+pub(super) fn of_locked(original: &Layout) -> Result<TempDir, StoreError> {
     let parent = raftbank_os::file::scratch_dir();
-    let copy = tempfile::Builder::new().prefix("raftbank-verify-").tempdir_in(&parent).map_err(|error| {
+    let mut builder = tempfile::Builder::new();
+    // The ledger is confidential.
+    builder.prefix("raftbank-verify-").permissions(Permissions::from_mode(0o700));
+    let copy = builder.tempdir_in(&parent).map_err(|error| {
         StoreError::io(
             "creating a temporary directory (set TMPDIR to use another location) in",
             &parent,
@@ -46,7 +60,6 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     let to = Layout::new(copy.path());
     copy_file(&original.meta(), &to.meta())?;
     copy_file(&original.watermark(), &to.watermark())?;
-    // The index is rebuilt, so that the verdict rests on the log alone.
     let active = if file_type(&original.previous())?.is_some() { original.previous() } else { original.sled() };
     if file_type(&active)?.is_some_and(|kind| kind.is_dir()) {
         crate::crashsafe::copy_tree(&active, &to.sled())?;
@@ -56,9 +69,15 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
 
 /// Ignores a missing file, which opening the copy reports.
 fn copy_file(from: &Path, to: &Path) -> Result<(), StoreError> {
-    match fs::copy(from, to) {
-        Ok(_) => Ok(()),
+    match copy_with_time(from, to) {
+        Ok(()) => Ok(()),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         Err(error) => Err(StoreError::io("copying (set TMPDIR to use another location) to", to, error)),
     }
+}
+
+/// The age of the watermark tells whether it may lag behind the log.
+fn copy_with_time(from: &Path, to: &Path) -> io::Result<()> {
+    fs::copy(from, to)?;
+    File::open(to)?.set_modified(fs::metadata(from)?.modified()?)
 }

@@ -12,14 +12,25 @@ use crate::{
 use raftbank_consensus::{Entry, HardState, Record, Term};
 use raftbank_ledger::{Block, Hash};
 use raftbank_log::{Meta, StoreError, format_for, summary::Incarnations};
-use std::{fs, io::ErrorKind, path::Path};
+use std::{
+    fs,
+    io::{self, ErrorKind},
+    path::Path,
+};
 
-pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
+pub(super) fn create(
+    dir: &Path,
+    meta: &Meta,
+    genesis: &Block,
+    set_owner: &dyn Fn(&Path) -> io::Result<()>,
+) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
     let level = meta.check_genesis(dir, genesis)?;
     begin(&layout)?;
     let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
-    finish(&layout, meta, format_for(level), 0, [Ok(record)].into_iter(), meta.cluster_id)
+    fill::<StoreError>(&layout, meta, format_for(level), 0, [Ok(record)].into_iter(), meta.cluster_id)?;
+    set_owner(dir).map_err(|error| StoreError::io("changing the owner of", dir, error))?;
+    finish(&layout)
 }
 
 /// Leaves a directory that has only the marker.
@@ -33,9 +44,9 @@ pub(super) fn begin(layout: &Layout) -> Result<(), StoreError> {
     crashsafe::replace_file(&layout.creating(), b"")
 }
 
-/// Writes committed records as the active range, without a vote or peers, and removes the marker. `prev_term` is the
-/// term before the first record, and `head` is the hash of the last block.
-pub(super) fn finish<E: From<StoreError>>(
+/// Writes committed records as the active range, without a vote or peers. `prev_term` is the term before the first
+/// record, and `head` is the hash of the last block.
+pub(super) fn fill<E: From<StoreError>>(
     layout: &Layout,
     meta: &Meta,
     format: u32,
@@ -77,9 +88,13 @@ pub(super) fn finish<E: From<StoreError>>(
     drop(sled);
     crashsafe::sync_tree(&layout.sled())?;
     WatermarkFile::create(&layout.watermark(), watermark)?;
-    meta::write(&layout.meta(), meta, format)?;
+    Ok(meta::write(&layout.meta(), meta, format)?)
+}
+
+/// Removes the marker.
+pub(super) fn finish(layout: &Layout) -> Result<(), StoreError> {
     remove_file(&layout.creating())?;
-    Ok(crashsafe::sync_dir(layout.root())?)
+    crashsafe::sync_dir(layout.root())
 }
 
 /// Removes the leftovers of an interrupted creation, except for the marker.

@@ -25,6 +25,7 @@ mod scrub;
 mod seal;
 #[cfg(test)]
 mod tests;
+mod view;
 mod writer;
 
 pub use adopt::{Adopted, AdoptionError, AdoptionStep, Donor, OnAdoption};
@@ -36,8 +37,11 @@ pub use reader::SledReader;
 pub use repair::Damage;
 pub use salvage::Salvage;
 pub use scrub::ScrubPosition;
+pub use view::{DataDirView, ViewFiles};
 pub use writer::{Limits, SledStore};
 
+use std::fs::File;
+use std::io;
 use std::path::Path;
 
 use raftbank_ledger::{Block, MemberNumber};
@@ -55,7 +59,21 @@ impl SledStore {
     /// `AlreadyThere` if `dir` is not empty, `Mismatch` if `meta` and `genesis` name different clusters, `Corrupt` if
     /// `genesis` does not execute, `Io`.
     pub fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
-        create::create(dir, meta, genesis)
+        create::create(dir, meta, genesis, &|_| Ok(()))
+    }
+
+    /// Like [`create`](SledStore::create), but `set_owner` receives the directory before it counts as complete. An
+    /// interrupted run therefore never leaves a ledger with the wrong owner.
+    ///
+    /// # Errors
+    /// As `create`.
+    pub fn create_owned(
+        dir: &Path,
+        meta: &Meta,
+        genesis: &Block,
+        set_owner: &dyn Fn(&Path) -> io::Result<()>,
+    ) -> Result<(), StoreError> {
+        create::create(dir, meta, genesis, set_owner)
     }
 
     /// Like [`create`](SledStore::create), but with a donor's blocks. Returns `None`, and creates nothing, if the donor's
@@ -100,6 +118,28 @@ impl SledStore {
     /// `Missing`, `InUse` while a node runs on it, `Corrupt`, `Io` (also for a full `TMPDIR`).
     pub fn open_copy(dir: &Path) -> Result<DataDirCopy, StoreError> {
         copy::open_copy(dir)
+    }
+
+    /// Opens a stopped node's data directory without changing it. Unlike [`open_copy`](SledStore::open_copy) it relies on
+    /// the index, as a start does, so it does not read the whole log.
+    ///
+    /// # Errors
+    /// As `open`; `Io` also for a full `TMPDIR`.
+    pub fn open_view(
+        dir: &Path,
+        expected: &Expected,
+        limits: Limits,
+        mut on_progress: impl FnMut(Progress),
+    ) -> Result<DataDirView, StoreError> {
+        view::open_view(dir, expected, limits, &mut on_progress)
+    }
+
+    /// Keeps other processes out of a data directory until the file is closed. Returns `None` if there is no directory.
+    ///
+    /// # Errors
+    /// `InUse`, `Io`.
+    pub fn lock(dir: &Path) -> Result<Option<File>, StoreError> {
+        lock::lock(&Layout::new(dir))
     }
 
     /// Reads the identity of a data directory without opening it. Works while a node is running.

@@ -55,7 +55,8 @@ pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<V
             Ok(range) => range,
             Err(error) => {
                 let damage = Some(damage_of(&dir, error)?);
-                let last = next_directory(layout, first)?.map_or(active, |next| next.min(active));
+                let next = directories(layout)?.into_iter().filter(|other| *other > first).min();
+                let last = next.map_or(active, |next| next.min(active));
                 Range { first, last, seal: Seal::lost(dir, vec![incarnation, first, last]), damage }
             }
         };
@@ -74,12 +75,13 @@ pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<V
     Ok(ranges)
 }
 
-fn next_directory(layout: &Layout, after: Index) -> Result<Option<Index>, StoreError> {
+/// The first records of all that is named like a range, in no order.
+pub(super) fn directories(layout: &Layout) -> Result<Vec<Index>, StoreError> {
     if file_type(&layout.ranges())?.is_none() {
-        return Ok(None);
+        return Ok(Vec::new());
     }
     let names = crashsafe::list(&layout.ranges())?;
-    Ok(names.iter().filter_map(|(dir, _)| dir.file_name()?.to_str()?.parse().ok()).filter(|first| *first > after).min())
+    Ok(names.iter().filter_map(|(dir, _)| dir.file_name()?.to_str()?.parse().ok()).collect())
 }
 
 /// Describes the damage that an error shows in the range at `dir`, or returns the error if it shows none.

@@ -1,10 +1,13 @@
 //! Lists a donor's files, and checks that they are complete and all come from one member.
 
+use std::path::Path;
+
 use raftbank_consensus::Index;
 use raftbank_index::donor::{self, Selection};
+use raftbank_index::seal;
+use raftbank_log::StoreError;
 
 use super::{AdoptionError, Donor};
-use crate::crashsafe;
 use crate::sled_store::layout::{Layout, file_type};
 use crate::sled_store::ranges::{self, Range};
 
@@ -27,7 +30,12 @@ impl Source {
         if file_type(&layout.ranges())?.is_none() && file_type(&layout.index())?.is_none() {
             return unsuitable("it has neither ranges/ nor index/. Name the directory that contains both");
         }
-        let ranges = list_ranges(&layout)?;
+        let ranges = chain(&layout)?;
+        let next = ranges.last().map_or(0, |range| range.last);
+        // The node's own start has shown that its ranges reach the active one.
+        if !donor.is_own && has_range_after(&layout, next)? {
+            return Err(AdoptionError::Damaged(format!("{} is missing", ranges::path(&layout, next).display())));
+        }
         let Some(oldest) = ranges.first() else {
             return unsuitable(
                 "it has no sealed log range in ranges/. If the member has none either, the ledger is small enough to \
@@ -40,28 +48,37 @@ impl Source {
                 format!("{} and {} come from different members", oldest.seal.dir.display(), other.seal.dir.display());
             return Err(AdoptionError::Damaged(why));
         }
-        let mut next = 0;
-        for range in &ranges {
-            if range.first != next {
-                return Err(AdoptionError::Damaged(format!("{} is missing", ranges::path(&layout, next).display())));
-            }
-            next = range.last;
-        }
-        let index = donor::select(&layout.index(), owner, donor.height_max)?;
+        let index_dir = donor.index.map_or_else(|| layout.index(), Path::to_owned);
+        let index = donor::select(&index_dir, owner, donor.height_max)?;
         if index.segments.is_empty() && !index.is_cut {
-            return Err(AdoptionError::Damaged(format!("{} has no complete segment", layout.index().display())));
+            return Err(AdoptionError::Damaged(format!("{} has no complete segment", index_dir.display())));
         }
         Ok(Self { ranges, index })
     }
 }
 
-fn list_ranges(layout: &Layout) -> Result<Vec<Range>, AdoptionError> {
-    if file_type(&layout.ranges())?.is_none() {
-        return Ok(Vec::new());
+/// Follows the ranges from record 0 on, as a start does. That skips any other directory, such as a piece that an
+/// interrupted repair has left.
+fn chain(layout: &Layout) -> Result<Vec<Range>, AdoptionError> {
+    let mut ranges = Vec::new();
+    let mut next = 0;
+    while file_type(&ranges::path(layout, next))?.is_some() {
+        let range = Range::read(&ranges::path(layout, next))?;
+        if range.first != next {
+            return Err(AdoptionError::Damaged(format!("{} has another range's files", range.seal.dir.display())));
+        }
+        next = range.last;
+        ranges.push(range);
     }
-    let entries = crashsafe::list(&layout.ranges())?;
-    let mut firsts: Vec<Index> =
-        entries.iter().filter_map(|(dir, _)| dir.file_name()?.to_str()?.parse().ok()).collect();
-    firsts.sort_unstable();
-    firsts.into_iter().map(|first| Ok(Range::read(&ranges::path(layout, first))?)).collect()
+    Ok(ranges)
+}
+
+/// Whether a sealed range begins after record `end`, so that there is a gap before it.
+fn has_range_after(layout: &Layout, end: Index) -> Result<bool, StoreError> {
+    for first in ranges::directories(layout)? {
+        if first > end && file_type(&ranges::path(layout, first).join(seal::NAME))?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

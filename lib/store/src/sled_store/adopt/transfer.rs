@@ -80,7 +80,7 @@ impl Task<'_> {
         }
         to.parent().map_or(Ok(()), fs::create_dir_all).map_err(failed)?;
         // A link fails across file systems. Giving another user's file to the node would change the donor's copy too.
-        let is_linked = file.uid() == uid && !from.is_symlink() && fs::hard_link(from, to).is_ok();
+        let is_linked = file.uid() == uid && from.canonicalize().and_then(|real| fs::hard_link(real, to)).is_ok();
         if !is_linked {
             copy(from, to, meter).map_err(failed)?;
         }
