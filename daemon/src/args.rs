@@ -119,13 +119,21 @@ pub struct Args {
     pub checkpoint: Option<PathBuf>,
 
     /// After permanent quorum loss, force a new cluster with a new identity and this stopped node as its only member, and
-    /// exit. Refuses while the old cluster has a leader. Read the procedure first (runbook.md, Quorum loss).
+    /// exit. Refuses while the old cluster has a leader. On a packaged node, use `bankctl cluster recover` instead.
     #[arg(long, group = "action")]
     pub refound: bool,
 
     /// With `--refound`: proceed although the old cluster still has a leader. Both ledgers can then accept payments.
     #[arg(long, requires = "refound", conflicts_with_all = actions_except("refound"))]
     pub force: bool,
+
+    /// Internal: `bankctl cluster recover` runs this `--refound` or `--restore`.
+    #[arg(long, hide = true)]
+    pub recovering: bool,
+
+    /// Internal: prints what `bankctl cluster recover` must know about this stopped member.
+    #[arg(long, hide = true, group = "action")]
+    pub survivor_report: bool,
 
     /// Rewrite this stopped node's damaged or missing sealed log ranges from its index, and exit. A running node does so
     /// by itself. Also use this if an earlier release has stopped the node because of such damage.
@@ -146,6 +154,7 @@ pub struct Args {
 fn actions_except(own: &'static str) -> impl Iterator<Item = &'static str> {
     ["check_config", "new_key", "key", "init", "verify", "import", "restore", "migrate", "refound", "repair", "dump"]
         .into_iter()
+        .chain(["survivor_report"])
         .filter(move |action| *action != own)
         .chain((own != "init").then_some("rejoin"))
 }

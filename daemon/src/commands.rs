@@ -10,9 +10,9 @@ use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, gateway, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
-use crate::offline::refound::LeaderCheck;
+use crate::offline::refound::{Caller, LeaderCheck};
 use crate::offline::restore;
-use crate::offline::{check_config, dump, import, migrate, refound, repair, staging, verify};
+use crate::offline::{check_config, dump, import, migrate, refound, repair, staging, survivor_report, verify};
 use crate::server::{self, NodeIdentity};
 
 /// Runs the command and returns the exit code.
@@ -43,9 +43,10 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return Ok(0);
     }
     let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
+    let caller = if args.recovering { Caller::Recovery } else { Caller::Operator };
     // Before anything reads the data directory, whose files are then in two places.
     if args.refound && refound::is_interrupted(&config.node.data_dir) {
-        output::line(refound::resume(&config).map_err(in_data_dir)?)?;
+        output::line(refound::resume(&config, caller).map_err(in_data_dir)?)?;
         return Ok(0);
     }
     if !args.key {
@@ -53,7 +54,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     if let Some(backup) = &args.restore {
         let restored = restore::restore(args, &config, backup).map_err(in_data_dir)?;
-        output::line(restored.report(&config, args.output))?;
+        output::line(restored.report(&config, args.output, caller))?;
         return Ok(0);
     }
     if args.repair {
@@ -108,9 +109,14 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::line(repair::run(&config, &genesis).map_err(in_data_dir)?)?;
         return Ok(0);
     }
+    if args.survivor_report {
+        let report = survivor_report::run(&config, &genesis, &keys).map_err(in_data_dir)?;
+        output::line(serde_json::json!(report))?;
+        return Ok(0);
+    }
     if args.refound {
         let check = if args.force { LeaderCheck::Skip } else { LeaderCheck::Probe(&keys) };
-        output::line(refound::refound(&config, &genesis, check).map_err(in_data_dir)?)?;
+        output::line(refound::refound(&config, &genesis, check, caller).map_err(in_data_dir)?)?;
         return Ok(0);
     }
     if let Some(export) = &args.import {

@@ -1,4 +1,4 @@
-//! Finds out whether the cluster of a stopped member still has a leader.
+//! Finds out whether the cluster of a stopped member still has a leader, and how far the other members have come.
 //!
 //! The probe connects to the relays in the member's place, and answers its peers' handshakes. The peers then send it
 //! their beacons, which name their role and term. It sends them no message, so it neither votes nor acknowledges, and
@@ -10,6 +10,7 @@ use std::time::Duration;
 use raftbank_api::consensus::Standing;
 use raftbank_api::fencing::Incumbent;
 use raftbank_api::relay_problem::is_delisted;
+use raftbank_api::survivor::{self, LogEnd};
 use raftbank_api::{NodeRole, RelayConnection};
 use raftbank_channel::{Channels, Identity};
 use raftbank_ledger::{Hash, MemberNumber};
@@ -52,16 +53,45 @@ pub enum Sighting {
     Original { address: String },
 }
 
+impl Sighting {
+    /// The clause that names the evidence, unless there only may be a leader. `node` is the stopped member.
+    pub fn evidence(&self, node: &str) -> Option<String> {
+        match self {
+            Self::Leader { name, term } => Some(format!("{name} leads it in term {term}")),
+            Self::Follower { name, term } => Some(format!("{name} follows that leader in term {term}")),
+            Self::Original { address } => Some(format!("another {node} serves in it, at {address}")),
+            Self::Removed => None,
+        }
+    }
+}
+
+/// What the probe has heard.
+#[derive(Default)]
+pub struct Heard {
+    pub sighting: Option<Sighting>,
+    pub beacons: BTreeMap<MemberNumber, Beacon>,
+}
+
+/// A peer's latest beacon.
+pub struct Beacon {
+    pub name: String,
+    pub standing: Standing,
+    /// The end of its log, if it has no leader.
+    pub log_end: Option<LogEnd>,
+    /// Whether it arrived after the cluster had had time to notice that the member has stopped.
+    is_settled: bool,
+}
+
 /// Looks for a leader of the cluster with this `identity`, for about three seconds with the default timers. `meta`
 /// describes the stopped member. The caller must keep that member from starting meanwhile.
-pub fn find(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Hash) -> Result<Option<Sighting>, Failure> {
+pub fn listen_as(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Hash) -> Result<Heard, Failure> {
     let dir = &config.node.data_dir;
     let join = data_dir::joined(config)?;
     let (addresses, secret) = match relays::resolve(config, join.as_ref()) {
         Ok(resolved) => resolved,
         Err(why) => {
             output::note(format_args!("warning: cannot check whether the cluster still has a leader: {why}"));
-            return Ok(None);
+            return Ok(Heard::default());
         }
     };
     let configured = Vec::from_iter(addresses.into_iter().map(|address| Configured { address, origin: Origin::Seed }));
@@ -88,7 +118,7 @@ pub fn find(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Hash) ->
     executor::block_on(listen(links, hello, channels, &config.timers))
 }
 
-async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, timers: &Timers) -> Option<Sighting> {
+async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, timers: &Timers) -> Heard {
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
     let mut links = Vec::new();
     for (index, config) in configs.into_iter().enumerate() {
@@ -110,7 +140,7 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
             LinkEvent::Refused(reason) => match Incumbent::announced(&reason) {
                 Some(original) => {
                     let address = raftbank_api::printable(&original.address, NAME_BYTES_MAX);
-                    return Some(Sighting::Original { address });
+                    return Heard { sighting: Some(Sighting::Original { address }), beacons };
                 }
                 None => {
                     is_removed |=
@@ -130,27 +160,23 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
         if let Some(reply) = arrival.reply {
             links[index].send(from, reply);
         }
-        let Some(standing) = arrival.payload.and_then(standing_in) else { continue };
-        beacons.insert(from, Beacon { standing, is_settled: now_ms >= settled_ms });
+        let Some((standing, log_end)) = arrival.payload.and_then(announcement_in) else { continue };
+        let Some(sender) = roster.members.iter().find(|member| member.number == from) else { continue };
+        let name = raftbank_api::printable(&sender.name, NAME_BYTES_MAX);
+        beacons.insert(from, Beacon { name, standing, log_end, is_settled: now_ms >= settled_ms });
         if let Some(leader) = leader(&roster, &beacons) {
-            return Some(leader);
+            return Heard { sighting: Some(leader), beacons };
         }
     }
-    follower(&roster, &beacons).or(is_removed.then_some(Sighting::Removed))
-}
-
-/// A peer's latest beacon.
-struct Beacon {
-    standing: Standing,
-    /// Whether it arrived after the cluster had had time to notice that the member has stopped.
-    is_settled: bool,
+    let sighting = follower(&roster, &beacons).or(is_removed.then_some(Sighting::Removed));
+    Heard { sighting, beacons }
 }
 
 /// Returns what the sender says about itself, if a decrypted frame contains a beacon.
-fn standing_in(frame: Vec<u8>) -> Option<Standing> {
+fn announcement_in(frame: Vec<u8>) -> Option<(Standing, Option<LogEnd>)> {
     for message in unpack(frame)? {
         if let Ok(Envelope { body: Body::Beacon { height, software, .. }, .. }) = Envelope::decode(&message) {
-            return Standing::announced(&software, height);
+            return Some((Standing::announced(&software, height)?, LogEnd::announced(&software, height)));
         }
     }
     None
@@ -169,7 +195,7 @@ fn leader(roster: &Roster, beacons: &BTreeMap<MemberNumber, Beacon>) -> Option<S
         let heard = voters.iter().filter_map(|voter| beacons.get(&voter.number));
         let in_term = heard.filter(|other| other.standing.term == term).count();
         if beacon.is_settled || 2 * in_term > voters.len() {
-            return Some(Sighting::Leader { name: raftbank_api::printable(&member.name, NAME_BYTES_MAX), term });
+            return Some(Sighting::Leader { name: beacon.name.clone(), term });
         }
     }
     None
@@ -178,11 +204,10 @@ fn leader(roster: &Roster, beacons: &BTreeMap<MemberNumber, Beacon>) -> Option<S
 /// Returns a voter that still follows. Without a leader it would have become a candidate by now.
 fn follower(roster: &Roster, beacons: &BTreeMap<MemberNumber, Beacon>) -> Option<Sighting> {
     for voter in roster.members.iter().filter(|member| member.votes) {
-        if let Some(Beacon { standing, is_settled: true }) = beacons.get(&voter.number)
-            && standing.role == NodeRole::Follower
+        if let Some(Beacon { name, standing, log_end, is_settled: true }) = beacons.get(&voter.number)
+            && survivor::has_leader(standing, log_end.as_ref())
         {
-            let name = raftbank_api::printable(&voter.name, NAME_BYTES_MAX);
-            return Some(Sighting::Follower { name, term: standing.term });
+            return Some(Sighting::Follower { name: name.clone(), term: standing.term });
         }
     }
     None
@@ -193,7 +218,7 @@ mod tests {
     use super::*;
 
     fn beacon(role: NodeRole, term: u64, is_settled: bool) -> Beacon {
-        Beacon { standing: Standing::new(role, term, 0, [0; 32]), is_settled }
+        Beacon { name: "n2".to_owned(), standing: Standing::new(role, term, 0, [0; 32]), log_end: None, is_settled }
     }
 
     #[test]

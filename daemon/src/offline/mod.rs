@@ -18,4 +18,5 @@ pub mod repair;
 pub mod restore;
 pub mod staging;
 pub(crate) mod stopped;
+pub mod survivor_report;
 pub mod verify;

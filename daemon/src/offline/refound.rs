@@ -13,7 +13,7 @@ use std::path::Path;
 
 use raftbank_consensus::Entry;
 use raftbank_ledger::{Block, Hash, MemberChange, MemberNumber, Operation, Outcome, Request, RequestId};
-use raftbank_os::time::now_ms;
+use raftbank_os::time::{now_ms, utc_seconds};
 use raftbank_proofs::SignerKey;
 use raftbank_service::{Failure, output};
 use raftbank_store::{Donor, Reader, SledStore, StoreError, ViewFiles};
@@ -44,16 +44,29 @@ pub enum LeaderCheck<'a> {
     Skip,
 }
 
+/// Who runs the command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Caller {
+    Operator,
+    /// `bankctl cluster recover`. Its journal keeps it from refounding twice, and it gives its own advice.
+    Recovery,
+}
+
 /// Forces the new cluster. Returns the text for standard output.
-pub fn refound(config: &Config, genesis: &GenesisBlock, check: LeaderCheck<'_>) -> Result<String, Failure> {
+pub fn refound(
+    config: &Config,
+    genesis: &GenesisBlock,
+    check: LeaderCheck<'_>,
+    caller: Caller,
+) -> Result<String, Failure> {
     let dir = &config.node.data_dir;
-    let member = read(config, genesis)?;
+    let member = read(config, genesis, caller)?;
     for note in &member.notes {
         output::note(format_args!("warning: {note}"));
     }
     swap::check_movable(dir)?;
     if let LeaderCheck::Probe(keys) = check
-        && let Some(sighting) = leader_probe::find(config, keys, &member.meta, member.identity)?
+        && let Some(sighting) = leader_probe::listen_as(config, keys, &member.meta, member.identity)?.sighting
     {
         object(config, &sighting)?;
     }
@@ -64,19 +77,20 @@ pub fn refound(config: &Config, genesis: &GenesisBlock, check: LeaderCheck<'_>) 
             output::note(format_args!("warning: {why}. Repairing that first; check this disk for faults"));
             drop(survivor);
             repair::in_place(config, || repair::sealed_files(config, genesis))?;
-            survivor = Survivor::of(read(config, genesis)?).map_err(of_store)?;
+            survivor = Survivor::of(read(config, genesis, caller)?).map_err(of_store)?;
             staging::build(&new, |new| survivor.adopt(config, genesis, new))?;
         }
         adopted => adopted?,
     }
     let (height, identity) =
         fill(config, genesis, &survivor, &new).or_else(|failure| staging::remove(&new).and(Err(failure)))?;
+    set_kept_aside(dir)?;
     swap::run(dir)?;
-    summary(config, height, identity)
+    summary(config, height, identity, caller)
 }
 
 /// Finishes a run that [was interrupted](is_interrupted). That run has made all checks, and chosen the new identity.
-pub fn resume(config: &Config) -> Result<String, Failure> {
+pub fn resume(config: &Config, caller: Caller) -> Result<String, Failure> {
     let dir = &config.node.data_dir;
     let lock = SledStore::lock(dir).map_err(of_store)?;
     // The other run may only have been slow.
@@ -86,17 +100,17 @@ pub fn resume(config: &Config) -> Result<String, Failure> {
     drop(lock);
     let meta = SledStore::meta(dir).map_err(of_store)?;
     let member = StoppedMember::read(config, meta.cluster_id).map_err(of_store)?;
-    summary(config, member.height(), member.identity)
+    summary(config, member.height(), member.identity, caller)
 }
 
 /// Reads the member, and refuses unless a new cluster can be made from it.
-fn read(config: &Config, genesis: &GenesisBlock) -> Result<StoppedMember, Failure> {
+fn read(config: &Config, genesis: &GenesisBlock, caller: Caller) -> Result<StoppedMember, Failure> {
     let dir = &config.node.data_dir;
-    refuse_kept(dir)?;
+    refuse_kept(dir, caller)?;
     corruption_flag::check(dir)?;
     let member = StoppedMember::read(config, genesis.cluster_id).map_err(of_store)?;
     // Again, because another run may have finished while this one waited for the lock.
-    refuse_kept(dir)?;
+    refuse_kept(dir, caller)?;
     if member.height() == 0 {
         return Err(Failure::Usage(
             "this chain contains only the genesis block: there is nothing to recover".to_owned(),
@@ -111,19 +125,33 @@ fn read(config: &Config, genesis: &GenesisBlock) -> Result<StoppedMember, Failur
     Ok(member)
 }
 
-fn refuse_kept(dir: &Path) -> Result<(), Failure> {
+/// Keeps an operator from refounding twice by mistake.
+fn refuse_kept(dir: &Path, caller: Caller) -> Result<(), Failure> {
     let kept = kept_dir(dir)?;
-    if data_dir::exists(&kept) {
+    if caller == Caller::Operator && data_dir::exists(&kept) {
         let text = format!("{} is left over from an earlier --refound: move it aside", kept.display());
         return Err(Failure::Usage(text));
     }
     Ok(())
 }
 
-fn summary(config: &Config, height: u64, identity: Hash) -> Result<String, Failure> {
+/// Renames what an earlier refound has kept, as `bankctl cluster install --rebuild` renames old data.
+fn set_kept_aside(dir: &Path) -> Result<(), Failure> {
+    let kept = kept_dir(dir)?;
+    if !data_dir::exists(&kept) {
+        return Ok(());
+    }
+    let suffix = format!("old-{}", utc_seconds(now_ms()).replace(['-', ':'], ""));
+    staging::rename(&kept, &staging::beside(&kept, &suffix)?)
+}
+
+fn summary(config: &Config, height: u64, identity: Hash, caller: Caller) -> Result<String, Failure> {
     let node = &config.node.id;
     let kept = kept_dir(&config.node.data_dir)?;
     let old = kept.display();
+    if caller == Caller::Recovery {
+        return Ok(old.to_string());
+    }
     Ok(format!(
         "forced a new cluster: {node} is its only member, at block {height}\nits new identity   {identity}\n\
          the old directory  {old}\n\n\
@@ -135,17 +163,12 @@ fn summary(config: &Config, height: u64, identity: Hash) -> Result<String, Failu
 /// Refuses because of a leader. If there only may be one, a person is asked and a script is warned.
 fn object(config: &Config, sighting: &Sighting) -> Result<(), Failure> {
     let node = &config.node.id;
-    let evidence = match sighting {
-        Sighting::Leader { name, term } => format!("{name} leads it in term {term}"),
-        Sighting::Follower { name, term } => format!("{name} follows that leader in term {term}"),
-        Sighting::Original { address } => format!("another {node} serves in it, at {address}"),
-        Sighting::Removed => {
-            output::note(format_args!(
-                "warning: a relay says that {node} is no longer a member. The cluster may be running without it, and \
-                 has blocks that {node} lacks. Check with bankctl status on another machine"
-            ));
-            return confirm("Make a new cluster from this node anyway?");
-        }
+    let Some(evidence) = sighting.evidence(node.as_str()) else {
+        output::note(format_args!(
+            "warning: a relay says that {node} is no longer a member. The cluster may be running without it, and has \
+             blocks that {node} lacks. Check with bankctl status on another machine"
+        ));
+        return confirm("Make a new cluster from this node anyway?");
     };
     Err(Failure::Usage(format!(
         "nothing was changed, because the old cluster still has a leader: {evidence}. A new cluster beside it would \

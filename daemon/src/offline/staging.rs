@@ -167,7 +167,7 @@ pub fn build<T>(staged: &Path, fill: impl FnOnce(&Path) -> Result<T, Failure>) -
 }
 
 /// Renames a directory durably. `to` must be absent or empty.
-fn rename(from: &Path, to: &Path) -> Result<(), Failure> {
+pub(super) fn rename(from: &Path, to: &Path) -> Result<(), Failure> {
     fs::rename(from, to).map_err(Failure::io(format!("moving {} to {}", from.display(), to.display())))?;
     let parent = parent_dir(to);
     sync_dir(parent).map_err(Failure::io(format!("syncing {}", parent.display())))

@@ -1,6 +1,6 @@
 //! What a stopped member has stored, read without changing its data directory.
 
-use raftbank_ledger::{Block, Hash, State, Violation};
+use raftbank_ledger::{Block, Hash, Members, State, Tip, Violation};
 use raftbank_store::{DataDirView, Expected, Meta, SledReader, SledStore, StoreError, ViewFiles};
 
 use super::{chain_writer, progress};
@@ -15,7 +15,11 @@ pub(crate) struct StoppedMember {
     pub committed: u64,
     /// The valid blocks that it has stored after that one. A quorum may have acknowledged them.
     pub uncommitted: Vec<Block>,
-    /// Whether it is a member after the last of all these blocks.
+    /// The last of all these blocks.
+    pub tip: Tip,
+    /// The members after that block.
+    pub members: Members,
+    /// Whether it is one of them.
     pub is_member: bool,
     /// The warnings that a start would log.
     pub notes: Vec<String>,
@@ -55,12 +59,25 @@ impl StoppedMember {
             }
         }
         let is_member = state.members().get(opened.meta.number).is_some();
-        Ok(Self { meta: opened.meta, identity, committed, uncommitted, is_member, notes: opened.notes, reader, files })
+        let tip = state.tip().clone();
+        let members = state.members().clone();
+        Ok(Self {
+            meta: opened.meta,
+            identity,
+            committed,
+            uncommitted,
+            tip,
+            members,
+            is_member,
+            notes: opened.notes,
+            reader,
+            files,
+        })
     }
 
     /// The height of its last block, committed or not.
     pub fn height(&self) -> u64 {
-        self.committed + self.uncommitted.len() as u64
+        self.tip.height
     }
 }
 

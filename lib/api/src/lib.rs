@@ -40,6 +40,8 @@ pub mod software;
 mod state;
 mod status;
 mod storage;
+#[doc(hidden)]
+pub mod survivor;
 mod tags;
 mod turnover;
 mod upgrade;

@@ -252,6 +252,9 @@ pub enum NodeReply {
     /// Which members work; `None` if the node has no leader, or its leader is older than 0.9.0.
     #[doc(hidden)]
     LeaderReport(Option<Box<crate::member_health::LeaderReport>>),
+    /// The ends of the node's log and of its peers' logs.
+    #[doc(hidden)]
+    Survivor(Box<crate::survivor::SurvivorReport>),
 }
 
 impl NodeReply {

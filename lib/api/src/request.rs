@@ -527,4 +527,7 @@ pub enum NodeRequest {
         /// Request timeout in milliseconds. A disk that hangs delays the response by a little over three seconds.
         timeout_ms: u32,
     },
+    /// What a recovery from this node would keep, and what its peers have. Response: `Survivor`.
+    #[doc(hidden)]
+    Survivor,
 }

@@ -91,6 +91,7 @@ pub enum LocalRequest {
     Calendar,
     Consensus { with_log: bool },
     LeaderReport,
+    Survivor,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -228,6 +229,7 @@ impl From<NodeRequest> for Routed {
 
             N::Status => Local(L::Status),
             N::LeaderReport => Local(L::LeaderReport),
+            N::Survivor => Local(L::Survivor),
             N::Consensus { with_log } => Local(L::Consensus { with_log }),
             N::Diagnose => Local(L::Diagnose),
             N::Queue => Local(L::Queue),

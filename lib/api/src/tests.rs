@@ -869,6 +869,25 @@ fn member_health() {
 }
 
 #[test]
+fn survivor() {
+    use crate::survivor::{LogEnd, PeerLog, SurvivorReport};
+
+    check(NodeRequest::Survivor, Golden::variant(79));
+    let peer = PeerLog { name: "n2".to_owned(), is_reachable: true, is_forked: false, end: None };
+    let report = SurvivorReport {
+        cluster_id: [0; 32],
+        end: LogEnd { height: 4, term: 2, time_ms: Some(9), committed: 3 },
+        is_sole_voter: false,
+        leader: None,
+        is_removed: true,
+        peers: vec![peer],
+    };
+    let head = Golden::variant(63).long(0).long(0).long(0).long(0).long(4).long(2).byte(1).long(9).long(3);
+    let golden = head.byte(0).byte(0).byte(1).long(1).text("n2").byte(1).byte(0).byte(0);
+    check(NodeReply::Survivor(Box::new(report)), golden);
+}
+
+#[test]
 fn report_replies() {
     let reply = |rows| NodeReply::Report(Box::new(ReportReply { height: 7, rows, next: None }));
     let rows = |number| Golden::variant(43).long(7).short(number);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use raftbank_api::consensus::Standing;
 use raftbank_api::software::Software;
+use raftbank_api::survivor::LogEnd;
 use raftbank_api::{ApiError, FailKind, NodeReply, PEER_BYTES_MAX, WatchEvent};
 use raftbank_consensus::{Message, NodeId, Protocol};
 use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberKey, MemberRole, Members, level_raised_by};
@@ -308,13 +309,16 @@ impl Context {
         }
     }
 
-    pub fn send_beacon(&mut self, to: NodeId, standing: Standing, unheard: &[NodeId]) {
+    pub fn send_beacon(&mut self, to: NodeId, standing: Standing, log_end: Option<LogEnd>, unheard: &[NodeId]) {
         let mut software = Software::announce(&self.config.software, self.config.level_max);
         if self.config.level_max >= PROMISES_LEVEL {
             software.extend([" ", CHECKS_PROMISES, " ", &standing.announce(), &announce_unheard(unheard)]);
         }
         if self.config.level_max >= PROBES_LEVEL {
             software.extend([" ", ANSWERS_PROBES]);
+            if let Some(log_end) = log_end {
+                software.extend([" ", &log_end.announce()]);
+            }
         }
         let members = self.members.version();
         self.send(to, Body::Beacon { height: standing.height, software, members });

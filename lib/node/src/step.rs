@@ -87,7 +87,7 @@ impl Node {
         self.review_service();
         self.expire_requests();
         self.retry_requests();
-        let has_sent = self.peers.beacon(self.standing(), &mut self.cx);
+        let has_sent = self.peers.beacon(self.standing(), self.announced_log_end(), &mut self.cx);
         if has_sent {
             for peer in self.cx.others() {
                 self.send_chain(peer);

@@ -15,7 +15,7 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     let (blocks, before) = chain(&fixture.genesis, 40);
     import(&fixture.config, &fixture.genesis, &write_export(&fixture, &blocks)).unwrap();
     let dir = &fixture.config.node.data_dir;
-    let summary = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip).unwrap();
+    let summary = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap();
     let expected = Expected { cluster_id: fixture.genesis.cluster_id, node: fixture.config.node.id.clone() };
     let (store, _reader, opened) = SledStore::open(dir, &expected).unwrap();
     let (state, genesis) = (opened.state, fixture.genesis.cluster_id);
@@ -32,17 +32,23 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     assert_eq!(opened.state.tip(), before.tip());
     store.close().unwrap();
     assert_eq!(
-        refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip).unwrap_err().exit_code(),
+        refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap_err().exit_code(),
         2,
         "the old directory is kept"
     );
+
+    let kept = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Recovery).unwrap();
+    assert_eq!(Path::new(&kept), old);
+    let names = staging::names(fixture.dir.path()).unwrap();
+    let earlier = names.iter().filter(|name| name.to_string_lossy().starts_with("data.before-refounding.old-"));
+    assert_eq!(earlier.count(), 1, "a second recovery keeps the data of both");
 }
 
 #[test]
 fn genesis_only_chain_has_nothing_to_recover() {
     let fixture = fixture();
     import(&fixture.config, &fixture.genesis, &write_export(&fixture, &chain(&fixture.genesis, 0).0)).unwrap();
-    let failure = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip).unwrap_err();
+    let failure = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap_err();
     assert!(failure.exit_code() == 2 && failure.to_string().contains("nothing to recover"), "{failure}");
     assert_eq!(fs::read_dir(fixture.dir.path()).unwrap().count(), 2, "the export and the data directory");
 }
@@ -57,7 +63,7 @@ fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
     for steps in 1.. {
         import(config, &fixture.genesis, &export).unwrap();
         let old = SledStore::meta(dir).unwrap();
-        let survivor = Survivor::of(read(config, &fixture.genesis).unwrap()).unwrap();
+        let survivor = Survivor::of(read(config, &fixture.genesis, Caller::Operator).unwrap()).unwrap();
         let new = dir.join(swap::NEW);
         survivor.adopt(config, &fixture.genesis, &new).unwrap();
         let (_, identity) = fill(config, &fixture.genesis, &survivor, &new).unwrap();
@@ -77,7 +83,7 @@ fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
         let failure = import(config, &fixture.genesis, &export).unwrap_err();
         assert!(failure.to_string().contains("repeat `raftbankd --refound`"), "{failure}");
 
-        let summary = resume(config).unwrap();
+        let summary = resume(config, Caller::Operator).unwrap();
         assert!(summary.contains(&identity.to_string()) && summary.contains("at block 4"), "{summary}");
         assert_eq!(SledStore::open_copy(&kept).unwrap().opened.meta, old);
         fs::remove_dir_all(dir).unwrap();

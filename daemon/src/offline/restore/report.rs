@@ -19,6 +19,7 @@ use crate::config::Config;
 use crate::data_dir;
 use crate::failure::of_store;
 use crate::format::grouped;
+use crate::offline::refound::Caller;
 
 /// The most damaged files that are named.
 const DAMAGE_MAX: usize = 20;
@@ -186,7 +187,7 @@ impl Replayed {
 
 impl Restored {
     /// The result, for `--output`.
-    pub fn report(&self, config: &Config, output: Output) -> String {
+    pub fn report(&self, config: &Config, output: Output, caller: Caller) -> String {
         let Self { replayed, identity, is_key_new } = self;
         let (dir, node, Replayed { plan, tip, level, .. }) = (&config.node.data_dir, &config.node.id, replayed);
         if output == Output::Json {
@@ -208,6 +209,9 @@ impl Restored {
         lines.extend(
             plan.survey.keys.iter().map(|(keys, _)| format!("earlier receipts verify against {}", keys.display())),
         );
+        if caller == Caller::Recovery {
+            return lines.join("\n");
+        }
         if UnixStream::connect(&config.node.socket).is_ok() {
             let socket = config.node.socket.display();
             lines.push(format!("warning: the node at {socket} is still serving another ledger, until it is restarted"));

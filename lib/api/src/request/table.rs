@@ -144,6 +144,7 @@ requests! {
     Maintenance: level 5, Read, User;
     LeaderReport: level 5, Read, User;
     CheckMembers: level 5, Read, Admin("change the membership"), timeout timeout_ms;
+    Survivor: level 5, Read, User;
 }
 
 #[cfg(test)]

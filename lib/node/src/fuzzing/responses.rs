@@ -61,6 +61,7 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             | NodeRequest::Upgrade
             | NodeRequest::LeaderStatus { .. }
             | NodeRequest::LeaderReport
+            | NodeRequest::Survivor
             | NodeRequest::CheckMembers { .. }
             | NodeRequest::Settings { .. }
             | NodeRequest::Calendar
@@ -139,6 +140,7 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
         (NodeRequest::Queue, NodeReply::Queue(QueueReply { total, rows, .. })) => rows.len() as u64 <= *total,
         (NodeRequest::Status | NodeRequest::LeaderStatus { .. }, NodeReply::Status(_)) => true,
         (NodeRequest::LeaderReport, NodeReply::LeaderReport(_)) => true,
+        (NodeRequest::Survivor, NodeReply::Survivor(report)) => report.end.height >= report.end.committed,
         (NodeRequest::CheckMembers { .. }, NodeReply::LeaderReport(report)) => report.is_some(),
         (NodeRequest::Consensus { with_log }, NodeReply::Consensus(reply)) => {
             let mut records = reply.log.iter().flatten().rev().zip((1..=reply.status.last_index).rev());

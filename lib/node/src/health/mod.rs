@@ -16,4 +16,5 @@ mod member_checks;
 pub(crate) mod one_way;
 mod queue;
 mod status;
+mod survivor;
 pub(crate) mod watchers;

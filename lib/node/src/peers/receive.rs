@@ -168,6 +168,7 @@ impl Node {
 
     pub(crate) fn link_changed(&mut self, change: LinkChange) {
         let standing = self.standing();
+        let log_end = self.announced_log_end();
         match change {
             LinkChange::Relays(relays) => {
                 for now in &relays {
@@ -178,12 +179,12 @@ impl Node {
                 }
                 let has_more_relays = self.peers.set_relays(relays);
                 if has_more_relays {
-                    self.peers.announce(standing, &mut self.cx);
+                    self.peers.announce(standing, log_end, &mut self.cx);
                 }
             }
             LinkChange::Up(peer) if self.peers.get(peer).is_some() => {
                 self.peers.session_begun(peer);
-                self.cx.send_beacon(peer, standing, &[]);
+                self.cx.send_beacon(peer, standing, log_end, &[]);
                 self.send_chain(peer);
                 self.send_promises(peer);
                 self.relay_reports.link_reset(peer);

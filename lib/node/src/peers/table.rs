@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_api::RelayConnection;
 use raftbank_api::consensus::Standing;
 use raftbank_api::software::Software;
+use raftbank_api::survivor::LogEnd;
 use raftbank_consensus::NodeId;
 
 use crate::context::Context;
@@ -26,6 +27,8 @@ pub(crate) struct Peer {
     pub height: u64,
     /// What its last beacon said about it, and when that arrived.
     pub standing: Option<(Standing, u64)>,
+    /// The end of its log, if it had no leader at its last beacon.
+    pub log_end: Option<LogEnd>,
     /// The voters that it did not hear, as of its last beacon.
     pub unheard: Vec<NodeId>,
     /// Its wall clock as of its last message.
@@ -262,6 +265,7 @@ impl Peers {
         if let Body::Beacon { height, software, .. } = &body {
             peer.height = *height;
             peer.standing = Standing::announced(software, *height).map(|standing| (standing, cx.now_ms()));
+            peer.log_end = LogEnd::announced(software, *height);
             peer.unheard = announced_unheard(software);
             peer.software = Some(Software::parse(software));
             peer.answers_probes =
@@ -334,20 +338,22 @@ impl Peers {
 
     /// Sends beacons every ten heartbeats, and within one heartbeat of a change in height or in the unheard voters.
     /// Returns whether it did.
-    pub fn beacon(&mut self, standing: Standing, cx: &mut Context) -> bool {
+    pub fn beacon(&mut self, standing: Standing, log_end: Option<LogEnd>, cx: &mut Context) -> bool {
         let is_unchanged = self.has_announced(standing.height) && self.unheard_voters(cx) == self.announced_unheard;
         let heartbeats = if is_unchanged { 10 } else { 1 };
         let is_due = self.is_linked() && cx.since_ms(self.announced.1) >= heartbeats * cx.heartbeat_ms();
         if is_due {
-            self.announce(standing, cx);
+            self.announce(standing, log_end, cx);
         }
         is_due
     }
 
-    pub fn announce(&mut self, standing: Standing, cx: &mut Context) {
+    pub fn announce(&mut self, standing: Standing, log_end: Option<LogEnd>, cx: &mut Context) {
         self.announced = (standing.height, cx.now_ms());
         self.announced_unheard = self.unheard_voters(cx);
-        cx.others().into_iter().for_each(|id| cx.send_beacon(id, standing, &self.announced_unheard));
+        for id in cx.others() {
+            cx.send_beacon(id, standing, log_end, &self.announced_unheard);
+        }
     }
 
     fn unheard_voters(&self, cx: &Context) -> Vec<NodeId> {

@@ -69,6 +69,7 @@ impl Node {
             LocalRequest::Status => NodeReply::Status(self.status()),
             LocalRequest::Consensus { with_log } => self.consensus(with_log),
             LocalRequest::LeaderReport => NodeReply::LeaderReport(self.leader_report().map(Box::new)),
+            LocalRequest::Survivor => NodeReply::Survivor(Box::new(self.survivor_report())),
             LocalRequest::Diagnose => self.diagnosis(),
             LocalRequest::Queue => self.queue_status(),
             LocalRequest::Settings { after } => self.settings(after.as_deref()),

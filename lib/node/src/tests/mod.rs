@@ -35,6 +35,7 @@ mod settings;
 mod shutdown;
 mod stale_responses;
 mod stalled_disk;
+mod survivor;
 mod time_zone;
 mod upgrade;
 mod wallet;

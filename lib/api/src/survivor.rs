@@ -1,0 +1,134 @@
+//! What `bankctl cluster recover` must know about a member before it makes a new cluster from it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::NodeRole;
+use crate::consensus::Standing;
+
+const STORED_MARKER: &str = "stored=";
+
+/// The last block of a member's log, or of a backup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogEnd {
+    /// Its height. A quorum may have acknowledged it, although this member does not know that.
+    pub height: u64,
+    /// The term in which it was proposed; 0 if that is unknown.
+    pub term: u64,
+    /// Its time in Unix milliseconds, if that is known.
+    pub time_ms: Option<u64>,
+    /// The height of the last block that is known to be committed.
+    pub committed: u64,
+}
+
+impl LogEnd {
+    /// The end of a log of which only the committed height is known.
+    pub fn at(height: u64) -> Self {
+        Self { height, term: 0, time_ms: None, committed: height }
+    }
+
+    /// Whether this log may hold acknowledged blocks that `other` lacks. Two logs are never ahead of each other.
+    ///
+    /// Where neither commit index decides, the rule is that of an election (Raft paper, §5.4.1): the extra blocks of a
+    /// deposed leader make its log longer, but not newer.
+    pub fn is_ahead_of(&self, other: &Self) -> bool {
+        if self.height <= other.committed {
+            return false;
+        }
+        self.committed > other.height || (self.term, self.height) > (other.term, other.height)
+    }
+
+    /// The word for the beacon of a member that has no leader.
+    pub fn announce(&self) -> String {
+        format!("{STORED_MARKER}{},{},{}", self.height, self.term, self.time_ms.unwrap_or(0))
+    }
+
+    /// Reads the announcement of a beacon with this committed height.
+    pub fn announced(text: &str, committed: u64) -> Option<Self> {
+        let word = text.split(' ').find_map(|word| word.strip_prefix(STORED_MARKER))?;
+        let mut fields = word.split(',');
+        let height = fields.next()?.parse().ok()?;
+        let term = fields.next()?.parse().ok()?;
+        let time_ms = fields.next()?.parse().ok()?;
+        Some(Self { height, term, time_ms: Some(time_ms), committed })
+    }
+}
+
+/// Whether a peer leads or follows a leader, according to its beacon. A member announces the end of its log only while
+/// it has no leader. Before 0.9.0 none does, but a voter without a leader soon becomes a candidate.
+pub fn has_leader(standing: &Standing, announced: Option<&LogEnd>) -> bool {
+    announced.is_none() && matches!(standing.role, NodeRole::Leader | NodeRole::Follower)
+}
+
+/// A member's own log, and what it hears of its cluster. A running node sends it in response to `NodeRequest::Survivor`,
+/// and `raftbankd --survivor-report` prints it as JSON for a stopped one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SurvivorReport {
+    /// The cluster id.
+    pub cluster_id: [u8; 32],
+    /// The end of its log.
+    pub end: LogEnd,
+    /// Whether it is the only voter.
+    pub is_sole_voter: bool,
+    /// Who shows that the cluster has a leader, as a clause such as "n2 leads it in term 7".
+    pub leader: Option<String>,
+    /// Whether its own chain or a relay says that it was removed. It then hears nobody.
+    pub is_removed: bool,
+    /// The other members.
+    pub peers: Vec<PeerLog>,
+}
+
+/// Another member, as a survivor hears it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PeerLog {
+    /// Its name.
+    pub name: String,
+    /// Whether it is running and connected now.
+    pub is_reachable: bool,
+    /// Whether it has committed other blocks than the survivor.
+    pub is_forked: bool,
+    /// The end of its log when it was last heard, if it ever was.
+    pub end: Option<LogEnd>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::LogEnd;
+
+    fn end(committed: u64, height: u64, term: u64) -> LogEnd {
+        LogEnd { height, term, time_ms: Some(9), committed }
+    }
+
+    #[test]
+    fn log_is_ahead_if_it_may_hold_acknowledged_blocks_that_the_other_lacks() {
+        for (ahead, behind, why) in [
+            (end(100, 101, 5), end(100, 100, 5), "a stored block may have been acknowledged"),
+            (end(101, 101, 6), end(100, 103, 5), "a deposed leader's blocks were replaced"),
+            (end(103, 103, 5), end(100, 101, 6), "a later term has committed the older blocks"),
+            (LogEnd::at(102), end(100, 101, 5), "an older release tells only its committed height"),
+        ] {
+            assert!(ahead.is_ahead_of(&behind), "{why}");
+            assert!(!behind.is_ahead_of(&ahead), "{why}");
+        }
+        assert!(!end(101, 101, 5).is_ahead_of(&end(100, 101, 5)), "both have the block");
+    }
+
+    #[test]
+    fn two_logs_never_send_the_operator_to_each_other() {
+        let mut ends = Vec::new();
+        for height in 0..4 {
+            for committed in 0..=height {
+                ends.extend((0..3).map(|term| end(committed, height, term)));
+            }
+        }
+        for one in &ends {
+            assert!(ends.iter().all(|other| !(one.is_ahead_of(other) && other.is_ahead_of(one))), "{one:?}");
+        }
+    }
+
+    #[test]
+    fn end_travels_in_an_announcement() {
+        let text = format!("raftbankd/0.9.0 level=5 {} probes", end(3, 4, 2).announce());
+        assert_eq!(LogEnd::announced(&text, 3), Some(end(3, 4, 2)));
+        assert_eq!(LogEnd::announced("raftbankd/0.8.0 level=5 stored=4,", 3), None);
+    }
+}
