@@ -6,6 +6,7 @@
 mod chain;
 mod chunk;
 mod directory;
+mod end;
 mod error;
 mod listing;
 mod manifest;
@@ -20,6 +21,7 @@ mod writer;
 
 pub use chain::Tip;
 pub use directory::{Backup, Increment};
+pub use end::End;
 pub use error::Error;
 pub use manifest::Manifest;
 pub use prune::{Surplus, mark_damaged, prune, surplus, verify_kept};

@@ -13,7 +13,7 @@ use raftbank_proofs::{Checkpoint, Head, KeyKind, Keys, SignerKey, node_key_name}
 use tempfile::TempDir;
 
 use crate::manifest::{FileEntry, MANIFEST};
-use crate::{Backup, Error, Manifest, Mark, Survey, Writer};
+use crate::{Backup, End, Error, Manifest, Mark, Survey, Writer};
 
 /// About four blocks.
 const CHUNK_BYTES: usize = 1_000;
@@ -281,4 +281,27 @@ fn links_in_the_directory_are_not_followed() {
     }
     assert_eq!(fs::read_to_string(&precious).unwrap(), "precious");
     assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn end_is_found_without_reading_the_blocks_before_it() {
+    let dir = TempDir::new().unwrap();
+    let mut ledger = Ledger::new("a");
+    ledger.grow(9, "").back_up(dir.path()).unwrap();
+    ledger.grow(9, "").back_up(dir.path()).unwrap();
+    let chunks = files(dir.path()).into_iter().map(|(path, _)| path);
+    let mut chunks = Vec::from_iter(chunks.filter(|path| path.extension().is_some_and(|suffix| suffix == "gz")));
+    let last = chunks.pop().unwrap();
+    for chunk in chunks {
+        fs::remove_file(chunk).unwrap();
+    }
+    let end = End::of(dir.path()).unwrap();
+    assert_eq!((end.cluster, end.height), (ledger.state.cluster_id(), 18));
+    assert_eq!(end.header.as_ref(), Some(&ledger.blocks[18].header));
+
+    fs::write(&last, "damaged").unwrap();
+    let end = End::of(dir.path()).unwrap();
+    assert_eq!((end.height, end.header), (18, None));
+    fs::write(last.with_file_name(MANIFEST), "damaged").unwrap();
+    assert_eq!(End::of(dir.path()).unwrap().height, 9);
 }
