@@ -85,6 +85,13 @@ impl Failure {
         self
     }
 
+    /// Adds a further step after those that there are.
+    #[must_use]
+    pub fn then(mut self, hint: impl Into<String>) -> Self {
+        self.next.push(hint.into());
+        self
+    }
+
     pub fn exit_code(&self) -> u8 {
         match self.kind {
             FailKind::Internal => 1,

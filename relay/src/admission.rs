@@ -8,10 +8,8 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::relay_problem::RelayProblem;
-use raftbank_wire::admission::{Answer, Hello, Roster, RosterEntry};
+use raftbank_wire::admission::{Answer, ClusterInfo, Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
-use raftbank_wire::hello::Greeting;
-use serde::{Deserialize, Serialize};
 
 /// The reason why a node is not admitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,19 +24,6 @@ impl From<Refusal> for Answer {
     fn from(refusal: Refusal) -> Self {
         Self::Refuse { code: refusal.code.to_owned(), message: refusal.message }
     }
-}
-
-/// A cluster's id and members, as stored in the relay's data directory.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterInfo {
-    /// The cluster id: the hash of block 0, unless the cluster was refounded.
-    pub cluster_id: [u8; 32],
-    /// The member list.
-    pub roster: Roster,
-}
-
-impl Greeting for ClusterInfo {
-    const MAGIC: [u8; 8] = *b"rbnkbank";
 }
 
 /// A connected node's latest report.

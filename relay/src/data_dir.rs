@@ -7,10 +7,9 @@ use std::path::Path;
 use atomic_write_file::AtomicWriteFile;
 use atomic_write_file::unix::OpenOptionsExt;
 use raftbank_os::file::read_prefix;
+use raftbank_wire::admission::ClusterInfo;
 use raftbank_wire::frame::ADMISSION_BYTES_MAX;
 use raftbank_wire::hello;
-
-use crate::admission::ClusterInfo;
 
 const FILE_NAME: &str = "members";
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayRequest};
-use raftbank_wire::admission::{Hello, Roster, RosterEntry};
+use raftbank_wire::admission::{ClusterInfo, Hello, Roster, RosterEntry};
 use raftbank_wire::control::{self, Control};
 use raftbank_wire::queue::Queue;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::admission::{Admission, ClusterInfo};
+use crate::admission::Admission;
 use crate::router::{QUEUE_BYTES_MAX, QUEUE_MESSAGES_MAX, Router};
 
 /// Maximum number of steps in a program.

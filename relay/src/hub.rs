@@ -12,7 +12,7 @@ use raftbank_api::fencing::Incumbent;
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayDiagnosis, RelayStatusReply};
 use raftbank_os::time::now_ms;
 use raftbank_service::watchdog::Watchdog;
-use raftbank_wire::admission::Hello;
+use raftbank_wire::admission::{ClusterInfo, Hello};
 use raftbank_wire::control::Control;
 use raftbank_wire::faults::{Elsewhere, Faults};
 use raftbank_wire::queue::Queue;
@@ -23,7 +23,7 @@ use tokio::sync::Notify;
 
 use self::copies::already_connected;
 use self::unconfirmed::{FaultCommand, Unconfirmed};
-use crate::admission::{Admission, Agreed, ClusterInfo, Refusal};
+use crate::admission::{Admission, Agreed, Refusal};
 use crate::config::{Config, Relay};
 use crate::data_dir;
 use crate::faults::FaultError;

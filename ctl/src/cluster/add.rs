@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftbank_api::MemberPart;
+use raftbank_api::{MemberPart, codes};
+use raftbank_client::NodeClient;
 use raftbank_frontend::replacement::{Replacement, Step};
 use raftbank_ledger::{MemberKey, NodeName};
 use raftbank_proofs::Join;
@@ -17,7 +18,7 @@ use super::{copy, next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::tokens::{GATEWAY_CONFIG, cluster_has_tokens, gateway_tokens};
-use crate::membership::{self, Overrides};
+use crate::membership::{self, Overrides, former};
 use crate::output::note;
 
 #[derive(Clone, Debug, Args)]
@@ -38,13 +39,13 @@ pub struct AddArgs {
 pub struct NewMember {
     /// The new member and its machine.
     #[arg(value_name = "NAME=ADDRESS")]
-    member: Placement,
+    pub member: Placement,
     /// Skip the leader's checks. The cluster may then stall, lock out a running member, or be unable to sign the
     /// change, which breaks backups and new receipts.
     #[arg(long)]
-    force: bool,
+    pub force: bool,
     #[command(flatten)]
-    lifetime: Lifetime,
+    pub lifetime: Lifetime,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -78,14 +79,75 @@ fn member_name(text: &str) -> Result<NodeName, String> {
 }
 
 pub async fn run(context: &Context, args: NewMember, purpose: Purpose) -> Result<(), Failure> {
+    let node = &context.node;
+    let name = &args.member.name;
+    let path = PathBuf::from(format!("{name}.bundle"));
+    let has_old_data = may_have_old_data(node, name).await?;
+    let bundle = write_bundle(node, &args, purpose, &path).await?;
+
+    let path = path.display().to_string();
+    let arguments = if has_old_data { format!("{path} --rebuild") } else { path.clone() };
+    let mut next = install_steps(node, &bundle, &path, &arguments).await;
+    if !bundle.shares_machine() {
+        next.push(format!(
+            "delete the original, which holds a private key and must never be installed twice: rm {path}"
+        ));
+    }
+    next.extend(bundle.next.iter().cloned());
+    let expires = bundle.expires();
+    let object = json!({
+        "id": name, "address": bundle.address, "relay": bundle.runs_relay(), "bundle": path, "expires": expires, "next": next,
+    });
+    context.out.result(object, || format!("{name} was added. Its bundle expires at {expires}. {}", next_steps(&next)));
+    Ok(())
+}
+
+/// Whether the new member's machine may hold an earlier member, so that its installation needs `--rebuild`.
+async fn may_have_old_data(node: &NodeClient, name: &NodeName) -> Result<bool, Failure> {
+    let status = node.status().await?;
+    // After a restore or a lost quorum, the old cluster's machines usually join under any name.
+    let is_recovered = node.block(0).await?.hash().0 != status.cluster_id;
+    if is_recovered || membership::member(&status, name).is_some() {
+        return Ok(true);
+    }
+    match former::voted(node, &status, name).await {
+        Ok(_) => Ok(true),
+        Err(failure) if failure.code == codes::UNKNOWN_MEMBER => Ok(false),
+        Err(failure) => Err(failure),
+    }
+}
+
+/// The steps that take the bundle at `path` to its machine, and run `cluster install` with these arguments.
+pub async fn install_steps(node: &NodeClient, bundle: &Bundle, path: &str, arguments: &str) -> Vec<String> {
+    let Bundle { node: name, address, .. } = bundle;
+    let install = format!("bankctl cluster install {arguments}");
+    let mut steps = Vec::new();
+    if bundle.shares_machine() {
+        steps.push(one_machine::install_step(arguments));
+    } else {
+        if bundle.runs_relay() {
+            steps.push(format!("{name} runs a relay: make sure that every member can reach {address} by TCP"));
+        }
+        steps.push(format!("copy {path} to {}, and run there as root: {install}", address.host));
+    }
+    steps.extend(copy::advice(node, bundle, &install).await);
+    steps
+}
+
+/// Adds the member to the cluster, and writes its bundle to `path`.
+pub async fn write_bundle(
+    node: &NodeClient,
+    args: &NewMember,
+    purpose: Purpose,
+    path: &Path,
+) -> Result<Bundle, Failure> {
     let (old, learner, yes) = match purpose {
         Purpose::Add { is_learner } => (None, is_learner, false),
         Purpose::Replace { old, yes } => (Some(old), false, yes),
     };
-    let (node, Placement { name, address }) = (&context.node, &args.member);
-    let path = PathBuf::from(format!("{name}.bundle"));
+    let Placement { name, address } = &args.member;
     // First, because a membership change cannot be undone.
-    let file = NewFile::reserve(&path)?;
+    let file = NewFile::reserve(path)?;
     let status = membership::leader_status(node).await?;
     let predecessor = old.as_ref().and_then(|old| membership::member(&status, old));
     let votes = !learner && predecessor.is_none_or(|old| old.part != MemberPart::Learner);
@@ -148,31 +210,9 @@ pub async fn run(context: &Context, args: NewMember, purpose: Purpose) -> Result
     });
     afterwards.extend(old.iter().filter(|_| bundle.shares_machine()).map(one_machine::retire_step));
     bundle.cluster_tokens = uses_cluster_tokens;
-    bundle.next.clone_from(&afterwards);
+    bundle.next = afterwards;
     file.write(&bundle.to_text())?;
-
-    let (path, expires) = (path.display().to_string(), bundle.expires());
-    let arguments = if is_member(name) { format!("{path} --rebuild") } else { path.clone() };
-    let install = format!("bankctl cluster install {arguments}");
-    let mut next = match bundle.shares_machine() {
-        true => vec![one_machine::install_step(&arguments)],
-        false => vec![format!("copy {path} to {}, and run there as root: {install}", address.host)],
-    };
-    next.extend(copy::advice(node, &bundle, &install).await);
-    if !bundle.shares_machine() {
-        next.push(format!(
-            "delete the original, which holds a private key and must never be installed twice: rm {path}"
-        ));
-    }
-    if bundle.runs_relay() && !bundle.shares_machine() {
-        next.insert(0, format!("{name} runs a relay: make sure that every member can reach {} by TCP", member.address));
-    }
-    next.extend(afterwards);
-    let object = json!({
-        "id": name, "address": member.address, "relay": bundle.runs_relay(), "bundle": path, "expires": expires, "next": next,
-    });
-    context.out.result(object, || format!("{name} was added. Its bundle expires at {expires}. {}", next_steps(&next)));
-    Ok(())
+    Ok(bundle)
 }
 
 /// Returns the new member with the port of its relay, and the relays for its bundle, working ones first.

@@ -132,7 +132,7 @@ impl From<Address> for String {
 }
 
 /// A member and its machine.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
     pub name: NodeName,
     pub address: Address,

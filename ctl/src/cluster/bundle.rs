@@ -9,10 +9,12 @@ use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use raftbank_api::NEWER_VERSION;
 use raftbank_ledger::{Genesis, Hash, MemberKey, Members, NodeName};
+use raftbank_os::file::parent_dir;
 use raftbank_os::time::{now, utc_seconds};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, KeyKind, SignerKey, encryption_key, normalize};
 use raftbank_wire::admission::RosterEntry;
 use raftbank_wire::inquiry::Inquiry;
+use rustix::fs::{Access, access};
 use serde::{Deserialize, Serialize};
 
 use super::address::{Address, Placement};
@@ -225,6 +227,11 @@ impl Bundle {
         steps
     }
 
+    /// The member's public key.
+    pub fn member_key(&self) -> Option<[u8; 32]> {
+        Some(SignerKey::parse(&format!("{}\n", self.key)).ok()?.verifier().public())
+    }
+
     /// Prepares the question of whether this member has run before.
     pub fn inquiry(&self) -> Result<Inquiry, Failure> {
         let inquiry = || {
@@ -262,15 +269,20 @@ pub struct NewFile<'a> {
 impl<'a> NewFile<'a> {
     /// Fails if the file exists or its directory is not writable.
     pub fn reserve(path: &'a Path) -> Result<Self, Failure> {
+        Self::check(path)?;
+        let temporary = tempfile::NamedTempFile::new_in(parent_dir(path)).map_err(|error| unwritable(path, &error))?;
+        Ok(Self { path, temporary })
+    }
+
+    /// Like [`NewFile::reserve`], but creates nothing.
+    pub fn check(path: &Path) -> Result<(), Failure> {
         if path.symlink_metadata().is_ok() {
             let message = format!("{} already exists, and is never overwritten", path.display());
             let is_bundle = path.extension().is_some_and(|extension| extension == "bundle");
             let hint = format!("use another directory{}", if is_bundle { ", or delete that bundle" } else { "" });
             return Err(Failure::usage("file_exists", message).hint(hint));
         }
-        let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let temporary = tempfile::NamedTempFile::new_in(dir).map_err(|error| unwritable(path, &error))?;
-        Ok(Self { path, temporary })
+        access(parent_dir(path), Access::WRITE_OK).map_err(|error| unwritable(path, &error.into()))
     }
 
     pub fn write(mut self, text: &str) -> Result<(), Failure> {

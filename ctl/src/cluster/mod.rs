@@ -8,13 +8,14 @@ pub mod copy;
 mod install;
 mod new;
 mod one_machine;
+mod recover;
 mod relays;
-mod retired_relay;
 mod systemd;
 
 use clap::{Args, Subcommand};
 
 pub use self::install::unfinished;
+pub use self::recover::unfinished_recovery;
 pub use self::relays::STOP_RELAY;
 pub use self::relays::members::before_removal;
 use crate::context::Context;
@@ -30,7 +31,8 @@ Examples:
   bankctl cluster new bank n1=10.0.0.11 n2=10.0.0.12 n3=10.0.0.13 --asset EUR
   bankctl cluster install n1.bundle                # on each machine, as root
   bankctl cluster add n4=10.0.0.14                 # on a member; writes n4.bundle
-  bankctl cluster replace n2 n4=10.0.0.14")]
+  bankctl cluster replace n2 n4=10.0.0.14
+  bankctl cluster recover n2=10.0.0.12 n3=10.0.0.13   # after a lost quorum")]
 pub struct ClusterArgs {
     #[command(subcommand)]
     action: Action,
@@ -48,6 +50,8 @@ enum Action {
     Replace(add::ReplaceArgs),
     /// Set the cluster's relays
     Relays(relays::RelaysArgs),
+    /// Start a new cluster from this member or a backup, after the quorum is lost for good
+    Recover(recover::RecoverArgs),
 }
 
 pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
@@ -59,6 +63,7 @@ pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
             add::run(context, args.new, add::Purpose::Replace { old: args.old, yes: args.yes }).await
         }
         Action::Relays(args) => relays::run(context, &args).await,
+        Action::Recover(args) => recover::run(context, &args).await,
     }
 }
 

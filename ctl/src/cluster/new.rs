@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftbank_client::bodies::KeysBody;
 use raftbank_client::voter_keys;
-use raftbank_ledger::{Asset, Engine, Genesis, LEVEL_MAX, MemberKey, VOTERS_MAX};
+use raftbank_ledger::{Asset, Engine, Genesis, Hash, LEVEL_MAX, MemberKey, VOTERS_MAX};
 use raftbank_os::time::now_ms;
-use raftbank_proofs::SignerKey;
+use raftbank_proofs::{Keys, SignerKey};
 use raftbank_wire::admission::Secret;
 use serde_json::json;
 
@@ -63,24 +63,7 @@ impl NewArgs {
 
 pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     check(args)?;
-    let keys: Vec<SignerKey> = args.members.iter().map(|_| bundle::new_key()).collect();
-    let text = genesis_file(args, &keys);
-    let invalid = |why: &str| Failure::usage("bad_genesis", format!("no cluster was created: {why}"));
-    let genesis: Genesis = toml::from_str(&text).map_err(|error| invalid(error.message()))?;
-    let cluster_id = genesis.block().map_err(|error| invalid(&error.to_string()))?.hash();
-    let public_keys = voter_keys(&cluster_id, genesis.members.iter().map(|(name, key)| (name, &key.0)))?;
-
-    let relay_count = if args.is_one_machine() { 1 } else { placement::wanted(args.members.len()) };
-    let relay_hosts = args.members.iter().take(relay_count);
-    let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
-    let (secret, origin) = (Secret::new(rand::random()).to_text(), Origin::Genesis(text));
-    let bundle = |(member, key): (&Placement, _)| {
-        // Whichever bundle is installed first sets up the shared relay.
-        let address = if args.is_one_machine() { &relays[0] } else { &member.address };
-        let member = &Placement { name: member.name.clone(), address: address.clone() };
-        Bundle::new(member, key, &placement::for_bundle(&relays, &member.address), &secret, &origin, args.lifetime)
-    };
-    let bundles: Vec<Bundle> = args.members.iter().zip(&keys).map(bundle).collect();
+    let Definition { cluster_id, public_keys, relays, bundles } = define(args)?;
 
     let path = |bundle: &Bundle| args.dir.join(format!("{}.bundle", bundle.node));
     let keys_path = args.dir.join("keys.txt");
@@ -125,6 +108,50 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
         format!("cluster {cluster_id}\n\n{members}\n\nThe bundles expire at {expires}. {}", next_steps(&next))
     });
     Ok(())
+}
+
+/// The bundle that configures a machine for a restore. The ledger comes from the backup, so its genesis is not used.
+pub fn restore_bundle(member: Placement, lifetime: Lifetime) -> Result<Bundle, Failure> {
+    let args = NewArgs {
+        dir: "restored".into(),
+        members: vec![member],
+        assets: Vec::new(),
+        time_zone: None,
+        engine: Engine::Raft,
+        lifetime,
+    };
+    Ok(define(&args)?.bundles.remove(0))
+}
+
+/// A cluster that exists only in memory.
+struct Definition {
+    cluster_id: Hash,
+    public_keys: Keys,
+    relays: Vec<Address>,
+    /// One for each member.
+    bundles: Vec<Bundle>,
+}
+
+fn define(args: &NewArgs) -> Result<Definition, Failure> {
+    let keys: Vec<SignerKey> = args.members.iter().map(|_| bundle::new_key()).collect();
+    let text = genesis_file(args, &keys);
+    let invalid = |why: &str| Failure::usage("bad_genesis", format!("no cluster was created: {why}"));
+    let genesis: Genesis = toml::from_str(&text).map_err(|error| invalid(error.message()))?;
+    let cluster_id = genesis.block().map_err(|error| invalid(&error.to_string()))?.hash();
+    let public_keys = voter_keys(&cluster_id, genesis.members.iter().map(|(name, key)| (name, &key.0)))?;
+
+    let relay_count = if args.is_one_machine() { 1 } else { placement::wanted(args.members.len()) };
+    let relay_hosts = args.members.iter().take(relay_count);
+    let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
+    let (secret, origin) = (Secret::new(rand::random()).to_text(), Origin::Genesis(text));
+    let bundle = |(member, key): (&Placement, _)| {
+        // Whichever bundle is installed first sets up the shared relay.
+        let address = if args.is_one_machine() { &relays[0] } else { &member.address };
+        let member = &Placement { name: member.name.clone(), address: address.clone() };
+        Bundle::new(member, key, &placement::for_bundle(&relays, &member.address), &secret, &origin, args.lifetime)
+    };
+    let bundles: Vec<Bundle> = args.members.iter().zip(&keys).map(bundle).collect();
+    Ok(Definition { cluster_id, public_keys, relays, bundles })
 }
 
 fn check(args: &NewArgs) -> Result<(), Failure> {

@@ -11,6 +11,7 @@ use crate::local::users::CurrentUser;
 pub const NODE: &str = "raftbankd.service";
 pub const RELAY: &str = "raftbank-relayd.service";
 pub const GATEWAY: &str = "raftbank-httpd.service";
+pub const BACKUP: &str = "raftbank-backup.service";
 pub const BACKUP_TIMER: &str = "raftbank-backup.timer";
 
 /// Longer than a unit may take to stop and to start.
@@ -38,20 +39,31 @@ pub async fn is_up(name: &str) -> bool {
     matches!(status, UnitStatus::Unit(unit) if !matches!(unit.active.as_str(), "inactive" | "failed"))
 }
 
+/// Whether the unit is up, or starts at boot. In doubt it is.
+pub async fn is_in_use(name: &str) -> bool {
+    let UnitStatus::Unit(unit) = unit::show(name, TIMEOUT).await else { return true };
+    unit.enabled != "disabled" || !matches!(unit.active.as_str(), "inactive" | "failed")
+}
+
 /// Runs `systemctl`. The last argument is a unit.
 pub async fn control(arguments: &[&str]) -> Result<(), Failure> {
+    control_within(arguments, TIMEOUT).await
+}
+
+/// Like [`control`], for a unit that may take longer.
+pub async fn control_within(arguments: &[&str], limit: Duration) -> Result<(), Failure> {
     let unit = arguments.last().unwrap_or(&NODE);
     let hint = format!("see why with journalctl -u {unit} -n 20, fix it, and run this command again");
-    run("systemctl", arguments).await.map_err(|failure| failure.hint(hint))
+    run("systemctl", arguments, limit).await.map_err(|failure| failure.hint(hint))
 }
 
 /// Gives the package's files and directories their owners and modes.
 pub async fn set_owners() -> Result<(), Failure> {
-    run("systemd-tmpfiles", &["--create", "raftbank.conf"]).await
+    run("systemd-tmpfiles", &["--create", "raftbank.conf"], TIMEOUT).await
 }
 
-async fn run(program: &str, arguments: &[&str]) -> Result<(), Failure> {
-    let why = match command::run(Path::new(program), arguments, &[], TIMEOUT, OUTPUT_BYTES_MAX).await {
+async fn run(program: &str, arguments: &[&str], limit: Duration) -> Result<(), Failure> {
+    let why = match command::run(Path::new(program), arguments, &[], limit, OUTPUT_BYTES_MAX).await {
         Ok(ProcessOutput { code: Some(0), .. }) => return Ok(()),
         Ok(ProcessOutput { stderr, .. }) => stderr.lines().next().unwrap_or("no reason given").to_owned(),
         Err(why) => why,

@@ -23,7 +23,8 @@ pub const AFTER_FULL_DISK: &str = "if release 0.3.0 set the flag while the disk 
 /// The code for a machine whose nodes run as `raftbankd@` instances.
 pub const OTHER_NODES: &str = "other_nodes";
 const SET_UP: &str = "to set up a node, as root: bankctl cluster install NAME.bundle; bankctl cluster new writes the \
-                      bundles (installation.md, Set up a cluster). To recover a ledger, add --restore DIR (backup.md)";
+                      bundles (installation.md, Set up a cluster). To recover a ledger instead: bankctl cluster recover \
+                      --from-backup DIR (backup.md, Restore)";
 /// The most instances that a message lists.
 const INSTANCES_LISTED_MAX: usize = 7;
 

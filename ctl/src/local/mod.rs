@@ -9,6 +9,7 @@ pub mod paths;
 pub mod ranges;
 pub mod restore;
 pub mod sockets;
+pub mod space;
 pub mod tokens;
 pub mod unit;
 pub mod users;

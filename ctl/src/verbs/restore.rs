@@ -17,7 +17,7 @@ use crate::failure::Failure;
 Verifies and re-executes the backup into a new data directory, never over an existing one. The node becomes the only \
 member of a cluster with a new identity; add the others with `bankctl cluster add`. It needs no genesis file and none \
 of the old keys. Damage stops the restore only if a required block is lost; the error then names the last good block. \
-On a machine that is not configured yet, use `bankctl cluster install --restore`.
+With the package, use `bankctl cluster recover --from-backup` instead, which also sets up the machine.
 
 Examples:
   bankctl restore /var/backups/raftbank --dry-run
@@ -56,6 +56,11 @@ pub struct Source {
 }
 
 impl Source {
+    /// The whole backup.
+    pub fn whole(keys: Option<PathBuf>, from: Option<PathBuf>) -> Self {
+        Self { to: None, keys, from }
+    }
+
     /// The options that have `raftbankd` restore the backup in `dir`.
     pub fn flags(&self, dir: &Path) -> Result<Vec<OsString>, Failure> {
         let mut flags = vec![flag("--restore", dir)];

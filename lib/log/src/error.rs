@@ -9,7 +9,8 @@ use std::{
 /// The remedy that every corruption error gives.
 const REJOIN_ADVICE: &str = "keep the directory as evidence. If the other members still have a quorum, rebuild this node, \
      starting with `bankctl cluster add` on one of them (or `bankctl member add`, without the package). Otherwise run \
-     `raftbankd --refound` on a member that is intact, or restore a backup if none is (runbook.md, Lost or corrupt disk)";
+     `bankctl cluster recover` on a member that is intact, or restore a backup if none is (runbook.md, Lost or corrupt \
+     disk)";
 
 /// An error of the store. The variants differ in what the process must do, see [`StoreError::exit_code`].
 #[derive(Debug, thiserror::Error)]

@@ -26,6 +26,7 @@ use tokio::time::timeout;
 
 use crate::faults::Faults;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, ReadTimeouts, read_frame};
+use crate::hello::Greeting;
 use crate::seal::Seal;
 
 /// Never changes, because released programs refuse any other. New abilities are new control frames
@@ -158,6 +159,19 @@ pub enum AdmissionError {
     /// A message cannot be decoded.
     #[error("malformed handshake: {0}")]
     Malformed(#[from] raftbank_codec::CodecError),
+}
+
+/// A cluster's id and members, as stored in a relay's data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterInfo {
+    /// The cluster id: the hash of block 0, unless the cluster was refounded.
+    pub cluster_id: [u8; 32],
+    /// The member list.
+    pub roster: Roster,
+}
+
+impl Greeting for ClusterInfo {
+    const MAGIC: [u8; 8] = *b"rbnkbank";
 }
 
 /// A connection during the handshake, with the timeout for each step.

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_api::software::{LEVEL_MAX, Software};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
@@ -76,6 +77,7 @@ impl Inquiry {
             Ok((Answer::KnownBy(None) | Answer::Welcome { .. }, _)) => Verdict::Unknown,
             Ok((Answer::Refuse { message, .. }, _)) => Verdict::Refused(message),
             Err(AdmissionError::Frame(error)) => Verdict::Unreachable(error.to_string()),
+            Err(AdmissionError::Stranger) => Verdict::Refused(RelayProblem::WrongSecret.message("it hung up")),
             Err(error) => Verdict::Refused(error.to_string()),
         }
     }

@@ -59,6 +59,9 @@ bankctl blocks: from to limit
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat rebuild restore from
 bankctl cluster install n1.bundle --restore copy: nat rebuild to keys from
+bankctl cluster install n1.bundle --rebuild: nat yes restore from
+bankctl cluster recover n9=a: backup from-backup dry-run yes force expires-in
+bankctl cluster recover n9=a --from-backup copy: backup keys from dry-run yes force expires-in
 bankctl cluster add n9=a: learner force expires-in
 bankctl cluster replace n8 n9=a: force yes expires-in
 bankctl cluster relays 127.0.0.1: force

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use raftbank_api::survivor::SurvivorReport;
 use raftbank_tests::cluster::network::cut;
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::terminal::Terminal;
@@ -45,6 +46,31 @@ async fn refound_beside_a_leader_needs_force() {
     cluster.stop_node(stopped).await.unwrap();
     let forced = refound(&cluster, stopped, &["--force"]);
     assert!(forced.status.success() && kept_directory(&cluster, stopped).exists(), "{forced:?}");
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn stopped_member_reports_a_survivor_with_more_blocks() {
+    let mut cluster = Cluster::start(Plan::stable(5)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let stopped = (leader + 1) % 5;
+    let report = |cluster: &Cluster| {
+        let output = cluster.node_command(stopped).unwrap().arg("--survivor-report").output().unwrap();
+        serde_json::from_slice::<SurvivorReport>(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+    };
+    cluster.converged().await.unwrap();
+    cluster.stop_node(stopped).await.unwrap();
+    cluster.ctl(leader).json(&["deposit", "a0", "1"]).unwrap();
+    assert!(report(&cluster).leader.is_some());
+
+    for offset in 2..5 {
+        cluster.kill_node((leader + offset) % 5).unwrap();
+    }
+    let report = report(&cluster);
+    let reachable = Vec::from_iter(report.peers.iter().filter(|peer| peer.is_reachable));
+    assert_eq!((&report.leader, report.peers.len(), reachable.len()), (&None, 4, 1), "{report:?}");
+    let end = reachable[0].end.unwrap();
+    assert!(reachable[0].name == name(leader) && end.is_ahead_of(&report.end) && end.time_ms.is_some(), "{report:?}");
 }
 
 #[tokio::test]

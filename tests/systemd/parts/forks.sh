@@ -74,21 +74,12 @@ doctors_command_revokes() {
     quietly as_root n1 "$command" && until_true token_gets 401 bert 10.0.0.1{1,2,3}:8645
 }
 
-# reset_relays NAME...: on those of these machines that run a relay.
-reset_relays() {
-  each_host "if systemctl --quiet is-active raftbank-relayd; then $(guide_block alerts.md 'rm /var/lib/raftbank-relay/members'); fi" "$@"
-}
 # The runbook's first step is left out on purpose: the health check alone must keep the old machines out.
-refound_on_n1() {
-  on n1 systemctl stop raftbankd && reset_relays "$@" &&
-    quietly as_root n1 "$(guide_block runbook.md 'raftbankd --refound')" && on n1 systemctl restart raftbank-httpd || return 1
+recover_on_n1() {
+  quietly as_root n1 "$(guide_block runbook.md 'cluster recover') --yes" || return 1
   sed -i -E "s/[0-9a-f]{64}/$(cluster_id n1)/" "$STAGE/haproxy/haproxy.cfg" && balancer_run && payments_go_on
 }
-pair_is_added_again() {
-  local name
-  for name in n2 n3; do rebuild_member n1 "$name" || return 1; done
-  until_true readiness_is 200 n1 n2 n3
-}
+pair_is_added_again() { take_bundle n1 n2 && take_bundle n1 n3 && until_true readiness_is 200 n1 n2 n3; }
 boots_again() { up_again "$1" && host near "$1" ip address replace "10.0.0.$(octet "$1")/24" dev eth0; }
 height_of() { ctl "$1" status | python3 -c 'import json, sys; print(json.load(sys.stdin)["height"])'; }
 old_ledger_gets_nothing() {
@@ -136,17 +127,17 @@ forks_suite() {
   must "they are reverted while n1 runs" between_payments revert_pair
   must "both are fenced, and name n1" eval "until_true status_says n2 'not reverted (n1' && until_true status_says n3 'not reverted (n1'"
   must "n1 names the procedure" until_true status_says n1 'new cluster from n1 (runbook.md, Quorum loss)'
-  must "it works" eval "each_host 'systemctl stop raftbankd' n2 n3 && refound_on_n1 n1 n2 n3"
+  check "a fenced member is no survivor" recover_is_refused n2 member_fenced --yes
+  must "it works" recover_on_n1
   must "the other two are added again" pair_is_added_again
   check "payments go on" payments_go_on
   check "nothing is lost" between_payments 'nothing_lost n2'
 
   must "quorum loss: n2 and n3 lose power" between_payments 'host crash n2 && host crash n3'
-  must "what the last refound kept is moved aside" on n1 mv /var/lib/raftbank/n1.before-refounding /var/tmp
-  must "n1 forces a new cluster" refound_on_n1 n1
+  must "n1 forces a new cluster" recover_on_n1
   must "the old machines boot, and serve the old ledger" eval 'in_parallel boots_again n2 n3 && until_true readiness_is 200 n2 n3'
   check "HAProxy sends them nothing" old_ledger_gets_nothing
-  must "they are stopped and added again" eval "each_host 'systemctl stop raftbankd' n2 n3 && reset_relays n2 n3 && pair_is_added_again"
+  must "they are stopped and added again" eval "each_host 'systemctl stop raftbankd' n2 n3 && pair_is_added_again"
   check "payments go on" payments_go_on
   payer_stop
   check "nothing is lost" nothing_lost n3

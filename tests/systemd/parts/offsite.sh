@@ -24,6 +24,7 @@ follow() {
     case $line in
     rclone*) ;; # the alternative to rsync
     rsync*) rsync_for "$1" "$line" ;;
+    *"cluster recover"*) quietly as_root "$1" "$line --yes" ;;
     *) quietly as_root "$1" "$line" ;;
     esac || { echo "$line"; return 1; }
   done 3<<<"$block"
@@ -45,15 +46,9 @@ first_cluster_is_backed_up() {
 backups_are_bounded() { on n1 systemctl show -p Environment raftbank-backup | grep -o BACKUP_KEEP=3; }
 backups_are_frequent() { on n1 systemctl show -p TimersCalendar raftbank-backup.timer | grep -oF '*:00/5:00'; }
 drill_passes() { bring_keys "$1" "$2" && follow "$1" runbook.md --dry-run; }
-restores() { bring_keys n1 "$1" && follow n1 backup.md 'cluster new' && until_true has_balance n1 alice "$2"; }
-gateway_waits_for_the_operator() {
-  refused on n1 systemctl is-active --quiet raftbank-httpd && follow n1 backup.md 'enable --now raftbank-httpd' &&
-    on n1 systemctl is-active --quiet raftbank-httpd
-}
+restores() { bring_keys n1 "$1" && follow n1 backup.md 'cluster recover' && until_true has_balance n1 alice "$2"; }
 retry_pays_nothing() { quietly as_root n1 'bankctl credit alice 2.50 --id second' && has_balance n1 alice 12.50; }
-restored_cluster_grows() {
-  add_member n1 n2 add n2=10.77.0.12 && add_member n1 n3 add n3=10.77.0.13
-}
+restored_cluster_grows() { take_bundle n1 n2 && take_bundle n1 n3; }
 second_cluster_is_backed_up() {
   keep_keys new && quietly as_root n3 'bankctl credit alice 7.50' && backs_up_off_site n1 && backs_up_off_site n3
 }
@@ -97,7 +92,7 @@ offsite_suite() {
   must "every machine is lost" blank_with_package n1 n2 n3
   must "n3 gets small log ranges" use_small_ranges n3
   must "the guide restores the first member" restores old 12.50
-  check "its gateway waits for the operator" gateway_waits_for_the_operator
+  check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   check "a retry of a restored payment pays nothing" retry_pays_nothing
   must "the cluster grows to three" restored_cluster_grows
   must "n3 seals some ranges" seal_ranges n3

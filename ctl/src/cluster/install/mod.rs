@@ -14,6 +14,7 @@ mod tests;
 mod units;
 
 use std::fs::{self, File};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -28,13 +29,14 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use self::plan::Plan;
+pub use self::rebuild::{check_outside, lack_of_space};
 pub use self::record::unfinished;
 use self::record::{Record, Stage};
-use self::restore::Restore;
+pub use self::restore::Restore;
 use super::bundle::Bundle;
 use super::config::ETC;
 use super::copy;
-use super::relays::members;
+use super::relays::{member_list, members};
 use super::systemd::{self, GATEWAY, RELAY};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -72,12 +74,36 @@ pub struct InstallArgs {
     /// member has caught up. A healthy member is never replaced.
     #[arg(long)]
     rebuild: bool,
+    /// With --rebuild: do not ask if the disk lacks the room for the new data beside the old.
+    #[arg(long, requires = "rebuild")]
+    yes: bool,
     /// Take the ledger from this backup, as `bankctl restore` does. The bundle must be for a new cluster of one. The
     /// gateway is not started.
     #[arg(long, value_name = "DIR")]
     restore: Option<PathBuf>,
     #[command(flatten)]
     source: Source,
+}
+
+/// How bundles are installed.
+struct Options<'a> {
+    nat: bool,
+    rebuild: bool,
+    yes: bool,
+    restore: Option<Restore>,
+    copy: Option<&'a Path>,
+    /// The bundle has never left this machine, so no member can have met its key.
+    is_local_bundle: bool,
+}
+
+/// A machine whose units are running.
+struct Started<'a> {
+    plans: Vec<Plan<'a>>,
+    units: Vec<String>,
+    /// Where `--rebuild` has put the previous data directory.
+    old_data: Option<PathBuf>,
+    /// The JSON report of a restore.
+    restored: Option<Value>,
 }
 
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
@@ -87,7 +113,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     let records: Vec<Record> = inquiries.iter().map(|inquiry| Record::new(Path::new(ETC), inquiry)).collect();
     bundles.iter().zip(&records).try_for_each(|(bundle, record)| check_time(bundle, record))?;
     let first = &bundles[0];
-    let restore = args.restore.as_deref().map(|dir| Restore::new(first, dir, &args.source)).transpose()?;
+    let restore = args.restore.as_deref().map(|dir| Restore::for_install(first, dir, args)).transpose()?;
     check_options(args, &bundles)?;
     let mut relay_sockets = Vec::new();
     for bundle in &bundles {
@@ -95,16 +121,66 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     }
     systemd::require_package().await?;
     let lock = lock().await?;
+    let copy = args.source.from.as_deref();
+    let options =
+        Options { nat: args.nat, rebuild: args.rebuild, yes: args.yes, restore, copy, is_local_bundle: false };
+    let started = start(context.out, &bundles, &relay_sockets, &options, &lock).await?;
+    if args.rebuild && first.joins {
+        report::wait_until_caught_up(&started.plans[0]).await?;
+    }
+    let report = report::observe(&started.plans, started.units, started.old_data).await?;
+    records.iter().try_for_each(|record| record.write(Stage::Installed))?;
+    args.bundles.iter().for_each(|path| delete(path));
+    report.print(context.out, started.restored);
+    Ok(())
+}
+
+/// Installs the bundle that `cluster recover` has made for this machine, in place of any old member. Without `restore`,
+/// it finishes an installation whose data is restored already. Returns the new place of the old data directory.
+pub async fn install_restored(
+    out: Out,
+    bundle: &Bundle,
+    restore: Option<Restore>,
+    copy: Option<&Path>,
+    lock: &File,
+) -> Result<Option<PathBuf>, Failure> {
+    let record = Record::new(Path::new(ETC), &bundle.inquiry()?);
+    if record.stage()? == Stage::Installed {
+        return Ok(None);
+    }
+    let relay_socket = network::relay_socket(bundle, false).await?;
+    let options = Options { nat: false, rebuild: true, yes: true, restore, copy, is_local_bundle: true };
+    let started = start(out, std::slice::from_ref(bundle), &[relay_socket], &options, lock).await?;
+    record.write(Stage::Installed)?;
+    Ok(started.old_data)
+}
+
+/// Whether an installation of this bundle can still create a data directory.
+pub fn can_initialize(bundle: &Bundle) -> Result<bool, Failure> {
+    Ok(Record::new(Path::new(ETC), &bundle.inquiry()?).stage()? < Stage::Initialized)
+}
+
+/// Checks the machine, creates the data directories, and starts the units.
+async fn start<'a>(
+    out: Out,
+    bundles: &'a [Bundle],
+    relay_sockets: &[Option<SocketAddr>],
+    options: &Options<'_>,
+    lock: &File,
+) -> Result<Started<'a>, Failure> {
+    let inquiries: Vec<Inquiry> = bundles.iter().map(Bundle::inquiry).collect::<Result<_, _>>()?;
+    let records: Vec<Record> = inquiries.iter().map(|inquiry| Record::new(Path::new(ETC), inquiry)).collect();
+    let first = &bundles[0];
     let mut old_data = None;
     // After that stage, the data on this machine is the new member's.
-    if args.rebuild && records[0].stage()? == Stage::Unused {
+    if options.rebuild && records[0].stage()? == Stage::Unused {
         let plan = Plan::unchecked(Path::new("/"), first, relay_sockets[0], Stage::Unused)?;
-        old_data = rebuild::clear(&plan, &inquiries[0]).await?;
+        old_data = rebuild::clear(&plan, &inquiries[0], options).await?;
     }
     let mut plans = Vec::new();
     for (index, stage) in record::stages(&records)?.into_iter().enumerate() {
         let plan = Plan::new(Path::new("/"), &bundles[index], relay_sockets[index], stage)?;
-        check_machine(&plan, &inquiries[index], restore.as_ref(), args).await?;
+        check_machine(&plan, &inquiries[index], options).await?;
         plans.push(plan);
     }
 
@@ -112,7 +188,7 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     for (plan, record) in plans.iter().zip(&records) {
         if plan.stage < Stage::Initialized {
             record.write(Stage::Started)?;
-            restored = initialize(context.out, plan, restore.as_ref(), args.source.from.as_deref(), &lock).await?;
+            restored = initialize(out, plan, options.restore.as_ref(), options.copy, lock).await?;
             // The node may vote only after this is durable.
             record.write(Stage::Initialized)?;
         }
@@ -121,16 +197,9 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     let mut units = units::start(&plans).await?;
     if first.joins && !first.shares_machine() {
         let node = NodeClient::new(&plans[0].node_socket, systemd::TIMEOUT);
-        units.extend(members::installed(&node, first, args.nat).await?.then(|| RELAY.to_owned()));
+        units.extend(members::installed(&node, first, options.nat).await?.then(|| RELAY.to_owned()));
     }
-    if args.rebuild && first.joins {
-        report::wait_until_caught_up(&plans[0]).await?;
-    }
-    let report = report::observe(&plans, units, old_data).await?;
-    records.iter().try_for_each(|record| record.write(Stage::Installed))?;
-    args.bundles.iter().for_each(|path| delete(path));
-    report.print(context.out, restored);
-    Ok(())
+    Ok(Started { plans, units, old_data, restored })
 }
 
 fn check_options(args: &InstallArgs, bundles: &[Bundle]) -> Result<(), Failure> {
@@ -164,12 +233,8 @@ fn check_time(bundle: &Bundle, record: &Record) -> Result<(), Failure> {
 }
 
 /// Checks the units, the ports, and that the member has not run before.
-async fn check_machine(
-    plan: &Plan<'_>,
-    inquiry: &Inquiry,
-    restore: Option<&Restore>,
-    args: &InstallArgs,
-) -> Result<(), Failure> {
+async fn check_machine(plan: &Plan<'_>, inquiry: &Inquiry, options: &Options<'_>) -> Result<(), Failure> {
+    let restore = options.restore.as_ref();
     let etc = Path::new(ETC);
     let bundle = plan.bundle;
     let has_data = plan.has_data();
@@ -190,13 +255,30 @@ async fn check_machine(
     }
     let was_restoring = command_file(etc).exists();
     // Before the last check, which takes long enough to be interrupted.
-    restore.iter().try_for_each(|restore| restore.remember(etc, bundle, args))?;
+    restore.iter().try_for_each(|restore| restore.remember(etc))?;
+    if options.is_local_bundle {
+        return Ok(());
+    }
+    if bundle.joins && plan.relay_socket.is_some() && systemd::is_in_use(RELAY).await {
+        refuse_foreign_relay(inquiry)?;
+    }
     note(&format!("asking the running members whether {} has run before", bundle.node));
     let checked = network::check_unknown(bundle, inquiry, relay_listener.as_ref()).await;
     if checked.is_err() && !was_restoring {
         restore::forget(etc)?;
     }
     checked
+}
+
+/// The new member would count on this machine's relay, which refuses it.
+fn refuse_foreign_relay(inquiry: &Inquiry) -> Result<(), Failure> {
+    if !member_list::is_foreign(&inquiry.cluster_id)? {
+        return Ok(());
+    }
+    Err(Failure::usage("relay_refuses", "this machine's relay serves another cluster than the bundle's").hint(
+        "if that is the cluster from before a recovery, add --rebuild, which resets the relay. Otherwise the bundle is \
+         outdated",
+    ))
 }
 
 /// Writes the member's files and creates its data directory. Returns the JSON report of a restore.
@@ -230,13 +312,13 @@ async fn initialize(
     Ok(restored)
 }
 
-/// Excludes other installations on this machine.
-async fn lock() -> Result<File, Failure> {
+/// Excludes other installations and recoveries on this machine.
+pub async fn lock() -> Result<File, Failure> {
     let dir = File::open(ETC).map_err(|error| files::unreadable(Path::new(ETC), &error))?;
     let deadline = Instant::now() + LOCK_WAIT;
     while flock(&dir, FlockOperation::NonBlockingLockExclusive).is_err() {
         if Instant::now() >= deadline {
-            return Err(Failure::usage("busy", "another bankctl cluster install is running on this machine"));
+            return Err(Failure::usage("busy", "another bankctl cluster install or recover is running here"));
         }
         sleep(Duration::from_millis(50)).await;
     }

@@ -5,11 +5,14 @@ use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
 use raftbank_api::printable;
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_wire::inquiry::{Inquiry, Verdict};
 
+use crate::cluster::address::Address;
 use crate::cluster::bundle::Bundle;
 use crate::cluster::systemd;
 use crate::failure::Failure;
+use crate::output::note;
 
 /// A running node tries each relay within this time: it waits up to 2 s for a connection, and 2 s between attempts.
 const RECONNECT_WAIT: Duration = Duration::from_secs(5);
@@ -53,20 +56,29 @@ pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option
         );
         Failure { next: bundle.renewal(), ..Failure::usage("member_known", message) }
     };
-    let (mut is_answered, mut unreachable) = (false, Vec::new());
+    let mut is_answered = false;
+    let mut unreachable = Vec::new();
+    let mut foreign = Vec::new();
     for relay in bundle.relays.iter().filter(|relay| own_relay.is_none() || **relay != bundle.address) {
         match inquiry.ask(&relay.to_string()).await {
             Verdict::Unknown => is_answered = true,
             Verdict::KnownBy(name) => return Err(known(&name)),
-            Verdict::Refused(why) => {
-                let message = format!("the relay at {relay} refuses {node}: {}", printable(&why, REASON_BYTES_MAX));
-                return Err(Failure { next: bundle.renewal(), ..Failure::usage("relay_refuses", message) });
-            }
+            // After a recovery, a machine's relay serves the old cluster until that machine is rebuilt too.
+            Verdict::Refused(why) if bundle.joins && is_foreign(&why) => foreign.push((relay, why)),
+            Verdict::Refused(why) => return Err(refusal(bundle, relay, &why)),
             Verdict::Unreachable(why) => unreachable.push(format!("{relay} ({why})")),
         }
     }
     if is_answered {
+        for (relay, _) in foreign {
+            note(&format!(
+                "warning: the relay at {relay} still serves another cluster. Install that machine's bundle with --rebuild"
+            ));
+        }
         return Ok(());
+    }
+    if let Some((relay, why)) = foreign.first() {
+        return Err(refusal(bundle, relay, why));
     }
     // The relays' machines may be lost, while a member without a relay is still running and trying to reach them.
     if let Some(listener) = own_relay {
@@ -89,4 +101,13 @@ pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option
         return Err(Failure { next, ..Failure::usage("no_relay", message) });
     }
     Ok(())
+}
+
+fn is_foreign(why: &str) -> bool {
+    matches!(RelayProblem::of(why), Some(RelayProblem::OtherCluster | RelayProblem::WrongSecret))
+}
+
+fn refusal(bundle: &Bundle, relay: &Address, why: &str) -> Failure {
+    let message = format!("the relay at {relay} refuses {}: {}", bundle.node, printable(why, REASON_BYTES_MAX));
+    Failure { next: bundle.renewal(), ..Failure::usage("relay_refuses", message) }
 }

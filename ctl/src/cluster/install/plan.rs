@@ -17,6 +17,9 @@ use crate::cluster::systemd::NODE;
 use crate::failure::Failure;
 use crate::local::paths::{NodePaths, instances};
 
+/// What a refound or an interrupted join leaves beside a data directory.
+const RETIRED_SUFFIXES: [&str; 3] = [".before-refounding", ".refounding", ".joining"];
+
 /// An installation that the files on this machine allow.
 pub struct Plan<'a> {
     pub bundle: &'a Bundle,
@@ -190,6 +193,14 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
+    /// Fails if the machine has ledger data besides the directory that `--rebuild` sets aside.
+    pub fn check_no_data_besides(&self, root: &Path, old: &Path) -> Result<(), Failure> {
+        let is_other = |path: &PathBuf| is_data(path) && !path.starts_with(old);
+        let Some(path) = entries(&root.join("var/lib/raftbank")).find(is_other) else { return Ok(()) };
+        let message = format!("nothing was changed, because this machine has other ledger data in {}", path.display());
+        Err(Failure::usage("other_data", message).hint("if no member needs that data, move it elsewhere"))
+    }
+
     /// Whether the machine's relay secret is the bundle's; `None` if it has none.
     pub fn has_same_secret(&self) -> Option<bool> {
         let secret: Secret = fs::read_to_string(self.etc.join("relay.secret")).ok()?.parse().ok()?;
@@ -255,10 +266,15 @@ impl<'a> Plan<'a> {
 /// `ranges` and `index` is a copy for `--from`.
 fn is_data(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_retired =
-        name.contains(rebuild::ASIDE) || name.ends_with(".before-refounding") || name.ends_with(".joining");
-    let has_more_than_a_copy = || entries(path).any(|entry| !entry.ends_with("ranges") && !entry.ends_with("index"));
-    !is_retired && (!path.is_dir() || has_more_than_a_copy())
+    let is_retired = name.contains(rebuild::ASIDE) || RETIRED_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
+    let is_more_than_a_copy = |file: &Path| is_node_file(file) && !file.ends_with("ranges") && !file.ends_with("index");
+    // The state directory may itself be a data directory.
+    !is_retired && (is_more_than_a_copy(path) || entries(path).any(|entry| is_more_than_a_copy(&entry)))
+}
+
+/// Any file may have been lost, but a directory with none of these is not a node's.
+pub fn is_node_file(path: &Path) -> bool {
+    ["meta", "mark", "sled", "ranges", "index", "corrupt", "join"].iter().any(|name| path.ends_with(name))
 }
 
 fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {

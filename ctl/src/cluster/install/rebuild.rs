@@ -4,26 +4,31 @@ use std::fs::{self, DirBuilder};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raftbank_client::NodeClient;
 use raftbank_os::file::{parent_dir, sync_dir};
 use raftbank_os::time::{now_ms, utc_seconds};
 use raftbank_wire::inquiry::Inquiry;
 
-use super::network;
-use super::plan::{Plan, entries};
+use super::plan::{Plan, entries, is_node_file};
+use super::{Options, Restore, network};
 use crate::cluster::bundle::unwritable;
 use crate::cluster::config::ETC;
-use crate::cluster::retired_relay;
+use crate::cluster::relays::member_list;
 use crate::cluster::systemd::{self, GATEWAY, NODE, RELAY};
+use crate::describe::bytes;
 use crate::failure::Failure;
 use crate::local::paths::instances;
+use crate::local::space::disk_usage;
 use crate::output::note;
+use crate::prompt;
 
 /// Follows the name of whatever is set aside, and precedes the time.
 pub const ASIDE: &str = ".old-";
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+/// Bounds the walk through the old data directory, whose disk may be failing.
+const MEASURE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A node with one of these findings takes no part in its cluster, even if it knows a leader.
 const EXCLUDED: [&str; 3] = ["node.copy", "cluster.removed", "cluster.refused"];
 
@@ -37,22 +42,45 @@ struct OldMember<'a> {
 
 /// Clears the machine for the bundle, unless its member is still in use or the bundle cannot be installed. Returns the new
 /// place of the data directory, if there was one.
-pub async fn clear(plan: &Plan<'_>, inquiry: &Inquiry) -> Result<Option<PathBuf>, Failure> {
+pub(super) async fn clear(
+    plan: &Plan<'_>,
+    inquiry: &Inquiry,
+    options: &Options<'_>,
+) -> Result<Option<PathBuf>, Failure> {
     let bundle = plan.bundle;
-    let is_other_cluster = plan.has_same_secret() == Some(false);
+    let has_other_secret = plan.has_same_secret() == Some(false);
     // Instances share their configuration, so one alone cannot change its cluster. The usual checks explain that.
-    if (is_other_cluster || !bundle.shares_machine()) && !instances(Path::new("/")).is_empty() {
+    if (has_other_secret || !bundle.shares_machine()) && !instances(Path::new("/")).is_empty() {
         return Ok(None);
     }
+    // A refound keeps the secret. Another relay must then show that the bundle is current, and this relay outdated.
+    let has_other_relay = bundle.relays.iter().any(|relay| *relay != bundle.address) && !bundle.shares_machine();
+    let has_foreign_relay =
+        has_other_secret || bundle.joins && has_other_relay && member_list::is_foreign(&inquiry.cluster_id)?;
     let old = OldMember::of(plan);
     note("checking that this machine can be rebuilt from the bundle");
-    old.check_not_in_use(plan, is_other_cluster).await?;
+    old.check_not_in_use(plan, inquiry, has_foreign_relay).await?;
+    if !bundle.shares_machine() {
+        plan.check_no_data_besides(Path::new("/"), old.data_dir)?;
+    }
+    for input in options.copy.into_iter().chain(options.restore.as_ref().map(Restore::dir)) {
+        check_outside(old.data_dir, input)?;
+    }
     network::check_port(plan.gateway_socket, GATEWAY).await?;
     let listener = network::check_port(plan.relay_socket, RELAY).await?;
-    // Until it is reset, this machine's relay would refuse a member of another cluster.
-    let mut asked = bundle.clone();
-    asked.relays.retain(|relay| !is_other_cluster || *relay != bundle.address);
-    network::check_unknown(&asked, inquiry, listener.as_ref()).await?;
+    if !options.is_local_bundle {
+        // Until it is reset, this machine's relay would refuse a member of another cluster.
+        let mut asked = bundle.clone();
+        asked.relays.retain(|relay| !has_foreign_relay || *relay != bundle.address);
+        network::check_unknown(&asked, inquiry, listener.as_ref()).await?;
+    }
+    // `cluster recover` has put this into its own question.
+    if let Some(warning) = lack_of_space(old.data_dir).filter(|_| !options.is_local_bundle) {
+        note(&format!("warning: {warning}"));
+        if !options.yes && prompt::is_declined("Rebuild anyway?", false) {
+            return Err(prompt::cancelled());
+        }
+    }
 
     note(&format!("stopping {}", old.unit));
     systemd::control(&["stop", old.unit]).await?;
@@ -65,19 +93,52 @@ pub async fn clear(plan: &Plan<'_>, inquiry: &Inquiry) -> Result<Option<PathBuf>
         let key = with_suffix(&plan.key_file, &suffix);
         fs::copy(&plan.key_file, &key).map_err(|error| unwritable(&key, &error))?;
     }
-    if old.has_files() {
+    // The new member needs an empty directory, whoever has left files there.
+    let is_in_the_way = old.data_dir == plan.data_dir && entries(old.data_dir).next().is_some();
+    if old.has_files() || is_in_the_way {
         let aside = set_aside(old.data_dir, &suffix).map_err(|error| unwritable(old.data_dir, &error))?;
         note(&format!("moved the old data of {} to {}", old.name, aside.display()));
         kept = Some(aside);
     }
-    if is_other_cluster {
+    if has_foreign_relay {
         // The installation enables them again if the new cluster needs them.
         systemd::control(&["disable", "--now", "--quiet", GATEWAY, RELAY]).await?;
-        retired_relay::reset().await?;
+        if bundle.joins {
+            member_list::reassign(&inquiry.cluster_id)?;
+        }
+        member_list::reset_if_retired().await?;
+    }
+    if has_other_secret {
         let secret = Path::new(ETC).join("relay.secret");
         fs::rename(&secret, with_suffix(&secret, &suffix)).map_err(|error| unwritable(&secret, &error))?;
     }
     Ok(kept)
+}
+
+/// Fails if an input of the installation would be set aside with the data directory.
+pub fn check_outside(data_dir: &Path, input: &Path) -> Result<(), Failure> {
+    let resolved = data_dir.canonicalize().and_then(|dir| Ok(input.canonicalize()?.starts_with(dir)));
+    if !resolved.is_ok_and(|is_inside| is_inside) {
+        return Ok(());
+    }
+    let message = format!("{} is in the old data directory, which is about to be set aside", input.display());
+    Err(Failure::usage("bad_argument", message).hint("move it elsewhere first"))
+}
+
+/// Says so if the old data directory's disk has no room for a second ledger of its size.
+pub fn lack_of_space(data_dir: &Path) -> Option<String> {
+    let disk = rustix::fs::statvfs(data_dir).ok()?;
+    let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+    let (used, _) = disk_usage(data_dir, Instant::now() + MEASURE_TIMEOUT);
+    (free < used).then(|| {
+        format!(
+            "the old data in {} takes {} and is kept, but only {} are free for the new data. The disk may fill up, \
+             unless you enlarge it or move the old data to another disk",
+            data_dir.display(),
+            bytes(used),
+            bytes(free)
+        )
+    })
 }
 
 impl<'a> OldMember<'a> {
@@ -89,14 +150,19 @@ impl<'a> OldMember<'a> {
         Self { name: plan.bundle.node.as_str(), unit: &plan.unit, socket: &plan.node_socket, data_dir: &plan.data_dir }
     }
 
-    /// Any file may have been lost, but a directory with none of these is not a node's.
     fn has_files(&self) -> bool {
-        ["meta", "mark", "sled", "ranges", "index", "corrupt", "join"]
-            .iter()
-            .any(|name| self.data_dir.join(name).exists())
+        entries(self.data_dir).any(|path| is_node_file(&path))
     }
 
-    async fn check_not_in_use(&self, plan: &Plan<'_>, is_other_cluster: bool) -> Result<(), Failure> {
+    async fn check_not_in_use(
+        &self,
+        plan: &Plan<'_>,
+        inquiry: &Inquiry,
+        has_foreign_relay: bool,
+    ) -> Result<(), Failure> {
+        let status = NodeClient::new(self.socket, STATUS_TIMEOUT).status().await;
+        let is_other_cluster =
+            status.as_ref().map_or(has_foreign_relay, |status| status.cluster_id != inquiry.cluster_id);
         let Self { name, unit, .. } = self;
         let new = plan.bundle.node.as_str();
         let refuse = |why: String, hint: String| {
@@ -108,8 +174,16 @@ impl<'a> OldMember<'a> {
             return refuse(format!("this machine has {name}, which is still a member"), hint);
         }
         let hint = format!("check with bankctl status. Only if it must be replaced, first run: systemctl stop {unit}");
-        match NodeClient::new(self.socket, STATUS_TIMEOUT).status().await {
+        match status {
             Ok(status) if status.findings.iter().any(|finding| EXCLUDED.contains(&finding.check.as_str())) => Ok(()),
+            Ok(status) if status.leader.is_some() && is_other_cluster && plan.bundle.joins => {
+                let why = format!("{} is a healthy member of another cluster, which has a leader", status.node);
+                let hint = format!(
+                    "if that is the cluster from before a recovery, it may have payments that the new cluster lacks \
+                     (runbook.md, If the old machines return). To replace it, first run: systemctl stop {unit}"
+                );
+                refuse(why, hint)
+            }
             Ok(status) if status.leader.is_some() => {
                 refuse(format!("{} is a healthy member of a cluster that has a leader", status.node), hint)
             }

@@ -23,37 +23,51 @@ use crate::verbs::restore::{Source, shell_path};
 pub struct Restore {
     dir: PathBuf,
     flags: Vec<OsString>,
+    /// The command that finishes it after an interruption.
+    command: String,
 }
 
 impl Restore {
     /// Checks what it can without reading the blocks.
-    pub fn new(bundle: &Bundle, dir: &Path, source: &Source) -> Result<Self, Failure> {
+    pub(super) fn for_install(bundle: &Bundle, dir: &Path, args: &InstallArgs) -> Result<Self, Failure> {
         if !bundle.is_sole_member() {
             let Bundle { node, address, .. } = bundle;
             return Err(Failure::usage("bad_argument", "--restore needs the bundle of a new cluster with one member")
                 .hint(format!("write one with: bankctl cluster new restored {node}={address}; add the others later")));
         }
         Backup::newest(dir)?;
-        Ok(Self { dir: dir.to_owned(), flags: source.flags(dir)? })
-    }
-
-    /// Records the command, for `status`, `doctor` and [`refuse_new_ledger`].
-    pub fn remember(&self, etc: &Path, bundle: &Bundle, args: &InstallArgs) -> Result<(), Failure> {
         let given = &args.bundles[0];
         let file = given.canonicalize().ok().filter(|file| file.is_file() && !files::is_stdin(given));
         let command = format!(
-            "bankctl cluster install {}{} --restore {}{}\n",
+            "bankctl cluster install {}{} --restore {}{}",
             file.map_or_else(|| format!("{}.bundle", bundle.node), |file| shell_path(&file)),
             if args.nat { " --nat" } else { "" },
-            shell_path(&self.dir),
+            shell_path(dir),
             args.source.for_shell()?
         );
+        Ok(Self { dir: dir.to_owned(), flags: args.source.flags(dir)?, command })
+    }
+
+    /// The restore of `cluster recover`, which gives its own advice.
+    pub fn for_recovery(dir: &Path, source: &Source, command: String) -> Result<Self, Failure> {
+        let mut flags = source.flags(dir)?;
+        flags.push("--recovering".into());
+        Ok(Self { dir: dir.to_owned(), flags, command })
+    }
+
+    pub(super) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// Records the command, for `status`, `doctor` and [`refuse_new_ledger`].
+    pub(super) fn remember(&self, etc: &Path) -> Result<(), Failure> {
         let path = command_file(etc);
-        replace(&path, command.as_bytes(), Some(0o644), Owner::Writer).map_err(|error| unwritable(&path, &error))
+        let line = format!("{}\n", self.command);
+        replace(&path, line.as_bytes(), Some(0o644), Owner::Writer).map_err(|error| unwritable(&path, &error))
     }
 
     /// Lets an interrupted installation continue with its data directory, unless that has the bundle's empty ledger.
-    pub fn accept_earlier(&self, plan: &Plan<'_>) -> Result<(), Failure> {
+    pub(super) fn accept_earlier(&self, plan: &Plan<'_>) -> Result<(), Failure> {
         let (data_dir, dir) = (plan.data_dir.display(), self.dir.display());
         if plan.is_restored() {
             note(&format!("keeping {data_dir}, which an earlier run has restored; {dir} is not read again"));
@@ -65,12 +79,12 @@ impl Restore {
 
     /// Creates the data directory, and returns the report if that is JSON. It runs as root, because a copy of a backup
     /// is rarely readable by the service, and has no time limit.
-    pub fn run(&self, out: Out, plan: &Plan<'_>) -> Result<Option<Value>, Failure> {
+    pub(super) fn run(&self, out: Out, plan: &Plan<'_>) -> Result<Option<Value>, Failure> {
         let arguments = plan.config_arguments().into_iter().chain(self.flags.iter().cloned());
         let restore = command::prepare(&command::binary("raftbankd")?, arguments, &[]);
         let (report, result) = raftbankd::finish(out, restore.into_std(), "not_restored");
         if result.is_err() && !out.is_json() {
-            note("nothing was started. Repeat this command; it takes --to and --keys as bankctl restore does");
+            note("nothing was started. You can repeat this command, also with another backup or keys file");
         }
         result.map(|()| serde_json::from_slice(&report).ok())
     }

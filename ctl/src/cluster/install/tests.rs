@@ -8,15 +8,14 @@ use std::path::Path;
 use clap::{Args, Command, FromArgMatches};
 use tempfile::TempDir;
 
-use super::InstallArgs;
 use super::instances::configure_gateway;
 use super::plan::Plan;
 use super::record::{Record, Stage, stages};
 use super::restore::{Restore, forget, refuse_new_ledger};
+use super::{InstallArgs, check_outside};
 use crate::cluster::bundle::Bundle;
 use crate::cluster::bundle::tests::{on_one_machine, sample};
 use crate::local::files::gateway_nodes;
-use crate::verbs::restore::Source;
 
 fn put(root: &Path, path: &str, text: &str) {
     let path = root.join(path);
@@ -34,6 +33,11 @@ fn machine() -> TempDir {
 
 fn plan<'a>(root: &Path, bundle: &'a Bundle, stage: Stage) -> Result<Plan<'a>, String> {
     Plan::new(root, bundle, Some("10.0.0.12:7400".parse().unwrap()), stage).map_err(|failure| failure.code)
+}
+
+fn parse(words: &[&str]) -> InstallArgs {
+    let command = InstallArgs::augment_args(Command::new("install")).no_binary_name(true);
+    InstallArgs::from_arg_matches(&command.try_get_matches_from(words).unwrap()).unwrap()
 }
 
 fn refusal(root: &Path, bundle: &Bundle, stage: Stage) -> String {
@@ -62,6 +66,10 @@ fn other_data_and_other_clusters_are_refused() {
     for (path, text, code) in [
         ("var/lib/raftbank/n2/meta", "", "other_data"),
         ("var/lib/raftbank/n1/meta", "", "other_data"),
+        ("var/lib/raftbank/meta", "", "other_data"),
+        ("var/lib/raftbank/n2/notes.txt", "", "other_data"),
+        ("var/lib/raftbank/notes.txt", "", ""),
+        ("var/lib/raftbank/exports/march.csv", "", ""),
         ("var/lib/raftbank-n7/n7/meta", "", "other_data"),
         ("etc/raftbank/relay.secret", &*"07".repeat(32), "other_cluster"),
         ("var/lib/raftbank-relay/members", "", "other_cluster"),
@@ -73,6 +81,22 @@ fn other_data_and_other_clusters_are_refused() {
         put(root.path(), path, text);
         assert_eq!(refusal(root.path(), &sample(), Stage::Unused), code, "{path}");
     }
+}
+
+#[test]
+fn rebuild_notices_other_data_before_it_sets_the_old_member_aside() {
+    let (dir, bundle) = (machine(), sample());
+    let root = dir.path();
+    let old = root.join("var/lib/raftbank/n2");
+    let plan = Plan::unchecked(root, &bundle, None, Stage::Unused).unwrap();
+    for path in ["n2/meta", "n2.before-refounding/meta", "n2.old-1/meta", "copy/ranges/0", "notes.txt"] {
+        put(root, &format!("var/lib/raftbank/{path}"), "");
+    }
+    assert_eq!(plan.check_no_data_besides(root, &old), Ok(()));
+    assert_eq!(check_outside(&old, &root.join("var/lib/raftbank/copy")), Ok(()));
+    assert!(check_outside(&old, &old.join("meta")).is_err());
+    put(root, "var/lib/raftbank/n7/mark", "");
+    assert_eq!(plan.check_no_data_besides(root, &old).unwrap_err().code, "other_data");
 }
 
 #[test]
@@ -145,7 +169,8 @@ fn bundles_of_one_command_finish_together() {
 fn restore_needs_a_backup_and_a_sole_member_and_never_settles_for_a_new_ledger() {
     let (dir, mut bundle) = (machine(), sample());
     let root = dir.path();
-    let restore = |bundle: &Bundle| Restore::new(bundle, &root.join("copy"), &Source::default()).map_err(|it| it.code);
+    let args = parse(&["-"]);
+    let restore = |bundle: &Bundle| Restore::for_install(bundle, &root.join("copy"), &args).map_err(|it| it.code);
     assert_eq!(restore(&bundle).err().unwrap(), "no_backup");
     put(root, "copy/000001/manifest.toml", "");
     let plan = plan(root, &bundle, Stage::Unused).unwrap();
@@ -164,10 +189,8 @@ fn begun_restore_refuses_a_new_ledger_and_names_its_whole_command() {
     let root = dir.path();
     let (etc, data, copy) = (root.join("etc/raftbank"), root.join("var/lib/raftbank/n2"), root.join("a copy"));
     put(&copy, "000001/manifest.toml", "");
-    let words = ["", "-", "--nat", "--restore", copy.to_str().unwrap(), "--keys=/k", "--to=2020-01-31"];
-    let matches = InstallArgs::augment_args(Command::new("install")).try_get_matches_from(words).unwrap();
-    let args = InstallArgs::from_arg_matches(&matches).unwrap();
-    Restore::new(&bundle, &copy, &args.source).unwrap().remember(&etc, &bundle, &args).unwrap();
+    let args = parse(&["-", "--nat", "--restore", copy.to_str().unwrap(), "--keys=/k", "--to=2020-01-31"]);
+    Restore::for_install(&bundle, &copy, &args).unwrap().remember(&etc).unwrap();
     let refusal = refuse_new_ledger(&etc, &data).unwrap_err();
     let command = format!("n2.bundle --nat --restore '{}' --keys /k --to 2020-01-31T23:59:59.999Z", copy.display());
     assert!(refusal.code == "restore_unfinished" && refusal.next[0].ends_with(&command), "{refusal:?}");

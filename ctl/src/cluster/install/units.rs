@@ -13,8 +13,9 @@ use super::instances;
 use super::plan::Plan;
 use crate::cluster::bundle::unwritable;
 use crate::cluster::config::{ConfigFile, ETC};
+use crate::cluster::copy;
+use crate::cluster::relays::member_list;
 use crate::cluster::systemd::{self, BACKUP_TIMER, GATEWAY, RELAY};
-use crate::cluster::{copy, retired_relay};
 use crate::failure::Failure;
 use crate::local::command;
 use crate::local::paths::NodePaths;
@@ -76,7 +77,7 @@ pub async fn start(plans: &[Plan<'_>]) -> Result<Vec<String>, Failure> {
     }
     // A relay or gateway that has outlived this machine's previous node may have outdated settings.
     if plans.iter().any(|plan| plan.bundle.runs_relay()) {
-        retired_relay::reset().await?;
+        member_list::reset_if_retired().await?;
         units.extend(enable("restart", &[RELAY]).await?);
     }
     // Together, because each waits for a leader.

@@ -38,7 +38,7 @@ pub async fn start_relay(socket: SocketAddr) -> Result<(), Failure> {
     file.set("relay", "listen", socket.to_string())?;
     file.write()?;
     install_secret(&file).await?;
-    crate::cluster::retired_relay::reset().await?;
+    super::member_list::reset_if_retired().await?;
     note(&format!("starting {RELAY} on {socket}"));
     systemd::control(&["enable", "--quiet", RELAY]).await?;
     systemd::control(&["restart", RELAY]).await

@@ -139,7 +139,7 @@ fn place(cluster: &Cluster, arrival: Arrival<'_>) -> Vec<ListedRelay> {
 }
 
 /// Returns the cluster once it is ready, or as it is after [`CONNECT_WAIT`].
-async fn wait(node: &NodeClient, is_ready: impl Fn(&Cluster) -> bool) -> Result<Cluster, Failure> {
+pub async fn wait(node: &NodeClient, is_ready: impl Fn(&Cluster) -> bool) -> Result<Cluster, Failure> {
     let deadline = Instant::now() + CONNECT_WAIT;
     loop {
         let cluster = Cluster::read(node).await?;

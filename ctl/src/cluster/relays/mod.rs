@@ -2,6 +2,7 @@
 
 mod list;
 pub mod machine;
+pub mod member_list;
 pub mod members;
 pub mod placement;
 
@@ -57,7 +58,7 @@ pub async fn run(context: &Context, args: &RelaysArgs) -> Result<(), Failure> {
 }
 
 /// Returns whether the list has become the cluster's, and the remaining steps.
-async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(bool, Vec<String>), Failure> {
+pub async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(bool, Vec<String>), Failure> {
     let addresses: Vec<String> = relays.iter().map(Address::to_string).collect();
     check_distinct(relays).await?;
     let (before, packaged) = (Cluster::read(node).await, machine::packaged(node).await);

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use raftbank_api::{Finding, Level};
 
 use crate::describe::bytes;
+use crate::local::space::disk_usage;
 
 /// raftbank-backup.service points this at its `BACKUP_DIR`.
 const LINK: &str = "/var/cache/raftbank-backup/directory";
@@ -38,25 +39,6 @@ pub fn explain(finding: &mut Finding, data_dir: &Path, dir: &Path, limit: Durati
             dir.display()
         );
     }
-}
-
-/// The bytes allocated below `dir`, and whether that is all of them.
-fn disk_usage(dir: &Path, deadline: Instant) -> (u64, bool) {
-    let (mut used, mut is_complete, mut remaining) = (0, true, vec![dir.to_owned()]);
-    while let Some(dir) = remaining.pop() {
-        let entries = fs::read_dir(dir);
-        is_complete &= entries.is_ok();
-        for entry in entries.into_iter().flatten().flatten() {
-            if Instant::now() >= deadline {
-                return (used, false);
-            }
-            // A backup that is running renames and deletes files.
-            let Ok(metadata) = entry.metadata() else { continue };
-            used += metadata.blocks() * 512;
-            remaining.extend(metadata.is_dir().then(|| entry.path()));
-        }
-    }
-    (used, is_complete)
 }
 
 #[cfg(test)]

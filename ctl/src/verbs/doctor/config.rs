@@ -105,9 +105,13 @@ async fn validated(
     }
 }
 
-/// Reports a `cluster install` that was interrupted, and may have left the gateway or the backups off.
+/// Reports a `cluster install` or `recover` that was interrupted, and may have left the gateway or the backups off.
 pub fn installation(view: &HostView) -> Vec<Finding> {
     let Some(etc) = view.paths.config.as_deref().and_then(Path::parent) else { return Vec::new() };
+    if let Some(remedy) = crate::cluster::unfinished_recovery(etc) {
+        let message = "bankctl cluster recover has not finished on this machine";
+        return vec![Finding::problem("config.install", message, remedy)];
+    }
     let Some(record) = crate::cluster::unfinished(etc) else { return Vec::new() };
     let remedy = match view.data_dir().and_then(|dir| restore::unfinished(etc, dir)) {
         Some(why) => why.next.join("; "),

@@ -31,6 +31,7 @@ use raftbank_client::bodies::FindingBody;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
+pub use self::backup_space::directories as backup_directories;
 pub use self::view::{ConfigArgs, HostView};
 use crate::context::Context;
 use crate::failure::Failure;

@@ -36,6 +36,10 @@ fn remedy(why: &str) -> String {
 /// Reports a local relay that the cluster has dropped, or that no quorum uses.
 fn unused(view: &HostView) -> Option<Finding> {
     let (check, status) = ("relay.unused", &view.relay_diagnosis.as_ref().ok()?.status);
+    // During an outage no quorum uses any relay, and the members need all relays to find each other again.
+    if !view.is_relay_only() && view.diagnosed().is_none_or(|own| own.leader.is_none()) {
+        return None;
+    }
     if let (Some(list), Some(own)) = (&view.relay_list, view.diagnosed())
         && list.relays.iter().all(|relay| relay.member.as_ref().is_some_and(|name| *name != own.node))
     {
@@ -46,10 +50,8 @@ fn unused(view: &HostView) -> Option<Finding> {
     let connected = status.members.iter().filter(|member| member.connected).count();
     let message =
         format!("no quorum uses this machine's relay: {connected} of {} known members connected", status.members.len());
-    let remedy = format!(
-        "if the members are running, check the firewall, and list the relay with bankctl cluster relays. If it is not \
-         needed: {STOP_RELAY}"
-    );
+    let remedy = "if the members are running, check the firewall, and list the relay with bankctl cluster relays. Stop it \
+                  only if bankctl status on a member shows a leader, and does not list this relay";
     (!status.has_majority() && status.uptime_ms >= RECONNECT_MS).then(|| Finding::warning(check, message, remedy))
 }
 

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftbank_api::{
-    ApiError, Diagnosis, FailKind, Finding, LastBackup, Level, MemberDiagnosis, RelayDiagnosis, RelayStatusReply,
-    Scrub, StorageReply, UNSUPPORTED,
+    ApiError, Diagnosis, FailKind, Finding, LastBackup, Level, MemberDiagnosis, RelayDiagnosis, RelayMember,
+    RelayStatusReply, Scrub, StorageReply, UNSUPPORTED,
 };
 
-use super::{HostView, as_json, as_text, backup, clock, cluster, data_dir, examine, scrub};
+use super::{HostView, as_json, as_text, backup, clock, cluster, data_dir, examine, relay, scrub};
 use crate::local::diagnosis::Absence;
 use crate::local::files::{GenesisFile, NodeFile};
 use crate::local::paths::NodePaths;
@@ -121,6 +121,26 @@ fn three_nodes(dir: &Path, change: impl FnOnce(&mut Diagnosis)) -> HostView {
         Diagnosis { node: "n1".to_owned(), members: ["n1", "n2", "n3"].map(member).to_vec(), ..Diagnosis::default() };
     change(&mut of);
     HostView { diagnosis: Ok(of), ..view(dir) }
+}
+
+#[tokio::test]
+async fn relay_is_not_called_unused_during_an_outage() {
+    let dir = tempfile::tempdir().unwrap();
+    for (leader, is_reported) in [(None, false), (Some("n2".to_owned()), true)] {
+        let mut view = three_nodes(dir.path(), |diagnosis| diagnosis.leader = leader);
+        let member = |id: &str| RelayMember { id: id.to_owned(), connected: false, software: String::new(), queued: 0 };
+        let status = RelayStatusReply {
+            software: String::new(),
+            uptime_ms: 60_000,
+            cluster_id: None,
+            members: ["n1", "n2", "n3"].map(member).to_vec(),
+            faults: false,
+            counters: Default::default(),
+        };
+        view.relay_diagnosis = Ok(RelayDiagnosis { status, refused: Vec::new() });
+        let findings = relay::check(&view).await;
+        assert_eq!(findings.iter().any(|finding| finding.check == "relay.unused"), is_reported);
+    }
 }
 
 fn worst(view: &HostView) -> Vec<(String, Level)> {

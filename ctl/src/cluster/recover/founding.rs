@@ -1,0 +1,132 @@
+//! The step that cannot be undone: this machine's data directory gets a new identity.
+
+use std::fs::File;
+use std::path::PathBuf;
+
+use raftbank_api::FailKind;
+
+use super::RecoverArgs;
+use super::comparison::Comparison;
+use super::journal::Journal;
+use super::local_node::LocalNode;
+use super::members::Members;
+use crate::cluster::bundle::{Bundle, Lifetime};
+use crate::cluster::install::{self, Restore};
+use crate::cluster::{copy, new, systemd};
+use crate::failure::Failure;
+use crate::files;
+use crate::output::{Out, note};
+use crate::verbs::raftbankd;
+use crate::verbs::restore::Source;
+
+/// Stops the node and refounds it. Unless `force` is set, `raftbankd` looks for a leader once more, because the old
+/// machines may have booted while the operator was thinking.
+pub async fn refound(out: Out, node: &LocalNode, journal: &mut Journal, force: bool) -> Result<(), Failure> {
+    let was_up = systemd::is_up(&node.unit).await;
+    journal.write()?;
+    note(&format!("stopping {}", node.unit));
+    systemd::control(&["stop", &node.unit]).await?;
+    note(&format!("making {} the only member of a new cluster", node.name));
+    match run_refound(out, node, force) {
+        Ok(old_data) => {
+            journal.old_data = Some(old_data);
+            journal.write()
+        }
+        // A refusal has changed nothing, and the old cluster may need this member.
+        Err(refusal) if refusal.kind == FailKind::Usage => {
+            Journal::remove()?;
+            if was_up {
+                note(&format!("starting {} again, in the old cluster", node.unit));
+                systemd::control(&["start", "--no-block", &node.unit]).await?;
+            }
+            Err(refusal)
+        }
+        Err(failure) => {
+            note(&format!("{} is stopped. Fix the cause and repeat this command, or use --from-backup", node.name));
+            Err(failure)
+        }
+    }
+}
+
+/// Completes a refound that was killed while it exchanged the directories. The node cannot start meanwhile.
+pub fn finish_refound(out: Out, node: &LocalNode) -> Result<(), Failure> {
+    note("finishing the refound that was interrupted");
+    run_refound(out, node, true).map(drop)
+}
+
+/// The refusal to look at a half-finished refound. `is_ours`: this command began it, and would finish it.
+pub fn half_refounded(is_ours: bool) -> Failure {
+    let hint = if is_ours { "repeat this command without --dry-run" } else { "finish it with: raftbankd --refound" };
+    Failure::usage("no_survivor", "a refound on this machine was interrupted").hint(hint)
+}
+
+/// Returns where the old data directory is kept.
+fn run_refound(out: Out, node: &LocalNode, force: bool) -> Result<PathBuf, Failure> {
+    let mut command = node.raftbankd(&["--refound", "--recovering"])?;
+    command.args(force.then_some("--force"));
+    let (output, result) = raftbankd::wait(out, command, "not_refounded");
+    result?;
+    Ok(String::from_utf8_lossy(&output).trim_end_matches('\n').into())
+}
+
+/// Catches what would stop the restore after the old data was set aside, and returns the warnings.
+pub fn check_restore(args: &RecoverArgs, node: &LocalNode, comparison: &Comparison) -> Result<Vec<String>, Failure> {
+    if node.instance().is_some() {
+        let message = "a restore needs a machine without instances of raftbankd@.service";
+        return Err(Failure::usage("other_data", message).hint(
+            "use another machine, or keep a copy of their data and discard them (installation.md, Discard the instances)",
+        ));
+    }
+    for input in [&args.from_backup, &args.keys, &args.from].into_iter().flatten() {
+        install::check_outside(&node.data_dir, input)?;
+    }
+    if let Some(copy) = &args.from {
+        copy::check_layout(copy)?;
+    }
+    let mut warnings = Vec::from_iter(install::lack_of_space(&node.data_dir));
+    match &args.keys {
+        Some(path) if files::keys(path)?.cluster_id().0 != comparison.cluster_id => {
+            let message = format!("{} belongs to another cluster than {}", path.display(), comparison.place.name());
+            let hint = "use the keys file that was saved for that cluster. Each recovery makes a new keys file";
+            return Err(files::not_valid("other_bank", message).hint(hint));
+        }
+        Some(_) => {}
+        None => warnings.push("without --keys, the restore cannot detect a backup that was forged".to_owned()),
+    }
+    Ok(warnings)
+}
+
+/// This machine's bundle. An interrupted installation can only be continued with the bundle that began it.
+pub fn own_bundle(members: &Members, earlier: Option<&Journal>, lifetime: Lifetime) -> Result<Bundle, Failure> {
+    let own = members.own_placement()?;
+    if let Some(bundle) = earlier.and_then(|journal| journal.bundle.as_ref())
+        && bundle.node == own.name
+        && bundle.address == own.address
+        && install::can_initialize(bundle)?
+    {
+        return Ok(bundle.clone());
+    }
+    new::restore_bundle(own, lifetime)
+}
+
+/// Sets any old member aside, restores the backup, and starts the node and its relay.
+pub async fn restore(
+    out: Out,
+    args: &RecoverArgs,
+    node: &LocalNode,
+    bundle: &Bundle,
+    journal: &mut Journal,
+    lock: &File,
+) -> Result<(), Failure> {
+    let source = Source::whole(args.keys.clone(), args.from.clone());
+    let restore = args.from_backup.as_deref().map(|dir| Restore::for_recovery(dir, &source, journal.command.clone()));
+    let restore = restore.transpose()?;
+    journal.bundle = Some(bundle.clone());
+    journal.write()?;
+    // Otherwise the installation asks the old node once more whether it has a leader.
+    if args.force {
+        systemd::control(&["stop", &node.unit]).await?;
+    }
+    journal.old_data = install::install_restored(out, bundle, restore, args.from.as_deref(), lock).await?;
+    journal.write()
+}

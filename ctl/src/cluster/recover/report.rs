@@ -1,0 +1,274 @@
+//! What `cluster recover` tells the operator: the comparison, the plan, a refusal, and the steps that remain.
+
+use std::path::PathBuf;
+
+use raftbank_api::StatusReply;
+use raftbank_client::{NodeClient, when};
+use raftbank_frontend::words::listed;
+use serde_json::{Value, json};
+
+use super::comparison::{Comparison, Condition, Objection, Origin, Place, Source};
+use super::journal::Journal;
+use super::local_node::LocalNode;
+use super::members::{self, Members};
+use crate::cluster::add;
+use crate::cluster::address::Placement;
+use crate::cluster::bundle::Bundle;
+use crate::failure::Failure;
+use crate::output::{Out, note, table};
+use crate::verbs::restore::shell_path;
+
+/// The new cluster, and the files that were written for it.
+pub struct Recovered<'a> {
+    pub status: &'a StatusReply,
+    pub journal: &'a Journal,
+    pub keys: PathBuf,
+    /// Those that are not installed yet.
+    pub bundles: Vec<(PathBuf, Bundle)>,
+    pub has_gateway: bool,
+}
+
+impl Recovered<'_> {
+    pub fn cluster(&self) -> String {
+        hex::encode(self.status.cluster_id)
+    }
+}
+
+/// The chosen source, and then the others.
+fn all_sources(comparison: &Comparison) -> Vec<Source> {
+    let condition = if comparison.is_fenced { Condition::Fenced } else { Condition::Usable };
+    let chosen = Source {
+        place: comparison.place.clone(),
+        condition,
+        cluster_id: Some(comparison.cluster_id),
+        end: Some(comparison.end),
+    };
+    [chosen].into_iter().chain(comparison.others.iter().cloned()).collect()
+}
+
+fn state(source: &Source, comparison: &Comparison) -> &'static str {
+    match source.condition {
+        Condition::Unreadable(_) => "unreadable",
+        Condition::Fenced => "fenced",
+        _ if source.place == comparison.place => "chosen",
+        _ if source.cluster_id != Some(comparison.cluster_id) => "other cluster",
+        Condition::Forked => "forked",
+        Condition::Unreachable => "unreachable",
+        Condition::Usable if source.end.is_some_and(|end| end.is_ahead_of(&comparison.end)) => "ahead",
+        Condition::Usable => "not ahead",
+    }
+}
+
+pub fn show_sources(out: Out, comparison: &Comparison) {
+    let mut rows = Vec::new();
+    for source in all_sources(comparison) {
+        let height = source.end.map_or_else(|| "-".to_owned(), |end| end.height.to_string());
+        let time = source.end.and_then(|end| end.time_ms).map_or_else(|| "-".to_owned(), when::local);
+        let name = match &source.place {
+            Place::Own(name) => format!("{name}, on this machine"),
+            Place::Peer(name) => name.clone(),
+            Place::Backup(dir) => dir.display().to_string(),
+        };
+        rows.push([height, time, state(&source, comparison).to_owned(), name]);
+    }
+    out.tell(&format!("\n{}\n", table([">HEIGHT", "LAST BLOCK", "STATE", "SOURCE"], rows)));
+}
+
+/// The message gives only the reason, so that `--force` can repeat it as a warning.
+pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNode, members: &Members) -> Failure {
+    match objection {
+        Objection::Leader(evidence) => {
+            let message = format!("the old cluster has a leader ({evidence}), so a new cluster would fork the ledger");
+            Failure::usage("has_leader", message)
+                .hint("to bring a broken member back, rebuild it instead (membership.md, Rebuild a member)")
+                .then("to replace a cluster that works, first stop all its nodes: systemctl stop raftbankd")
+        }
+        Objection::Fenced => {
+            let message = format!("{} is fenced as an old copy or a clone, so its data is out of date", node.name);
+            Failure::usage("member_fenced", message).hint(
+                "run this command on a member that is not fenced, or recover from a backup with --from-backup DIR",
+            )
+        }
+        Objection::Behind(source) => {
+            let height = source.end.unwrap_or_default().height;
+            let message = format!(
+                "{} has newer blocks than {}: it ends at block {height}, not {}",
+                source.place.name(),
+                comparison.place.name(),
+                comparison.end.height
+            );
+            Failure { next: use_instead(&source.place, node, members), ..Failure::usage("source_behind", message) }
+        }
+    }
+}
+
+/// The steps that recover from another source, with the same machines.
+fn use_instead(place: &Place, node: &LocalNode, members: &Members) -> Vec<String> {
+    let here = members::command(node.instance(), &members.others);
+    match place {
+        Place::Own(_) => vec![format!("recover from this machine's data instead: {here}")],
+        Place::Backup(dir) => vec![
+            format!("recover from that backup instead: {here} --from-backup {}", shell_path(dir)),
+            "add --keys FILE with your saved keys file, which shows that the backup was not forged".to_owned(),
+        ],
+        Place::Peer(name) => {
+            let mut others = members.others.clone();
+            others.retain(|other| other.name.as_str() != name);
+            // This machine becomes one of the other members there.
+            let own = members.own_placement().ok().filter(|_| !members.others.is_empty());
+            others.splice(..0, own);
+            match node.instance() {
+                Some(_) => vec![format!("recover from {name} instead: {}", members::command(Some(name), &others))],
+                None => vec![format!("run on the machine of {name} instead: {}", members::command(None, &others))],
+            }
+        }
+    }
+}
+
+pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, warnings: &[String]) {
+    let own = &members.own_name;
+    let mut lines = vec![
+        format!("{own} becomes the only member of a new cluster, with a new cluster id."),
+        format!("It keeps the ledger up to {}.", block(comparison.end.height, comparison.end.time_ms)),
+        "Any later payment is lost, even if it was acknowledged.".to_owned(),
+    ];
+    let unreachable = comparison.unreachable();
+    if !unreachable.is_empty() {
+        lines.push(format!(
+            "Such payments may be on {}. If you can start a member, do that instead.",
+            listed(&unreachable)
+        ));
+    }
+    lines.push("First take the old cluster's machines out of the load balancer.\n\nThe plan:".to_owned());
+    lines.extend(plan(comparison, members).iter().map(|step| format!("  - {step}")));
+    out.tell(&(lines.join("\n") + "\n"));
+    for warning in warnings {
+        note(&format!("warning: {warning}"));
+    }
+}
+
+fn plan(comparison: &Comparison, members: &Members) -> Vec<String> {
+    let own = &members.own_name;
+    let mut steps = vec![
+        match comparison.origin() {
+            Origin::Member => format!("stop {own}, and give it a new identity. Its old data directory is kept"),
+            Origin::Backup => format!("stop any old member here, set its data aside, and restore the backup as {own}"),
+        },
+        format!("start {own}, a relay and the gateway"),
+        "save the new keys file".to_owned(),
+    ];
+    for Placement { name, address } in &members.others {
+        steps.push(format!("add {name} on {}, and write {name}.bundle", address.host));
+    }
+    steps.push("take a backup".to_owned());
+    steps
+}
+
+fn block(height: u64, time_ms: Option<u64>) -> String {
+    match time_ms {
+        Some(time_ms) => format!("block {height}, made at {}", when::local(time_ms)),
+        None => format!("block {height}"),
+    }
+}
+
+pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warnings: &[String]) {
+    let mut sources = Vec::new();
+    for source in all_sources(comparison) {
+        let mut row = json!({
+            "state": state(&source, comparison).replace(' ', "_"),
+            "cluster_id": source.cluster_id.map(hex::encode),
+            "height": source.end.map(|end| end.height),
+            "time_ms": source.end.and_then(|end| end.time_ms),
+        });
+        match &source.place {
+            Place::Own(name) | Place::Peer(name) => row["member"] = name.as_str().into(),
+            Place::Backup(dir) => row["backup"] = dir.to_string_lossy().into(),
+        }
+        sources.push(row);
+    }
+    let object = json!({
+        "dry_run": true, "id": members.own_name, "previous_cluster_id": hex::encode(comparison.cluster_id),
+        "height": comparison.end.height, "time_ms": comparison.end.time_ms, "sources": sources,
+        "plan": plan(comparison, members), "warnings": warnings,
+    });
+    out.result(object, || "dry run: nothing was changed".to_owned());
+}
+
+/// The dry run of a recovery that is past its change of identity.
+pub fn print_unfinished(out: Out, journal: &Journal) {
+    let step = format!("finish the interrupted recovery, which keeps its new identity: {}", journal.command);
+    let object = json!({
+        "dry_run": true, "previous_cluster_id": journal.previous_cluster, "height": journal.height,
+        "time_ms": journal.time_ms, "plan": [step],
+    });
+    out.result(object, || format!("The plan: {step}\ndry run: nothing was changed"));
+}
+
+pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<String> {
+    let Recovered { journal, bundles, has_gateway, .. } = recovered;
+    let mut next = Vec::new();
+    for (path, bundle) in bundles {
+        let path = shell_path(path);
+        let file = if bundle.shares_machine() { path.clone() } else { format!("{}.bundle", bundle.node) };
+        next.extend(add::install_steps(node, bundle, &path, &format!("{file} --rebuild")).await);
+    }
+    if bundles.iter().any(|(_, bundle)| !bundle.shares_machine()) {
+        next.push("delete the bundles here once they are copied, because they hold private keys".to_owned());
+    }
+    if bundles.is_empty() && recovered.status.members.len() == 1 {
+        next.push(
+            "add further voters, because any failure now stops payments: bankctl cluster add NAME=ADDRESS".into(),
+        );
+    }
+    if !has_gateway {
+        next.push("the gateway on this machine is off. To start it: systemctl enable --now raftbank-httpd".to_owned());
+    } else if journal.bundle.is_some() && journal.old_data.is_none() {
+        next.push(
+            "a backup has neither httpd.toml nor certificates. Put yours back, and restart raftbank-httpd".to_owned(),
+        );
+    }
+    let keys = shell_path(&recovered.keys);
+    next.extend([
+        "put the new cluster id into the load balancer's health check and into each client's `cluster` option, and \
+         restart the clients"
+            .to_owned(),
+        "stop every old node that you do not rebuild, and never start it again: systemctl disable --now raftbankd"
+            .into(),
+        format!(
+            "tell the owners of your applications to reconcile the payments after block {}. Repeat any token \
+             revocations and freezes since then",
+            journal.height
+        ),
+        format!(
+            "once all members vote, update the keys file, and send it to everyone who verifies receipts or runs a \
+             witness. Keep the old keys file too:\nbankctl keys --since {keys} --out {keys}"
+        ),
+        "copy the new backup off-site, and keep the old backups".to_owned(),
+    ]);
+    next
+}
+
+pub fn print(out: Out, recovered: &Recovered<'_>, next: &[String]) {
+    let Recovered { status, journal, keys, bundles, .. } = recovered;
+    let cluster = recovered.cluster();
+    let member = |(path, bundle): &(PathBuf, Bundle)| {
+        let path = path.to_string_lossy();
+        json!({ "id": bundle.node, "address": bundle.address, "bundle": path, "expires": bundle.expires() })
+    };
+    let object = json!({
+        "dry_run": false, "id": status.node, "cluster_id": cluster, "previous_cluster_id": journal.previous_cluster,
+        "height": journal.height, "time_ms": journal.time_ms, "keys": keys.to_string_lossy(),
+        "old_data": journal.old_data.as_deref().map(|dir| dir.to_string_lossy()),
+        "members": bundles.iter().map(member).collect::<Value>(), "next": next,
+    });
+    out.result(object, || {
+        let mut lines = vec![
+            format!("\n{} leads a new cluster, and takes payments.\n", status.node),
+            format!("cluster    {cluster}"),
+            format!("kept       up to {}", block(journal.height, journal.time_ms)),
+            format!("keys file  {}", keys.display()),
+        ];
+        lines.extend(journal.old_data.iter().map(|dir| format!("old data   {}", dir.display())));
+        format!("{}\n\n{}", lines.join("\n"), crate::cluster::next_steps(next))
+    });
+}

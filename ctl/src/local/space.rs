@@ -1,0 +1,25 @@
+//! The disk space that a directory takes.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::Instant;
+
+/// The bytes allocated below `dir`, and whether that is all of them.
+pub fn disk_usage(dir: &Path, deadline: Instant) -> (u64, bool) {
+    let (mut used, mut is_complete, mut remaining) = (0, true, vec![dir.to_owned()]);
+    while let Some(dir) = remaining.pop() {
+        let entries = fs::read_dir(dir);
+        is_complete &= entries.is_ok();
+        for entry in entries.into_iter().flatten().flatten() {
+            if Instant::now() >= deadline {
+                return (used, false);
+            }
+            // A backup that is running renames and deletes files.
+            let Ok(metadata) = entry.metadata() else { continue };
+            used += metadata.blocks() * 512;
+            remaining.extend(metadata.is_dir().then(|| entry.path()));
+        }
+    }
+    (used, is_complete)
+}

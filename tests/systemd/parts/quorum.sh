@@ -1,0 +1,139 @@
+# shellcheck shell=bash
+# `bankctl cluster recover` after a lost quorum and after the loss of all machines: its refusals, a kill after each of its
+# steps, and the return of the old machines. Sourced by `run`.
+
+OTHERS="n2=10.77.0.12 n3=10.77.0.13"
+# The line that the command prints as it begins each step, and so after the step before.
+REFOUND_STEPS=('stopping raftbankd' 'making n1 the only' 'starting raftbankd' 'resetting raftbank-relayd'
+  'starting raftbank-httpd' "setting the new cluster" 'saving the new keys' 'adding n2' 'adding n3' 'taking the new')
+RESTORE_STEPS=('checking that this machine' 'stopping raftbankd' 'moved the old data' 'writing the configuration'
+  'creating /var/lib' 'starting raftbank-relayd' 'starting raftbankd' 'starting raftbank-backup' 'starting raftbank-httpd'
+  "setting the new cluster" 'saving the new keys' 'adding n2' 'adding n3' 'taking the new')
+
+install_quorum_member() { install_bundle "$1" "quorum/$1.bundle"; }
+identity() { ctl "$1" status | python3 -c 'import json, sys; print(json.load(sys.stdin)["cluster_id"])'; }
+
+# recover_is_refused NAME CODE ARGUMENTS: it fails with this error code and changes nothing. Prints the advice.
+recover_is_refused() {
+  local before output
+  before=$(lasting_files "$1") || return 1
+  output=$(as_root "$1" "bankctl -o json cluster recover $3" 2>/dev/null)
+  [[ $output == *"\"code\":\"$2\""* ]] || { echo "$output"; return 1; }
+  diff <(echo "$before") <(lasting_files "$1") && python3 -c 'import json, sys; print(json.load(sys.stdin)["error"]["next"][0])' <<<"$output"
+}
+# A running node writes to its data directory, so that counts only while it is stopped.
+lasting_files() {
+  as_root "$1" 'find /etc/raftbank /root -type f -printf "%p %M %u %s %T@\n" | sort
+    systemctl show -p MainPID raftbankd raftbank-relayd raftbank-httpd
+    systemctl --quiet is-active raftbankd || find /var/lib/raftbank -type f -printf "%p %M %u %s %T@\n" | sort'
+}
+
+# killed_at NAME TEXT ARGUMENTS: kills the command as soon as it prints TEXT. Fails if it never does.
+killed_at() {
+  # shellcheck disable=SC2016 # expanded on the host
+  on "$1" bash -c 'cd /root; coproc { exec bankctl cluster recover $2 --yes 2>&1; }; pid=$COPROC_PID; exec 5<&"${COPROC[0]}"
+    while read -r line <&5; do
+      said+=$line$IFS
+      if [[ $line == "$1"* ]]; then kill -KILL "$pid"; exit 0; fi
+    done
+    echo "$said"; exit 1' - "$2" "$3" 2>/dev/null
+}
+# killed_at_each_step NAME ARGUMENTS STEP...: every run continues after the kill of the run before it. A last run must
+# then finish the job, and the node may only ever have served under one new identity.
+killed_at_each_step() {
+  local name=$1 arguments=$2 old step
+  old=$(identity "$name") && : >"$STAGE/identities" || return 1
+  for step in "${@:3}"; do
+    killed_at "$name" "$step" "$arguments" || { echo "it never said: $step"; return 1; }
+    identity "$name" >>"$STAGE/identities" 2>/dev/null
+  done
+  { on "$name" bankctl doctor || true; } | grep -q 'cluster recover has not finished' || { echo "doctor is silent"; return 1; }
+  quietly as_root "$name" "bankctl cluster recover $arguments --yes" && identity "$name" >>"$STAGE/identities" || return 1
+  [ "$(grep -v "$old" "$STAGE/identities" | sort -u | wc -l)" = 1 ] || { cat "$STAGE/identities"; return 1; }
+  as_root "$name" 'test ! -e /etc/raftbank/unfinished-recovery && ls n2.bundle n3.bundle keys-*.txt | xargs'
+}
+
+gateway_serves_new_cluster() {
+  host near "$1" curl -fsSi http://127.0.0.1:8645/readyz | grep -qi "^raftbank-cluster: $(identity "$1")"
+}
+# take_bundle FROM NAME: the runbook's two commands for each of the other machines.
+take_bundle() {
+  copy "$1" "$2" "/root/$2.bundle" && as_root "$1" "rm $2.bundle" && installs_by_runbook "$2"
+}
+installs_by_runbook() {
+  quietly as_root "$1" "$(guide_block runbook.md 'install n2.bundle --rebuild' | sed "s/n2/$1/")" && is_voter "$1" "$1"
+}
+old_cluster_is_not_overwritten() {
+  copy n1 n3 /root/n3.bundle && rebuild_is_refused n3 n3.bundle
+}
+# The newest backup is the new cluster's, and the keys file that the command has saved vouches for it.
+new_backup_verifies() {
+  quietly as_root "$1" "bankctl backup verify /var/backups/raftbank --keys keys-$(identity "$1" | cut -c1-8).txt"
+}
+doctor_leaves_the_relay_alone() { sleep 5 && ! { on n1 bankctl doctor || true; } | grep 'disable --now raftbank-relayd'; }
+
+# The outage lasts from the start of the command, which includes its look at the survivors, until the gateway is ready.
+recovers_by_runbook() {
+  local begun command ready
+  command=$(guide_block runbook.md 'cluster recover' | sed 's/n3=10.77.0.13/n1=10.77.0.11/') && begun=$(milliseconds) || return 1
+  { until_true gateway_is_ready n3 >/dev/null && echo $(($(milliseconds) - begun)) >"$STAGE/outage"; } 9>&- &
+  ready=$!
+  quietly as_root n3 "$command --yes" && wait $ready && echo "the gateway was ready after $(cat "$STAGE/outage") ms"
+}
+gateway_is_ready() { host near "$1" curl -fsS -m 1 -o /dev/null http://127.0.0.1:8645/readyz; }
+
+quorum_suite() {
+  # shellcheck disable=SC2034 # read by logs
+  local HOSTS=$NODES
+  must "three blank hosts boot" blank_with_package n1 n2 n3
+  must "a cluster of three is defined" new_cluster quorum n1=10.77.0.11 n2=10.77.0.12 n3=10.77.0.13
+  must "it is installed" in_parallel install_quorum_member n1 n2 n3
+  must "it serves" until_true all_serve
+  must "accounts are funded" quietly as_root n1 'bankctl open alice; bankctl open bob; bankctl deposit alice 100000'
+  load_start n1
+  check "a working cluster is not recovered" recover_is_refused n1 has_leader "$OTHERS --yes"
+  must "n3 stops" on n3 systemctl stop raftbankd
+  check "nor is it from a stopped member" recover_is_refused n3 has_leader --yes
+  load_stop
+  check "no payment has failed" load_sum
+  must "n1 takes a backup" eval "quietly on n1 systemctl start raftbank-backup && cp -a $(host root n1)/var/backups/raftbank $STAGE/first"
+
+  must "n2 loses power" host crash n2
+  check "doctor does not advise against the relay" doctor_leaves_the_relay_alone
+  check "n3 is sent to the backup, which is newer" recover_is_refused n3 source_behind '--backup /mnt/first --yes'
+  must "n3 loses power" host crash n3
+  check "a script must pass --yes" recover_is_refused n1 not_confirmed "$OTHERS"
+  must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$OTHERS" "${REFOUND_STEPS[@]}"
+  check "its gateway serves the new cluster" gateway_serves_new_cluster n1
+  check "its backup verifies" new_backup_verifies n1
+  check "a further run is refused" recover_is_refused n1 has_leader --yes
+  must "the old machines boot, and form the old cluster" eval 'up_again n2 && up_again n3 && until_true serves n3'
+  check "their data is not set aside while they serve" old_cluster_is_not_overwritten
+  must "their nodes are stopped" each_host 'systemctl stop raftbankd' n2 n3
+  must "n3 joins, while the relay of n2 still serves the old cluster" take_bundle n1 n3
+  must "n2 joins, and its relay is reset" take_bundle n1 n2
+  check "n1 and n2 have the relays" until_true relays_are n3 10.77.0.1{1,2}
+  check "doctor finds no problem" until_true doctor_is_content
+  check "nothing is lost" nothing_lost n3
+
+  must "both machines with a relay are lost" blank_with_package n1 n2
+  must "n3 recovers by the runbook" recovers_by_runbook
+  must "two blank machines join" eval 'take_bundle n3 n2 && take_bundle n3 n1'
+  check "n3 and n2 have the relays" until_true relays_are n1 10.77.0.1{2,3}
+  check "nothing is lost" nothing_lost n1
+
+  must "a backup and the keys are saved" eval "quietly on n1 systemctl start raftbank-backup && keep_keys second &&
+    cp -a $(host root n1)/var/backups/raftbank $STAGE/second"
+  must "n2 and n3 stop" each_host 'systemctl stop raftbankd' n2 n3
+  check "the wrong keys file is noticed before anything changes" recover_is_refused n1 other_bank "--from-backup /mnt/first --keys /mnt/second.keys --yes"
+  must "n1 restores in place, although it is killed after each step" \
+    killed_at_each_step n1 "$OTHERS --from-backup /mnt/second --keys /mnt/second.keys" "${RESTORE_STEPS[@]}"
+  check "its old data is kept" as_root n1 'ls -d /var/lib/raftbank/n1.old-*/meta'
+  check "its gateway serves the new cluster" gateway_serves_new_cluster n1
+  must "the old machines join" eval 'take_bundle n1 n3 && take_bundle n1 n2'
+  check "doctor finds no problem" until_true doctor_is_content
+  check "nothing is lost" nothing_lost n2
+  check "every ledger verifies" verify_all
+  # The next part has another ledger.
+  rm -f "$STAGE/acknowledged"
+}
