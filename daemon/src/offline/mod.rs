@@ -1,9 +1,9 @@
 //! Tools that run while the node is stopped, and exit when they are done.
 //!
-//! [`check_config`], [`verify`], [`dump`] and [`stopped`] only read. [`import`], [`restore`], [`migrate`] and [`refound`]
-//! build a new data directory: each executes the blocks that no [`adoption`] supplies through a [`chain_writer`], in a
-//! [`staging`] area that is moved into place once it is complete and has its owner. An interrupted run therefore leaves
-//! nothing that a node would start from. Only [`repair`] works in place.
+//! [`check_config`], [`verify`], [`dump`] and [`stopped`] only read. [`import`], [`restore`], [`migrate`] and
+//! [`refound`] build a new data directory: each executes the blocks that no [`adoption`] supplies through a
+//! [`chain_writer`], in a [`staging`] area that is moved into place once it is complete and has its owner. An
+//! interrupted run therefore leaves nothing that a node would start from. Only [`repair`] works in place.
 
 pub mod adoption;
 mod chain_writer;

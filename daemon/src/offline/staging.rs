@@ -92,7 +92,7 @@ pub fn refuse_unfinished_refound(dir: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::Usage(format!(
-        "the --refound in {} has not finished: unless it is still running, repeat `raftbankd --refound`. No data is lost",
+        "the --refound in {} has not finished: unless it is still running, repeat `raftbankd --refound`",
         dir.display()
     )))
 }

@@ -1,5 +1,5 @@
-//! An offline tool that refuses has changed nothing. One that succeeds leaves the data on its volume and with its owner,
-//! even if it was killed and repeated.
+//! An offline tool that refuses has changed nothing. One that succeeds leaves the data on its volume and with its
+//! owner, even if it was killed and repeated.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -82,6 +82,16 @@ fn set_owners(cluster: &Fixture) -> bool {
     true
 }
 
+/// Writes the stopped node's chain to a file, for `--import`.
+fn export(cluster: &Fixture) -> PathBuf {
+    let dump = cluster.output(0, &["--dump", cluster.data(0).to_str().unwrap()]).stdout;
+    let dump = String::from_utf8(dump).unwrap();
+    let (blocks, _summary) = dump.trim_end().rsplit_once('\n').unwrap();
+    let export = cluster.file("export");
+    fs::write(&export, format!("{blocks}\n")).unwrap();
+    export
+}
+
 /// Runs the node's command, and kills it when its main thread makes one of these system calls for the `nth` time.
 fn kill_at(cluster: &Fixture, arguments: &[&str], calls: &str, nth: u32) -> Output {
     let script = format!("exec strace -qq -o /dev/null -e 'inject={calls}:signal=KILL:when={nth}' \"$@\"");
@@ -146,11 +156,7 @@ async fn tools_follow_a_linked_data_directory() {
     assert_exit(&cluster.output(0, &REFOUND), 2, &["left over from an earlier --refound"]);
     assert_exit(&cluster.output(0, &["--repair"]), 0, &["intact"]);
 
-    let dump = cluster.output(0, &["--dump", link.to_str().unwrap()]).stdout;
-    let dump = String::from_utf8(dump).unwrap();
-    let (blocks, _summary) = dump.trim_end().rsplit_once('\n').unwrap();
-    let export = cluster.file("export");
-    fs::write(&export, format!("{blocks}\n")).unwrap();
+    let export = export(&cluster);
     let import = ["--import", export.to_str().unwrap()];
     fs::remove_dir_all(&target).unwrap();
     assert_exit(&cluster.output(0, &import), 2, &["check that its disk is mounted"]);
@@ -179,15 +185,18 @@ async fn refound_works_inside_a_mount_point() {
 }
 
 #[tokio::test]
-async fn init_that_is_killed_before_it_sets_the_owner_can_be_repeated() {
+async fn creation_that_is_killed_while_it_sets_the_owner_can_be_repeated() {
     let cluster = Fixture::new(1).await;
     if !hung_disk::is_available() || !set_owners(&cluster) {
         return;
     }
-    fs::remove_dir_all(cluster.data(0)).unwrap();
-    assert_eq!(kill_at(&cluster, &["--init"], "/chown", 2).status.code(), None);
-    assert_exit(&cluster.output(0, &["--init"]), 0, &[]);
-    assert_owned_by(&cluster.data(0), OTHER_USER);
+    let export = export(&cluster);
+    for arguments in [&["--import", export.to_str().unwrap()][..], &["--init"]] {
+        fs::remove_dir_all(cluster.data(0)).unwrap();
+        assert_eq!(kill_at(&cluster, arguments, "/chown", 2).status.code(), None);
+        assert_exit(&cluster.output(0, arguments), 0, &[]);
+        assert_owned_by(&cluster.data(0), OTHER_USER);
+    }
 }
 
 #[tokio::test]

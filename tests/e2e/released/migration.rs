@@ -86,6 +86,15 @@ impl Site {
     }
 }
 
+#[test]
+fn failed_migration_leaves_no_key() {
+    let site = Site::with(&["n2"]);
+    let config = fs::read_to_string(site.path("new.toml")).unwrap();
+    fs::write(site.path("new.toml"), config.replace("'relay.secret'", "'missing/relay.secret'")).unwrap();
+    site.refuses(&["--migrate", "bank/n2"], 2, "The migration creates this file");
+    assert!(!site.path("node.key").exists());
+}
+
 /// A checksum of every file under `dir`, by relative path.
 fn checksums(dir: &Path) -> BTreeMap<PathBuf, u32> {
     let mut all = BTreeMap::new();

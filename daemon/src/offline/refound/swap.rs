@@ -33,9 +33,9 @@ const READY: &str = Staged::REFOUND_READY;
 const KEPT: &str = "before-refounding";
 const META: &str = "meta";
 
-/// Where `--refound` keeps or has kept the old data of `dir`, which is always on the same volume: beside the directory or
-/// the target of its link, and inside a mount point. If the parent turns out not to be writable, the data is kept inside
-/// too.
+/// Where `--refound` keeps or has kept the old data of `dir`, which is always on the same volume: beside the directory
+/// or the target of its link, and inside a mount point. If the parent turns out not to be writable, the data is kept
+/// inside too.
 pub(crate) fn kept_dir(dir: &Path) -> Result<PathBuf, Failure> {
     // A trailing slash would hide a link.
     let mut real = dir.components().as_path().to_owned();

@@ -120,8 +120,8 @@ impl SledStore {
         copy::open_copy(dir)
     }
 
-    /// Opens a stopped node's data directory without changing it. Unlike [`open_copy`](SledStore::open_copy) it relies on
-    /// the index, as a start does, so it does not read the whole log.
+    /// Opens a stopped node's data directory without changing it. Unlike [`open_copy`](SledStore::open_copy) it relies
+    /// on the index, as a start does, so it does not read the whole log.
     ///
     /// # Errors
     /// As `open`; `Io` also for a full `TMPDIR`.

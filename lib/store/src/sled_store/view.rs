@@ -1,8 +1,8 @@
 //! A read-only view of a stopped node's data directory, which opens as fast as the node starts.
 //!
 //! Opening a store writes, so this opens a copy. Unlike the [copy for a verification](super::copy), it does not rebuild
-//! the index: its `index/` has a symbolic link to each of the original's files. The index replaces and removes files, but
-//! never writes to an existing one, so only the links can change.
+//! the index: its `index/` has a symbolic link to each of the original's files. The index replaces and removes files,
+//! but never writes to an existing one, so only the links can change.
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
