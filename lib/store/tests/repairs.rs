@@ -7,7 +7,7 @@ use crate::ranges::{ranges, swap};
 use crate::syscalls::{self, Op};
 use raftbank_consensus::Index;
 use raftbank_index::seal::Seal;
-use raftbank_store::{ScrubPosition, SledReader, StoreError};
+use raftbank_store::{Limits, ScrubPosition, SledReader, SledStore, StoreError};
 use rustix::io::Errno;
 use std::{
     fs,
@@ -34,7 +34,7 @@ pub fn halve(path: &Path) {
 /// A directory whose index has flushed every sealed block, as a running node's has a moment after a seal.
 fn directory(chain: &ModelLog, last: Index) -> TempDir {
     let dir = aged::directory(SMALL, chain, last);
-    let mut limits = raftbank_store::Limits::default();
+    let mut limits = Limits::default();
     limits.index.flush_requests = 1;
     aged::run(dir.path(), limits, chain, last, drop).unwrap();
     dir
@@ -109,6 +109,26 @@ fn damage_from_before_the_seal_is_repaired_and_evidence_is_bounded() {
     assert_eq!(aged::stored(&reader).unwrap(), chain.records(0));
     assert_eq!(reader.repairs().unwrap().count, 4);
     assert_eq!(aged::list(&dir.path().join("damaged")).len(), 3, "two ranges and the record");
+}
+
+#[test]
+fn repair_removes_the_pieces_of_an_interrupted_one() {
+    // The last applied record must be a block, because the index has no copy of no-ops after its last block.
+    let last = 21;
+    let chain = aged::chain(last);
+    let dir = aged::directory(Limits::default(), &chain, last);
+    // This start seals the whole log as one range.
+    aged::open(dir.path()).unwrap().0.flush_index().unwrap();
+    flip(&ranges(dir.path())[0].join("db"));
+    for (range_bytes, repairs, directories) in [(500, 2, 3), (1 << 20, 1, 1)] {
+        let (_store, reader, _) = aged::open(dir.path()).unwrap();
+        reader.scrub(&mut |_| true).unwrap_err();
+        for _ in 0..repairs {
+            reader.repair_next(range_bytes, &mut |_| true).unwrap().unwrap();
+        }
+        assert_eq!(ranges(dir.path()).len(), directories);
+    }
+    assert_heals(dir.path(), &chain, last, "after both repairs");
 }
 
 #[test]
@@ -191,7 +211,7 @@ fn crash_or_power_cut_at_any_step_of_a_repair_loses_nothing() {
     let dir = directory(&chain, SHORT);
     flip(&ranges(dir.path())[0].join("db"));
     // These limits cause no merge, which would change the index while the disk is modelled.
-    let (_store, reader, _) = raftbank_store::SledStore::open(dir.path(), &common::expected()).unwrap();
+    let (_store, reader, _) = SledStore::open(dir.path(), &common::expected()).unwrap();
     let (sender, receiver) = mpsc::channel();
     let mut disk = Disk::new(dir.path());
     let mut follows_move = false;

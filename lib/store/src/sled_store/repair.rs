@@ -127,7 +127,14 @@ impl SledReader {
         crashsafe::create_dir_all(&self.layout.ranges())?;
         crashsafe::rename(&range.seal.dir, &target)?;
         range.seal.dir = target;
+        self.list_repaired(range);
+        self.remove_overlapped(&piece)?;
+        Ok(Some(piece))
+    }
 
+    /// Puts a new range in the place of the damaged one, or of its end.
+    fn list_repaired(&self, range: Range) {
+        let first = range.first;
         let ranges = &mut self.contents.write().unwrap_or_else(PoisonError::into_inner).ranges;
         let at = ranges.partition_point(|other| other.last < range.last);
         if ranges[at].first == first {
@@ -136,7 +143,17 @@ impl SledReader {
             ranges[at].last = first;
             ranges.insert(at + 1, range);
         }
-        Ok(Some(piece))
+    }
+
+    /// Removes the pieces that an interrupted repair with another `range_bytes` has left inside the new range.
+    fn remove_overlapped(&self, piece: &Damage) -> Result<(), StoreError> {
+        for first in ranges::directories(&self.layout)? {
+            let dir = ranges::path(&self.layout, first);
+            if piece.records.start < first && first < piece.records.end && dir.is_dir() {
+                crashsafe::remove_dir_all(&dir)?;
+            }
+        }
+        Ok(())
     }
 
     /// Adjacent missing ranges are one gap, but sled keeps a whole range in memory. Returns the first record of the
