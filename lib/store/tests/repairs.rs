@@ -7,12 +7,13 @@ use crate::ranges::{ranges, swap};
 use crate::syscalls::{self, Op};
 use raftbank_consensus::Index;
 use raftbank_index::seal::Seal;
-use raftbank_store::{Limits, ScrubPosition, SledReader, SledStore, StoreError};
+use raftbank_store::{Limits, Reader, ScrubPosition, SledReader, SledStore, StoreError};
 use rustix::io::Errno;
 use std::{
     fs,
     path::{Path, PathBuf},
     sync::mpsc,
+    time::{Duration, Instant},
 };
 use tempfile::TempDir;
 
@@ -129,6 +130,23 @@ fn repair_removes_the_pieces_of_an_interrupted_one() {
         assert_eq!(ranges(dir.path()).len(), directories);
     }
     assert_heals(dir.path(), &chain, last, "after both repairs");
+}
+
+#[test]
+fn start_gives_sealed_records_their_second_copy() {
+    let chain = aged::chain(SHORT);
+    let dir = aged::directory(SMALL, &chain, SHORT);
+    // As after a kill between the first seal and the index's flush.
+    fs::remove_dir_all(dir.path().join("index")).unwrap();
+    let (store, reader, _) = SledStore::open(dir.path(), &common::expected()).unwrap();
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while reader.archived().is_none() {
+        assert!(Instant::now() < deadline, "the index has not flushed");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    drop((store, reader));
+    halve(&ranges(dir.path())[0].join("db"));
+    assert_heals(dir.path(), &chain, SHORT, "after the flush");
 }
 
 #[test]

@@ -348,5 +348,6 @@ fn build_store(
     };
     // Everything recovered is durable by now, so the watermark may cover it.
     store.sync_watermark()?;
+    store.flush_sealed()?;
     Ok((store, reader, opened))
 }

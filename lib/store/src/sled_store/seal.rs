@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, PoisonError};
 
-use raftbank_log::StoreError;
+use raftbank_log::{Reader, StoreError};
 
 use super::derived::of_index;
 use super::ranges::{self, Range};
@@ -13,6 +13,17 @@ use crate::sled_db::SledDb;
 use crate::{crashsafe, record, rows};
 
 impl SledStore {
+    /// Requests the flush that a seal had queued, if the node stopped before it ran. Until then no repair has a second
+    /// copy of the sealed records, and an idle node might not flush for days.
+    pub(super) fn flush_sealed(&self) -> Result<(), StoreError> {
+        let archived = self.reader.archived();
+        let last_flushed = archived.and_then(|height| self.reader.contents().summary.block_map.index_of(height));
+        if self.layout.is_copy() || last_flushed.unwrap_or(0) >= self.reader.sealed_records() {
+            return Ok(());
+        }
+        self.worker.flush().map_err(of_index)
+    }
+
     /// Seals the active range if it is full. The next one starts with the last applied record, so the records that a new
     /// leader may still replace are always in the active range.
     pub(super) fn seal_if_full(&mut self) -> Result<(), StoreError> {
