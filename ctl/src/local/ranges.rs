@@ -26,7 +26,9 @@ pub fn count(dir: &Path) -> Result<u64, RangeError> {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(unreadable(&ranges, &error)),
         entries => entries.into_iter().flatten().flatten(),
     };
-    let newest = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok()).max();
+    let named = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok());
+    // Like a start, this ignores any directory past the active range.
+    let newest = named.max().filter(|_| active.is_none());
     let (mut first, mut count) = (0, 0);
     while Some(first) < active || Some(first) <= newest {
         let range = ranges.join(format!("{first:012}"));

@@ -39,11 +39,15 @@ pub fn run(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Resul
         });
     }
     peers.sort_by(|one, other| one.name.cmp(&other.name));
+    let voters = member.members.iter().filter(|(_, member)| member.role == MemberRole::Voter);
+    let voters = Vec::from_iter(voters.map(|(number, _)| number));
+    let available = voters.iter().filter(|voter| **voter == own || heard.beacons.contains_key(voter)).count();
     let tip = &member.tip;
     Ok(SurvivorReport {
         cluster_id: member.identity.0,
         end: LogEnd { height: tip.height, term: tip.term, time_ms: Some(tip.time_ms), committed: member.committed },
-        is_sole_voter: member.is_member && others.iter().all(|(_, other)| other.role != MemberRole::Voter),
+        is_sole_voter: voters == [own],
+        has_quorum: 2 * available > voters.len(),
         leader: heard.sighting.as_ref().and_then(|sighting| sighting.evidence(config.node.id.as_str())),
         is_removed: !member.is_member || heard.sighting == Some(Sighting::Removed),
         peers,

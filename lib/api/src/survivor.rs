@@ -69,6 +69,8 @@ pub struct SurvivorReport {
     pub end: LogEnd,
     /// Whether it is the only voter.
     pub is_sole_voter: bool,
+    /// Whether it and the voters that it hears are enough for a quorum.
+    pub has_quorum: bool,
     /// Who shows that the cluster has a leader, as a clause such as "n2 leads it in term 7".
     pub leader: Option<String>,
     /// Whether its own chain or a relay says that it was removed. It then hears nobody.

@@ -97,6 +97,11 @@ machine_is_restored() {
 restored_machine_outlives_its_first_node() {
   on_machine 'systemctl start raftbank-httpd; systemctl stop raftbankd' && until_true pays_over_http restored
 }
+machine_recovers() {
+  on_machine 'rm n3.bundle; bankctl cluster recover n2=127.0.0.1 n3=127.0.0.1 --node n1 --yes
+    bankctl cluster install n2.bundle --rebuild; bankctl cluster install n3.bundle --rebuild; bankctl balance carol' &&
+    until_true voters_are n1 n1 n2 n3
+}
 # Each attempt is killed at a later step.
 machine_installs_despite_kills() {
   # shellcheck disable=SC2016 # expanded on the host
@@ -152,6 +157,10 @@ machine_suite() {
   check "doctor is content" until_true machine_is_healthy
   must "n3 loses its disk" on_machine 'systemctl stop raftbankd@n3; rm -r /var/lib/raftbank-n3'
   check "the record stops its bundle" install_is_refused n1 machine/n3.bundle bundle_used
+  must "n2 stops for good" on_machine 'bankctl open carol; systemctl stop raftbankd@n2'
+  check "a recovery needs the survivor's name" machine_refuses bad_argument 'recover n2=127.0.0.1 n3=127.0.0.1 --yes'
+  must "n1 recovers, and the other two join" machine_recovers
+  check "doctor is content" until_true machine_is_healthy
   # The next part has another ledger.
   rm -f "$STAGE/acknowledged"
 }

@@ -11,7 +11,6 @@ RESTORE_STEPS=('checking that this machine' 'stopping raftbankd' 'moved the old 
   "setting the new cluster" 'saving the new keys' 'adding n2' 'adding n3' 'taking the new')
 
 install_quorum_member() { install_bundle "$1" "quorum/$1.bundle"; }
-identity() { ctl "$1" status | python3 -c 'import json, sys; print(json.load(sys.stdin)["cluster_id"])'; }
 
 # recover_is_refused NAME CODE ARGUMENTS: it fails with this error code and changes nothing. Prints the advice.
 recover_is_refused() {
@@ -19,8 +18,11 @@ recover_is_refused() {
   before=$(lasting_files "$1") || return 1
   output=$(as_root "$1" "bankctl -o json cluster recover $3" 2>/dev/null)
   [[ $output == *"\"code\":\"$2\""* ]] || { echo "$output"; return 1; }
-  diff <(echo "$before") <(lasting_files "$1") && python3 -c 'import json, sys; print(json.load(sys.stdin)["error"]["next"][0])' <<<"$output"
+  diff <(echo "$before") <(lasting_files "$1") &&
+    python3 -c 'import json, sys; print(json.load(sys.stdin)["next"][0])' <<<"$output"
 }
+# advises TEXT CMD...
+advises() { "${@:2}" | grep -F -- "$1"; }
 # A running node writes to its data directory, so that counts only while it is stopped.
 lasting_files() {
   as_root "$1" 'find /etc/raftbank /root -type f -printf "%p %M %u %s %T@\n" | sort
@@ -31,10 +33,10 @@ lasting_files() {
 # killed_at NAME TEXT ARGUMENTS: kills the command as soon as it prints TEXT. Fails if it never does.
 killed_at() {
   # shellcheck disable=SC2016 # expanded on the host
-  on "$1" bash -c 'cd /root; coproc { exec bankctl cluster recover $2 --yes 2>&1; }; pid=$COPROC_PID; exec 5<&"${COPROC[0]}"
+  on "$1" bash -c 'cd /root; exec 5< <(exec bankctl cluster recover $2 --yes 2>&1)
     while read -r line <&5; do
       said+=$line$IFS
-      if [[ $line == "$1"* ]]; then kill -KILL "$pid"; exit 0; fi
+      if [[ $line == "$1"* ]]; then kill -KILL $!; exit 0; fi
     done
     echo "$said"; exit 1' - "$2" "$3" 2>/dev/null
 }
@@ -42,19 +44,19 @@ killed_at() {
 # then finish the job, and the node may only ever have served under one new identity.
 killed_at_each_step() {
   local name=$1 arguments=$2 old step
-  old=$(identity "$name") && : >"$STAGE/identities" || return 1
+  old=$(cluster_id "$name") && : >"$STAGE/identities" || return 1
   for step in "${@:3}"; do
     killed_at "$name" "$step" "$arguments" || { echo "it never said: $step"; return 1; }
-    identity "$name" >>"$STAGE/identities" 2>/dev/null
+    cluster_id "$name" >>"$STAGE/identities" 2>/dev/null
   done
   { on "$name" bankctl doctor || true; } | grep -q 'cluster recover has not finished' || { echo "doctor is silent"; return 1; }
-  quietly as_root "$name" "bankctl cluster recover $arguments --yes" && identity "$name" >>"$STAGE/identities" || return 1
+  quietly as_root "$name" "bankctl cluster recover $arguments --yes" && cluster_id "$name" >>"$STAGE/identities" || return 1
   [ "$(grep -v "$old" "$STAGE/identities" | sort -u | wc -l)" = 1 ] || { cat "$STAGE/identities"; return 1; }
   as_root "$name" 'test ! -e /etc/raftbank/unfinished-recovery && ls n2.bundle n3.bundle keys-*.txt | xargs'
 }
 
 gateway_serves_new_cluster() {
-  host near "$1" curl -fsSi http://127.0.0.1:8645/readyz | grep -qi "^raftbank-cluster: $(identity "$1")"
+  host near "$1" curl -fsSi http://127.0.0.1:8645/readyz | grep -qi "^raftbank-cluster: $(cluster_id "$1")"
 }
 # take_bundle FROM NAME: the runbook's two commands for each of the other machines.
 take_bundle() {
@@ -68,7 +70,7 @@ old_cluster_is_not_overwritten() {
 }
 # The newest backup is the new cluster's, and the keys file that the command has saved vouches for it.
 new_backup_verifies() {
-  quietly as_root "$1" "bankctl backup verify /var/backups/raftbank --keys keys-$(identity "$1" | cut -c1-8).txt"
+  quietly as_root "$1" "bankctl backup verify /var/backups/raftbank --keys keys-$(cluster_id "$1" | cut -c1-8).txt"
 }
 doctor_leaves_the_relay_alone() { sleep 5 && ! { on n1 bankctl doctor || true; } | grep 'disable --now raftbank-relayd'; }
 
@@ -100,7 +102,12 @@ quorum_suite() {
 
   must "n2 loses power" host crash n2
   check "doctor does not advise against the relay" doctor_leaves_the_relay_alone
-  check "n3 is sent to the backup, which is newer" recover_is_refused n3 source_behind '--backup /mnt/first --yes'
+  check "n3 is sent to n1, which has more blocks" advises 'machine of n1 instead: bankctl cluster recover n3=10.77.0.13 n2=' \
+    recover_is_refused n3 source_behind 'n1=10.77.0.11 n2=10.77.0.12 --yes'
+  must "n1 stops" on n1 systemctl stop raftbankd
+  check "n3 is then sent to the backup" advises '--from-backup /mnt/first/' \
+    recover_is_refused n3 source_behind '--backup /mnt/first --yes'
+  must "n1 starts" on n1 systemctl start raftbankd
   must "n3 loses power" host crash n3
   check "a script must pass --yes" recover_is_refused n1 not_confirmed "$OTHERS"
   must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$OTHERS" "${REFOUND_STEPS[@]}"

@@ -62,6 +62,8 @@ pub struct Comparison {
 pub enum OldCluster {
     /// With the evidence.
     HasLeader(String),
+    /// It has no leader, but enough of its voters are left to elect one.
+    HasQuorum,
     NoLeaderHeard,
     /// This machine's member was removed, so it hears nobody.
     HasRemovedMember,
@@ -117,6 +119,11 @@ impl Comparison {
             OldCluster::HasRemovedMember => warnings.push(
                 "this machine's member was removed. The cluster may be running without it, and may have many more \
                  blocks. Check with bankctl status on another machine"
+                    .to_owned(),
+            ),
+            OldCluster::HasQuorum => warnings.push(
+                "enough voters are left for a quorum, so the old cluster may need no recovery. Start this machine's \
+                 node if it is stopped, and run bankctl status"
                     .to_owned(),
             ),
             OldCluster::Unknown => warnings.push(

@@ -22,6 +22,7 @@ pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> 
         old_cluster = match &report.leader {
             Some(evidence) => OldCluster::HasLeader(evidence.clone()),
             None if report.is_removed => OldCluster::HasRemovedMember,
+            None if report.has_quorum => OldCluster::HasQuorum,
             None => OldCluster::NoLeaderHeard,
         };
     }

@@ -28,6 +28,7 @@ impl Node {
             cluster_id: status.cluster_id,
             end: self.log_end(),
             is_sole_voter: self.cx.voters() == 1 && self.cx.is_voter(self.cx.id()),
+            has_quorum: self.peers.has_quorum(&self.cx),
             leader: self.sign_of_leader(),
             is_removed: !is_member || is_delisted(&status.relays),
             peers,

@@ -32,6 +32,7 @@ fn survivor_learns_of_an_acknowledged_block_that_no_survivor_knows_to_be_committ
     let of_shorter = report(&mut cluster, shorter);
     let of_longer = report(&mut cluster, longer);
     assert_eq!((&of_shorter.leader, &of_longer.leader), (&None, &None));
+    assert!(!of_shorter.has_quorum);
     assert_eq!(of_longer.end.committed, of_shorter.end.committed);
     assert!(of_longer.end.is_ahead_of(&of_shorter.end));
     let reachable = Vec::from_iter(of_shorter.peers.iter().filter(|peer| peer.is_reachable).map(|peer| peer.end));
