@@ -96,7 +96,8 @@ pub async fn run(context: &Context, args: NewMember, purpose: Purpose) -> Result
     next.extend(bundle.next.iter().cloned());
     let expires = bundle.expires();
     let object = json!({
-        "id": name, "address": bundle.address, "relay": bundle.runs_relay(), "bundle": path, "expires": expires, "next": next,
+        "id": name, "address": bundle.address, "relay": bundle.runs_relay(), "bundle": path,
+        "expires": expires, "next": next,
     });
     context.out.result(object, || format!("{name} was added. Its bundle expires at {expires}. {}", next_steps(&next)));
     Ok(())

@@ -70,6 +70,8 @@ impl Sighting {
 pub struct Heard {
     pub sighting: Option<Sighting>,
     pub beacons: BTreeMap<MemberNumber, Beacon>,
+    /// The relays that have refused the probe.
+    pub refusals: Vec<RelayConnection>,
 }
 
 /// A peer's latest beacon.
@@ -120,6 +122,7 @@ pub fn listen_as(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Has
 
 async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, timers: &Timers) -> Heard {
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
+    let addresses = Vec::from_iter(configs.iter().map(|config| config.address.clone()));
     let mut links = Vec::new();
     for (index, config) in configs.into_iter().enumerate() {
         links.push(spawn_link(config, Introduction::new(hello.clone()), index, sender.clone()));
@@ -132,7 +135,7 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
     let deadline = started + Duration::from_millis(wait_ms);
     let mut roster = Roster::default();
     let mut beacons = BTreeMap::new();
-    let mut is_removed = false;
+    let mut refusals: Vec<RelayConnection> = Vec::new();
     while Instant::now() < deadline {
         let Ok(Some((index, event))) = timeout_at(deadline, events.recv()).await else { break };
         let (from, frame) = match event {
@@ -140,11 +143,12 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
             LinkEvent::Refused(reason) => match Incumbent::announced(&reason) {
                 Some(original) => {
                     let address = raftbank_api::printable(&original.address, NAME_BYTES_MAX);
-                    return Heard { sighting: Some(Sighting::Original { address }), beacons };
+                    return Heard { sighting: Some(Sighting::Original { address }), beacons, refusals };
                 }
                 None => {
-                    is_removed |=
-                        is_delisted(&[RelayConnection { refused: Some(reason), ..RelayConnection::default() }]);
+                    let address = addresses[index].clone();
+                    refusals.retain(|earlier| earlier.address != address);
+                    refusals.push(RelayConnection { address, connected: false, refused: Some(reason) });
                     continue;
                 }
             },
@@ -165,11 +169,11 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
         let name = raftbank_api::printable(&sender.name, NAME_BYTES_MAX);
         beacons.insert(from, Beacon { name, standing, log_end, is_settled: now_ms >= settled_ms });
         if let Some(leader) = leader(&roster, &beacons) {
-            return Heard { sighting: Some(leader), beacons };
+            return Heard { sighting: Some(leader), beacons, refusals };
         }
     }
-    let sighting = follower(&roster, &beacons).or(is_removed.then_some(Sighting::Removed));
-    Heard { sighting, beacons }
+    let sighting = follower(&roster, &beacons).or(is_delisted(&refusals).then_some(Sighting::Removed));
+    Heard { sighting, beacons, refusals }
 }
 
 /// Returns what the sender says about itself, if a decrypted frame contains a beacon.

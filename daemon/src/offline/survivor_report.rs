@@ -6,7 +6,7 @@ use raftbank_proofs::SignerKey;
 use raftbank_service::Failure;
 use raftbank_store::Reader;
 
-use super::leader_probe::{self, Beacon, Heard, Sighting};
+use super::leader_probe::{self, Beacon, Heard};
 use super::stopped::StoppedMember;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
@@ -49,7 +49,8 @@ pub fn run(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Resul
         is_sole_voter: voters == [own],
         has_quorum: 2 * available > voters.len(),
         leader: heard.sighting.as_ref().and_then(|sighting| sighting.evidence(config.node.id.as_str())),
-        is_removed: !member.is_member || heard.sighting == Some(Sighting::Removed),
+        is_member: member.is_member,
+        refusals: heard.refusals,
         peers,
     })
 }

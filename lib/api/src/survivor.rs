@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::NodeRole;
 use crate::consensus::Standing;
+use crate::{NodeRole, RelayConnection};
 
 const STORED_MARKER: &str = "stored=";
 
@@ -73,8 +73,10 @@ pub struct SurvivorReport {
     pub has_quorum: bool,
     /// Who shows that the cluster has a leader, as a clause such as "n2 leads it in term 7".
     pub leader: Option<String>,
-    /// Whether its own chain or a relay says that it was removed. It then hears nobody.
-    pub is_removed: bool,
+    /// Whether it is still a member according to its own chain.
+    pub is_member: bool,
+    /// The relays that refuse it. One may have removed it, or may serve a cluster that was recovered from its own.
+    pub refusals: Vec<RelayConnection>,
     /// The other members.
     pub peers: Vec<PeerLog>,
 }

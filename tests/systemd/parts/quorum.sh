@@ -114,7 +114,9 @@ quorum_suite() {
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   check "its backup verifies" new_backup_verifies n1
   check "a further run is refused" recover_is_refused n1 has_leader --yes
-  must "the old machines boot, and form the old cluster" eval 'up_again n2 && up_again n3 && until_true serves n3'
+  must "n3 boots" eval 'up_again n3 && host wait n3 >/dev/null'
+  check "it does not recover a second time" recover_is_refused n3 already_recovered --yes
+  must "n2 boots too, and the two form the old cluster" eval 'up_again n2 && until_true serves n3'
   check "their data is not set aside while they serve" old_cluster_is_not_overwritten
   must "their nodes are stopped" each_host 'systemctl stop raftbankd' n2 n3
   must "n3 joins, while the relay of n2 still serves the old cluster" take_bundle n1 n3

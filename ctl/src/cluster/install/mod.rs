@@ -30,8 +30,8 @@ use tokio::time::{Instant, sleep};
 
 use self::plan::Plan;
 pub use self::rebuild::{check_outside, lack_of_space};
-pub use self::record::unfinished;
-use self::record::{Record, Stage};
+use self::record::Record;
+pub use self::record::{Stage, unfinished};
 pub use self::restore::Restore;
 use super::bundle::Bundle;
 use super::config::ETC;
@@ -155,9 +155,9 @@ pub async fn install_restored(
     Ok(started.old_data)
 }
 
-/// Whether an installation of this bundle can still create a data directory.
-pub fn can_initialize(bundle: &Bundle) -> Result<bool, Failure> {
-    Ok(Record::new(Path::new(ETC), &bundle.inquiry()?).stage()? < Stage::Initialized)
+/// How far the installation of a bundle on this machine has come.
+pub fn stage(bundle: &Bundle) -> Result<Stage, Failure> {
+    Record::new(Path::new(ETC), &bundle.inquiry()?).stage()
 }
 
 /// Checks the machine, creates the data directories, and starts the units.

@@ -57,11 +57,15 @@ pub struct Comparison {
     pub old_cluster: OldCluster,
 }
 
-/// What this machine knows about the old cluster's leader.
+/// What this machine knows about the old cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OldCluster {
     /// With the evidence.
     HasLeader(String),
+    /// The relay at this address has its secret, but another identity. Only a refound brings that about.
+    HasSuccessor(String),
+    /// The relay at this address has another secret, as after a restore.
+    MayHaveSuccessor(String),
     /// It has no leader, but enough of its voters are left to elect one.
     HasQuorum,
     NoLeaderHeard,
@@ -75,6 +79,8 @@ pub enum OldCluster {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Objection<'a> {
     Leader(&'a str),
+    /// With the address of the other cluster's relay.
+    Successor(&'a str),
     Fenced,
     Behind(&'a Source),
 }
@@ -94,8 +100,10 @@ impl Comparison {
     }
 
     pub fn objection(&self) -> Option<Objection<'_>> {
-        if let OldCluster::HasLeader(evidence) = &self.old_cluster {
-            return Some(Objection::Leader(evidence));
+        match &self.old_cluster {
+            OldCluster::HasLeader(evidence) => return Some(Objection::Leader(evidence)),
+            OldCluster::HasSuccessor(relay) => return Some(Objection::Successor(relay)),
+            _ => {}
         }
         if self.is_fenced {
             return Some(Objection::Fenced);
@@ -115,7 +123,11 @@ impl Comparison {
     /// What is suspicious, but may be intended.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        match self.old_cluster {
+        match &self.old_cluster {
+            OldCluster::MayHaveSuccessor(relay) => warnings.push(format!(
+                "the relay at {relay} no longer has this cluster's secret. If the ledger was restored there, there will \
+                 be two ledgers. Check with bankctl status on that machine"
+            )),
             OldCluster::HasRemovedMember => warnings.push(
                 "this machine's member was removed. The cluster may be running without it, and may have many more \
                  blocks. Check with bankctl status on another machine"
@@ -130,7 +142,7 @@ impl Comparison {
                 "this machine cannot tell whether the old cluster still runs. If it does, there will be two ledgers"
                     .to_owned(),
             ),
-            OldCluster::HasLeader(_) | OldCluster::NoLeaderHeard => {}
+            OldCluster::HasLeader(_) | OldCluster::HasSuccessor(_) | OldCluster::NoLeaderHeard => {}
         }
         warnings.extend(self.others.iter().filter_map(|source| self.warning_about(source)));
         warnings

@@ -8,9 +8,9 @@ use raftbank_api::relay_list::is_loopback;
 use raftbank_api::{MemberPart, StatusReply};
 use raftbank_client::bodies::KeysBody;
 use raftbank_client::{NodeClient, keys_of};
-use raftbank_ledger::NodeName;
 
 use super::RecoverArgs;
+use super::comparison::Origin;
 use super::journal::Journal;
 use super::local_node::LocalNode;
 use super::members::{self, Members};
@@ -43,9 +43,7 @@ pub async fn run(context: &Context, args: &RecoverArgs, journal: &mut Journal, l
     // The cluster needs its other voters even if the gateway or the backup fails.
     let gateway = start_gateway(journal).await;
 
-    let own_name = NodeName::parse(&status.node).map_err(|error| Failure::internal(error.to_string()))?;
-    let mut members = Members { own_name, own_address: journal.own_address.clone(), others: journal.members.clone() };
-    members.others.extend(further_members(args, &members));
+    let members = Members::of(&journal.members, &node, Origin::Member).await?;
     if status.members.len() == 1 {
         list_own_relay(&client, &members).await?;
     }
@@ -70,14 +68,6 @@ pub async fn run(context: &Context, args: &RecoverArgs, journal: &mut Journal, l
     }
     report::print(context.out, &recovered, &next);
     Journal::remove()
-}
-
-/// The members that only the repeated command names.
-fn further_members(args: &RecoverArgs, members: &Members) -> Vec<Placement> {
-    let is_known = |member: &Placement| {
-        member.name == members.own_name || members.others.iter().any(|other| other.name == member.name)
-    };
-    args.members.iter().filter(|member| !is_known(member)).cloned().collect()
 }
 
 /// Returns the node's status once it leads the new cluster, and records that cluster.
@@ -186,6 +176,7 @@ async fn write_bundle(
         }
         if let Ok(bundle) = Bundle::read(path)
             && bundle.member_key() == Some(added.key)
+            && bundle.address.host == member.address.host
         {
             return Ok(Some(bundle));
         }

@@ -11,7 +11,7 @@ use super::journal::Journal;
 use super::local_node::LocalNode;
 use super::members::Members;
 use crate::cluster::bundle::{Bundle, Lifetime};
-use crate::cluster::install::{self, Restore};
+use crate::cluster::install::{self, Restore, Stage};
 use crate::cluster::{copy, new, systemd};
 use crate::failure::Failure;
 use crate::files;
@@ -102,7 +102,7 @@ pub fn own_bundle(members: &Members, earlier: Option<&Journal>, lifetime: Lifeti
     if let Some(bundle) = earlier.and_then(|journal| journal.bundle.as_ref())
         && bundle.node == own.name
         && bundle.address == own.address
-        && install::can_initialize(bundle)?
+        && install::stage(bundle)? < Stage::Initialized
     {
         return Ok(bundle.clone());
     }
@@ -127,6 +127,11 @@ pub async fn restore(
     if args.force {
         systemd::control(&["stop", &node.unit]).await?;
     }
-    journal.old_data = install::install_restored(out, bundle, restore, args.from.as_deref(), lock).await?;
+    let installed = install::install_restored(out, bundle, restore, args.from.as_deref(), lock).await;
+    // After a refusal, there is nothing to finish.
+    if installed.is_err() && install::stage(bundle)? == Stage::Unused {
+        Journal::remove()?;
+    }
+    journal.old_data = installed?;
     journal.write()
 }

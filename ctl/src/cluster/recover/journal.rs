@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::comparison::Comparison;
 use super::local_node::NodeState;
-use crate::cluster::address::{Address, Placement};
+use crate::cluster::address::Placement;
 use crate::cluster::bundle::{Bundle, unwritable};
 use crate::cluster::config::ETC;
 use crate::failure::Failure;
@@ -27,9 +27,8 @@ pub struct Journal {
     pub command: String,
     /// Where the keys file and the bundles go.
     pub dir: PathBuf,
+    /// As the operator has named them.
     pub members: Vec<Placement>,
-    /// This machine's address, if the operator has given it for a refound.
-    pub own_address: Option<Address>,
     /// The cluster that is recovered.
     pub previous_cluster: String,
     /// The last block that is kept.

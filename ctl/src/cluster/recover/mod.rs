@@ -105,7 +105,12 @@ pub async fn run(context: &Context, args: &RecoverArgs) -> Result<(), Failure> {
         state = node.look().await;
     }
     let mut journal = match earlier {
-        Some(journal) if journal.is_founded(&state) => {
+        Some(mut journal) if journal.is_founded(&state) => {
+            // The operator may have corrected an address.
+            if !args.members.is_empty() {
+                journal.members.clone_from(&args.members);
+                journal.command = args.command(&node);
+            }
             if args.dry_run {
                 report::print_unfinished(context.out, &journal);
                 return Ok(());
@@ -155,12 +160,9 @@ async fn begin(
     }
     confirm(args)?;
 
-    let mut journal = Journal::new(args.command(node), &comparison, &state, members.others.clone())?;
+    let mut journal = Journal::new(args.command(node), &comparison, &state, args.members.clone())?;
     match origin {
-        Origin::Member => {
-            journal.own_address = members.own_address.clone();
-            founding::refound(context.out, node, &mut journal, args.force).await?;
-        }
+        Origin::Member => founding::refound(context.out, node, &mut journal, args.force).await?,
         Origin::Backup => {
             let bundle = founding::own_bundle(&members, earlier.as_ref(), args.lifetime)?;
             founding::restore(context.out, args, node, &bundle, &mut journal, lock).await?;

@@ -83,6 +83,17 @@ pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalN
                 .hint("to bring a broken member back, rebuild it instead (membership.md, Rebuild a member)")
                 .then("to replace a cluster that works, first stop all its nodes: systemctl stop raftbankd")
         }
+        Objection::Successor(relay) => {
+            let message = format!(
+                "the relay at {relay} serves another cluster, so this ledger has probably been recovered there already"
+            );
+            Failure::usage("already_recovered", message)
+                .hint(format!(
+                    "check with bankctl status on that machine, and add this machine there: bankctl cluster add {}=ADDRESS",
+                    node.name
+                ))
+                .then("if that cluster is older than this one, stop its relay, and repeat this command")
+        }
         Objection::Fenced => {
             let message = format!("{} is fenced as an old copy or a clone, so its data is out of date", node.name);
             Failure::usage("member_fenced", message).hint(

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use raftbank_api::relay_problem::{RelayProblem, is_delisted};
 use raftbank_api::survivor::{LogEnd, SurvivorReport};
 use raftbank_backup::{Backup, End, backups};
 
@@ -19,12 +20,7 @@ pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> 
     let mut old_cluster = OldCluster::Unknown;
     if let NodeState::Known(report) = state {
         others = peers(node, report).await?;
-        old_cluster = match &report.leader {
-            Some(evidence) => OldCluster::HasLeader(evidence.clone()),
-            None if report.is_removed => OldCluster::HasRemovedMember,
-            None if report.has_quorum => OldCluster::HasQuorum,
-            None => OldCluster::NoLeaderHeard,
-        };
+        old_cluster = old_cluster_in(report);
     }
     let chosen_backup = args.from_backup.as_deref().map(Backup::newest).transpose()?;
     let named = args.backups.iter().chain(&args.from_backup);
@@ -62,6 +58,27 @@ pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> 
                 .hint(format!("if it had one, check that its disk is mounted: findmnt -T {dir}"))
                 .then(format!("otherwise, {USE_ANOTHER}")))
         }
+    }
+}
+
+fn old_cluster_in(report: &SurvivorReport) -> OldCluster {
+    let relay_with = |problem: RelayProblem| {
+        let mut relays = report.refusals.iter();
+        let found = relays.find(|relay| relay.refused.as_deref().and_then(RelayProblem::of) == Some(problem));
+        found.map(|relay| relay.address.clone())
+    };
+    if let Some(evidence) = &report.leader {
+        OldCluster::HasLeader(evidence.clone())
+    } else if let Some(relay) = relay_with(RelayProblem::OtherCluster) {
+        OldCluster::HasSuccessor(relay)
+    } else if let Some(relay) = relay_with(RelayProblem::WrongSecret) {
+        OldCluster::MayHaveSuccessor(relay)
+    } else if !report.is_member || is_delisted(&report.refusals) {
+        OldCluster::HasRemovedMember
+    } else if report.has_quorum {
+        OldCluster::HasQuorum
+    } else {
+        OldCluster::NoLeaderHeard
     }
 }
 

@@ -36,12 +36,19 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
         2,
         "the old directory is kept"
     );
+}
 
-    let kept = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Recovery).unwrap();
-    assert_eq!(Path::new(&kept), old);
+#[test]
+fn second_recovery_keeps_the_old_data_of_both() {
+    let fixture = fixture();
+    import(&fixture.config, &fixture.genesis, &write_export(&fixture, &chain(&fixture.genesis, 3).0)).unwrap();
+    for _ in 0..2 {
+        let kept = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Recovery).unwrap();
+        assert_eq!(Path::new(&kept), fixture.dir.path().join("data.before-refounding"));
+    }
     let names = staging::names(fixture.dir.path()).unwrap();
     let earlier = names.iter().filter(|name| name.to_string_lossy().starts_with("data.before-refounding.old-"));
-    assert_eq!(earlier.count(), 1, "a second recovery keeps the data of both");
+    assert_eq!(earlier.count(), 1);
 }
 
 #[test]

@@ -195,7 +195,7 @@ fn detailed(program: &mut Program<'_>, timeout_ms: u32) -> NodeRequest {
         9 => NodeRequest::LeaderStatus { timeout_ms },
         10 if flag => NodeRequest::CheckMembers { timeout_ms },
         10 => NodeRequest::LeaderReport,
-        _ if flag && timeout_ms.is_multiple_of(2) => NodeRequest::Survivor,
+        _ if kind >= 192 => NodeRequest::Survivor,
         _ if flag => NodeRequest::Consensus { with_log: true },
         _ => NodeRequest::Calendar,
     }

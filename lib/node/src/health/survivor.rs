@@ -1,7 +1,6 @@
 //! Tells `bankctl cluster recover` how far this node's log and those of its peers reach.
 
 use raftbank_api::NodeRole;
-use raftbank_api::relay_problem::is_delisted;
 use raftbank_api::survivor::{self, LogEnd, PeerLog, SurvivorReport};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
@@ -23,14 +22,14 @@ impl Node {
                 end: peer.log_end.or(peer.last_heard_ms.map(|_| LogEnd::at(peer.height))),
             });
         }
-        let is_member = self.cx.members().get(self.cx.id().0).is_some();
         SurvivorReport {
             cluster_id: status.cluster_id,
             end: self.log_end(),
             is_sole_voter: self.cx.voters() == 1 && self.cx.is_voter(self.cx.id()),
             has_quorum: self.peers.has_quorum(&self.cx),
             leader: self.sign_of_leader(),
-            is_removed: !is_member || is_delisted(&status.relays),
+            is_member: self.cx.members().get(self.cx.id().0).is_some(),
+            refusals: status.relays.into_iter().filter(|relay| relay.refused.is_some()).collect(),
             peers,
         }
     }
