@@ -40,6 +40,8 @@ pub fn write(
     if current.view.flushing.take().is_none() {
         current.view.memtable = Arc::default();
     }
+    index.set_archived(span.last);
+    drop(current);
     index.0.changed.notify_all();
     Ok(())
 }

@@ -183,10 +183,11 @@ impl Indexer {
         self.work += work_of(&block.header, &changes);
         let mut current = self.index.lock();
         current.view.blocks += 1;
-        if current.waiting > 0 {
+        let is_awaited = current.waiting > 0;
+        drop(current);
+        if is_awaited {
             self.index.0.changed.notify_all();
         }
-        drop(current);
         let blocks = height - view.flushed().unwrap_or(0);
         // It would keep the memtable alive.
         drop(view);

@@ -2,7 +2,9 @@
 
 use std::collections::VecDeque;
 use std::fs;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::{Acquire, Release};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::snapshot::Snapshot;
@@ -18,8 +20,13 @@ pub struct Index(pub(crate) Arc<Shared>);
 
 pub(crate) struct Shared {
     state: Mutex<Current>,
-    /// Signals every change of `state` that somebody may wait for.
+    /// Signals every change that somebody may wait for. It is notified after unlocking, because a woken thread often
+    /// preempts the one that woke it.
     pub changed: Condvar,
+    /// The number of blocks in the view's segments. The node reads this and `failure` in every step, without the lock.
+    archived_blocks: AtomicU64,
+    /// The first error of a background thread. It is final.
+    failure: OnceLock<Error>,
 }
 
 pub(crate) struct Current {
@@ -32,8 +39,6 @@ pub(crate) struct Current {
     /// Readers that wait for the indexer, which otherwise lets small blocks accumulate.
     pub waiting: usize,
     pub is_closing: bool,
-    /// The first error of a background thread. It is final.
-    pub failure: Option<Error>,
 }
 
 /// The space used by an index.
@@ -49,16 +54,30 @@ pub struct Usage {
 
 impl Index {
     pub(crate) fn new(view: View) -> Self {
-        let current = Current {
-            view,
-            queue: VecDeque::new(),
-            queued_bytes: 0,
-            due_since: None,
-            waiting: 0,
-            is_closing: false,
-            failure: None,
-        };
-        Self(Arc::new(Shared { state: Mutex::new(current), changed: Condvar::new() }))
+        let archived_blocks = AtomicU64::new(view.archived().map_or(0, |last| last + 1));
+        let current =
+            Current { view, queue: VecDeque::new(), queued_bytes: 0, due_since: None, waiting: 0, is_closing: false };
+        let state = Mutex::new(current);
+        Self(Arc::new(Shared { state, changed: Condvar::new(), archived_blocks, failure: OnceLock::new() }))
+    }
+
+    /// Publishes that the view's segments now end with block `last`.
+    pub(crate) fn set_archived(&self, last: u64) {
+        self.0.archived_blocks.store(last + 1, Release);
+    }
+
+    /// Stops the index at an error, unless it has stopped already.
+    pub(crate) fn fail(&self, error: Error) {
+        // Under the lock, so that no thread is between its check and its wait.
+        let current = self.lock();
+        self.0.failure.get_or_init(|| error);
+        drop(current);
+        self.0.changed.notify_all();
+    }
+
+    /// Returns the error that has stopped the index, if there is one.
+    pub(crate) fn check_running(&self) -> Result<(), Error> {
+        self.0.failure.get().map_or(Ok(()), |failure| Err(failure.duplicate()))
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Current> {
@@ -74,13 +93,13 @@ impl Index {
         self.lock().view.clone()
     }
 
-    /// [`View::archived`] of the current view.
+    /// [`View::archived`] of the current view. It never waits.
     ///
     /// # Errors
     /// The index has stopped at an error.
     pub fn archived(&self) -> Result<Option<u64>, Error> {
-        let current = self.lock();
-        current.failure.as_ref().map_or(Ok(current.view.archived()), |failure| Err(failure.duplicate()))
+        self.check_running()?;
+        Ok(self.0.archived_blocks.load(Acquire).checked_sub(1))
     }
 
     /// The index once it has reached a committed block.
@@ -88,19 +107,24 @@ impl Index {
     /// # Errors
     /// `Behind` if that takes too long; the error that stopped the index.
     pub fn view_through(&self, height: u64) -> Result<View, Error> {
-        let (mut current, deadline) = (self.lock(), Instant::now() + CATCH_UP_MAX);
-        while current.view.blocks <= height {
-            if let Some(failure) = &current.failure {
-                return Err(failure.duplicate());
-            }
-            let left = deadline.checked_duration_since(Instant::now()).filter(|_| !current.is_closing);
-            let left = left.ok_or(Error::Behind(height))?;
+        let is_behind = |current: &mut Current| {
+            current.view.blocks <= height && !current.is_closing && self.0.failure.get().is_none()
+        };
+        let mut current = self.lock();
+        if is_behind(&mut current) {
             current.waiting += 1;
             if !current.queue.is_empty() && current.waiting == 1 {
+                drop(current);
                 self.0.changed.notify_all();
+                current = self.lock();
             }
-            current = self.0.changed.wait_timeout(current, left).unwrap_or_else(PoisonError::into_inner).0;
+            let waited = self.0.changed.wait_timeout_while(current, CATCH_UP_MAX, is_behind);
+            current = waited.unwrap_or_else(PoisonError::into_inner).0;
             current.waiting -= 1;
+        }
+        if current.view.blocks <= height {
+            self.check_running()?;
+            return Err(Error::Behind(height));
         }
         Ok(current.view.clone())
     }

@@ -87,8 +87,7 @@ impl Worker {
         let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
             let panicked = |_| Err(Error::Corrupt("an index thread panicked; see standard error".to_owned()));
             if let Err(error) = catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(panicked) {
-                index.lock().failure.get_or_insert(error);
-                index.0.changed.notify_all();
+                index.fail(error);
             }
         });
         self.threads.push(thread.map_err(|source| Error::Io { what: format!("starting the thread {name}"), source })?);
@@ -124,25 +123,27 @@ impl Worker {
         self.flush()?;
         let deadline = Instant::now() + FLUSH_WAIT_MAX;
         let mut current = self.index.lock();
-        while current.view.archived() < Some(height) && current.failure.is_none() {
+        while current.view.archived() < Some(height) {
+            self.index.check_running()?;
             let left = deadline.checked_duration_since(Instant::now()).ok_or(Error::Behind(height))?;
             current = self.index.0.changed.wait_timeout(current, left).unwrap_or_else(PoisonError::into_inner).0;
         }
-        current.failure.as_ref().map_or(Ok(()), |failure| Err(failure.duplicate()))
+        self.index.check_running()
     }
 
     fn queue(&self, job: Job) -> Result<(), Error> {
         let bytes = job.bytes();
         let mut current = self.index.lock();
-        while current.queued_bytes > QUEUED_BYTES_MAX && current.failure.is_none() {
+        while current.queued_bytes > QUEUED_BYTES_MAX {
+            self.index.check_running()?;
             current = self.index.wait(current);
         }
-        if let Some(failure) = &current.failure {
-            return Err(failure.duplicate());
-        }
+        self.index.check_running()?;
         current.queue.push_back((job, Instant::now()));
         current.queued_bytes += bytes;
-        if current.waiting > 0 || current.queued_bytes >= self.wake_bytes {
+        let is_due = current.waiting > 0 || current.queued_bytes >= self.wake_bytes;
+        drop(current);
+        if is_due {
             self.index.0.changed.notify_all();
         }
         Ok(())

@@ -1,5 +1,9 @@
 //! The background threads.
 
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
 use super::chain::{open_index, scratch};
 use super::damage::{LIMITS, serve};
 use super::random::Random;
@@ -28,4 +32,28 @@ fn queries_are_correct_during_flushes_and_merges() {
     assert!(index.archived().is_err() && worker.flush().is_err());
     drop((worker, index));
     serve(dir.path(), &chain, &mut random).unwrap();
+}
+
+/// The node asks in every step, and must not wait for a reader that was preempted.
+#[test]
+fn archived_height_is_readable_while_the_index_is_locked() {
+    let (chain, _) = Random::chain(3, 5, LIMITS);
+    let dir = scratch();
+    let indexer = open_index(dir.path(), LIMITS).unwrap();
+    let index = indexer.index().clone();
+    assert_eq!(index.archived().unwrap(), None);
+    let worker = Worker::start(indexer).unwrap();
+    for (block, delta) in chain.blocks.iter().zip(&chain.deltas) {
+        worker.push(block.encode(), delta.clone(), None).unwrap();
+    }
+    worker.flush_through(chain.head()).unwrap();
+
+    let locked = index.lock();
+    let reader = index.clone();
+    let (sender, answer) = mpsc::channel();
+    thread::spawn(move || sender.send(reader.archived().unwrap()));
+    // Only a failing run waits this long.
+    let archived = answer.recv_timeout(Duration::from_secs(60));
+    drop(locked);
+    assert_eq!(archived, Ok(Some(chain.head())));
 }
