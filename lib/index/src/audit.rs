@@ -23,7 +23,10 @@ use crate::{Error, View, keys};
 const LARGE_LEDGERS_MAX: u64 = 4;
 /// More threads run if their snapshots together are no larger than this.
 const SNAPSHOT_BYTES_MAX: u64 = 16 << 20;
-const ROWS_PER_REPORT: usize = 4_096;
+const ROWS_PER_STEP: usize = 256;
+
+/// Receives the number of blocks that a step of a task has checked, which may be 0. Returns false to stop the task.
+type OnStep<'a> = &'a mut dyn FnMut(u64) -> bool;
 
 /// The kinds of rows besides blocks, with their names. Execution reads the first four.
 const KINDS: [(u8, &str); 16] = [
@@ -72,12 +75,28 @@ struct Audit<'a> {
 
 impl View {
     /// Checks that the blocks form a chain, that the filters and all rows except tags and notes agree with them, and that
-    /// no request id occurs twice. It uses one core. Returns false as soon as `should_continue` does.
+    /// no request id occurs twice. Returns false as soon as `should_continue` does.
+    ///
+    /// It works on the calling thread, and calls `should_continue` after every block and every few rows, with no lock
+    /// held. The caller can therefore slow it down by sleeping there.
     ///
     /// # Errors
     /// `Chain` if the blocks are invalid; `Corrupt`, `Io`.
     pub fn audit(&self, should_continue: &mut dyn FnMut() -> bool) -> Result<bool, Error> {
-        Audit { view: self, sums: Mutex::default() }.run(&[], 1, &mut |_| should_continue())
+        let audit = Audit::new(self);
+        for task in audit.tasks(&[]) {
+            let mut is_wanted = true;
+            let mut on_step = |_| {
+                is_wanted = should_continue();
+                is_wanted
+            };
+            parallel::guarded(|| audit.perform(&task, &mut on_step))?;
+            if !is_wanted || !should_continue() {
+                return Ok(false);
+            }
+        }
+        audit.check_sums(&[])?;
+        Ok(true)
     }
 
     /// [`View::audit`] on all cores, for an index that nothing writes to. This also checks the snapshots. `on_progress`
@@ -90,7 +109,13 @@ impl View {
         let sizes = snapshots.iter().filter_map(|snapshot| snapshot.path.metadata().ok()).map(|file| file.len());
         let ledgers_max = LARGE_LEDGERS_MAX.max(SNAPSHOT_BYTES_MAX / sizes.fold(1, u64::max));
         let threads = parallel::cores().min(ledgers_max as usize);
-        Audit { view: self, sums: Mutex::default() }.run(&snapshots, threads, on_progress)
+        let audit = Audit::new(self);
+        let work = |task: &Task<'_>, meter: &Meter| audit.perform(task, &mut |blocks| meter.add(blocks));
+        if !parallel::run(&audit.tasks(&snapshots), threads, work, on_progress)? {
+            return Ok(false);
+        }
+        audit.check_sums(&snapshots)?;
+        Ok(true)
     }
 
     /// The number of requests in the segments.
@@ -100,26 +125,27 @@ impl View {
 }
 
 impl<'a> Audit<'a> {
-    fn run(
-        self,
-        snapshots: &'a [Snapshot],
-        threads: usize,
-        on_progress: &mut dyn FnMut(u64) -> bool,
-    ) -> Result<bool, Error> {
-        let view = self.view;
+    fn new(view: &'a View) -> Self {
+        let audit = Self { view, sums: Mutex::default() };
         for segment in view.segments.iter() {
-            self.add(segment.span.last, Subject::Requests, segment.span.requests.wrapping_neg());
+            audit.add(segment.span.last, Subject::Requests, segment.span.requests.wrapping_neg());
         }
-        let work = |task: &Task<'_>, meter: &Meter| match task {
-            Task::Replay { from, to } => self.replay(*from, *to, meter),
-            Task::Scan { part, last, kind } => self.scan(*part, *last, *kind, meter),
-            Task::Duplicates(buckets) => duplicates::check(view, buckets.clone()),
-        };
-        if !parallel::run(&self.tasks(snapshots), threads, work, on_progress)? {
-            return Ok(false);
+        audit
+    }
+
+    fn perform(&self, task: &Task<'_>, on_step: OnStep<'_>) -> Result<(), Error> {
+        match task {
+            Task::Replay { from, to } => self.replay(*from, *to, on_step),
+            Task::Scan { part, last, kind } => self.scan(*part, *last, *kind, on_step),
+            Task::Duplicates(buckets) => duplicates::check(self.view, buckets.clone()),
         }
+    }
+
+    /// Once all tasks are done, names the first sum that is not zero.
+    fn check_sums(self, snapshots: &[Snapshot]) -> Result<(), Error> {
+        let view = self.view;
         let sums = self.sums.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let Some(((height, subject), _)) = sums.into_iter().find(|(_, sum)| *sum != 0) else { return Ok(true) };
+        let Some(((height, subject), _)) = sums.into_iter().find(|(_, sum)| *sum != 0) else { return Ok(()) };
         Err(match subject {
             Subject::Rows(kind) => view.wrong_rows(height, kind),
             Subject::Requests => view.defect(height, "has a wrong number of requests in its seal"),
@@ -157,7 +183,7 @@ impl<'a> Audit<'a> {
     }
 
     /// Subtracts the stored rows, and checks that a lookup would reach each one.
-    fn scan(&self, part: Part<'_>, last: u64, kind: u8, meter: &Meter) -> Result<(), Error> {
+    fn scan(&self, part: Part<'_>, last: u64, kind: u8, on_step: OnStep<'_>) -> Result<(), Error> {
         let view = self.view;
         let mut fingerprint = Fingerprint::new(view, last);
         let mut sum = 0_u64;
@@ -170,7 +196,7 @@ impl<'a> Audit<'a> {
                 return Err(view.defect(last, &what));
             }
             sum = sum.wrapping_sub(fingerprint.of(&row).ok_or_else(|| view.wrong_rows(last, kind))?);
-            if count % ROWS_PER_REPORT == 0 && !meter.add(0) {
+            if count % ROWS_PER_STEP == 0 && !on_step(0) {
                 return Ok(());
             }
         }

@@ -48,8 +48,7 @@ pub fn run<T: Sync>(
     let next = AtomicUsize::new(0);
     let work_off = || {
         while let Some(task) = tasks.get(next.fetch_add(1, Relaxed)).filter(|_| meter.add(0)) {
-            let panicked = |_| Error::Corrupt("a check of the index panicked; see standard error".to_owned());
-            catch_unwind(AssertUnwindSafe(|| work(task, &meter))).map_err(panicked)??;
+            guarded(|| work(task, &meter))?;
         }
         Ok(())
     };
@@ -75,4 +74,10 @@ pub fn run<T: Sync>(
         meter.is_stopped.store(true, Relaxed);
         result
     })
+}
+
+/// Runs one task on the calling thread. A panic counts as corruption.
+pub(crate) fn guarded(work: impl FnOnce() -> Result<(), Error>) -> Result<(), Error> {
+    let panicked = |_| Error::Corrupt("a check of the index panicked; see standard error".to_owned());
+    catch_unwind(AssertUnwindSafe(work)).map_err(panicked)?
 }

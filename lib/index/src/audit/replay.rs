@@ -9,9 +9,8 @@ use raftbank_ledger::{Block, Changes, Outline, Replay};
 use raftbank_query::Position;
 
 use super::fingerprint::{self, Fingerprint};
-use super::{Audit, Subject};
+use super::{Audit, OnStep, Subject};
 use crate::memtable::Memtable;
-use crate::parallel::Meter;
 use crate::rows::{OpenRows, metadata};
 use crate::snapshot::{Snapshot, WORK_PER_EVICTION, broken, work_of};
 use crate::{Error, View, account_metadata, blocks, keys};
@@ -32,7 +31,12 @@ pub fn wrong_snapshot(snapshot: &Snapshot) -> Error {
 }
 
 impl Audit<'_> {
-    pub(super) fn replay(&self, from: Option<&Snapshot>, to: Option<&Snapshot>, meter: &Meter) -> Result<(), Error> {
+    pub(super) fn replay(
+        &self,
+        from: Option<&Snapshot>,
+        to: Option<&Snapshot>,
+        on_step: OnStep<'_>,
+    ) -> Result<(), Error> {
         // The indexer's code expects a view that ends before the next block.
         let mut view = self.view.clone();
         let genesis = view.decoded_block(0)?;
@@ -65,7 +69,7 @@ impl Audit<'_> {
                 replay.evict();
                 unevicted_work = 0;
             }
-            if !meter.add(1) {
+            if !on_step(1) {
                 return Ok(());
             }
         }

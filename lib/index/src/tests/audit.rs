@@ -78,6 +78,29 @@ fn audit_ignores_the_blocks_that_arrive_meanwhile() {
     assert!(view.audit(&mut || true).unwrap());
 }
 
+/// A node slows the audit down by sleeping in the callback.
+#[test]
+fn audit_waits_for_its_caller_after_every_block() {
+    let (chain, _) = Random::chain(4, 40, Limits::default());
+    let view = chain.view();
+    let mut calls = 0;
+    let mut count = || {
+        calls += 1;
+        true
+    };
+    assert!(view.audit(&mut count).unwrap());
+    assert!(calls > chain.head(), "{calls} calls");
+
+    for last in [1, calls / 2, calls] {
+        let mut left = last;
+        let mut count_down = || {
+            left -= 1;
+            left > 0
+        };
+        assert!(!view.audit(&mut count_down).unwrap(), "cancelled at call {last}");
+    }
+}
+
 #[test]
 fn audit_finds_a_lost_altered_or_misplaced_row_of_each_kind() {
     let chain = chain();
