@@ -10,6 +10,7 @@ mod crashsafe;
 #[doc(hidden)]
 pub mod fuzzing;
 mod io_watchdog;
+mod memory_file;
 mod meta;
 mod panics;
 mod progress;

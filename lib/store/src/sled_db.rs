@@ -10,14 +10,14 @@
 //! - Recovery takes a failed read for the end of the log and zeroes the rest, so only copies are opened.
 //! - A write that fails late wakes no waiter in sled, so [`crate::io_watchdog`] does.
 
-use crate::{counts, crashsafe, io_watchdog::IoWatchdog, panics};
+use crate::{counts, crashsafe, io_watchdog::IoWatchdog, memory_file::MemoryFile, panics};
 use raftbank_index::os_error;
 use raftbank_log::StoreError;
 use std::{
     fs::{File, OpenOptions},
     io::{self, ErrorKind},
     ops::RangeBounds,
-    os::unix::fs::FileExt,
+    os::unix::fs::{FileExt, symlink},
     path::{Path, PathBuf},
     thread,
     time::Duration,
@@ -72,6 +72,8 @@ pub(crate) struct SledDb {
     /// Written since the last sync.
     dirty: bool,
     is_durable: bool,
+    /// Takes the place of the file `db`.
+    memory: Option<MemoryFile>,
 }
 
 impl SledDb {
@@ -80,18 +82,34 @@ impl SledDb {
         Self::open_as(sled_dir, data_dir, true)
     }
 
-    /// Opens a throwaway copy, which is never synced.
+    /// Opens a throwaway copy. The store never syncs it, but sled does when it opens and closes it.
     pub fn open_scratch(sled_dir: &Path, data_dir: &Path) -> Result<SledDb, StoreError> {
         Self::open_as(sled_dir, data_dir, false)
     }
 
+    /// Opens a throwaway copy whose file `db` is in `memory`, so that sled's syncs of it reach no disk.
+    pub fn open_in_memory(sled_dir: &Path, data_dir: &Path, memory: MemoryFile) -> Result<SledDb, StoreError> {
+        // sled takes only a directory. The link must not outlive the descriptor that it names.
+        let link = sled_dir.join("db");
+        symlink(memory.path(), &link).map_err(|error| StoreError::io("creating", &link, error))?;
+        let opened = Self::open_scratch(sled_dir, data_dir);
+        std::fs::remove_file(&link).map_err(|error| StoreError::io("removing", &link, error))?;
+        let mut database = opened?;
+        database.memory = Some(memory);
+        Ok(database)
+    }
+
     /// Closes and reopens the database, which is the only way to empty sled's cache.
-    pub fn reopen(self) -> Result<SledDb, StoreError> {
+    pub fn reopen(mut self) -> Result<SledDb, StoreError> {
         let sled_dir = self.handle_path.with_file_name("");
         let data_dir = self.tree.dir.clone();
         let is_durable = self.is_durable;
+        let memory = self.memory.take();
         drop(self);
-        Self::open_as(&sled_dir, &data_dir, is_durable)
+        match memory {
+            Some(memory) => Self::open_in_memory(&sled_dir, &data_dir, memory),
+            None => Self::open_as(&sled_dir, &data_dir, is_durable),
+        }
     }
 
     fn open_as(sled_dir: &Path, data_dir: &Path, is_durable: bool) -> Result<SledDb, StoreError> {
@@ -125,6 +143,7 @@ impl SledDb {
             unsynced_bytes: 0,
             dirty: true,
             is_durable,
+            memory: None,
         };
         database.sync()?;
         Ok(database)
@@ -369,6 +388,17 @@ mod tests {
         let rows: Vec<u8> = database.tree().scan(vec![b'k', 5]..).unwrap().map(|row| row.unwrap().1[0]).collect();
         assert_eq!(rows, [5, 6].into_iter().chain(8..100).collect::<Vec<u8>>());
         assert_eq!(database.tree().get(&[b'k', 99]).unwrap().unwrap(), &[99]);
+    }
+
+    #[test]
+    fn database_in_memory_survives_reopening_and_leaves_no_link() {
+        let base = tempfile::tempdir().unwrap();
+        let mut database = SledDb::open_in_memory(base.path(), base.path(), MemoryFile::create().unwrap()).unwrap();
+        database.insert(b"key", b"value").unwrap();
+        database.sync().unwrap();
+        let database = database.reopen().unwrap();
+        assert_eq!(database.tree().get(b"key").unwrap().unwrap(), b"value");
+        assert!(base.path().join("db").symlink_metadata().is_err());
     }
 
     #[test]

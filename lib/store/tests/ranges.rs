@@ -2,11 +2,13 @@
 
 use crate::aged::{self, SMALL};
 use crate::common;
+use crate::syscalls::{self, Op};
 use raftbank_consensus::{HardState, Index, NodeId, Write};
 use raftbank_store::{Reader, Salvage, SledStore, Store, StoreError};
 use std::{
     fs,
     path::{Path, PathBuf},
+    sync::mpsc,
 };
 
 const LAST: Index = 24;
@@ -56,6 +58,26 @@ fn all_readers_agree_across_ranges() {
         expected.truncate(fitting.count().max(1));
         assert!(reader.records(from, bytes_max).unwrap() == expected, "{bytes_max} bytes from {from}");
     }
+}
+
+/// sled syncs the file `db` when it opens it, and the syncs of the live log would wait behind that.
+#[test]
+fn reading_a_sealed_range_writes_no_copy_of_it_to_the_disk() {
+    let chain = aged::chain(LAST);
+    let dir = aged::directory(SMALL, &chain, LAST);
+    let (_store, reader, _) = aged::open(dir.path()).unwrap();
+    let (sender, written) = mpsc::channel();
+    let watch = syscalls::watch(dir.path(), move |op, path| {
+        if matches!(op, Op::Write | Op::Sync) && path.starts_with("scratch") {
+            sender.send(path.to_owned()).unwrap();
+        }
+        Ok(())
+    });
+    assert_eq!(aged::stored(&reader).unwrap(), chain.records(0));
+    drop(watch);
+    let written = Vec::from_iter(written.try_iter());
+    assert!(written.iter().any(|path| path.ends_with("conf")), "no range was copied");
+    assert_eq!(written.iter().find(|path| path.ends_with("db")), None);
 }
 
 #[test]

@@ -84,12 +84,13 @@ impl Range {
         fs::remove_file(&path).map_err(|error| StoreError::io("removing", &path, error))
     }
 
-    /// Writes the files that sled opens into the new directory `to`. A corrupt `db.lz4` yields what precedes the damage.
-    pub fn unpack(&self, to: &Path) -> Result<(), StoreError> {
+    /// Writes sled's file `db` to the path `db`, and its other files into the new directory `to`. A corrupt `db.lz4`
+    /// yields what precedes the damage.
+    pub fn unpack(&self, to: &Path, db: &Path) -> Result<(), StoreError> {
         fs::create_dir(to).map_err(|error| StoreError::io("creating", to, error))?;
         for (name, _) in self.seal.files() {
             let from = self.seal.dir.join(name);
-            let target = to.join(if name == COMPRESSED { PLAIN } else { name });
+            let target = if matches!(name, PLAIN | COMPRESSED) { db.to_owned() } else { to.join(name) };
             let copied = target.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| match name {
                 COMPRESSED => decompress(&from, &target),
                 _ => fs::copy(&from, &target).map(drop),

@@ -14,7 +14,11 @@ use tempfile::TempDir;
 use super::layout::{Layout, file_type};
 use super::log;
 use crate::crashsafe;
+use crate::memory_file::MemoryFile;
 use crate::sled_db::SledDb;
+
+/// A larger range is copied to the disk. That takes a `range_bytes` far above the default, or a log of format 7.
+const COPY_IN_MEMORY_BYTES_MAX: u64 = 512 << 20;
 
 #[derive(Clone, Debug)]
 pub(super) struct Range {
@@ -141,8 +145,18 @@ impl Range {
         let copy = std::fs::create_dir_all(&scratch).and_then(|()| tempfile::tempdir_in(&scratch));
         let copy = copy.map_err(|error| StoreError::io("creating a directory in", &scratch, os_error(error)))?;
         let dir = copy.path().join("sled");
-        self.unpack(&dir)?;
-        Ok((SledDb::open_scratch(&dir, &layout.shown)?, copy))
+        let memory = if self.bytes_to_open() <= COPY_IN_MEMORY_BYTES_MAX { MemoryFile::create() } else { None };
+        let sled = match memory {
+            Some(memory) => {
+                self.unpack(&dir, &memory.path())?;
+                SledDb::open_in_memory(&dir, &layout.shown, memory)?
+            }
+            None => {
+                self.unpack(&dir, &dir.join("db"))?;
+                SledDb::open_scratch(&dir, &layout.shown)?
+            }
+        };
+        Ok((sled, copy))
     }
 
     /// [`Range::open_copy`] of files that match their checksums.
