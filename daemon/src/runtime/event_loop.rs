@@ -144,6 +144,7 @@ impl EventLoop {
             let started = self.runtime.started;
             self.runtime.node.set_verbose(notices::logs_details());
             self.driver.step(&mut self.runtime.node, || now(started));
+            self.runtime.cpu_budget.set_height(self.runtime.node.state().tip().height);
             self.runtime.fencing.update(&self.runtime.node, &self.runtime.paths)?;
             let knows_leader = self.runtime.node.serves_under_leader();
             if knows_leader != *self.runtime.knows_leader.borrow() {

@@ -4,7 +4,8 @@
 //! completed syncs reach the node as events, and [`ports`] performs the actions that it returns, in order.
 //!
 //! The loop never blocks. Writes and fsyncs ([`disk`]), index reads ([`lookups`]), queries and proof of work
-//! ([`miner`]) run on other threads, and every queue into the loop is bounded.
+//! ([`miner`]) run on other threads, and every queue into the loop is bounded. All threads have the same priority, and
+//! background work is slowed by [`pace`] instead.
 
 pub mod clients;
 pub mod clock;
@@ -18,6 +19,7 @@ mod last_backup;
 pub mod lookups;
 pub mod miner;
 pub mod notices;
+pub mod pace;
 pub mod ports;
 pub mod relay_list;
 pub mod relays;

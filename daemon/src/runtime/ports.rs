@@ -22,6 +22,7 @@ use super::fencing::Fencing;
 use super::lookups::Lookups;
 use super::miner::{self, Miner};
 use super::notices::Notices;
+use super::pace::CpuBudget;
 use super::relay_list::Relays;
 use super::scrub::Scrubber;
 use super::supervisor::Supervisor;
@@ -46,6 +47,8 @@ pub struct Runtime {
     pub scrubber: Scrubber,
     /// Limits the concurrent reads of old records.
     pub loads: Arc<Semaphore>,
+    /// Slows background work down while the chain grows.
+    pub cpu_budget: CpuBudget,
     /// Index lookups for the node.
     pub lookups: Lookups,
     /// Proof of work.

@@ -9,6 +9,7 @@ use raftbank_store::{SledReader, StoreError, is_index_corrupt};
 use tokio::sync::mpsc::Sender;
 
 use super::WorkerEvent;
+use super::pace::{CpuBudget, Pace};
 use super::repair::Obstacle;
 use super::scrub::Scrubber;
 use crate::data_dir::unverified;
@@ -18,8 +19,6 @@ use crate::verify::{self, ExpectedCheckpoint, VerifyReport};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const CHECK: &str = "storage.unverified";
 const UNVERIFIED: &str = "this node took its history from existing files, and has not verified all of it yet";
-/// The lowest priority, because no client waits for the result.
-const NICENESS: i32 = 19;
 const RETRY_AFTER: Duration = Duration::from_secs(600);
 
 /// How a verification has ended.
@@ -34,12 +33,14 @@ pub(super) enum Verdict {
     Cancelled,
 }
 
-/// `on_progress` receives the number of verified blocks and of all blocks, and returns false to cancel.
+/// `on_progress` receives the number of verified blocks and of all blocks, and returns false to cancel. `on_step`
+/// may sleep, to slow the verification down.
 pub(super) fn run(
     reader: &SledReader,
     scrubber: &Scrubber,
     against: Option<&ExpectedCheckpoint>,
     on_progress: &dyn Fn(u64, u64) -> bool,
+    on_step: &dyn Fn(),
 ) -> Result<Verdict, StoreError> {
     let position = Cell::new((0, 1));
     let mut progress = |done, total| {
@@ -71,7 +72,7 @@ pub(super) fn run(
             return Err(error);
         }
     };
-    let report = verify::chain_with_recovery(reader, against, &mut progress, &mut await_repair);
+    let report = verify::chain_with_recovery(reader, against, &mut progress, on_step, &mut await_repair);
     if let Some(verdict) = early_end {
         return Ok(verdict);
     }
@@ -84,17 +85,20 @@ pub(super) fn run(
 }
 
 /// Starts the verification of an adopted history, unless one has passed. Corruption goes to the event loop.
-pub fn start_if_due(reader: SledReader, scrubber: Scrubber, to_loop: Sender<WorkerEvent>) -> std::io::Result<()> {
+pub fn start_if_due(
+    reader: SledReader,
+    scrubber: Scrubber,
+    cpu_budget: CpuBudget,
+    to_loop: Sender<WorkerEvent>,
+) -> std::io::Result<()> {
     if !unverified::is_set(scrubber.data_dir()) {
         return Ok(());
     }
     scrubber.set_verification(Some(Finding::note(CHECK, UNVERIFIED)));
     let thread = std::thread::Builder::new().name("verify".to_owned()).spawn(move || {
-        // On Linux this affects only the calling thread, and those that it starts.
-        let _ = rustix::process::nice(NICENESS);
         // A `bankctl verify` that passes first settles it too.
         let is_wanted = || !to_loop.is_closed() && unverified::is_set(scrubber.data_dir());
-        match run_until_decided(&reader, &scrubber, &is_wanted) {
+        match run_until_decided(&reader, &scrubber, &cpu_budget.pace(), &is_wanted) {
             // The receiver is gone once the node has stopped.
             Some(failure) => drop(to_loop.blocking_send(failure)),
             None => scrubber.set_verification(None),
@@ -104,7 +108,12 @@ pub fn start_if_due(reader: SledReader, scrubber: Scrubber, to_loop: Sender<Work
 }
 
 /// Returns the failure that must stop the node, if there is one.
-fn run_until_decided(reader: &SledReader, scrubber: &Scrubber, is_wanted: &dyn Fn() -> bool) -> Option<WorkerEvent> {
+fn run_until_decided(
+    reader: &SledReader,
+    scrubber: &Scrubber,
+    pace: &Pace,
+    is_wanted: &dyn Fn() -> bool,
+) -> Option<WorkerEvent> {
     while is_wanted() {
         let begun = Instant::now();
         let show = |done, total| {
@@ -116,7 +125,7 @@ fn run_until_decided(reader: &SledReader, scrubber: &Scrubber, is_wanted: &dyn F
                 .set_verification(Some(Finding::note(CHECK, format!("{UNVERIFIED}. In the background, it {step}"))));
             is_wanted()
         };
-        let obstacle = match run(reader, scrubber, None, &show) {
+        let obstacle = match run(reader, scrubber, None, &show, &|| pace.step()) {
             Ok(Verdict::Finished { report, .. }) => return report.problem.map(WorkerEvent::Corrupt),
             Ok(Verdict::Cancelled) => return None,
             Ok(Verdict::Unrepaired(why)) => why,

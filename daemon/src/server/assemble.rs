@@ -36,6 +36,7 @@ use crate::runtime::fencing::Fencing;
 use crate::runtime::lookups::Lookups;
 use crate::runtime::miner::Miner;
 use crate::runtime::notices::Notices;
+use crate::runtime::pace::CpuBudget;
 use crate::runtime::ports::{LOADS_MAX, Runtime};
 use crate::runtime::relay_list::Relays;
 use crate::runtime::relays::roster;
@@ -114,13 +115,15 @@ pub async fn run_node(
         Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
     let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())
         .map_err(Failure::io("starting the scrub thread"))?;
-    verification::start_if_due(reader.clone(), scrubber.clone(), to_loop.clone())
+    let cpu_budget = CpuBudget::new(raftbank_index::parallel::cores());
+    verification::start_if_due(reader.clone(), scrubber.clone(), cpu_budget.clone(), to_loop.clone())
         .map_err(Failure::io("starting the verification thread"))?;
-    let workers = Workers::new(reader.clone(), scrubber.clone(), node.state(), to_loop.clone());
+    let workers = Workers::new(reader.clone(), scrubber.clone(), cpu_budget.clone(), node.state(), to_loop.clone());
     let clients = Clients::new(workers, join, rights, server.old_clients());
     let runtime = Runtime {
         node,
         lookups,
+        cpu_budget,
         tick_ms: config.timers.tick_ms,
         disk,
         loads: Arc::new(Semaphore::new(LOADS_MAX)),

@@ -3,6 +3,7 @@
 //! A running node does this for `bankctl verify`, and `--verify` does it on a copy of a stopped node's data directory.
 
 use std::cell::Cell;
+use std::time::{Duration, Instant};
 
 use raftbank_consensus::Record;
 use raftbank_ledger::{Block, Fetched, Hash, LogTree, Verifier};
@@ -12,6 +13,8 @@ use raftbank_store::{Reader, StoreError};
 const IDS_IN_MEMORY_MAX: usize = if cfg!(debug_assertions) { 16 } else { 1 << 17 };
 /// The number of blocks between progress reports.
 const PROGRESS_EVERY: u64 = 256;
+/// The time between progress reports during the audit, whose steps differ widely in size.
+const AUDIT_PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
 /// The result of a verification.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,13 +56,14 @@ pub fn chain<R: Reader>(
     against: Option<&ExpectedCheckpoint>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
 ) -> Result<Option<VerifyReport>, StoreError> {
-    chain_with_recovery(reader, against, progress, &mut |_, error| Err(error))
+    chain_with_recovery(reader, against, progress, &|| (), &mut |_, error| Err(error))
 }
 
 /// Receives the index of a record that cannot be read, and the error. After `Ok` the record is read again.
 pub type Recover<'a> = &'a mut dyn FnMut(u64, StoreError) -> Result<(), StoreError>;
 
-/// Like [`chain`], for a log that can be repaired meanwhile.
+/// Like [`chain`], for a running node, whose log can be repaired meanwhile. `on_step` is called after each block and
+/// each step of the audit, with no lock held.
 ///
 /// # Errors
 /// As [`chain`], and those of `recover`.
@@ -67,6 +71,7 @@ pub fn chain_with_recovery<R: Reader>(
     reader: &R,
     against: Option<&ExpectedCheckpoint>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
+    on_step: &dyn Fn(),
     recover: Recover<'_>,
 ) -> Result<Option<VerifyReport>, StoreError> {
     let mut report = VerifyReport {
@@ -80,7 +85,7 @@ pub fn chain_with_recovery<R: Reader>(
         contradicted: false,
     };
     let mut verifier = None;
-    let ended = walk(reader, against, progress, recover, &mut verifier, &mut report)?;
+    let ended = walk(reader, against, progress, on_step, recover, &mut verifier, &mut report)?;
     if let Some(verifier) = verifier {
         report.log_root = verifier.state().log().root();
     }
@@ -92,6 +97,7 @@ fn walk<R: Reader>(
     reader: &R,
     against: Option<&ExpectedCheckpoint>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
+    on_step: &dyn Fn(),
     recover: Recover<'_>,
     verifier: &mut Option<Verifier>,
     report: &mut VerifyReport,
@@ -114,6 +120,7 @@ fn walk<R: Reader>(
             Ok(()) => {}
             Err(error) => ended = Some(Err(error)),
         }
+        on_step();
         ended.is_none()
     };
     while let Err(error) = reader.each_stored(next.get(), &mut check) {
@@ -123,7 +130,7 @@ fn walk<R: Reader>(
         return ended;
     }
     // Evicted ids were not looked up one by one. This finds any that occurs twice, and checks the rest of the index.
-    if !reader.audit(&mut || progress(report.blocks, total))? || !progress(report.blocks, total) {
+    if !audit(reader, &mut || progress(report.blocks, total), on_step)? || !progress(report.blocks, total) {
         return Ok(false);
     }
     report.contradicted = verifier.is_some() && against.is_some_and(|against| against.size > report.blocks);
@@ -139,6 +146,19 @@ fn walk<R: Reader>(
         (Some(verifier), _) => verifier.check_sums().err().map(|violation| violation.to_string()),
     };
     Ok(true)
+}
+
+/// Audits the index. Returns false if `progress` cancelled it.
+fn audit(reader: &impl Reader, progress: &mut dyn FnMut() -> bool, on_step: &dyn Fn()) -> Result<bool, StoreError> {
+    let mut report_at = Instant::now();
+    reader.audit(&mut || {
+        on_step();
+        if Instant::now() < report_at {
+            return true;
+        }
+        report_at = Instant::now() + AUDIT_PROGRESS_EVERY;
+        progress()
+    })
 }
 
 /// Executes the next block and compares it with the store's derived data. A mismatch goes into the report.

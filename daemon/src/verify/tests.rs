@@ -110,6 +110,14 @@ fn progress_callback_can_cancel() {
 }
 
 #[test]
+fn caller_can_pause_after_every_block() {
+    let steps = std::cell::Cell::new(0);
+    let on_step = || steps.set(steps.get() + 1);
+    let report = super::chain_with_recovery(&make(5, 0), None, &mut |_, _| true, &on_step, &mut |_, error| Err(error));
+    assert_eq!(steps.get(), report.expect("readable").expect("not cancelled").blocks);
+}
+
+#[test]
 fn uncommitted_blocks_are_counted_separately() {
     let report = verify(&make(5, 2));
     assert_eq!((report.problem.as_deref(), report.height, report.blocks, report.uncommitted), (None, 3, 4, 2));

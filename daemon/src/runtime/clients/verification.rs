@@ -4,6 +4,7 @@ use raftbank_api::{FailKind, NODE_KEEPS_RUNNING, NodeReply, VerifiedReply};
 use raftbank_query::{Error, Sink};
 use raftbank_store::{SledReader, is_index_corrupt};
 
+use super::background::ClientSink;
 use super::response::{Response, failed};
 use crate::runtime::WorkerEvent;
 use crate::runtime::scrub::Scrubber;
@@ -14,13 +15,13 @@ pub(super) fn run(
     reader: &SledReader,
     scrubber: &Scrubber,
     against: Option<&ExpectedCheckpoint>,
-    client: &impl Sink,
+    client: &ClientSink<'_>,
 ) -> Result<Response, Error> {
     let progress = |done, total| {
         client.send(&NodeReply::Progress { done, total });
         !client.is_closed()
     };
-    let verdict = match verification::run(reader, scrubber, against, &progress) {
+    let verdict = match verification::run(reader, scrubber, against, &progress, &|| client.step()) {
         Err(error) if is_index_corrupt(&error) => {
             let reply = failed(FailKind::Corruption, "corruption", error.to_string());
             return Ok(Response { last: Some(reply), failure: Some(WorkerEvent::ReadFailed(error)) });

@@ -21,6 +21,7 @@ use super::background::{self, ClientSink};
 use super::fair_queue::FairQueue;
 use super::past_state::PastState;
 use super::response::{Response, failed};
+use crate::runtime::pace::CpuBudget;
 use crate::runtime::scrub::Scrubber;
 use crate::runtime::{WorkerEvent, last_backup};
 use crate::verify::ExpectedCheckpoint;
@@ -53,7 +54,7 @@ pub const BLOCKING_THREADS_MAX: usize =
 /// A class of work.
 enum Pool {
     Quick(FairQueue),
-    /// Slow work runs at a low priority and sends `Progress`, which the protocol allows only for those requests.
+    /// Slow work shares the [`CpuBudget`] and sends `Progress`, which the protocol allows only for those requests.
     Slow(Arc<Semaphore>),
 }
 
@@ -76,6 +77,7 @@ impl Pool {
 pub struct Workers {
     reader: SledReader,
     scrubber: Scrubber,
+    cpu_budget: CpuBudget,
     name_order: Arc<NameOrder>,
     past_state: Arc<PastState<State>>,
     to_loop: mpsc::Sender<WorkerEvent>,
@@ -109,13 +111,20 @@ pub(super) fn zone_of(state: &State) -> Option<Zone> {
 
 impl Workers {
     /// Corruption that a worker finds is sent to the event loop.
-    pub fn new(reader: SledReader, scrubber: Scrubber, state: &State, to_loop: mpsc::Sender<WorkerEvent>) -> Self {
+    pub fn new(
+        reader: SledReader,
+        scrubber: Scrubber,
+        cpu_budget: CpuBudget,
+        state: &State,
+        to_loop: mpsc::Sender<WorkerEvent>,
+    ) -> Self {
         let (name_order, snapshot) = (Arc::<NameOrder>::default(), state.account_snapshot());
         let order = Arc::clone(&name_order);
         tokio::task::spawn_blocking(move || order.prepare(&snapshot));
         Self {
             reader,
             scrubber,
+            cpu_budget,
             name_order,
             past_state: PastState::start(),
             to_loop,
@@ -151,18 +160,19 @@ impl Workers {
         &self,
         pool: &Pool,
         responder: Responder<NodeReply>,
-        work: impl FnOnce(&SledReader, &ClientSink) -> R + Send + 'static,
+        work: impl FnOnce(&SledReader, &ClientSink<'_>) -> R + Send + 'static,
     ) {
         self.has_queued.set(true);
         let (reader, to_loop) = (self.reader.clone(), self.to_loop.clone());
-        let work = move |caller: &ClientSink| work(&reader, caller).into();
+        let work = move |caller: &ClientSink<'_>| work(&reader, caller).into();
         match pool {
             Pool::Quick(queue) => {
                 let connection = responder.connection_id();
                 queue.push(connection, Box::new(move || background::run_quick(responder, &to_loop, work)));
             }
             Pool::Slow(permits) => {
-                drop(tokio::spawn(background::run_slow(Arc::clone(permits), responder, to_loop, work)))
+                let cpu_budget = self.cpu_budget.clone();
+                tokio::spawn(background::run_slow(Arc::clone(permits), cpu_budget, responder, to_loop, work));
             }
         }
     }
