@@ -119,7 +119,7 @@ async fn may_have_old_data(node: &NodeClient, name: &NodeName) -> Result<bool, F
 }
 
 /// The steps that take the bundle at `path` to its machine, and run `cluster install` with these arguments.
-pub async fn install_steps(node: &NodeClient, bundle: &Bundle, path: &str, arguments: &str) -> Vec<String> {
+async fn install_steps(node: &NodeClient, bundle: &Bundle, path: &str, arguments: &str) -> Vec<String> {
     let Bundle { node: name, address, .. } = bundle;
     let install = format!("bankctl cluster install {arguments}");
     let mut steps = Vec::new();

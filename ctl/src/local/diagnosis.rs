@@ -89,6 +89,11 @@ fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<I
     let paths = paths.unwrap_or_else(|| NodePaths::of_socket(socket, root));
     let Some(config) = paths.config.clone() else { return Err(unpackaged_socket(socket)) };
     let file = paths.file().map_err(|file_error| unconfigured(&config, &file_error))?;
+    // Starting the node would leave the relay and the gateway with the old cluster.
+    if let Some(remedy) = crate::cluster::unfinished_recovery(parent_dir(&config)) {
+        let message = "bankctl cluster recover has not finished on this machine";
+        return Err(Absence::new(restore::UNFINISHED, message, [remedy]));
+    }
     if let Some(why) = other_nodes(&paths, &file, root) {
         return Err(why);
     }

@@ -7,7 +7,6 @@ use raftbank_backup::Staged;
 
 use super::diagnosis::Absence;
 use super::files;
-use crate::cluster::unfinished_recovery;
 
 /// The error code.
 pub const UNFINISHED: &str = "restore_unfinished";
@@ -24,9 +23,9 @@ pub fn unfinished(etc: &Path, data_dir: &Path) -> Option<Absence> {
         return None;
     }
     if Staged::is_refound_unfinished(data_dir) {
-        let repeat = unfinished_recovery(etc).unwrap_or_else(|| "unless it is still running, repeat it".to_owned());
         let message = "raftbankd --refound has not finished on this machine".to_owned();
-        return Some(Absence { code: UNFINISHED, message, next: vec![repeat] });
+        let next = vec!["unless it is still running, repeat it".to_owned()];
+        return Some(Absence { code: UNFINISHED, message, next });
     }
     let (operation, repeat) = match files::text(&file) {
         Ok(command) => ("restore", format!("run as root: {}", command.trim_end())),

@@ -1,4 +1,4 @@
-//! The disk space that a directory takes.
+//! The disk space that a directory takes, and that is left.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -22,4 +22,10 @@ pub fn disk_usage(dir: &Path, deadline: Instant) -> (u64, bool) {
         }
     }
     (used, is_complete)
+}
+
+/// The bytes that the service can still write to the disk of `dir`, if that can be found out.
+pub fn free_bytes(dir: &Path) -> Option<u64> {
+    let disk = rustix::fs::statvfs(dir).ok()?;
+    Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }

@@ -70,6 +70,8 @@ impl Sighting {
 pub struct Heard {
     pub sighting: Option<Sighting>,
     pub beacons: BTreeMap<MemberNumber, Beacon>,
+    /// Whether any relay has admitted the probe.
+    pub has_relay: bool,
     /// The relays that have refused the probe.
     pub refusals: Vec<RelayConnection>,
 }
@@ -135,6 +137,7 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
     let deadline = started + Duration::from_millis(wait_ms);
     let mut roster = Roster::default();
     let mut beacons = BTreeMap::new();
+    let mut has_relay = false;
     let mut refusals: Vec<RelayConnection> = Vec::new();
     while Instant::now() < deadline {
         let Ok(Some((index, event))) = timeout_at(deadline, events.recv()).await else { break };
@@ -143,7 +146,7 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
             LinkEvent::Refused(reason) => match Incumbent::announced(&reason) {
                 Some(original) => {
                     let address = raftbank_api::printable(&original.address, NAME_BYTES_MAX);
-                    return Heard { sighting: Some(Sighting::Original { address }), beacons, refusals };
+                    return Heard { sighting: Some(Sighting::Original { address }), beacons, has_relay, refusals };
                 }
                 None => {
                     let address = addresses[index].clone();
@@ -152,6 +155,10 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
                     continue;
                 }
             },
+            LinkEvent::Connected => {
+                has_relay = true;
+                continue;
+            }
             _ => continue,
         };
         let now_ms = millis(started.elapsed());
@@ -169,11 +176,11 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
         let name = raftbank_api::printable(&sender.name, NAME_BYTES_MAX);
         beacons.insert(from, Beacon { name, standing, log_end, is_settled: now_ms >= settled_ms });
         if let Some(leader) = leader(&roster, &beacons) {
-            return Heard { sighting: Some(leader), beacons, refusals };
+            return Heard { sighting: Some(leader), beacons, has_relay, refusals };
         }
     }
     let sighting = follower(&roster, &beacons).or(is_delisted(&refusals).then_some(Sighting::Removed));
-    Heard { sighting, beacons, refusals }
+    Heard { sighting, beacons, has_relay, refusals }
 }
 
 /// Returns what the sender says about itself, if a decrypted frame contains a beacon.

@@ -50,6 +50,7 @@ pub fn run(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Resul
         has_quorum: 2 * available > voters.len(),
         leader: heard.sighting.as_ref().and_then(|sighting| sighting.evidence(config.node.id.as_str())),
         is_member: member.is_member,
+        has_relay: heard.has_relay,
         refusals: heard.refusals,
         peers,
     })

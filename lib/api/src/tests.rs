@@ -881,11 +881,12 @@ fn survivor() {
         has_quorum: true,
         leader: None,
         is_member: true,
+        has_relay: false,
         refusals: Vec::new(),
         peers: vec![peer],
     };
     let head = Golden::variant(63).long(0).long(0).long(0).long(0).long(4).long(2).byte(1).long(9).long(3);
-    let golden = head.byte(0).byte(1).byte(0).byte(1).long(0).long(1).text("n2").byte(1).byte(0).byte(0);
+    let golden = head.byte(0).byte(1).byte(0).byte(1).byte(0).long(0).long(1).text("n2").byte(1).byte(0).byte(0);
     check(NodeReply::Survivor(Box::new(report)), golden);
 }
 

@@ -27,7 +27,7 @@ advises() { "${@:2}" | grep -F -- "$1"; }
 lasting_files() {
   as_root "$1" 'find /etc/raftbank /root -type f -printf "%p %M %u %s %T@\n" | sort
     systemctl show -p MainPID raftbankd raftbank-relayd raftbank-httpd
-    systemctl --quiet is-active raftbankd || find /var/lib/raftbank -type f -printf "%p %M %u %s %T@\n" | sort'
+    pgrep -x raftbankd >/dev/null || find /var/lib/raftbank -type f -printf "%p %M %u %s %T@\n" | sort'
 }
 
 # killed_at NAME TEXT ARGUMENTS: kills the command as soon as it prints TEXT. Fails if it never does.
@@ -84,6 +84,9 @@ recovers_by_runbook() {
 }
 gateway_is_ready() { host near "$1" curl -fsS -m 1 -o /dev/null http://127.0.0.1:8645/readyz; }
 
+# A backup's name says when it began, and the newest counts unless a keys file chooses another.
+old_backup_arrives_last() { cp -a "$STAGE"/first/2* "$STAGE/second/29990101T000000Z-000000000000"; }
+
 quorum_suite() {
   # shellcheck disable=SC2034 # read by logs
   local HOSTS=$NODES
@@ -134,6 +137,8 @@ quorum_suite() {
   must "a backup and the keys are saved" eval "quietly on n1 systemctl start raftbank-backup && keep_keys second &&
     cp -a $(host root n1)/var/backups/raftbank $STAGE/second"
   must "n2 and n3 stop" each_host 'systemctl stop raftbankd' n2 n3
+  check "the backup of a cluster that was replaced is refused" recover_is_refused n1 source_behind '--from-backup /mnt/first --yes'
+  must "the old cluster writes to the same directory last" old_backup_arrives_last
   check "the wrong keys file is noticed before anything changes" recover_is_refused n1 other_bank "--from-backup /mnt/first --keys /mnt/second.keys --yes"
   must "n1 restores in place, although it is killed after each step" \
     killed_at_each_step n1 "$OTHERS --from-backup /mnt/second --keys /mnt/second.keys" "${RESTORE_STEPS[@]}"

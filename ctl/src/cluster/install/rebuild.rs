@@ -20,7 +20,7 @@ use crate::cluster::systemd::{self, GATEWAY, NODE, RELAY};
 use crate::describe::bytes;
 use crate::failure::Failure;
 use crate::local::paths::instances;
-use crate::local::space::disk_usage;
+use crate::local::space::{disk_usage, free_bytes};
 use crate::output::note;
 use crate::prompt;
 
@@ -58,7 +58,7 @@ pub(super) async fn clear(
     let has_foreign_relay =
         has_other_secret || bundle.joins && has_other_relay && member_list::is_foreign(&inquiry.cluster_id)?;
     let old = OldMember::of(plan);
-    note("checking that this machine can be rebuilt from the bundle");
+    note("checking that this machine can be rebuilt");
     old.check_not_in_use(plan, inquiry, has_foreign_relay).await?;
     if !bundle.shares_machine() {
         plan.check_no_data_besides(Path::new("/"), old.data_dir)?;
@@ -105,8 +105,9 @@ pub(super) async fn clear(
         systemd::control(&["disable", "--now", "--quiet", GATEWAY, RELAY]).await?;
         if bundle.joins {
             member_list::reassign(&inquiry.cluster_id)?;
+        } else {
+            member_list::delete()?;
         }
-        member_list::reset_if_retired().await?;
     }
     if has_other_secret {
         let secret = Path::new(ETC).join("relay.secret");
@@ -127,8 +128,7 @@ pub fn check_outside(data_dir: &Path, input: &Path) -> Result<(), Failure> {
 
 /// Says so if the old data directory's disk has no room for a second ledger of its size.
 pub fn lack_of_space(data_dir: &Path) -> Option<String> {
-    let disk = rustix::fs::statvfs(data_dir).ok()?;
-    let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+    let free = free_bytes(data_dir)?;
     let (used, _) = disk_usage(data_dir, Instant::now() + MEASURE_TIMEOUT);
     (free < used).then(|| {
         format!(

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use raftbank_api::survivor::LogEnd;
-use raftbank_client::when;
 
 /// Where the new cluster's ledger comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +18,12 @@ pub enum Place {
     Own(String),
     /// Another member.
     Peer(String),
-    Backup(PathBuf),
+    Backup {
+        /// The directory that it was found in.
+        root: PathBuf,
+        /// The path by which commands find this backup.
+        path: PathBuf,
+    },
 }
 
 /// Whether the new cluster could come from a source.
@@ -60,6 +64,8 @@ pub struct Comparison {
 /// What this machine knows about the old cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OldCluster {
+    /// This machine's member is its only voter, and is serving.
+    IsLedFromHere,
     /// With the evidence.
     HasLeader(String),
     /// The relay at this address has its secret, but another identity. Only a refound brings that about.
@@ -69,6 +75,8 @@ pub enum OldCluster {
     /// It has no leader, but enough of its voters are left to elect one.
     HasQuorum,
     NoLeaderHeard,
+    /// This machine's member reaches no relay.
+    IsOutOfReach,
     /// This machine's member was removed, so it hears nobody.
     HasRemovedMember,
     /// This machine has no member that could listen.
@@ -78,29 +86,43 @@ pub enum OldCluster {
 /// Why a recovery would fork the ledger or lose payments.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Objection<'a> {
+    Serving,
     Leader(&'a str),
     /// With the address of the other cluster's relay.
     Successor(&'a str),
     Fenced,
     Behind(&'a Source),
+    /// A source of another cluster is both longer and later.
+    Outdated(&'a Source),
 }
 
 impl Place {
     pub fn name(&self) -> String {
         match self {
             Self::Own(name) | Self::Peer(name) => name.clone(),
-            Self::Backup(dir) => format!("the backup {}", dir.display()),
+            Self::Backup { path, .. } => format!("the backup {}", path.display()),
         }
+    }
+}
+
+impl Source {
+    pub fn unreadable(place: Place, why: String) -> Self {
+        Self { place, condition: Condition::Unreadable(why), cluster_id: None, end: None }
+    }
+
+    pub fn height(&self) -> u64 {
+        self.end.map_or(0, |end| end.height)
     }
 }
 
 impl Comparison {
     pub fn origin(&self) -> Origin {
-        if matches!(self.place, Place::Backup(_)) { Origin::Backup } else { Origin::Member }
+        if matches!(self.place, Place::Backup { .. }) { Origin::Backup } else { Origin::Member }
     }
 
     pub fn objection(&self) -> Option<Objection<'_>> {
         match &self.old_cluster {
+            OldCluster::IsLedFromHere => return Some(Objection::Serving),
             OldCluster::HasLeader(evidence) => return Some(Objection::Leader(evidence)),
             OldCluster::HasSuccessor(relay) => return Some(Objection::Successor(relay)),
             _ => {}
@@ -117,7 +139,9 @@ impl Comparison {
                 best_end = end;
             }
         }
-        best.map(Objection::Behind)
+        let outdated =
+            || self.others.iter().find(|source| self.is_longer_stranger(source) && self.is_later_stranger(source));
+        best.map(Objection::Behind).or_else(|| outdated().map(Objection::Outdated))
     }
 
     /// What is suspicious, but may be intended.
@@ -142,7 +166,10 @@ impl Comparison {
                 "this machine cannot tell whether the old cluster still runs. If it does, there will be two ledgers"
                     .to_owned(),
             ),
-            OldCluster::HasLeader(_) | OldCluster::HasSuccessor(_) | OldCluster::NoLeaderHeard => {}
+            OldCluster::IsOutOfReach => warnings.push(
+                "this machine reaches no relay, so it cannot tell whether the other members are still running".to_owned(),
+            ),
+            _ => {}
         }
         warnings.extend(self.others.iter().filter_map(|source| self.warning_about(source)));
         warnings
@@ -155,11 +182,14 @@ impl Comparison {
         }
         let end = source.end?;
         if source.cluster_id != Some(self.cluster_id) {
-            let time_ms = end.time_ms.filter(|time_ms| Some(*time_ms) > self.end.time_ms)?;
+            let lead = match (self.is_longer_stranger(source), self.is_later_stranger(source)) {
+                (true, false) => "more blocks",
+                (false, true) => "a later block",
+                // Both together are an objection.
+                _ => return None,
+            };
             return Some(format!(
-                "{name} belongs to another cluster, and has a later block, made at {}. If this ledger has already \
-                 been recovered, that cluster is the current one",
-                when::local(time_ms)
+                "{name} belongs to another cluster, and has {lead}. Make sure that the chosen cluster was production"
             ));
         }
         match source.condition {
@@ -183,6 +213,17 @@ impl Comparison {
         unreachable.map(|source| source.place.name()).collect()
     }
 
+    /// Whether a source of another cluster has more blocks. A restore may have dropped those on purpose.
+    fn is_longer_stranger(&self, source: &Source) -> bool {
+        source.cluster_id != Some(self.cluster_id) && source.height() > self.end.height
+    }
+
+    /// Whether a source of another cluster has a later block. An abandoned cluster may have run on.
+    fn is_later_stranger(&self, source: &Source) -> bool {
+        let times = source.end.and_then(|end| end.time_ms).zip(self.end.time_ms);
+        source.cluster_id != Some(self.cluster_id) && times.is_some_and(|(theirs, ours)| theirs > ours)
+    }
+
     fn same_cluster(&self) -> impl Iterator<Item = &Source> {
         self.others.iter().filter(|source| source.cluster_id == Some(self.cluster_id))
     }
@@ -203,7 +244,11 @@ mod tests {
     }
 
     fn backup(cluster_id: [u8; 32], height: u64) -> Source {
-        Source { place: Place::Backup("b".into()), cluster_id: Some(cluster_id), ..peer("", Condition::Usable, height) }
+        Source {
+            place: Place::Backup { root: "b".into(), path: "b/1".into() },
+            cluster_id: Some(cluster_id),
+            ..peer("", Condition::Usable, height)
+        }
     }
 
     /// n1 has ten blocks.
@@ -250,7 +295,8 @@ mod tests {
             (peer("n2", Condition::Fenced, 12), "is fenced"),
             (peer("n2", Condition::Forked, 9), "other blocks"),
             (peer("n2", Condition::Unreadable("no disk".to_owned()), 0), "no disk"),
-            (backup([2; 32], 11), "belongs to another cluster"),
+            (Source { end: Some(LogEnd { height: 9, ..end(11) }), ..backup([2; 32], 9) }, "has a later block"),
+            (Source { end: Some(LogEnd { height: 11, ..end(9) }), ..backup([2; 32], 9) }, "has more blocks"),
         ] {
             let comparison = beside(&[source]);
             assert_eq!(comparison.objection(), None, "{words}");
@@ -259,10 +305,11 @@ mod tests {
     }
 
     #[test]
-    fn longer_backup_from_before_an_earlier_restore_is_ignored() {
-        let earlier = Source { end: Some(LogEnd { time_ms: Some(5), ..end(99) }), ..backup([2; 32], 99) };
-        let comparison = beside(&[earlier]);
-        assert_eq!(comparison.objection(), None);
-        assert_eq!(comparison.warnings(), [""; 0]);
+    fn backup_of_another_cluster_matters_only_if_it_goes_further() {
+        let earlier = beside(&[backup([2; 32], 9)]);
+        assert_eq!(earlier.objection(), None);
+        assert_eq!(earlier.warnings(), [""; 0]);
+        let successor = [backup([2; 32], 11)];
+        assert_eq!(beside(&successor).objection(), Some(Objection::Outdated(&successor[0])));
     }
 }

@@ -1,6 +1,7 @@
 //! The steps after the change of identity. Each looks at what is there, so all can be repeated.
 
-use std::fs::File;
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -60,7 +61,10 @@ pub async fn run(context: &Context, args: &RecoverArgs, journal: &mut Journal, l
     let backup = systemd::control_within(&["restart", BACKUP], BACKUP_TIMEOUT).await;
 
     let has_gateway = gateway == Ok(true);
-    let recovered = Recovered { status: &status, journal, keys, bundles, has_gateway };
+    let is_named = |name: &str| members.others.iter().any(|other| other.name.as_str() == name);
+    let awaited = status.members.iter().filter(|member| member.part == MemberPart::Joining && !member.reachable);
+    let unnamed = Vec::from_iter(awaited.map(|member| member.id.clone()).filter(|name| !is_named(name)));
+    let recovered = Recovered { status: &status, journal, keys, bundles, unnamed, has_gateway };
     let next = report::next_steps(&client, &recovered).await;
     if let Err(failure) = gateway.and(backup) {
         let message = format!("{} leads the new cluster {}, but {}", node.name, recovered.cluster(), failure.message);
@@ -159,6 +163,8 @@ fn save_keys(status: &StatusReply, dir: &Path) -> Result<PathBuf, Failure> {
         note(&format!("saving the new keys file as {}", path.display()));
         NewFile::reserve(&path)?.write(&KeysBody::from(&keys_of(status)?).keys)?;
     }
+    // The keys are public. A file system without modes may refuse this.
+    let _ = fs::set_permissions(&path, Permissions::from_mode(0o644));
     Ok(path)
 }
 

@@ -1,27 +1,55 @@
 //! The step that cannot be undone: this machine's data directory gets a new identity.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use raftbank_api::FailKind;
+use raftbank_api::relay_list::is_loopback;
+use raftbank_api::{FailKind, StatusReply};
 
 use super::RecoverArgs;
-use super::comparison::Comparison;
+use super::comparison::Place;
 use super::journal::Journal;
 use super::local_node::LocalNode;
 use super::members::Members;
 use crate::cluster::bundle::{Bundle, Lifetime};
+use crate::cluster::config::ETC;
 use crate::cluster::install::{self, Restore, Stage};
 use crate::cluster::{copy, new, systemd};
+use crate::describe::bytes;
 use crate::failure::Failure;
-use crate::files;
+use crate::local::files;
+use crate::local::space::free_bytes;
 use crate::output::{Out, note};
 use crate::verbs::raftbankd;
 use crate::verbs::restore::Source;
 
+/// About what a node needs for a start, and a refound for its new files.
+const FREE_BYTES_MIN: u64 = 256 << 20;
+
+/// Catches what would stop the refound or the new members, and returns the warnings.
+pub fn check_refound(node: &LocalNode, members: &Members) -> Result<Vec<String>, Failure> {
+    let relays = files::node(&Path::new(ETC).join("raftbankd.toml"), &[]).map(|file| file.relays).unwrap_or_default();
+    let is_one_machine = relays.iter().all(|relay| is_loopback(relay));
+    if let Some(member) = members.others.iter().find(|member| member.address.is_loopback() && !is_one_machine) {
+        let message = format!("this cluster spans several machines, so {} cannot have a loopback address", member.name);
+        return Err(Failure::usage("bad_argument", message));
+    }
+    let free = free_bytes(&node.data_dir).filter(|free| *free < FREE_BYTES_MIN);
+    let dir = node.data_dir.display();
+    let needed = bytes(FREE_BYTES_MIN);
+    Ok(Vec::from_iter(
+        free.map(|free| format!("only {} are free for {dir}. Make room for {needed} first", bytes(free))),
+    ))
+}
+
 /// Stops the node and refounds it. Unless `force` is set, `raftbankd` looks for a leader once more, because the old
 /// machines may have booted while the operator was thinking.
 pub async fn refound(out: Out, node: &LocalNode, journal: &mut Journal, force: bool) -> Result<(), Failure> {
+    // A member that has found a leader meanwhile must not even be stopped.
+    if !force && let Ok(StatusReply { leader: Some(leader), .. }) = node.client().status().await {
+        let message = format!("nothing was changed, because the old cluster has a leader again: {leader}");
+        return Err(Failure::usage("has_leader", message).hint("check with bankctl status"));
+    }
     let was_up = systemd::is_up(&node.unit).await;
     journal.write()?;
     note(&format!("stopping {}", node.unit));
@@ -70,7 +98,7 @@ fn run_refound(out: Out, node: &LocalNode, force: bool) -> Result<PathBuf, Failu
 }
 
 /// Catches what would stop the restore after the old data was set aside, and returns the warnings.
-pub fn check_restore(args: &RecoverArgs, node: &LocalNode, comparison: &Comparison) -> Result<Vec<String>, Failure> {
+pub fn check_restore(args: &RecoverArgs, node: &LocalNode) -> Result<Vec<String>, Failure> {
     if node.instance().is_some() {
         let message = "a restore needs a machine without instances of raftbankd@.service";
         return Err(Failure::usage("other_data", message).hint(
@@ -84,14 +112,8 @@ pub fn check_restore(args: &RecoverArgs, node: &LocalNode, comparison: &Comparis
         copy::check_layout(copy)?;
     }
     let mut warnings = Vec::from_iter(install::lack_of_space(&node.data_dir));
-    match &args.keys {
-        Some(path) if files::keys(path)?.cluster_id().0 != comparison.cluster_id => {
-            let message = format!("{} belongs to another cluster than {}", path.display(), comparison.place.name());
-            let hint = "use the keys file that was saved for that cluster. Each recovery makes a new keys file";
-            return Err(files::not_valid("other_bank", message).hint(hint));
-        }
-        Some(_) => {}
-        None => warnings.push("without --keys, the restore cannot detect a backup that was forged".to_owned()),
+    if args.keys.is_none() {
+        warnings.push("without --keys, the restore cannot detect a backup that was forged".to_owned());
     }
     Ok(warnings)
 }
@@ -113,21 +135,22 @@ pub fn own_bundle(members: &Members, earlier: Option<&Journal>, lifetime: Lifeti
 pub async fn restore(
     out: Out,
     args: &RecoverArgs,
+    backup: &Place,
     node: &LocalNode,
     bundle: &Bundle,
     journal: &mut Journal,
     lock: &File,
 ) -> Result<(), Failure> {
     let source = Source::whole(args.keys.clone(), args.from.clone());
-    let restore = args.from_backup.as_deref().map(|dir| Restore::for_recovery(dir, &source, journal.command.clone()));
-    let restore = restore.transpose()?;
+    let Place::Backup { path, .. } = backup else { unreachable!("the origin is a backup") };
+    let restore = Restore::for_recovery(path, &source, journal.command.clone())?;
     journal.bundle = Some(bundle.clone());
     journal.write()?;
     // Otherwise the installation asks the old node once more whether it has a leader.
     if args.force {
         systemd::control(&["stop", &node.unit]).await?;
     }
-    let installed = install::install_restored(out, bundle, restore, args.from.as_deref(), lock).await;
+    let installed = install::install_restored(out, bundle, Some(restore), args.from.as_deref(), lock).await;
     // After a refusal, there is nothing to finish.
     if installed.is_err() && install::stage(bundle)? == Stage::Unused {
         Journal::remove()?;

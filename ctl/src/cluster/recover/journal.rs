@@ -98,6 +98,11 @@ impl Journal {
         }
     }
 
+    /// Whether the machine had no member that the recovery could read.
+    pub fn is_blank_machine(&self) -> bool {
+        self.replaced_cluster.is_none() && self.old_data.is_none()
+    }
+
     /// Whether this recovery has given the node its new identity. The journal of an abandoned recovery must not keep a
     /// later one from happening, so the new cluster must also be able to serve.
     pub fn is_founded(&self, state: &NodeState) -> bool {

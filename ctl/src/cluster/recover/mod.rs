@@ -3,6 +3,7 @@
 //! It looks first and changes nothing until the operator has confirmed. A journal then lets a repeated command finish
 //! the job, instead of giving the cluster yet another identity.
 
+mod backups;
 mod comparison;
 mod finish;
 mod founding;
@@ -140,10 +141,10 @@ async fn begin(
     let comparison = sources::gather(args, node, &state).await?;
     let refusal = comparison.objection().map(|objection| report::refusal(&objection, &comparison, node, &members));
     let mut warnings = comparison.warnings();
-    if origin == Origin::Backup {
-        warnings.extend(founding::check_restore(args, node, &comparison)?);
-    }
-    members.check_files()?;
+    warnings.extend(match origin {
+        Origin::Member => founding::check_refound(node, &members)?,
+        Origin::Backup => founding::check_restore(args, node)?,
+    });
 
     report::show_sources(context.out, &comparison);
     match refusal {
@@ -153,19 +154,21 @@ async fn begin(
         }
         None => {}
     }
+    members.check_files()?;
     report::show_plan(context.out, &comparison, &members, &warnings);
     if args.dry_run {
         report::print_dry_run(context.out, &comparison, &members, &warnings);
         return Ok(None);
     }
     confirm(args)?;
+    note("recovering. If this is interrupted, run the same command again");
 
     let mut journal = Journal::new(args.command(node), &comparison, &state, args.members.clone())?;
     match origin {
         Origin::Member => founding::refound(context.out, node, &mut journal, args.force).await?,
         Origin::Backup => {
             let bundle = founding::own_bundle(&members, earlier.as_ref(), args.lifetime)?;
-            founding::restore(context.out, args, node, &bundle, &mut journal, lock).await?;
+            founding::restore(context.out, args, &comparison.place, node, &bundle, &mut journal, lock).await?;
         }
     }
     Ok(Some(journal))

@@ -1,6 +1,6 @@
 //! What `cluster recover` tells the operator: the comparison, the plan, a refusal, and the steps that remain.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raftbank_api::StatusReply;
 use raftbank_client::{NodeClient, when};
@@ -11,12 +11,14 @@ use super::comparison::{Comparison, Condition, Objection, Origin, Place, Source}
 use super::journal::Journal;
 use super::local_node::LocalNode;
 use super::members::{self, Members};
-use crate::cluster::add;
 use crate::cluster::address::Placement;
 use crate::cluster::bundle::Bundle;
+use crate::cluster::copy;
 use crate::failure::Failure;
 use crate::output::{Out, note, table};
 use crate::verbs::restore::shell_path;
+
+const LINE_WIDTH: usize = 79;
 
 /// The new cluster, and the files that were written for it.
 pub struct Recovered<'a> {
@@ -25,6 +27,8 @@ pub struct Recovered<'a> {
     pub keys: PathBuf,
     /// Those that are not installed yet.
     pub bundles: Vec<(PathBuf, Bundle)>,
+    /// The members that an earlier run has added, and this one does not name.
+    pub unnamed: Vec<String>,
     pub has_gateway: bool,
 }
 
@@ -67,7 +71,7 @@ pub fn show_sources(out: Out, comparison: &Comparison) {
         let name = match &source.place {
             Place::Own(name) => format!("{name}, on this machine"),
             Place::Peer(name) => name.clone(),
-            Place::Backup(dir) => dir.display().to_string(),
+            Place::Backup { root, .. } => root.display().to_string(),
         };
         rows.push([height, time, state(&source, comparison).to_owned(), name]);
     }
@@ -77,6 +81,22 @@ pub fn show_sources(out: Out, comparison: &Comparison) {
 /// The message gives only the reason, so that `--force` can repeat it as a warning.
 pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNode, members: &Members) -> Failure {
     match objection {
+        Objection::Serving => {
+            Failure::usage("has_leader", format!("{} is serving as the only voter, so it needs no recovery", node.name))
+                .hint("if an earlier recovery has written bundles, install them. To add a member: bankctl cluster add")
+                .then(format!("to replace this ledger, first run: systemctl stop {}", node.unit))
+        }
+        Objection::Outdated(source) => {
+            let message = format!(
+                "{} belongs to another cluster, and has more and later blocks than {}",
+                source.place.name(),
+                comparison.place.name()
+            );
+            let mut next = use_instead(&source.place, node, members);
+            next[0].insert_str(0, "if that cluster has replaced the chosen one, ");
+            next.push("only if the chosen cluster was production last, add --force".to_owned());
+            Failure { next, ..Failure::usage("source_behind", message) }
+        }
         Objection::Leader(evidence) => {
             let message = format!("the old cluster has a leader ({evidence}), so a new cluster would fork the ledger");
             Failure::usage("has_leader", message)
@@ -101,7 +121,7 @@ pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalN
             )
         }
         Objection::Behind(source) => {
-            let height = source.end.unwrap_or_default().height;
+            let height = source.height();
             let message = format!(
                 "{} has newer blocks than {}: it ends at block {height}, not {}",
                 source.place.name(),
@@ -118,8 +138,8 @@ fn use_instead(place: &Place, node: &LocalNode, members: &Members) -> Vec<String
     let here = members::command(node.instance(), &members.others);
     match place {
         Place::Own(_) => vec![format!("recover from this machine's data instead: {here}")],
-        Place::Backup(dir) => vec![
-            format!("recover from that backup instead: {here} --from-backup {}", shell_path(dir)),
+        Place::Backup { path, .. } => vec![
+            format!("recover from that backup instead: {here} --from-backup {}", shell_path(path)),
             "add --keys FILE with your saved keys file, which shows that the backup was not forged".to_owned(),
         ],
         Place::Peer(name) => {
@@ -141,20 +161,17 @@ pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, warnings:
     let mut lines = vec![
         format!("{own} becomes the only member of a new cluster, with a new cluster id."),
         format!("It keeps the ledger up to {}.", block(comparison.end.height, comparison.end.time_ms)),
-        "Any later payment is lost, even if it was acknowledged.".to_owned(),
+        "Any later payment or token revocation is lost, even if it was acknowledged.".to_owned(),
     ];
     let unreachable = comparison.unreachable();
     if !unreachable.is_empty() {
-        lines.push(format!(
-            "Such payments may be on {}. If you can start a member, do that instead.",
-            listed(&unreachable)
-        ));
+        lines.push(format!("These may be on {}. If you can start a member, do that instead.", listed(&unreachable)));
     }
-    lines.push("First take the old cluster's machines out of the load balancer.\n\nThe plan:".to_owned());
+    lines.push("First take the old cluster's machines out of the load balancer.\nThe plan:".to_owned());
     lines.extend(plan(comparison, members).iter().map(|step| format!("  - {step}")));
-    out.tell(&(lines.join("\n") + "\n"));
+    out.tell(&wrap(&lines.join("\n")));
     for warning in warnings {
-        note(&format!("warning: {warning}"));
+        note(&wrap(&format!("warning: {warning}")));
     }
 }
 
@@ -163,15 +180,16 @@ fn plan(comparison: &Comparison, members: &Members) -> Vec<String> {
     let mut steps = vec![
         match comparison.origin() {
             Origin::Member => format!("stop {own}, and give it a new identity. Its old data directory is kept"),
-            Origin::Backup => format!("stop any old member here, set its data aside, and restore the backup as {own}"),
+            Origin::Backup => {
+                format!("set any old member here aside, and restore {} as {own}", comparison.place.name())
+            }
         },
         format!("start {own}, a relay and the gateway"),
-        "save the new keys file".to_owned(),
     ];
     for Placement { name, address } in &members.others {
         steps.push(format!("add {name} on {}, and write {name}.bundle", address.host));
     }
-    steps.push("take a backup".to_owned());
+    steps.push("save the new keys file, and take a backup".to_owned());
     steps
 }
 
@@ -193,7 +211,7 @@ pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warni
         });
         match &source.place {
             Place::Own(name) | Place::Peer(name) => row["member"] = name.as_str().into(),
-            Place::Backup(dir) => row["backup"] = dir.to_string_lossy().into(),
+            Place::Backup { path, .. } => row["backup"] = path.to_string_lossy().into(),
         }
         sources.push(row);
     }
@@ -216,47 +234,74 @@ pub fn print_unfinished(out: Out, journal: &Journal) {
 }
 
 pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<String> {
-    let Recovered { journal, bundles, has_gateway, .. } = recovered;
+    let Recovered { journal, bundles, has_gateway, unnamed, .. } = recovered;
     let mut next = Vec::new();
     for (path, bundle) in bundles {
-        let path = shell_path(path);
-        let file = if bundle.shares_machine() { path.clone() } else { format!("{}.bundle", bundle.node) };
-        next.extend(add::install_steps(node, bundle, &path, &format!("{file} --rebuild")).await);
+        let file = short_path(path);
+        let Bundle { node: name, address, .. } = bundle;
+        let mut install = format!("bankctl cluster install {name}.bundle --rebuild");
+        if bundle.shares_machine() {
+            install = format!("bankctl cluster install {file} --rebuild");
+            next.push(format!("run as root on this machine:\n{install}"));
+        } else {
+            let port = if bundle.runs_relay() { format!(", open port {}", address.port) } else { String::new() };
+            next.push(format!("move {file} to {}{port}, and run there as root:\n{install}", address.host));
+        }
+        next.extend(copy::advice(node, bundle, &install).await);
     }
-    if bundles.iter().any(|(_, bundle)| !bundle.shares_machine()) {
-        next.push("delete the bundles here once they are copied, because they hold private keys".to_owned());
+    for name in unnamed {
+        next.push(format!("{name} was added earlier. If you no longer want it:\nbankctl member remove {name}"));
     }
     if bundles.is_empty() && recovered.status.members.len() == 1 {
-        next.push(
-            "add further voters, because any failure now stops payments: bankctl cluster add NAME=ADDRESS".into(),
-        );
+        next.push("add voters, because any failure now stops payments:\nbankctl cluster add NAME=ADDRESS".to_owned());
     }
     if !has_gateway {
-        next.push("the gateway on this machine is off. To start it: systemctl enable --now raftbank-httpd".to_owned());
-    } else if journal.bundle.is_some() && journal.old_data.is_none() {
-        next.push(
-            "a backup has neither httpd.toml nor certificates. Put yours back, and restart raftbank-httpd".to_owned(),
-        );
+        next.push("the gateway here is off. To start it:\nsystemctl enable --now raftbank-httpd".to_owned());
+    } else if journal.bundle.is_some() && journal.is_blank_machine() {
+        next.push("put back your httpd.toml and certificates, and restart raftbank-httpd".to_owned());
     }
-    let keys = shell_path(&recovered.keys);
+    let keys = short_path(&recovered.keys);
     next.extend([
-        "put the new cluster id into the load balancer's health check and into each client's `cluster` option, and \
-         restart the clients"
+        "put the new cluster id into the load balancer's health check and the clients' `cluster` option, and restart \
+         the clients"
             .to_owned(),
-        "stop every old node that you do not rebuild, and never start it again: systemctl disable --now raftbankd"
-            .into(),
+        "on each old machine that you do not reuse, run:\nsystemctl disable --now raftbankd raftbank-relayd raftbank-httpd"
+            .to_owned(),
         format!(
-            "tell the owners of your applications to reconcile the payments after block {}. Repeat any token \
-             revocations and freezes since then",
+            "tell the owners of your applications that everything after block {} is lost, also token revocations and \
+             freezes",
             journal.height
         ),
         format!(
             "once all members vote, update the keys file, and send it to everyone who verifies receipts or runs a \
-             witness. Keep the old keys file too:\nbankctl keys --since {keys} --out {keys}"
+             witness:\nbankctl keys --since {keys} --out {keys}"
         ),
-        "copy the new backup off-site, and keep the old backups".to_owned(),
+        "copy the new backup off-site. Keep the old backups and the old keys file".to_owned(),
     ]);
     next
+}
+
+/// A file's name if it is in the current directory, or else its whole path.
+fn short_path(path: &Path) -> String {
+    let relative = std::env::current_dir().ok().and_then(|here| path.strip_prefix(here).ok());
+    relative.map_or_else(|| shell_path(path), |name| name.display().to_string())
+}
+
+/// Breaks sentences between words, so that no terminal splits a number. An indented command stays on one line.
+fn wrap(text: &str) -> String {
+    let mut lines = Vec::new();
+    for line in text.lines() {
+        let indent = if line.starts_with("  - ") { "    " } else { "" };
+        let mut rest = line.to_owned();
+        while rest.len() > LINE_WIDTH && !line.starts_with("      ") {
+            let mut spaces = rest.rmatch_indices(' ').map(|(at, _)| at);
+            let Some(at) = spaces.find(|at| (indent.len()..=LINE_WIDTH).contains(at)) else { break };
+            lines.push(rest[..at].to_owned());
+            rest = format!("{indent}{}", &rest[at + 1..]);
+        }
+        lines.push(rest);
+    }
+    lines.join("\n")
 }
 
 pub fn print(out: Out, recovered: &Recovered<'_>, next: &[String]) {
@@ -274,12 +319,26 @@ pub fn print(out: Out, recovered: &Recovered<'_>, next: &[String]) {
     });
     out.result(object, || {
         let mut lines = vec![
-            format!("\n{} leads a new cluster, and takes payments.\n", status.node),
+            format!("\n{} leads a new cluster, and takes payments.", status.node),
             format!("cluster    {cluster}"),
             format!("kept       up to {}", block(journal.height, journal.time_ms)),
             format!("keys file  {}", keys.display()),
         ];
         lines.extend(journal.old_data.iter().map(|dir| format!("old data   {}", dir.display())));
-        format!("{}\n\n{}", lines.join("\n"), crate::cluster::next_steps(next))
+        format!("{}\n{}", lines.join("\n"), wrap(&crate::cluster::next_steps(next)))
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap;
+
+    #[test]
+    fn sentences_are_wrapped_and_commands_are_not() {
+        let words = "block 16 ".repeat(10);
+        let long_word = "x".repeat(90);
+        let text = format!("  - {words}end\n      {words}\n  - {long_word}");
+        let expected = format!("  - {}\n    block 16 block 16 end\n      {words}\n  - {long_word}", words[..71].trim());
+        assert_eq!(wrap(&text), expected);
+    }
 }

@@ -1,16 +1,15 @@
 //! Finds the members and the backups that the ledger could be recovered from.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use raftbank_api::relay_problem::{RelayProblem, is_delisted};
-use raftbank_api::survivor::{LogEnd, SurvivorReport};
-use raftbank_backup::{Backup, End, backups};
+use raftbank_api::survivor::SurvivorReport;
 
-use super::RecoverArgs;
 use super::comparison::{Comparison, Condition, OldCluster, Place, Source};
 use super::local_node::{LocalNode, NodeState};
+use super::{RecoverArgs, backups, unfinished_recovery};
+use crate::cluster::config::ETC;
 use crate::failure::Failure;
-use crate::verbs::doctor::backup_directories;
 
 const USE_ANOTHER: &str = "run this command on another member, or recover from a backup with --from-backup DIR";
 
@@ -22,42 +21,36 @@ pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> 
         others = peers(node, report).await?;
         old_cluster = old_cluster_in(report);
     }
-    let chosen_backup = args.from_backup.as_deref().map(Backup::newest).transpose()?;
-    let named = args.backups.iter().chain(&args.from_backup);
-    others.extend(all_backups(named, chosen_backup.as_deref())?);
-
-    let own = Place::Own(node.name.clone());
-    if let Some(dir) = chosen_backup {
-        let end = End::of(&dir)?;
-        others.splice(..0, member(own, node, state));
-        let place = Place::Backup(dir);
-        return Ok(Comparison {
-            place,
-            is_fenced: false,
-            cluster_id: end.cluster.0,
-            end: log_end(&end),
-            others,
-            old_cluster,
-        });
+    others.extend(backups::find(args.from_backup.iter().chain(&args.backups))?);
+    let own = member(Place::Own(node.name.clone()), node, state);
+    let chosen = match &args.from_backup {
+        Some(root) => {
+            let backup = backups::choose(root, args.keys.as_deref())?;
+            others.retain(|source| *source != backup);
+            others.splice(..0, own);
+            Some(backup)
+        }
+        None => own,
+    };
+    match chosen {
+        Some(Source { place, condition, cluster_id: Some(cluster_id), end: Some(end) }) => {
+            Ok(Comparison { place, is_fenced: condition == Condition::Fenced, cluster_id, end, others, old_cluster })
+        }
+        Some(Source { condition: Condition::Unreadable(why), .. }) => {
+            Err(Failure::usage("no_survivor", why).hint(format!("if that cannot be fixed, {USE_ANOTHER}")))
+        }
+        _ => Err(no_ledger(node)),
     }
-    match state {
-        NodeState::Known(SurvivorReport { cluster_id, end, .. }) => Ok(Comparison {
-            place: own,
-            is_fenced: node.is_fenced(),
-            cluster_id: *cluster_id,
-            end: *end,
-            others,
-            old_cluster,
-        }),
-        NodeState::Unreadable(why) => {
-            Err(Failure::usage("no_survivor", why.clone()).hint(format!("if that cannot be fixed, {USE_ANOTHER}")))
-        }
-        NodeState::NoData | NodeState::HalfRefounded => {
-            let dir = node.data_dir.display();
-            Err(Failure::usage("no_survivor", format!("this machine has no ledger in {dir}"))
-                .hint(format!("if it had one, check that its disk is mounted: findmnt -T {dir}"))
-                .then(format!("otherwise, {USE_ANOTHER}")))
-        }
+}
+
+fn no_ledger(node: &LocalNode) -> Failure {
+    let dir = node.data_dir.display();
+    let failure = Failure::usage("no_survivor", format!("this machine has no ledger in {dir}"));
+    match unfinished_recovery(Path::new(ETC)) {
+        Some(remedy) => failure.hint(format!("a restore has begun here: {remedy}")),
+        None => failure
+            .hint(format!("if it had one, check that its disk is mounted: findmnt -T {dir}"))
+            .then(format!("otherwise, {USE_ANOTHER}")),
     }
 }
 
@@ -67,7 +60,9 @@ fn old_cluster_in(report: &SurvivorReport) -> OldCluster {
         let found = relays.find(|relay| relay.refused.as_deref().and_then(RelayProblem::of) == Some(problem));
         found.map(|relay| relay.address.clone())
     };
-    if let Some(evidence) = &report.leader {
+    if report.leader.is_some() && report.is_sole_voter {
+        OldCluster::IsLedFromHere
+    } else if let Some(evidence) = &report.leader {
         OldCluster::HasLeader(evidence.clone())
     } else if let Some(relay) = relay_with(RelayProblem::OtherCluster) {
         OldCluster::HasSuccessor(relay)
@@ -77,6 +72,8 @@ fn old_cluster_in(report: &SurvivorReport) -> OldCluster {
         OldCluster::HasRemovedMember
     } else if report.has_quorum {
         OldCluster::HasQuorum
+    } else if !report.has_relay {
+        OldCluster::IsOutOfReach
     } else {
         OldCluster::NoLeaderHeard
     }
@@ -113,55 +110,7 @@ fn member(place: Place, node: &LocalNode, state: &NodeState) -> Option<Source> {
             let condition = if node.is_fenced() { Condition::Fenced } else { Condition::Usable };
             Some(Source { place, condition, cluster_id: Some(report.cluster_id), end: Some(report.end) })
         }
-        NodeState::Unreadable(why) => Some(unreadable(place, why.clone())),
+        NodeState::Unreadable(why) => Some(Source::unreadable(place, why.clone())),
         NodeState::NoData | NodeState::HalfRefounded => None,
     }
-}
-
-/// The backups in the named directories and in the timer's, except for the one to restore.
-fn all_backups<'a>(named: impl Iterator<Item = &'a PathBuf>, chosen: Option<&Path>) -> Result<Vec<Source>, Failure> {
-    let mut sources = Vec::new();
-    let mut dirs = Vec::new();
-    for dir in named {
-        // A mistyped directory must not pass for an empty one.
-        dirs.push(Backup::newest(dir)?);
-        dirs.extend(backups(dir)?);
-    }
-    for dir in backup_directories() {
-        match backups(&dir) {
-            Ok(found) => dirs.extend(found),
-            Err(error) => sources.push(unreadable(Place::Backup(dir), error.to_string())),
-        }
-    }
-    let resolved = |dir: &Path| dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
-    let mut seen = Vec::from_iter(chosen.map(resolved));
-    for dir in dirs {
-        if seen.contains(&resolved(&dir)) {
-            continue;
-        }
-        seen.push(resolved(&dir));
-        sources.push(match End::of(&dir) {
-            Ok(end) => Source {
-                place: Place::Backup(dir),
-                condition: Condition::Usable,
-                cluster_id: Some(end.cluster.0),
-                end: Some(log_end(&end)),
-            },
-            Err(error) => unreadable(Place::Backup(dir), error.to_string()),
-        });
-    }
-    Ok(sources)
-}
-
-fn log_end(end: &End) -> LogEnd {
-    let header = end.header.as_ref();
-    LogEnd {
-        term: header.map_or(0, |header| header.term),
-        time_ms: header.map(|header| header.time_ms),
-        ..LogEnd::at(end.height)
-    }
-}
-
-fn unreadable(place: Place, why: String) -> Source {
-    Source { place, condition: Condition::Unreadable(why), cluster_id: None, end: None }
 }

@@ -38,13 +38,13 @@ pub fn reassign(cluster_id: &[u8; 32]) -> Result<(), Failure> {
         config.set("relay", "cluster", hex::encode(cluster_id))?;
         config.write()?;
     }
-    delete(&config).map(drop)
+    delete().map(drop)
 }
 
 /// Deletes the list of a relay that is stopped and disabled. It has missed every change of members or identity since,
 /// and would refuse the nodes. Any other relay may be serving another cluster, and keeps its list.
 pub async fn reset_if_retired() -> Result<(), Failure> {
-    if !systemd::is_in_use(RELAY).await && delete(&ConfigFile::relay(Path::new(ETC))?)? {
+    if !systemd::is_in_use(RELAY).await && delete()? {
         note(&format!("{RELAY} was disabled, so it will learn the member list again"));
     }
     Ok(())
@@ -60,9 +60,9 @@ fn path(config: &ConfigFile) -> Option<PathBuf> {
     dir.is_absolute().then(|| dir.join("members"))
 }
 
-/// Returns whether there was a file.
-fn delete(config: &ConfigFile) -> Result<bool, Failure> {
-    let Some(path) = path(config) else { return Ok(false) };
+/// Deletes the stopped relay's file, and returns whether there was one.
+pub fn delete() -> Result<bool, Failure> {
+    let Some(path) = path(&ConfigFile::relay(Path::new(ETC))?) else { return Ok(false) };
     match std::fs::remove_file(&path) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),

@@ -29,6 +29,7 @@ impl Node {
             has_quorum: self.peers.has_quorum(&self.cx),
             leader: self.sign_of_leader(),
             is_member: self.cx.members().get(self.cx.id().0).is_some(),
+            has_relay: self.peers.is_linked(),
             refusals: status.relays.into_iter().filter(|relay| relay.refused.is_some()).collect(),
             peers,
         }
