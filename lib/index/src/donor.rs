@@ -44,8 +44,9 @@ pub fn select(dir: &Path, owner: u64, height_max: u64) -> Result<Selection, Erro
         let seal = match Seal::read(&path) {
             Ok(seal) => seal,
             Err(error @ Error::Corrupt(_)) => {
-                // A segment that was still being written has no seal.
-                let is_damaged = *blocks.start() == next && path.join(seal::NAME).exists();
+                // A segment that was still being written has no seal, or an empty one.
+                let has_seal = path.join(seal::NAME).metadata().is_ok_and(|file| file.len() > 0);
+                let is_damaged = *blocks.start() == next && has_seal;
                 unusable = unusable.or(is_damaged.then_some(error));
                 continue;
             }

@@ -72,6 +72,7 @@ fn adopted_directory_has_the_committed_records_and_leaves_the_copy_alone() {
     // What rsync finds at a running member: an unfinished merge, flush and snapshot.
     for name in ["000000000000-000000000012", "000000000017-000000000020"] {
         fs::create_dir_all(copy.path().join("index").join(name).join("tree")).unwrap();
+        fs::write(copy.path().join("index").join(name).join("seal"), "").unwrap();
     }
     for name in ["snapshot-000000000002-99999", "snapshot-000000000016-99999"] {
         fs::write(copy.path().join("index").join(name), "torn").unwrap();
