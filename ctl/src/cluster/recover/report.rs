@@ -236,7 +236,7 @@ pub fn print_unfinished(out: Out, journal: &Journal) {
 pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<String> {
     let Recovered { journal, bundles, has_gateway, unnamed, .. } = recovered;
     let mut next = Vec::new();
-    for (path, bundle) in bundles {
+    for (index, (path, bundle)) in bundles.iter().enumerate() {
         let file = short_path(path);
         let Bundle { node: name, address, .. } = bundle;
         let mut install = format!("bankctl cluster install {name}.bundle --rebuild");
@@ -247,7 +247,10 @@ pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<Str
             let port = if bundle.runs_relay() { format!(", open port {}", address.port) } else { String::new() };
             next.push(format!("move {file} to {}{port}, and run there as root:\n{install}", address.host));
         }
-        next.extend(copy::advice(node, bundle, &install).await);
+        // It is long, and the same for every member.
+        if index == 0 {
+            next.extend(copy::advice(node, bundle, &install).await);
+        }
     }
     for name in unnamed {
         next.push(format!("{name} was added earlier. If you no longer want it:\nbankctl member remove {name}"));
@@ -262,9 +265,11 @@ pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<Str
     }
     let keys = short_path(&recovered.keys);
     next.extend([
-        "put the new cluster id into the load balancer's health check and the clients' `cluster` option, and restart \
-         the clients"
-            .to_owned(),
+        format!(
+            "put the new cluster id into the load balancer's health check and the clients' `cluster` option, and \
+             restart the clients:\n{}",
+            recovered.cluster()
+        ),
         "on each old machine that you do not reuse, run:\nsystemctl disable --now raftbankd raftbank-relayd raftbank-httpd"
             .to_owned(),
         format!(
