@@ -77,6 +77,12 @@ restores_in_place() {
     until_true has_balance n1 alice 20.00 && refused on n1 systemctl is-active --quiet raftbank-httpd
 }
 
+is_restored_by_force() {
+  local source='--from-backup /mnt/vault/raftbank --keys /mnt/new.keys --from /mnt/files'
+  as_root n1 "bankctl -o json cluster recover $source --force" 2>/dev/null | grep -o '"used_height":[1-9][0-9]*' &&
+    has_balance n1 alice 20.00
+}
+
 offsite_suite() {
   local old
   must "three blank hosts boot" blank_with_package n1 n2 n3
@@ -111,5 +117,6 @@ offsite_suite() {
 
   must "every machine is lost again" eval 'host lose n3 && blank_with_package n1 n2'
   check "the guide restores the new backup" restores new 20.00
+  check "--force restores it again over the serving node, with the files" is_restored_by_force
   check "the old one restores too, after a failed attempt" failed_restore_can_be_repeated "$old"
 }

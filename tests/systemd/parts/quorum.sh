@@ -87,6 +87,15 @@ gateway_is_ready() { host near "$1" curl -fsS -m 1 -o /dev/null http://127.0.0.1
 # A backup's name says when it began, and the newest counts unless a keys file chooses another.
 old_backup_arrives_last() { cp -a "$STAGE"/first/2* "$STAGE/second/29990101T000000Z-000000000000"; }
 
+# No line is printed between the renames, so the last one is undone by hand.
+half_refound_is_finished() {
+  local new
+  killed_at n1 'resetting raftbank-relayd' '' && new=$(cluster_id n1) || return 1
+  as_root n1 'systemctl stop raftbankd; cd /var/lib/raftbank/n1; mkdir .refound-ready; mv meta .refound-ready' || return 1
+  { on n1 bankctl status 2>&1 || true; } | grep -q 'run as root: bankctl cluster recover' || { echo "no advice"; return 1; }
+  quietly as_root n1 'bankctl cluster recover --yes' && [ "$(cluster_id n1)" = "$new" ] && gateway_serves_new_cluster n1
+}
+
 quorum_suite() {
   # shellcheck disable=SC2034 # read by logs
   local HOSTS=$NODES
@@ -148,6 +157,8 @@ quorum_suite() {
   check "doctor finds no problem" until_true doctor_is_content
   check "nothing is lost" nothing_lost n2
   check "every ledger verifies" verify_all
+  must "n2 and n3 stop again" each_host 'systemctl stop raftbankd' n2 n3
+  check "a refound that was killed between two renames is finished" half_refound_is_finished
   # The next part has another ledger.
   rm -f "$STAGE/acknowledged"
 }

@@ -106,6 +106,15 @@ struct Started<'a> {
     restored: Option<Value>,
 }
 
+/// What [`install_restored`] has done.
+#[derive(Default)]
+pub struct Restored {
+    /// The new place of the old data directory.
+    pub old_data: Option<PathBuf>,
+    /// The report of `raftbankd`, if the output is JSON.
+    pub report: Option<Value>,
+}
+
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     let bundles: Vec<Bundle> = args.bundles.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
     instances::check_together(&bundles)?;
@@ -136,23 +145,23 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
 }
 
 /// Installs the bundle that `cluster recover` has made for this machine, in place of any old member. Without `restore`,
-/// it finishes an installation whose data is restored already. Returns the new place of the old data directory.
+/// it finishes an installation whose data is restored already.
 pub async fn install_restored(
     out: Out,
     bundle: &Bundle,
     restore: Option<Restore>,
     copy: Option<&Path>,
     lock: &File,
-) -> Result<Option<PathBuf>, Failure> {
+) -> Result<Restored, Failure> {
     let record = Record::new(Path::new(ETC), &bundle.inquiry()?);
     if record.stage()? == Stage::Installed {
-        return Ok(None);
+        return Ok(Restored::default());
     }
     let relay_socket = network::relay_socket(bundle, false).await?;
     let options = Options { nat: false, rebuild: true, yes: true, restore, copy, is_local_bundle: true };
     let started = start(out, std::slice::from_ref(bundle), &[relay_socket], &options, lock).await?;
     record.write(Stage::Installed)?;
-    Ok(started.old_data)
+    Ok(Restored { old_data: started.old_data, report: started.restored })
 }
 
 /// How far the installation of a bundle on this machine has come.

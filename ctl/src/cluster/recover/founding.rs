@@ -155,6 +155,8 @@ pub async fn restore(
     if installed.is_err() && install::stage(bundle)? == Stage::Unused {
         Journal::remove()?;
     }
-    journal.old_data = installed?;
+    let restored = installed?;
+    journal.old_data = restored.old_data;
+    journal.restore_report = restored.report;
     journal.write()
 }

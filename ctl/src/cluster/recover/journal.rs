@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use raftbank_os::file::sync_dir;
 use raftbank_os::write::{Owner, replace_private};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::comparison::Comparison;
 use super::local_node::NodeState;
@@ -42,6 +43,9 @@ pub struct Journal {
     pub bundle: Option<Bundle>,
     /// Where the old data directory is kept.
     pub old_data: Option<PathBuf>,
+    /// The JSON report of this run's restore. It can be large, so it is not stored.
+    #[serde(skip)]
+    pub restore_report: Option<Value>,
 }
 
 impl Journal {

@@ -316,12 +316,15 @@ pub fn print(out: Out, recovered: &Recovered<'_>, next: &[String]) {
         let path = path.to_string_lossy();
         json!({ "id": bundle.node, "address": bundle.address, "bundle": path, "expires": bundle.expires() })
     };
-    let object = json!({
+    let mut object = json!({
         "dry_run": false, "id": status.node, "cluster_id": cluster, "previous_cluster_id": journal.previous_cluster,
         "height": journal.height, "time_ms": journal.time_ms, "keys": keys.to_string_lossy(),
         "old_data": journal.old_data.as_deref().map(|dir| dir.to_string_lossy()),
         "members": bundles.iter().map(member).collect::<Value>(), "next": next,
     });
+    if let Some(report) = &journal.restore_report {
+        object["restore"] = report.clone();
+    }
     out.result(object, || {
         let mut lines = vec![
             format!("\n{} leads a new cluster, and takes payments.", status.node),
