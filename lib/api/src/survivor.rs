@@ -75,7 +75,7 @@ pub struct SurvivorReport {
     pub leader: Option<String>,
     /// Whether it is still a member according to its own chain.
     pub is_member: bool,
-    /// Whether any relay admits it. Otherwise it hears nobody.
+    /// Whether any relay admits it. Otherwise it cannot reach any other member.
     pub has_relay: bool,
     /// The relays that refuse it. One may have removed it, or may serve a cluster that was recovered from its own.
     pub refusals: Vec<RelayConnection>,

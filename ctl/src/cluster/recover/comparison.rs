@@ -77,7 +77,7 @@ pub enum OldCluster {
     NoLeaderHeard,
     /// This machine's member reaches no relay.
     IsOutOfReach,
-    /// This machine's member was removed, so it hears nobody.
+    /// This machine's member was removed, so the relays no longer connect it to the other members.
     HasRemovedMember,
     /// This machine has no member that could listen.
     Unknown,

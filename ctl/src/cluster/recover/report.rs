@@ -99,8 +99,13 @@ pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalN
         }
         Objection::Leader(evidence) => {
             let message = format!("the old cluster has a leader ({evidence}), so a new cluster would fork the ledger");
+            let instead = if comparison.others.iter().any(|source| source.condition == Condition::Forked) {
+                "this member may have payments that the others lack: follow runbook.md, Forked ledger"
+            } else {
+                "to bring a broken member back, rebuild it instead (membership.md, Rebuild a member)"
+            };
             Failure::usage("has_leader", message)
-                .hint("to bring a broken member back, rebuild it instead (membership.md, Rebuild a member)")
+                .hint(instead)
                 .then("to replace a cluster that works, first stop all its nodes: systemctl stop raftbankd")
         }
         Objection::Successor(relay) => {

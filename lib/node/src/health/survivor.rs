@@ -15,11 +15,14 @@ impl Node {
         for (number, member) in self.cx.members().iter() {
             let id = NodeId(number);
             let Some(peer) = self.peers.get(id).filter(|_| id != self.cx.id()) else { continue };
+            let is_reachable = live.contains(&id);
+            // The height is also 0 for a peer that was never heard, and for a forked one that has disconnected.
+            let is_known = is_reachable || peer.height > 0;
             peers.push(PeerLog {
                 name: member.name.to_string(),
-                is_reachable: live.contains(&id),
+                is_reachable,
                 is_forked: peer.comparison.is_conflict(),
-                end: peer.log_end.or(peer.last_heard_ms.map(|_| LogEnd::at(peer.height))),
+                end: is_known.then(|| peer.log_end.unwrap_or(LogEnd::at(peer.height))),
             });
         }
         SurvivorReport {
@@ -35,7 +38,8 @@ impl Node {
         }
     }
 
-    /// What this node's beacons say about the end of its log. Nobody needs that while there is a leader.
+    /// What this node's beacons say about the end of its log. Only a recovery needs that, so a node with a leader
+    /// leaves it out.
     pub(crate) fn announced_log_end(&self) -> Option<LogEnd> {
         self.leadership.leader().is_none().then(|| self.log_end())
     }

@@ -258,3 +258,18 @@ fn standby_is_not_behind_a_longer_fork() {
         cluster.event(standby, Event::Link(LinkChange::Down(NodeId::at(2))));
     }
 }
+
+#[test]
+fn survivor_names_a_forked_peer_and_claims_no_height_for_it_once_it_is_gone() {
+    let (mut cluster, _) = Cluster::pipelined(3);
+    revert_pair(&mut cluster, 3, 2);
+    cluster.blocked.clear();
+    restart(&mut cluster, 2);
+    cluster.run_ms(5_000);
+    let peer = survivor::report(&mut cluster, 2).peers.remove(0);
+    assert!(peer.is_forked && peer.end.is_some(), "{peer:?}");
+
+    cluster.isolate(0);
+    cluster.event(2, Event::Link(LinkChange::Down(NodeId::at(0))));
+    assert_eq!(survivor::report(&mut cluster, 2).peers[0].end, None);
+}

@@ -4,7 +4,7 @@ use raftbank_api::survivor::SurvivorReport;
 
 use super::*;
 
-fn report(cluster: &mut Cluster, at: usize) -> SurvivorReport {
+pub fn report(cluster: &mut Cluster, at: usize) -> SurvivorReport {
     let token = cluster.send(at, NodeRequest::Survivor);
     let NodeReply::Survivor(report) = &cluster.replies[at][&token] else { panic!("no report") };
     *report.clone()
