@@ -49,9 +49,20 @@ const SHARED: [&str; 13] = [
 fn leaks(text: &str) -> bool {
     // Random hashes in base64 contain any three letters now and then.
     let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"+/".contains(c));
-    // A time can end in .770 to .779.
-    let has_amount = text.split(".77").skip(1).any(|rest| !rest.starts_with(|c: char| c.is_ascii_digit()));
+    // A time can end in .770 to .779, and a relay's address can be 127.64.77.1 or 127.64.1.77.
+    let mut numbers = text.split(|c: char| !c.is_ascii_digit() && c != '.');
+    let has_amount = numbers.any(|number| number.trim_matches('.').split('.').skip(1).eq(["77"]));
     text.contains("secret") || has_amount || words.any(|word| word == "USD")
+}
+
+#[test]
+fn only_an_amount_counts_as_a_leaked_number() {
+    for text in ["\"9.77\"", "It needs 99,999.77.", "<td>-0.77</td>"] {
+        assert!(leaks(text), "{text}");
+    }
+    for text in ["127.64.77.33:45077", "127.64.1.77:80", "17:20:33.771Z"] {
+        assert!(!leaks(text), "{text}");
+    }
 }
 
 /// The foreign accounts are `secret:*` and `other`. They hold USD, whereas `ada` holds EUR.
