@@ -166,7 +166,9 @@ class Answers(Harness):
         self.connect(silent.url, self.cluster.url)
         self.call("pay_impatiently", self.key("a"), self.payee, 0.3)
         self.assertIs(self.pay("a"), False)
-        self.assertLessEqual(len(silent.used), 1)
+        # A deadline of the caller's own can leave time for a probe.
+        self.assertLessEqual(len(silent.used), 2)
+        self.assertEqual(silent.requests, 0)
 
     def test_callers_timeout_on_a_stream_leaves_a_silent_gateway(self) -> None:
         self.connect(self.cluster.url)

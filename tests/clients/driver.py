@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import json
+import logging.handlers
 import signal
 import socket
 import sys
@@ -135,6 +136,16 @@ class Commands:
             return json.dumps((await result(self.bank.with_headers(headers).transfer("payer", to, 1, id=id))).raw)
         return None
 
+    async def is_stale(self, id: str) -> bool:
+        return (await result(self.bank.request(id))).stale
+
+    async def record_log(self) -> None:
+        self.log = logging.handlers.BufferingHandler(1_000)
+        logging.getLogger("raftbank").addHandler(self.log)
+
+    async def warnings(self) -> list[str]:
+        return [record.getMessage() for record in self.log.buffer]
+
     async def statement(self, account: str) -> str:
         return str((await result(self.bank.statement(account))).closing)
 
@@ -169,6 +180,7 @@ class Commands:
 
 async def main() -> None:
     commands = Commands()
+    logging.getLogger("raftbank").addHandler(logging.NullHandler())
     while line := await asyncio.to_thread(sys.stdin.readline):
         name, *arguments = json.loads(line)
         try:

@@ -6,7 +6,6 @@ import json
 import shutil
 import socket
 import time
-from collections.abc import Callable
 
 from harness import Harness, Process, wait_for
 from proxy import Page, Proxy
@@ -134,18 +133,38 @@ class Failover(Harness):
         healthy.page = None
         self.assertEqual(self.receive(), self.key("a"))
 
-    def test_slow_reply_is_awaited_while_other_gateways_are_tried(self) -> None:
-        slow, silent, outdated = (self.proxy() for _ in range(3))
-        silent.swallows_writes = True
-        outdated.page = 400, {}, {"status": 400, "title": "Bad Request", "code": "bad_json", "detail": "unknown field"}
+    def test_stale_lookup_is_repeated_at_the_other_gateways(self) -> None:
+        self.bankctl("transfer", "payer", self.payee, "1", "--id", self.key("a"))
+        first, second, down, healthy = (self.proxy() for _ in range(4))
+        first.is_cut_off = second.is_cut_off = True
+        down.page = 502, {}, "no upstream"
+        self.connect(first.url, down.url, second.url)
+        self.assertIs(self.call("is_stale", self.key("a")), True)
+        self.assertEqual([lookups(proxy) for proxy in (first, down, second)], [1, 1, 1])
+        self.connect(first.url, down.url, healthy.url)
+        self.assertEqual([self.call("is_stale", self.key("a")) for _ in range(2)], [False, False])
+        self.assertEqual([lookups(proxy) for proxy in (first, down, healthy)], [2, 2, 2])
+        self.connect(first.url)
+        self.assertIs(self.call("is_stale", self.key("a")), True)
 
-        def pays(timeout_s: float) -> bool:
-            slow.delay_s = 0.4 * timeout_s
-            self.connect(slow.url, silent.url, outdated.url, timeout_s=timeout_s)
-            return self.pay("a") is False and bool(outdated.requests)
-
-        self.assert_at_some_scale(pays)
-        self.assert_received(1)
+    def test_failover_is_logged_once_and_without_secrets(self) -> None:
+        self.call("record_log")
+        failing, healthy = self.proxy(), self.proxy()
+        # A proxy's error can quote the request.
+        failing.page = 502, {}, {"message": f"cannot pay {self.payee} with {self.cluster.token}"}
+        self.connect(healthy.url, failing.url)
+        self.pay("a")
+        self.assertEqual(self.call("warnings"), [])
+        self.connect(failing.url, healthy.url)
+        for name in "bc":
+            healthy.replies_to_lose = 0 if name == "b" else 1
+            self.assertIs(self.pay(name), False)
+        # The second call tried the failing gateway again, which is no news.
+        left_failing, left_healthy = self.call("warnings")
+        self.assertRegex(left_failing, f"{failing.url}.*502")
+        self.assertIn(healthy.url, left_healthy)
+        for secret in (self.payee, self.cluster.token):
+            self.assertNotIn(secret, left_failing + left_healthy)
 
     def test_download_times_out_only_on_silence(self) -> None:
         self.connect(self.cluster.url)
@@ -157,7 +176,7 @@ class Failover(Harness):
             self.connect(proxy.url, timeout_s=timeout_s)
             return self.call("statement", self.payee) == "1"
 
-        self.assert_at_some_scale(arrives)
+        self.assert_at_some_scale(arrives, (0.5, 2, 8, 20))
         stalling = self.through_proxy(self.cluster.url, timeout_s=0.3)
         stalling.stalls = True
         self.assertEqual(self.call("statement", self.payee)["error"], "NotExecuted")
@@ -183,10 +202,6 @@ class Failover(Harness):
         expected = [self.bankctl("show", hold)["by"], "17", "17", self.key("back"), "2"]
         self.assertEqual(self.call("facts", hold, self.key("a")), expected)
 
-    def assert_at_some_scale(self, succeeds: Callable[[float], bool]) -> None:
-        """A busy machine needs a longer timeout. The fault grows with the timeout, so that does not hide it."""
-        self.assertTrue(any(succeeds(timeout_s) for timeout_s in (0.5, 2, 8, 20)))
-
     def start_nginx(self, upstream: str) -> str:
         directory = self.cluster.dir / self.payee
         directory.mkdir()
@@ -206,6 +221,10 @@ class Failover(Harness):
 
 def problem(status: int, code: str) -> Page:
     return status, {}, {"status": status, "title": "No", "code": code, "detail": "no"}
+
+
+def lookups(proxy: Proxy) -> int:
+    return sum(path.startswith("/v1/requests/") for path in proxy.paths)
 
 
 def values(proxy: Proxy, header: str) -> list[tuple[str, str | None]]:

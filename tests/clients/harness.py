@@ -94,7 +94,7 @@ class Harness:
 
         def attempt() -> Any:
             silent = self.through_proxy(self.cluster.url, timeout_s=0.3)
-            silent.swallows_writes = True
+            silent.writes_to_swallow = sys.maxsize
             reply = self.call(*command)
             return reply if 0 in silent.statuses else None
 
@@ -124,6 +124,10 @@ class Harness:
 
     def assert_received(self, amount: int) -> None:
         self.assertEqual(self.bankctl("balance", self.payee)["balance"], str(amount))
+
+    def assert_at_some_scale(self, succeeds: Callable[[float], bool], timeouts_s: tuple[float, ...] = (1, 3, 9)) -> None:
+        """A busy machine needs a longer timeout. The fault grows with the timeout, so that does not hide it."""
+        self.assertTrue(any(succeeds(timeout_s) for timeout_s in timeouts_s))
 
     def call(self, *command: object) -> Any:
         self.send(*command)

@@ -24,22 +24,28 @@ class Proxy(http.server.ThreadingHTTPServer):
         # What the gateway responded, whether or not the client got it.
         self.statuses: list[int] = []
         self.requests: list[tuple[str, http.client.HTTPMessage]] = []
+        self.paths: list[str] = []
         self.response_headers = ["Content-Type", "Retry-After"]
         self.strips_request_header = False
         self.blocks_reads = False
         # Of writes.
         self.replies_to_lose = 0
-        self.swallows_writes = False
-        # A status, headers and JSON: in place of forwarding anything, and in place of the reply to a write.
+        self.writes = 0
+        self.writes_to_swallow = 0
+        # A status, headers and JSON: in place of forwarding anything, of forwarding a write, and of a write's reply.
         self.page: Page | None = None
+        self.page_for_write: Page | None = None
         self.page_after_write: Page | None = None
         # The pause before each reply but the status, and the time over which its body is spread.
         self.delay_s = 0.0
+        self.delays_status = False
         self.drip_s = 0.0
         # The next response that contains this text ends just before it.
         self.cut_at: str | None = None
         # Every response but the status stops after its headers and the start of its body.
         self.stalls = False
+        # Like a gateway whose node has no quorum, it reports no leader and marks its lookups as stale.
+        self.is_cut_off = False
         self.closed = threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
@@ -57,15 +63,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         is_write = self.command == "POST" and ("Idempotency-Key" in self.headers or body != b"{}")
         proxy.requests.append((self.command, self.headers))
+        proxy.paths.append(self.path)
+        proxy.writes += is_write and bool(body)
         if proxy.strips_request_header:
             del self.headers["Raftbank-Cluster"]
-        if proxy.page:
-            self.send_page(*proxy.page)
+        if page := proxy.page or (is_write and proxy.page_for_write):
+            self.send_page(*page)
             return
         if proxy.blocks_reads and self.command == "GET":
             self.send_page(403, {}, "only payments")
             return
-        if is_write and proxy.swallows_writes:
+        if is_write and proxy.writes_to_swallow:
+            proxy.writes_to_swallow -= 1
             # The Java client knows when it has sent only the headers, which execute nothing.
             proxy.statuses += [0] if body else []
             proxy.closed.wait()
@@ -96,12 +105,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def relay(self, response: http.client.HTTPResponse) -> None:
         is_probe = self.path == "/v1/status"
-        self.server.closed.wait(0 if is_probe else self.server.delay_s)
+        self.server.closed.wait(self.server.delay_s if self.server.delays_status or not is_probe else 0)
         self.send_response_only(response.status)
         for name in self.server.response_headers:
             if name in response.headers:
                 self.send_header(name, response.headers[name])
         self.end_headers()
+        if self.server.is_cut_off and self.command == "GET" and response.status == 200:
+            marks = {"leader": None} if is_probe else {"stale": True}
+            self.wfile.write(json.dumps(json.load(response) | marks).encode())
         if self.server.drip_s:
             data = response.read()
             for byte in data:

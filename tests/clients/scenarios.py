@@ -9,14 +9,15 @@ from connections import Connections, IdleConnections
 from failover import Failover
 from harness import HERE, Harness, wait_for
 from refound import Refound
+from silence import Silence
 
 
-class TypeScript(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
+class TypeScript(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
     # The copy beside the installed package.
     command = ["node", "driver.mjs"]
 
 
-class Workerd(Answers, Failover, Refound, unittest.TestCase):
+class Workerd(Answers, Failover, Silence, Refound, unittest.TestCase):
     command = ["node", "workerd.mjs", "fetch"]
 
 
@@ -27,20 +28,20 @@ class WorkerdImitatingNode(Harness, unittest.TestCase):
     test_no_response = Answers.test_request_without_a_response_is_unknown
 
 
-class Bank(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
+class Bank(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "Bank"]
 
 
-class AsyncBank(Answers, Failover, Refound, Connections, unittest.TestCase):
+class AsyncBank(Answers, Failover, Silence, Refound, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "AsyncBank"]
 
 
-class Go(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
+class Go(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
     command = ["go/driver"]
     is_typed = True
 
 
-class Java(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
+class Java(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
     command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "--add-opens=java.base/java.net=ALL-UNNAMED",
                "-cp", "java/classes:java/lib/*", "Driver"]
     is_typed = True
@@ -59,7 +60,7 @@ class Java(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase)
         wait_for("the rest to close", lambda: self.call("collect_garbage") or not forwarder.open, 20)
 
     def test_interrupts_leak_no_threads(self) -> None:
-        self.through_proxy(self.cluster.url).swallows_writes = True
+        self.through_proxy(self.cluster.url).writes_to_swallow = sys.maxsize
         for _ in range(20):
             self.call("statement", self.payee)
             self.call("pay_impatiently", self.key("a"), self.payee, 0.03)

@@ -11,8 +11,11 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.LongAdder;
 import raftbank.Bank;
+import raftbank.NotExecutedException;
 import raftbank.Transfer;
+import raftbank.UnknownOutcomeException;
 
 /** The same as ../go/load. */
 public final class Load {
@@ -21,7 +24,8 @@ public final class Load {
   private Load() {}
 
   public static void main(String[] arguments) throws InterruptedException, ExecutionException {
-    Bank bank = Bank.builder(arguments[0]).token(arguments[1]).build();
+    Duration timeout = Duration.ofMillis(Long.parseLong(arguments[4]));
+    Bank bank = Bank.builder(arguments[0].split(",")).token(arguments[1]).timeout(timeout).build();
     int callers = Integer.parseInt(arguments[2]);
     String[] users = new String[Integer.parseInt(arguments[3])];
     Arrays.setAll(users, "user:%06d"::formatted);
@@ -31,18 +35,24 @@ public final class Load {
         long duration = Duration.ofSeconds(input.nextLong()).toNanos();
         long start = System.nanoTime();
         long cpuBefore = cpuNanos();
-        Callable<Long> caller = () -> {
-          long paid = 0;
-          for (; System.nanoTime() - start < duration; paid++) {
-            pay(bank, users);
+        LongAdder paid = new LongAdder();
+        LongAdder failed = new LongAdder();
+        Callable<Void> caller = () -> {
+          while (System.nanoTime() - start < duration) {
+            try {
+              pay(bank, users);
+              paid.increment();
+            } catch (UnknownOutcomeException | NotExecutedException timedOut) {
+              failed.increment();
+            }
           }
-          return paid;
+          return null;
         };
-        double count = 0;
-        for (Future<Long> paid : threads.invokeAll(Collections.nCopies(callers, caller))) {
-          count += paid.get();
+        for (Future<Void> ended : threads.invokeAll(Collections.nCopies(callers, caller))) {
+          ended.get();
         }
-        System.out.println(count * 1e9 / (System.nanoTime() - start) + " " + (cpuNanos() - cpuBefore) / 1000 / count);
+        double seconds = (System.nanoTime() - start) / 1e9;
+        System.out.println(paid + " " + failed + " " + seconds + " " + (cpuNanos() - cpuBefore) / 1000);
       }
     } finally {
       threads.shutdown();

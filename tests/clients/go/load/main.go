@@ -1,16 +1,20 @@
-// Load sends plain transfers for tests/bench/clients, and prints their rate and its own CPU time for each.
+// Load sends plain transfers for tests/bench/clients.
 //
-// Arguments: the URL, the token, and the numbers of callers and accounts. Each line of input is the seconds of one run.
+// Arguments: the URLs with commas between them, the token, the numbers of callers and accounts, and the timeout in
+// milliseconds. Each line of input is the seconds of one run. Each line of output has that run's payments, its calls
+// that timed out, its seconds, and this process's CPU time in microseconds.
 package main
 
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -37,17 +41,22 @@ func cpuMicros() float64 {
 	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000
 }
 
-func pay(bank *raftbank.Client, users []string) {
+func pay(bank *raftbank.Client, users []string) (isPaid bool) {
 	// Even accounts have one asset, and odd ones the other.
 	payer := rand.IntN(len(users))
 	payee := (payer + 4 + 2*rand.IntN(1000)) % len(users)
 	id := fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())
 	_, err := bank.Transfer(context.Background(), id, raftbank.Transfer{From: users[payer], To: users[payee], Amount: "10.00"})
+	if errors.Is(err, raftbank.Unknown) || errors.Is(err, raftbank.NotExecuted) {
+		return false
+	}
 	check(err)
+	return true
 }
 
 func main() {
-	bank, err := raftbank.New(raftbank.Options{URLs: os.Args[1:2], Token: os.Args[2]})
+	timeout := time.Duration(number(os.Args[5])) * time.Millisecond
+	bank, err := raftbank.New(raftbank.Options{URLs: strings.Split(os.Args[1], ","), Token: os.Args[2], Timeout: timeout})
 	check(err)
 	users := make([]string, number(os.Args[4]))
 	for at := range users {
@@ -57,19 +66,22 @@ func main() {
 		duration := time.Duration(number(lines.Text())) * time.Second
 		start := time.Now()
 		cpuBefore := cpuMicros()
-		var paid atomic.Int64
+		var paid, failed atomic.Int64
 		var callers sync.WaitGroup
 		for range number(os.Args[3]) {
 			callers.Add(1)
 			go func() {
 				defer callers.Done()
-				for ; time.Since(start) < duration; paid.Add(1) {
-					pay(bank, users)
+				for time.Since(start) < duration {
+					if pay(bank, users) {
+						paid.Add(1)
+					} else {
+						failed.Add(1)
+					}
 				}
 			}()
 		}
 		callers.Wait()
-		count := float64(paid.Load())
-		fmt.Println(count/time.Since(start).Seconds(), (cpuMicros()-cpuBefore)/count)
+		fmt.Println(paid.Load(), failed.Load(), time.Since(start).Seconds(), cpuMicros()-cpuBefore)
 	}
 }

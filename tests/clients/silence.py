@@ -1,0 +1,150 @@
+"""Scenarios in which a response is late. The client must tell a slow gateway from a silent one or a dead connection."""
+
+from __future__ import annotations
+
+import sys
+import time
+from typing import Any
+
+from failover import problem
+from harness import Harness, numbers, wait_for
+from network import Forwarder
+from proxy import Proxy
+
+
+class Silence(Harness):
+    def test_slow_gateway_gets_a_payment_once(self) -> None:
+        def is_sent_once(timeout_s: float) -> bool:
+            proxies = self.three_proxies(timeout_s)
+            for proxy in proxies:
+                proxy.delay_s = 0.7 * timeout_s
+            return self.pays() and writes(proxies) == 1
+
+        self.assert_at_some_scale(is_sent_once)
+
+    def test_slow_gateway_is_not_left_for_a_worse_one(self) -> None:
+        def is_sent_once(timeout_s: float) -> bool:
+            slow, cut_off, wrong = proxies = [self.proxy() for _ in range(3)]
+            # The first payment takes two requests.
+            slow.delay_s = 0.35 * timeout_s
+            slow.delays_status = True
+            cut_off.is_cut_off = True
+            wrong.page = 404, {}, "no route"
+            self.connect(slow.url, self.forwarder(None).url, cut_off.url, wrong.url, timeout_s=timeout_s)
+            return self.pays() and writes(proxies) == 1
+
+        self.assert_at_some_scale(is_sent_once)
+
+    def test_silent_gateways_are_left_within_half_of_the_timeout(self) -> None:
+        def is_left(timeout_s: float) -> bool:
+            first = self.forwarder(self.cluster.url)
+            self.connect(first.url, self.forwarder(None).url, self.cluster.url, timeout_s=timeout_s)
+            self.pays()
+            fall_silent(first)
+            return self.pays(within_s=timeout_s / 2)
+
+        self.assert_at_some_scale(is_left)
+
+    def test_silent_gateway_is_left_within_five_seconds_after_few_probes(self) -> None:
+        def is_left(timeout_s: float) -> bool:
+            silent = self.forwarder(None)
+            self.connect(silent.url, self.cluster.url, timeout_s=timeout_s)
+            start = time.monotonic()
+            self.assertIsNone(self.call("read_concurrently", 16))
+            return time.monotonic() - start < 5 and len(silent.used) <= 16 + 4
+
+        self.assert_at_some_scale(is_left, (60, 600, 6_000))
+
+    def test_gateway_without_a_leader_is_left_like_a_silent_one(self) -> None:
+        def is_left(timeout_s: float) -> bool:
+            self.connect(self.cut_off_proxy().url, self.cluster.url, timeout_s=timeout_s)
+            return self.pays(within_s=timeout_s / 2)
+
+        self.assert_at_some_scale(is_left)
+
+    def test_silent_gateway_does_not_hold_back_a_stale_answer(self) -> None:
+        self.bankctl("transfer", "payer", self.payee, "1", "--id", self.key("a"))
+
+        def returns(timeout_s: float) -> bool:
+            self.connect(self.cut_off_proxy().url, self.forwarder(None).url, timeout_s=timeout_s)
+            start = time.monotonic()
+            return self.call("is_stale", self.key("a")) is True and time.monotonic() - start < timeout_s / 2
+
+        self.assert_at_some_scale(returns)
+
+    def test_dead_connection_does_not_cost_the_call(self) -> None:
+        for others in ([], [self.forwarder(None).url]):
+
+            def is_repeated(timeout_s: float, others: list[str] = others) -> bool:
+                proxy = self.proxy()
+                proxy.writes_to_swallow = 1
+                self.connect(proxy.url, *others, timeout_s=timeout_s)
+                return self.pays() and proxy.writes == 2
+
+            self.assert_at_some_scale(is_repeated, (1, 3, 9, 9))
+
+    def test_gateway_that_answers_only_probes_does_not_cost_the_call(self) -> None:
+        def is_left(timeout_s: float) -> bool:
+            self.three_proxies(timeout_s)[0].writes_to_swallow = sys.maxsize
+            return self.pays()
+
+        self.assert_at_some_scale(is_left, (1, 3, 9, 9))
+
+    def test_overload_is_not_taken_for_dead_connections(self) -> None:
+        def repeats_at_most_once(timeout_s: float) -> bool:
+            proxies = self.three_proxies(timeout_s)
+            for proxy in proxies:
+                proxy.writes_to_swallow = sys.maxsize
+            errors = [self.pay_anew()["error"] for _ in range(3)]
+            return errors == ["Unknown"] * 3 and writes(proxies) <= 3 + 1
+
+        self.assert_at_some_scale(repeats_at_most_once, (0.4, 1, 3, 9))
+
+    def test_payment_that_was_left_behind_stays_in_doubt(self) -> None:
+        def is_unknown(timeout_s: float) -> bool:
+            left, refusing = self.cut_off_proxy(), self.proxy()
+            refusing.page_for_write = problem(503, "no_leader")
+            self.connect(left.url, refusing.url, timeout_s=timeout_s)
+            error = self.pay_anew()["error"]
+            if left.writes:
+                self.assertEqual(error, "Unknown")
+            return bool(left.writes and refusing.writes)
+
+        self.assert_at_some_scale(is_unknown)
+
+    def test_outdated_gateway_does_not_end_a_call_that_has_left_another(self) -> None:
+        left, outdated = self.cut_off_proxy(), self.proxy()
+        left.writes_to_swallow = 1
+        outdated.page_for_write = problem(400, "bad_json")
+        self.connect(left.url, outdated.url, timeout_s=8)
+        self.send("pay", self.key("a"), self.payee, "1")
+        wait_for("the failover", lambda: outdated.writes)
+        self.assertIs(self.receive(), False)
+        self.assert_received(1)
+
+    def three_proxies(self, timeout_s: float) -> list[Proxy]:
+        proxies = [self.proxy() for _ in range(3)]
+        self.connect(*(proxy.url for proxy in proxies), timeout_s=timeout_s)
+        return proxies
+
+    def cut_off_proxy(self) -> Proxy:
+        proxy = self.proxy()
+        proxy.is_cut_off = True
+        proxy.writes_to_swallow = sys.maxsize
+        return proxy
+
+    def pay_anew(self) -> Any:
+        return self.pay(str(next(numbers)))
+
+    def pays(self, within_s: float = float("inf")) -> bool:
+        start = time.monotonic()
+        return self.pay_anew() is False and time.monotonic() - start < within_s
+
+
+def fall_silent(forwarder: Forwarder) -> None:
+    forwarder.lead_to(None)
+    forwarder.forget(resets=False)
+
+
+def writes(proxies: list[Proxy]) -> int:
+    return sum(proxy.writes for proxy in proxies)
