@@ -90,6 +90,16 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_left, (1, 3, 9, 9))
 
+    def test_callers_timeout_leaves_a_gateway_that_answers_only_probes(self) -> None:
+        def is_left(timeout_s: float) -> bool:
+            first = self.three_proxies(timeout_s)[0]
+            first.writes_to_swallow = sys.maxsize
+            # Only a response to another call is a reason to stay. A response to a probe is not.
+            self.call("pay_impatiently", self.key("a"), self.payee, timeout_s / 4)
+            return self.pays() and first.writes == 1
+
+        self.assert_at_some_scale(is_left, (2, 6, 18))
+
     def test_overload_is_not_taken_for_dead_connections(self) -> None:
         def repeats_at_most_once(timeout_s: float) -> bool:
             proxies = self.three_proxies(timeout_s)
