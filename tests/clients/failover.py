@@ -144,8 +144,11 @@ class Failover(Harness):
         self.connect(first.url, down.url, healthy.url)
         self.assertEqual([self.call("is_stale", self.key("a")) for _ in range(2)], [False, False])
         self.assertEqual([lookups(proxy) for proxy in (first, down, healthy)], [2, 2, 2])
-        self.connect(first.url)
-        self.assertIs(self.call("is_stale", self.key("a")), True)
+        # An outdated gateway does not turn the answer into an error.
+        down.page = problem(400, "bad_request")
+        for urls in ([first.url], [first.url, down.url]):
+            self.connect(*urls)
+            self.assertIs(self.call("is_stale", self.key("a")), True)
 
     def test_failover_is_logged_once_and_without_secrets(self) -> None:
         self.call("record_log")
