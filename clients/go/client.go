@@ -162,6 +162,7 @@ func (c *Client) Call(ctx context.Context, call Call, result any) error {
 
 func (c *Client) read(ctx context.Context, path string, query url.Values, result any) error {
 	get := request{target: target(path, query)}
+	get.isWitnessed = query.Get("witnessed") == "true"
 	text, isText := result.(*string)
 	if path == "export" {
 		if !isText {

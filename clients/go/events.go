@@ -20,6 +20,8 @@ const (
 	defaultSilence = 30 * time.Second
 )
 
+var errStreamEnded = errors.New("the gateway closed the stream")
+
 // Event is a request, a step of a committed transaction, or an expired hold. Refused requests are events too.
 type Event struct {
 	// The ID of a step is such as capture-30/1; see [Event.RequestID].
@@ -128,7 +130,6 @@ func (s *stream) run(ctx context.Context) *Error {
 	}
 	for ctx.Err() == nil {
 		slot := s.schedule.next()
-		s.schedule.started(slot)
 		if s.attempts.links == nil {
 			s.attempts = attempts{since: time.Now(), links: map[*link]bool{}}
 		}
@@ -137,7 +138,7 @@ func (s *stream) run(ctx context.Context) *Error {
 		if failed == nil {
 			return s.fatal
 		}
-		if err := s.reschedule(slot, failed); err != nil {
+		if err := s.reschedule(ctx, slot, failed); err != nil {
 			return err
 		}
 		// The other gateways may stay unreachable, and so never confirm the rejection.
@@ -170,10 +171,11 @@ func (s *stream) connect(ctx context.Context, link *link) *failure {
 		patience = min(patience, s.client.timeout)
 	}
 	gateways := s.client.gateways
-	get := request{target: target("events", query), cursor: s.cursor, isStream: true, headers: s.client.headers}
+	get := request{target: target("events", query), cursor: s.cursor, isStream: true, isApart: true}
+	get.headers = s.client.headers
 	attempt, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watchdog := time.AfterFunc(patience, func() { cancel(errors.New("the connection is silent")) })
+	watchdog := time.AfterFunc(patience, func() { cancel(errSilent) })
 	defer watchdog.Stop()
 	return link.exchange(attempt, gateways.pinned(get), time.Time{}, func(incoming *http.Response) error {
 		cluster := clusterID(incoming.Header.Get(clusterHeader))
@@ -182,6 +184,7 @@ func (s *stream) connect(ctx context.Context, link *link) *failure {
 		}
 		if incoming.StatusCode == http.StatusOK && mediaType(incoming) == eventStream {
 			s.attempts = attempts{}
+			link.isReported.Store(false)
 			return s.deliver(ctx, &watched{body: incoming.Body, watchdog: watchdog, silence: s.options.Silence})
 		}
 		response, err := readResponse(incoming, incoming.Body, get)
@@ -198,26 +201,30 @@ type turnedAway struct{ *response }
 func (t turnedAway) Error() string { return t.reply.asError(t.status).Message }
 
 // reschedule returns an error that no gateway will mend.
-func (s *stream) reschedule(slot *slot, failed *failure) *Error {
+func (s *stream) reschedule(ctx context.Context, slot *slot, failed *failure) *Error {
 	response, hasResponse := failed.cause.(turnedAway)
+	hasOpened := s.attempts.links == nil
 	switch {
 	case failed.isUntrusted():
-		if s.schedule.rejected(slot, failed) {
+		if s.schedule.rejected(slot, failed.reason()) {
 			return &Error{Kind: WrongUsage, Code: "untrusted_certificate", Message: failed.Error(), cause: failed.cause}
 		}
+	case hasOpened && (ctx.Err() != nil || errors.Is(failed.cause, errStreamEnded)):
+		// The gateway has not failed, so the calls stay with it.
+		slot.pause(0)
 	case !hasResponse:
-		s.schedule.failed(slot, 0)
+		s.schedule.failed(slot, 0, failed.reason())
 	case response.reply.Code == otherCluster:
 		s.attempts.rejection = &Error{Kind: NotExecuted, Code: otherCluster, Message: response.Error()}
-		if s.schedule.rejected(slot, nil) {
+		if s.schedule.rejected(slot, response.reason()) {
 			return s.attempts.rejection
 		}
 	case isTemporaryStatus(response.status):
-		s.schedule.failed(slot, min(response.retryAfter, s.options.Silence))
+		s.schedule.failed(slot, min(response.retryAfter, s.options.Silence), response.reason())
 	default:
 		problem := response.reply.asError(response.status)
 		problem.Kind = WrongUsage
-		if (response.status >= 400 && !response.isRejection()) || s.schedule.rejected(slot, nil) {
+		if (response.status >= 400 && !response.isRejection()) || s.schedule.rejected(slot, response.reason()) {
 			return problem
 		}
 		s.attempts.rejection = problem
@@ -226,7 +233,7 @@ func (s *stream) reschedule(slot *slot, failed *failure) *Error {
 }
 
 func (s *stream) deliver(ctx context.Context, body *watched) error {
-	why := errors.New("the gateway closed the stream")
+	why := errStreamEnded
 	for message, err := range serverSentEvents(body) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err

@@ -6,12 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 )
+
+const statusTarget = "/v1/status"
 
 var genericErrors = []int{400, 401, 403, 429}
 
@@ -22,6 +25,8 @@ type gateways struct {
 	// current is where the next call starts.
 	current atomic.Pointer[link]
 	cluster atomic.Pointer[string]
+	// slowAt is when an attempt last ended after more than half of its call's timeout.
+	slowAt moment
 }
 
 func newGateways(options Options) (*gateways, *Error) {
@@ -47,7 +52,7 @@ func newGateways(options Options) (*gateways, *Error) {
 
 // send makes one attempt.
 func (g *gateways) send(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
-	link := attempt.slot.link
+	link := attempt.link
 	isWrite := request.body != nil
 	rejectedWith := 0
 	if isWrite && !link.isIntroduced.Load() {
@@ -81,15 +86,14 @@ func (g *gateways) send(ctx context.Context, request request, attempt *attempt) 
 	} else if isSuccess && isWrite {
 		link.isIntroduced.Store(true)
 	}
-	if blocksAll := response.isRejection() && response.status == rejectedWith; blocksAll {
-		attempt.isSent.Store(false)
-	}
+	blocksAll := response.isRejection() && response.status == rejectedWith
+	response.isToWrite = isWrite && !blocksAll
 	return response, nil
 }
 
 // identify learns the gateway's cluster before the first write, whose reply may be lost.
 func (g *gateways) identify(ctx context.Context, write request, attempt *attempt) (*response, *failure) {
-	status, failed := g.probe(ctx, request{target: "/v1/status", headers: write.headers}, attempt)
+	status, failed := g.probe(ctx, request{target: statusTarget, headers: write.headers}, attempt)
 	if failed != nil || status.isFromGateway || status.status >= 500 || g.cluster.Load() != nil || len(g.links) == 1 {
 		return status, failed
 	}
@@ -98,9 +102,8 @@ func (g *gateways) identify(ctx context.Context, write request, attempt *attempt
 }
 
 func (g *gateways) probe(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
-	link := attempt.slot.link
+	link := attempt.link
 	response, failed := g.ask(ctx, request, attempt)
-	attempt.isSent.Store(false)
 	if failed != nil {
 		failed.wasSent = false
 		return nil, failed
@@ -117,7 +120,7 @@ func (g *gateways) probe(ctx context.Context, request request, attempt *attempt)
 
 // ask unmasks a proxy whose errors look like a gateway's, at a URL where the cluster header gets through.
 func (g *gateways) ask(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
-	link := attempt.slot.link
+	link := attempt.link
 	response, failed := link.ask(ctx, g.pinned(request), attempt)
 	// Reads send no probe, so they stop expecting the header as soon as it is in doubt.
 	expectsHeader := link.passesHeader.Load() && (request.body != nil || link.isIntroduced.Load())
@@ -155,7 +158,23 @@ func (g *gateways) checkCluster(link *link, status int, cluster string) *respons
 	return &response{status: http.StatusServiceUnavailable, retryAfter: time.Second, isFromGateway: true, reply: problem}
 }
 
+// answered makes the next call start at the gateway that has given this final response.
+func (g *gateways) answered(link *link, response *response) {
+	link.health.answeredAt.mark()
+	link.health.heard()
+	g.current.Store(link)
+	// It may be a proxy's after all.
+	if response.status == http.StatusForbidden && response.cluster == "" {
+		g.leave(link, response.reason())
+		return
+	}
+	link.isReported.Store(false)
+}
+
 // leave moves on only once, so that concurrent calls that see the same failure do not skip a healthy gateway.
-func (g *gateways) leave(failed *link) {
-	g.current.CompareAndSwap(failed, g.links[(slices.Index(g.links, failed)+1)%len(g.links)])
+func (g *gateways) leave(failed *link, reason string) {
+	next := g.links[(slices.Index(g.links, failed)+1)%len(g.links)]
+	if next != failed && g.current.CompareAndSwap(failed, next) && !failed.isReported.Swap(true) {
+		slog.Warn("raftbank: leaving the gateway " + failed.address + ": " + reason)
+	}
 }

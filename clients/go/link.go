@@ -14,7 +14,6 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -28,11 +27,13 @@ type request struct {
 	// cursor resumes a stream.
 	cursor           string
 	isFile, isStream bool
+	// isApart takes a new connection, which is neither dead nor behind the calls that wait for the pool.
+	isApart bool
+	// isWitnessed means that "stale" in the response is about the witnesses, and not about the gateway.
+	isWitnessed bool
 	// cluster is the id that the gateway must have.
 	cluster string
 	headers http.Header
-	// onConnected is called before the first byte can leave.
-	onConnected func()
 }
 
 func (r request) isDownload() bool {
@@ -59,6 +60,22 @@ func (f *failure) Error() string {
 	return fmt.Sprintf("cannot connect to %s: %v", f.host, f.cause)
 }
 
+// reason is for the log. It leaves out the errors that may quote the request's path or the response.
+func (f *failure) reason() string {
+	var network *net.OpError
+	var lookup *net.DNSError
+	isLate := errors.Is(f.cause, errSilent) || errors.Is(f.cause, context.DeadlineExceeded)
+	switch {
+	case f.isUntrusted():
+		return f.Error()
+	case isLate || errors.Is(f.cause, context.Canceled):
+		return errSilent.Error()
+	case errors.As(f.cause, &network), errors.As(f.cause, &lookup), errors.As(f.cause, &tls.RecordHeaderError{}):
+		return f.cause.Error()
+	}
+	return "no complete response"
+}
+
 func (f *failure) isUntrusted() bool {
 	var untrusted *tls.CertificateVerificationError
 	return errors.As(f.cause, &untrusted)
@@ -66,11 +83,13 @@ func (f *failure) isUntrusted() bool {
 
 // link makes attempts at one gateway, and tells whether they may have arrived.
 type link struct {
-	base, host string
+	address, base, host string
 	// authorization is a function so that printing a Client does not print its token.
 	authorization func() string
 	pool          *pool
-	warnOnce      sync.Once
+	health        health
+	// isReported means that the log has a warning about it, and it has not answered since.
+	isReported atomic.Bool
 	// isIntroduced means that a write needs no probe for the cluster.
 	isIntroduced atomic.Bool
 	passesHeader atomic.Bool
@@ -93,6 +112,7 @@ func newLink(address string, options Options) (*link, *Error) {
 	}
 	authorization := "Bearer " + token
 	return &link{
+		address:       address,
 		base:          strings.TrimRight(address, "/"),
 		host:          parsed.Host,
 		authorization: func() string { return authorization },
@@ -100,19 +120,31 @@ func newLink(address string, options Options) (*link, *Error) {
 	}, nil
 }
 
-// ask sends a request and reads its whole response, within the attempt's time.
+// attempt is the progress of a request, and of the probes that precede a first write.
+type attempt struct {
+	link     *link
+	deadline time.Time
+	// activeAt is when it began, or when bytes of a response last arrived.
+	activeAt      moment
+	isDownloading atomic.Bool
+}
+
+// tracked notes when bytes arrive: each read follows the headers or the bytes of the read before it.
+type tracked struct {
+	body     io.Reader
+	activeAt *moment
+}
+
+func (t tracked) Read(buffer []byte) (int, error) {
+	t.activeAt.mark()
+	return t.body.Read(buffer)
+}
+
+// ask sends a request and reads its whole response.
 func (l *link) ask(ctx context.Context, request request, attempt *attempt) (result *response, failed *failure) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	watchdog := time.AfterFunc(time.Until(attempt.deadline), func() { cancel(context.DeadlineExceeded) })
-	defer watchdog.Stop()
-	request.onConnected = func() { attempt.isSent.Store(request.body != nil) }
 	failed = l.exchange(ctx, request, attempt.deadline, func(incoming *http.Response) (err error) {
-		var body io.Reader = incoming.Body
-		if request.isDownload() && incoming.StatusCode == http.StatusOK {
-			body = &watched{body: body, watchdog: watchdog, silence: attempt.silence, onRead: attempt.markActive}
-		}
-		result, err = readResponse(incoming, body, request)
+		attempt.isDownloading.Store(request.isDownload() && incoming.StatusCode == http.StatusOK)
+		result, err = readResponse(incoming, tracked{body: incoming.Body, activeAt: &attempt.activeAt}, request)
 		return err
 	})
 	return result, failed
@@ -126,15 +158,12 @@ func (l *link) exchange(ctx context.Context, request request, sendBy time.Time, 
 		// Another goroutine writes the request, and it may run after this call has given up. The error of a closed
 		// connection recurs in that write.
 		_ = used.SetWriteDeadline(sendBy)
-		if request.onConnected != nil {
-			request.onConnected()
-		}
 	}}
 	err := l.roundTrip(httptrace.WithClientTrace(ctx, trace), request, read)
 	if err == nil {
 		return nil
 	}
-	if used != nil && !request.isStream {
+	if used != nil && !request.isApart {
 		// Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
 		l.pool.dropIdle()
 	}
@@ -177,7 +206,7 @@ func (l *link) roundTrip(ctx context.Context, request request, read func(*http.R
 	if request.cursor != "" {
 		outgoing.Header.Set("Last-Event-ID", request.cursor)
 	}
-	incoming, err := l.pool.transport(request.isStream).RoundTrip(outgoing)
+	incoming, err := l.pool.transport(request.isApart).RoundTrip(outgoing)
 	if err != nil {
 		return err
 	}

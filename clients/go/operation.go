@@ -39,7 +39,7 @@ func unsettled(all []*operation) []*operation {
 func (o *operation) doubt() { o.isInDoubt = o.isWrite }
 
 // received takes the response to a request in which the operation had this position.
-func (o *operation) received(response *response, at int, wasSent, isFinal bool) {
+func (o *operation) received(response *response, at int, isFinal bool) {
 	status := response.status
 	reply := &response.reply
 	isOwn := response.isFromGateway
@@ -64,7 +64,7 @@ func (o *operation) received(response *response, at int, wasSent, isFinal bool) 
 		// A proxy may have passed the request on, whatever it says, unless it found the request too large.
 		hadNoEffect = status == http.StatusRequestEntityTooLarge
 	}
-	if wasSent && !hadNoEffect {
+	if response.isToWrite && !hadNoEffect {
 		o.doubt()
 	}
 	switch {

@@ -24,8 +24,10 @@ var sharedPools sync.Map
 
 // pool has the connections to one gateway. They ignore proxy variables, which would expose the token.
 type pool struct {
-	calls, streams *http.Transport
-	dialer         *dialer
+	calls *http.Transport
+	// apart makes a new connection for each request.
+	apart  *http.Transport
+	dialer *dialer
 	// lastUse is in Unix seconds. The transport's own timers stand still while the machine is suspended.
 	lastUse atomic.Int64
 }
@@ -38,7 +40,7 @@ func poolFor(host string, options Options) *pool {
 	calls := &http.Transport{
 		DialContext:         dialer.dial,
 		TLSClientConfig:     options.TLS.Clone(),
-		TLSHandshakeTimeout: silentPause,
+		TLSHandshakeTimeout: silenceMax,
 		MaxConnsPerHost:     connectionsMax,
 		MaxIdleConnsPerHost: connectionsMax,
 		IdleConnTimeout:     idleMax,
@@ -47,10 +49,10 @@ func poolFor(host string, options Options) *pool {
 	if calls.TLSClientConfig != nil {
 		calls.TLSClientConfig.NextProtos = nil
 	}
-	streams := calls.Clone()
-	streams.DisableKeepAlives = true
-	streams.MaxConnsPerHost = 0
-	own := &pool{calls: calls, streams: streams, dialer: dialer}
+	apart := calls.Clone()
+	apart.DisableKeepAlives = true
+	apart.MaxConnsPerHost = 0
+	own := &pool{calls: calls, apart: apart, dialer: dialer}
 	if options.TLS != nil || options.Dialer != nil {
 		return own
 	}
@@ -58,9 +60,9 @@ func poolFor(host string, options Options) *pool {
 	return shared.(*pool)
 }
 
-func (p *pool) transport(isStream bool) *http.Transport {
-	if isStream {
-		return p.streams
+func (p *pool) transport(isApart bool) *http.Transport {
+	if isApart {
+		return p.apart
 	}
 	now := time.Now().Unix()
 	if time.Duration(now-p.lastUse.Swap(now))*time.Second > idleMax {
@@ -115,7 +117,7 @@ func (d *dialer) addresses(ctx context.Context, name string) ([]string, error) {
 
 func (d *dialer) dial(ctx context.Context, network, name string) (net.Conn, error) {
 	// The transport lets a dial outlive its request.
-	ctx, cancel := context.WithTimeout(ctx, silentPause)
+	ctx, cancel := context.WithTimeout(ctx, silenceMax)
 	defer cancel()
 	waiting, err := d.addresses(ctx, name)
 	if err != nil {

@@ -40,6 +40,10 @@ type response struct {
 	cluster    string
 	// isFromGateway is false if something else has responded, such as a proxy with a page of its own.
 	isFromGateway bool
+	// isToWrite means that it follows a write that may have reached the gateway.
+	isToWrite bool
+	// isStale marks the answer of a gateway that cannot confirm that it is current.
+	isStale bool
 	// reply is empty for a read that succeeded. It has a code only if it is a gateway's error.
 	reply reply
 	// rows are the results of a batch.
@@ -104,6 +108,11 @@ func (r *response) isRejection() bool {
 	return !r.isTemporary() && r.status != http.StatusRequestEntityTooLarge
 }
 
+// reason is for the log. It leaves out the detail, which may quote the request.
+func (r *response) reason() string {
+	return strings.TrimSpace(fmt.Sprintf("HTTP %d %s", r.status, r.reply.Code))
+}
+
 // hasGatewayReply tells a gateway's JSON from a proxy's.
 func (r *response) hasGatewayReply(request request) bool {
 	isRead := request.body == nil
@@ -154,6 +163,7 @@ func readResponse(incoming *http.Response, reader io.Reader, request request) (*
 		return result, err
 	case request.body == nil && isOK:
 		isJSON = bytes.HasPrefix(body, []byte("{")) && json.Valid(body)
+		result.isStale = isJSON && !request.isWitnessed && isMarkedStale(body)
 	default:
 		isJSON = result.reply.decode(body)
 	}
@@ -169,6 +179,12 @@ func readResponse(incoming *http.Response, reader io.Reader, request request) (*
 		result.rows[at].decode(row)
 	}
 	return result, nil
+}
+
+func isMarkedStale(body []byte) bool {
+	var marks struct{ Stale bool }
+	// The search spares most responses a second parse.
+	return bytes.Contains(body, []byte(`"stale"`)) && json.Unmarshal(body, &marks) == nil && marks.Stale
 }
 
 func describeForeign(incoming *http.Response, said string) string {

@@ -201,6 +201,9 @@ type Request struct {
 	Refundable []Refundable `json:"refundable"`
 	// Refunds lists its refunds.
 	Refunds []RecordedRefund `json:"reversals,omitempty"`
+	// Stale means that no gateway could confirm that the answer is current. The entry itself is final, but a later
+	// refund or a change of its hold may be missing.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // RecordedRefund is one refund of a payment.

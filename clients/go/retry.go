@@ -2,49 +2,31 @@ package raftbank
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
-const headStartMax = 5 * time.Second
-
-// retries are the attempts of one call, by the rules in docs/guide/integration.md. A slow attempt keeps running while
-// the next gateway is tried.
+// retries are the attempts of one call, one at a time, by the rules in docs/guide/integration.md.
 type retries struct {
 	client                   *Client
 	schedule                 *schedule
+	timeout                  time.Duration
 	deadline, throttledUntil time.Time
-	running                  []*attempt
-	ended                    chan *attempt
-}
-
-// attempt is one request to one gateway, in a goroutine of its own.
-type attempt struct {
-	slot       *slot
-	operations []*operation
-	cancel     context.CancelFunc
-	deadline   time.Time
-	// A download outlasts the deadline for as long as it never pauses for this long.
-	silence  time.Duration
-	activeAt atomic.Pointer[time.Time]
-	// isSent means that a write may have left.
-	isSent atomic.Bool
-
-	response *response
-	failure  *failure
-}
-
-func (a *attempt) markActive() {
-	now := time.Now()
-	a.activeAt.Store(&now)
+	// overdue counts the attempts whose connection was taken for dead.
+	overdue int
+	// hasLeftWrite means that a write that the call has given up may still commit.
+	hasLeftWrite bool
+	// stale is the answer to fall back on if no gateway has a current one.
+	stale *response
 }
 
 // settle makes attempts until every operation is settled or time is up. build makes the request for those that are
 // not. If intercept returns true for a final response, settle returns and the operations do not see it.
 func (c *Client) settle(
-	ctx context.Context, open []*operation, build func([]*operation) request, intercept func([]*operation, *response) bool,
+	ctx context.Context, open []*operation, build func([]*operation) request,
+	intercept func([]*operation, *response) bool,
 ) {
 	if c.badHeader != nil {
 		for _, each := range open {
@@ -53,135 +35,135 @@ func (c *Client) settle(
 		}
 		return
 	}
-	r := &retries{client: c, schedule: newSchedule(c.gateways), ended: make(chan *attempt)}
-	defer r.abandon()
-	r.deadline = time.Now().Add(c.timeout)
-	if own, hasOwn := ctx.Deadline(); hasOwn && own.Before(r.deadline) {
-		r.deadline = own
+	r := &retries{client: c, schedule: newSchedule(c.gateways), timeout: c.timeout}
+	if own, hasOwn := ctx.Deadline(); hasOwn {
+		r.timeout = min(r.timeout, time.Until(own))
 	}
-	timeout := time.Until(r.deadline)
-	// An attempt that begins shortly before the end would only make unknown what was not executed.
-	lastStart := r.deadline.Add(-min(timeout/4, time.Second))
-	lead := min(timeout/time.Duration(4*len(c.gateways.links)), headStartMax)
-	for isFirst := true; len(open) > 0 && ctx.Err() == nil; isFirst = false {
-		pause := r.pause(lead)
-		var due <-chan time.Time
-		switch hasTime := isFirst || pause < time.Until(lastStart); {
-		case hasTime && pause == 0:
-			r.start(ctx, open, build(open))
-			continue
-		case hasTime:
-			due = time.After(pause)
-		case len(r.running) == 0:
+	r.deadline = time.Now().Add(r.timeout)
+	for slot := r.schedule.next(); slot != nil && ctx.Err() == nil; {
+		request := build(open)
+		request.headers = c.headers
+		ended := r.attempt(ctx, slot, request)
+		isFinal := r.reschedule(ctx, ended)
+		if isFinal && ended.failure == nil && intercept != nil && intercept(open, ended.response) {
 			return
 		}
-		select {
-		case ended := <-r.ended:
-			isFinal := r.reschedule(ended)
-			if isFinal && ended.failure == nil && intercept != nil && intercept(ended.operations, ended.response) {
-				return
-			}
-			r.deliver(ended, isFinal)
-			open = unsettled(open)
-		case <-due:
-		case <-ctx.Done():
+		ended.deliver(ctx, open, isFinal)
+		if !slices.ContainsFunc(open, isOpen) {
+			return
+		}
+		open = unsettled(open)
+		slot = r.awaitNext(ctx, ended)
+	}
+	for _, each := range open {
+		if r.stale != nil && !errors.Is(ctx.Err(), context.Canceled) {
+			each.received(r.stale, 0, true)
+		} else if ctx.Err() != nil {
+			each.aborted(ctx)
 		}
 	}
-	r.abandon()
-	for _, each := range open {
-		each.aborted(ctx)
-	}
 }
 
-// pause is the time until the next attempt. Each running attempt has a head start of lead.
-func (r *retries) pause(lead time.Duration) time.Duration {
-	pause := max(0, time.Until(r.schedule.next().due), time.Until(r.throttledUntil))
-	for _, each := range r.running {
-		pause = max(pause, lead-time.Since(*each.activeAt.Load()))
-	}
-	return pause
+// result is how an attempt ended: with either a response or a failure.
+type result struct {
+	slot     *slot
+	took     time.Duration
+	response *response
+	failure  *failure
+	// next is where to go on at once, if the watch has given the attempt up.
+	next *slot
 }
 
-func (r *retries) start(ctx context.Context, operations []*operation, request request) {
-	ctx, cancel := context.WithCancel(ctx)
-	slot := r.schedule.next()
-	next := &attempt{slot: slot, operations: operations, cancel: cancel, deadline: r.deadline, silence: r.client.timeout}
-	// Only a gateway's oldest attempt has the whole timeout, so that attempts do not pile up there.
-	isSpare := slices.ContainsFunc(r.running, func(each *attempt) bool { return each.slot == slot })
-	if isSpare && time.Until(r.deadline) > silentPause {
-		next.deadline = time.Now().Add(silentPause)
+func (r *retries) attempt(ctx context.Context, slot *slot, request request) result {
+	start := time.Now()
+	ctx, watch := startWatch(ctx, r, slot)
+	ended := result{slot: slot}
+	ended.response, ended.failure = r.client.gateways.send(ctx, request, &watch.attempt)
+	watch.stop()
+	ended.took = time.Since(start)
+	if ended.took > r.timeout/2 {
+		r.client.gateways.slowAt.mark()
 	}
-	next.markActive()
-	request.headers = r.client.headers
-	r.schedule.started(slot)
-	r.running = append(r.running, next)
-	go func() {
-		defer cancel()
-		next.response, next.failure = r.client.gateways.send(ctx, request, next)
-		r.ended <- next
-	}()
+	// A response wins, even if the watch gave up just as it arrived.
+	if ended.failure != nil && watch.next != nil {
+		ended.next = watch.next
+		r.hasLeftWrite = r.hasLeftWrite || (request.body != nil && ended.failure.wasSent)
+		if watch.isOverdue {
+			r.overdue++
+		}
+	}
+	return ended
 }
 
 // reschedule returns whether the attempt's result is final, so that no other gateway needs to be heard.
-func (r *retries) reschedule(ended *attempt) bool {
-	r.running = slices.DeleteFunc(r.running, func(each *attempt) bool { return each == ended })
+func (r *retries) reschedule(ctx context.Context, ended result) bool {
+	gateways := r.client.gateways
+	slot := ended.slot
 	response := ended.response
 	switch {
-	case ended.failure != nil && !ended.failure.isUntrusted():
-		r.schedule.failed(ended.slot, 0)
-		return false
-	case ended.failure != nil || r.needsSecondOpinion(response):
-		return r.schedule.rejected(ended.slot, ended.failure) && len(r.running) == 0
+	case ended.failure != nil && ended.failure.isUntrusted():
+		return r.schedule.rejected(slot, ended.failure.reason())
+	case ended.failure != nil:
+		slot.pause(0)
+		isOver := ctx.Err() != nil || time.Until(r.deadline) <= 0
+		// A gateway that answers other calls is only busy, and its connections are warm.
+		isBusy := isOver && slot.link.health.answeredAt.age() < ended.took
+		if !isBusy && ended.next != slot {
+			gateways.leave(slot.link, ended.failure.reason())
+		}
+	case response.isRejection() || r.mayBeOutdated(response):
+		return r.schedule.rejected(slot, response.reason())
 	case response.isTemporary():
 		if response.status == http.StatusTooManyRequests && response.isFromGateway {
 			r.throttledUntil = time.Now().Add(response.retryAfter)
 		}
-		r.schedule.failed(ended.slot, response.retryAfter)
-		return false
+		r.schedule.failed(slot, response.retryAfter, response.reason())
+	case response.isStale:
+		r.stale = response
+		r.schedule.failed(slot, rejectedPause, "its answer is stale")
+	default:
+		gateways.answered(slot.link, response)
+		return true
 	}
-	r.abandon()
-	r.client.gateways.current.Store(ended.slot.link)
-	// It may be a proxy's after all.
-	if response.status == http.StatusForbidden && response.cluster == "" {
-		r.client.gateways.leave(ended.slot.link)
-	}
-	return true
+	return false
 }
 
-func (r *retries) needsSecondOpinion(response *response) bool {
-	isInvalid := slices.Contains([]int{400, 403, 404}, response.status)
-	isSentElsewhere := slices.ContainsFunc(r.running, func(each *attempt) bool { return each.isSent.Load() })
-	return response.isRejection() || (isInvalid && isSentElsewhere)
+// mayBeOutdated reports an error that must not end the call, because another gateway may have accepted the request.
+func (r *retries) mayBeOutdated(response *response) bool {
+	return (r.hasLeftWrite || r.stale != nil) && slices.Contains([]int{400, 403, 404}, response.status)
 }
 
-func (r *retries) deliver(ended *attempt, isFinal bool) {
-	for at, each := range ended.operations {
+func (ended result) deliver(ctx context.Context, operations []*operation, isFinal bool) {
+	for at, each := range operations {
 		switch {
-		case each.isSettled:
-		case ended.failure != nil:
-			each.lost(ended.failure, isFinal)
-		default:
-			if len(ended.response.rows) > 0 && len(r.running) > 0 {
-				each.doubt()
+		case ended.failure == nil:
+			if !ended.response.isStale {
+				each.received(ended.response, at, isFinal)
 			}
-			each.received(ended.response, at, ended.isSent.Load(), isFinal)
+		case ctx.Err() == nil:
+			each.lost(ended.failure, isFinal)
+		case ended.failure.wasSent:
+			// The error of an earlier attempt says more than that this one was cancelled.
+			each.doubt()
 		}
 	}
 }
 
-// abandon waits for the cancelled attempts, because only then is it certain whether they were sent.
-func (r *retries) abandon() {
-	for _, each := range r.running {
-		each.cancel()
-		// Also after a cancellation: with short-lived contexts, a gateway that hangs would otherwise get every call.
-		r.client.gateways.leave(each.slot.link)
+// awaitNext pauses, and returns the gateway for the next attempt. It returns nil if the call should end.
+func (r *retries) awaitNext(ctx context.Context, ended result) *slot {
+	if r.stale != nil && r.schedule.hasTriedAll() {
+		return nil
 	}
-	for range r.running {
-		if ended := <-r.ended; ended.isSent.Load() {
-			for _, each := range ended.operations {
-				each.doubt()
-			}
-		}
+	if ended.next != nil {
+		return ended.next
 	}
-	r.running = nil
+	next := r.schedule.next()
+	pause := max(0, time.Until(next.due), time.Until(r.throttledUntil))
+	// An attempt that begins shortly before the end would only make unknown what was not executed.
+	lastStart := r.deadline.Add(-min(r.timeout/4, time.Second))
+	if pause >= time.Until(lastStart) {
+		return nil
+	}
+	sleep(ctx, pause)
+	return next
 }

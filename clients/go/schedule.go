@@ -2,15 +2,12 @@ package raftbank
 
 import (
 	"context"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
 )
 
 const (
-	// A gateway that is silent gets another attempt after this time, in case only the connection is dead.
-	silentPause   = 10 * time.Second
 	rejectedPause = 5 * time.Second
 	pauseMin      = 50 * time.Millisecond
 	pauseMax      = 2 * time.Second
@@ -41,9 +38,7 @@ func newSchedule(gateways *gateways) *schedule {
 }
 
 // next returns the gateway whose pause ends first.
-func (s *schedule) next() *slot {
-	return slices.MinFunc(s.slots, func(a, b *slot) int { return a.due.Compare(b.due) })
-}
+func (s *schedule) next() *slot { return slices.MinFunc(s.slots, byDue) }
 
 // reset forgets all failures.
 func (s *schedule) reset() {
@@ -52,27 +47,37 @@ func (s *schedule) reset() {
 	}
 }
 
-func (s *schedule) started(slot *slot) {
-	slot.due = time.Now().Add(silentPause)
-	slot.hasRejected = false
+// availableBesides returns the other gateways whose pause has ended, the earliest first.
+func (s *schedule) availableBesides(own *slot) []*slot {
+	isUnavailable := func(each *slot) bool { return each == own || time.Until(each.due) > 0 }
+	others := slices.DeleteFunc(slices.Clone(s.slots), isUnavailable)
+	slices.SortStableFunc(others, byDue)
+	return others
 }
 
-func (s *schedule) failed(slot *slot, retryAfter time.Duration) {
-	slot.due = time.Now().Add(max(backoff(slot.failures), retryAfter))
-	slot.failures++
-	s.gateways.leave(slot.link)
+func (s *schedule) hasTriedAll() bool {
+	return !slices.ContainsFunc(s.slots, func(each *slot) bool { return each.failures == 0 })
 }
 
-// rejected returns whether every gateway has now rejected the request. untrusted is nil if the gateway has responded.
-func (s *schedule) rejected(rejecting *slot, untrusted *failure) bool {
-	s.failed(rejecting, rejectedPause)
+func (s *schedule) failed(slot *slot, retryAfter time.Duration, reason string) {
+	slot.pause(retryAfter)
+	s.gateways.leave(slot.link, reason)
+}
+
+// rejected returns whether every gateway has now rejected the request.
+func (s *schedule) rejected(rejecting *slot, reason string) bool {
+	s.failed(rejecting, rejectedPause, reason)
 	rejecting.hasRejected = true
-	isLast := !slices.ContainsFunc(s.slots, func(each *slot) bool { return !each.hasRejected })
-	if untrusted != nil && !isLast {
-		rejecting.link.warnOnce.Do(func() { slog.Warn("raftbank: trying the next gateway", "error", untrusted) })
-	}
-	return isLast
+	return !slices.ContainsFunc(s.slots, func(each *slot) bool { return !each.hasRejected })
 }
+
+func (s *slot) pause(retryAfter time.Duration) {
+	s.due = time.Now().Add(max(backoff(s.failures), retryAfter))
+	s.failures++
+	s.hasRejected = false
+}
+
+func byDue(a, b *slot) int { return a.due.Compare(b.due) }
 
 // backoff is the pause after so many earlier failures in a row: exponential, with jitter.
 func backoff(failures int) time.Duration {

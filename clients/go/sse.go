@@ -57,13 +57,9 @@ type watched struct {
 	body     io.Reader
 	watchdog *time.Timer
 	silence  time.Duration
-	onRead   func()
 }
 
 func (w *watched) Read(buffer []byte) (int, error) {
-	if w.onRead != nil {
-		w.onRead()
-	}
 	w.watchdog.Reset(w.silence)
 	defer w.watchdog.Stop()
 	return w.body.Read(buffer)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"iter"
 	"log"
+	"log/slog"
 	"net"
 	"os"
 	"reflect"
@@ -38,12 +39,16 @@ var commands = map[string]any{
 	"read_concurrently": readConcurrently, "read_with_new_clients": readWithNewClients, "resolve": resolve,
 	"delay_connecting": delayConnecting, "skip_time": skipTime, "pay_after_freezing": payAfterFreezing,
 	"export": export, "subscribe": subscribe, "next_event": next,
-	"pay_with_headers": payWithHeaders, "statement": statement, "facts": facts,
+	"pay_with_headers": payWithHeaders, "statement": statement, "facts": facts, "is_stale": isStale,
+	"record_log": recordLog, "warnings": warnings,
 	"expect_cluster": func(id string) { options.Cluster = id },
 	"close_soon":     func() { time.AfterFunc(100*time.Millisecond, bank.Close) },
 }
 
 func main() {
+	slog.SetDefault(slog.New(slog.NewTextHandler(&recorded, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	// SetDefault has also redirected the driver's own errors.
+	log.SetOutput(os.Stderr)
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
@@ -197,17 +202,18 @@ func listenImpatiently(patience float64) {
 	}
 }
 
-func readConcurrently(count int) {
+func readConcurrently(count int) error {
+	failures := make([]error, count)
 	var readers sync.WaitGroup
-	for range count {
+	for at := range count {
 		readers.Add(1)
 		go func() {
 			defer readers.Done()
-			_, err := bank.Balance(ctx, "payer")
-			must(err)
+			_, failures[at] = bank.Balance(ctx, "payer")
 		}()
 	}
 	readers.Wait()
+	return errors.Join(failures...)
 }
 
 func readWithNewClients(count int) {
@@ -243,6 +249,11 @@ func payWithHeaders(id, to string, headers map[string]string) any {
 	}
 	must(err)
 	return paid.Raw
+}
+
+func isStale(id string) (bool, error) {
+	found, err := bank.Request(ctx, id)
+	return err == nil && found.Stale, err
 }
 
 func statement(account string) (raftbank.Amount, error) {
