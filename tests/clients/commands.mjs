@@ -1,7 +1,10 @@
 // What the scenarios do with the TypeScript client, in any runtime. The protocol is described in driver.py.
 import { Bank, BankError } from "raftbank";
 
-let options, bank, events, cluster;
+let options, bank, events, cluster, warnings;
+
+// Failovers would clutter the output of the tests.
+console.warn = (message) => warnings?.push(message);
 
 export const commands = {
   connect(url, token, timeoutS) {
@@ -49,6 +52,11 @@ export const commands = {
   },
   pay_with_headers: (id, to, headers) => bank.transfer({ id, from: "payer", to, amount: "1", headers })
     .then(JSON.stringify, (error) => (error instanceof TypeError ? null : Promise.reject(error))),
+  is_stale: async (id) => (await bank.request(id)).stale,
+  record_log() {
+    warnings = [];
+  },
+  warnings: () => warnings,
   statement: async (account) => (await bank.statement(account)).closing,
   async facts(holdId, payment) {
     const hold = await bank.getHold(holdId);

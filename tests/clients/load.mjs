@@ -14,8 +14,9 @@ const user = (number) => `user:${String(number % accounts).padStart(6, "0")}`;
 async function pay(until, counts) {
   while (performance.now() < until) {
     const payer = below(accounts);
+    const payee = payer + 4 + 2 * below(1000);
     try {
-      await bank.transfer({ id: randomUUID(), from: user(payer), to: user(payer + 4 + 2 * below(1000)), amount: "10.00" });
+      await bank.transfer({ id: randomUUID(), from: user(payer), to: user(payee), amount: "10.00" });
       counts.paid++;
     } catch (error) {
       if (!(error instanceof Unknown || error instanceof NotExecuted)) throw error;

@@ -2,14 +2,15 @@
 import { type ErrorCode, NotExecuted, WrongUsage } from "./errors.js";
 import type { Gateways } from "./gateways.js";
 import { target } from "./inputs.js";
-import type { Link, Request } from "./link.js";
+import { type Link, Progress, type Request } from "./link.js";
 import {
   CLUSTER_HEADER, clusterId, isRejection, isTemporary, mediaType, OTHER_CLUSTER, readResponse, type Response,
+  statusLine,
 } from "./response.js";
 import { runtime } from "./runtime.js";
 import { Schedule } from "./schedule.js";
 import { serverSentEvents } from "./sse.js";
-import { type Incoming, reason, Untrusted } from "./transport.js";
+import { type Incoming, NoResponse, NotSent, reason, Untrusted } from "./transport.js";
 import type { EventOptions, LedgerEvent } from "./types.js";
 import { onAbort, sleep } from "./waiting.js";
 
@@ -77,6 +78,7 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
     try {
       const response = await connect(gateways, link, { path, headers, signal, expects: "stream" }, cursor, connectMs);
       attempts = undefined;
+      link.isReported = false;
       for await (const { name, id, data } of serverSentEvents(response, silence_ms, signal)) {
         if (signal.aborted) break;
         if (name === "caught_up") return;
@@ -96,6 +98,7 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
     outage ??= { schedule: new Schedule(gateways), since: now };
     const { schedule, since } = outage;
     const rejection = reschedule(schedule, link, failure, silence_ms);
+    gateways.leave(link, describe(failure));
     if (follow && attempts) {
       attempts.rejection = rejection ?? attempts.rejection;
       // The other gateways may stay unreachable, and so never confirm the rejection.
@@ -109,7 +112,6 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
     runtime.debug(`reconnecting the event stream: ${reason(failure)}`);
     await sleep(Math.max(next.due - now, 0), signal);
     link = next.link;
-    schedule.started(link);
   }
   // A regular end would say that the caller has seen everything.
   if (follow) return;
@@ -126,38 +128,45 @@ class TurnedAway extends Error {
 /** Throws an error that no gateway will mend. Returns a rejection that another gateway may mend. */
 function reschedule(schedule: Schedule, link: Link, error: unknown, pauseMsMax: number): Error | void {
   if (error instanceof Untrusted) {
-    if (schedule.rejected(link, error)) throw new WrongUsage(error.message, "untrusted_certificate");
+    if (schedule.rejected(link, describe(error))) throw new WrongUsage(error.message, "untrusted_certificate");
     return;
   }
-  if (!(error instanceof TurnedAway)) return schedule.failed(link);
+  if (!(error instanceof TurnedAway)) return schedule.pause(link);
   const { response, message } = error;
   const { status, body, retryAfterMs } = response;
   if (body.code === OTHER_CLUSTER) {
     const mismatch = new NotExecuted(message, OTHER_CLUSTER);
-    if (schedule.rejected(link, error)) throw mismatch;
+    if (schedule.rejected(link, describe(error))) throw mismatch;
     return mismatch;
   }
-  if (status >= 400 && isTemporary(response)) return schedule.failed(link, Math.min(retryAfterMs, pauseMsMax));
+  if (status >= 400 && isTemporary(response)) return schedule.pause(link, Math.min(retryAfterMs, pauseMsMax));
   const rejection = new WrongUsage(message, (body.code ?? `http_${status}`) as ErrorCode);
-  if ((status >= 400 && !isRejection(response)) || schedule.rejected(link, error)) throw rejection;
+  if ((status >= 400 && !isRejection(response)) || schedule.rejected(link, describe(error))) throw rejection;
   return rejection;
+}
+
+/** For the log. Any other error can quote an event. */
+function describe(failure: unknown): string {
+  if (failure instanceof TurnedAway) return statusLine(failure.response);
+  return failure instanceof NotSent || failure instanceof NoResponse ? failure.message : "the event stream broke off";
 }
 
 async function connect(
   gateways: Gateways, link: Link, request: Request, cursor: EventOptions["after"], timeoutMs: number,
 ): Promise<Incoming> {
-  const own = { "accept": "text/event-stream", "event-stream-version": "2", ...(cursor && { "last-event-id": cursor }) };
+  const resumption = cursor && { "last-event-id": cursor };
+  const own = { "accept": "text/event-stream", "event-stream-version": "2", ...resumption };
   const read = async (response: Incoming) => {
     const mismatch = gateways.checkCluster(link, response.status, clusterId(response.header(CLUSTER_HEADER)));
     const isStream = response.status === 200 && mediaType(response) === "text/event-stream";
     if (mismatch) response.close();
     return mismatch ?? (isStream ? response : readResponse(response, request));
   };
-  const progress = { deadline: performance.now() + timeoutMs, silenceMs: timeoutMs, activeAt: 0, isSent: false };
+  const progress = new Progress(performance.now() + timeoutMs);
   const outgoing = gateways.pinned({ ...request, headers: { ...request.headers, ...own } });
   const response = await link.send(outgoing, progress, read).catch((error: unknown) => {
-    // Also after an abort: with short-lived signals, a gateway that hangs would otherwise get every call.
-    gateways.leave(link);
+    // With short-lived signals, a gateway that hangs would otherwise get every call. An abort deserves no warning.
+    if (request.signal?.aborted) gateways.leave(link);
     throw error;
   });
   if (!("retryAfterMs" in response)) return response;
@@ -165,6 +174,6 @@ async function connect(
   // Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
   const position = cursor?.match(/^(\d+-\d+)-[0-9a-f]{64}$/)?.[1];
   if (response.body.code !== "bad_cursor" || !position) throw new TurnedAway(response);
-  runtime.warn("raftbank: the gateway is too old to check the cursor's block hash: resuming by height alone");
+  console.warn("raftbank: the gateway is too old to check the cursor's block hash: resuming by height alone");
   return connect(gateways, link, request, position, timeoutMs);
 }

@@ -10,7 +10,6 @@ export const runtime: Runtime = {
   decoder: () => new TextDecoder("utf-8", { ignoreBOM: true }),
   randomId: () =>
     Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join(""),
-  warn: (message) => console.warn(message),
   debug() {},
 };
 

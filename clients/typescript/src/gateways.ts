@@ -14,6 +14,8 @@ export class Gateways {
   readonly links: Link[];
   /** Where the next call starts. */
   current: Link;
+  /** When an attempt last ended after more than half of its call's timeout. */
+  slowAt = -Infinity;
   readonly #introduced = new Set<Link>();
   readonly #passingHeader = new Set<Link>();
   #cluster?: string;
@@ -67,9 +69,13 @@ export class Gateways {
     return { status: 503, body: { code: OTHER_CLUSTER, detail }, isFromGateway: true, retryAfterMs: 1000 };
   }
 
-  /** Concurrent calls that see the same failure must not skip the healthy gateway between them. */
-  leave(failed: Link): void {
+  /** Starts the next call at the next gateway. `why` is logged, so it must not quote a request or a response. */
+  leave(failed: Link, why?: string): void {
+    // Concurrent calls that see the same failure must not skip the healthy gateway between them.
     if (this.current === failed) this.current = this.links[(this.links.indexOf(failed) + 1) % this.links.length]!;
+    if (!why || failed.isReported || this.links.length === 1) return;
+    failed.isReported = true;
+    console.warn(`raftbank: leaving the gateway ${failed.url}: ${why}`);
   }
 
   close(): void {
@@ -79,13 +85,14 @@ export class Gateways {
   /** Learns the gateway's cluster before the first write, whose reply may be lost. */
   async #identify(link: Link, write: Request, progress: Progress): Promise<Response> {
     const { headers, signal } = write;
-    const status = await this.#probe(link, { path: "/v1/status", headers, signal, expects: "json" }, progress);
+    const status = await this.probe(link, { path: "/v1/status", headers, signal, expects: "json" }, progress);
     if (status.isFromGateway || status.status >= 500 || this.#cluster || this.links.length === 1) return status;
     // A write without an id executes nothing, but its error names the cluster.
-    return this.#probe(link, { ...write, body: "{}", id: undefined }, progress);
+    return this.probe(link, { ...write, body: "{}", id: undefined }, progress);
   }
 
-  async #probe(link: Link, request: Request, progress: Progress): Promise<Response> {
+  /** Sends a request that executes nothing, and learns the cluster from its response. */
+  async probe(link: Link, request: Request, progress: Progress): Promise<Response> {
     const response = await this.#ask(link, request, progress).catch((error: unknown) => {
       throw error instanceof NoResponse ? new NotSent(error.message, { cause: error.cause }) : error;
     });

@@ -17,19 +17,47 @@ export interface Request {
   headers?: Record<string, string>;
   signal?: AbortSignal;
   expects: "json" | "file" | "stream";
+  /** Then `stale` means that the witnesses lag, which no other gateway can mend. */
+  isWitnessed?: boolean;
+  /** It is a watch's probe. */
+  isWatching?: boolean;
 }
 
 /** What the link and its caller share about an attempt. Times are those of `performance.now()`. */
-export interface Progress {
-  deadline: number;
-  /** A download outlasts the deadline for as long as it never pauses for this long. */
-  silenceMs: number;
-  activeAt: number;
+export class Progress {
+  readonly startedAt = performance.now();
+  /** When bytes of a response last arrived. */
+  activeAt = this.startedAt;
   /** A write may have left. */
-  isSent: boolean;
+  isSent = false;
+  isStopped = false;
+  onStop?: () => void;
+
+  /** A download moves the deadline for as long as it never pauses for `silenceMs`. */
+  constructor(public deadline: number, readonly silenceMs = 0) {}
+
+  /** Ends the attempt like a timeout. An AbortController would cost every call too much CPU time in Node. */
+  stop(): void {
+    this.isStopped = true;
+    this.onStop?.();
+  }
+
+  leftMs(): number {
+    return this.isStopped ? 0 : this.deadline - performance.now();
+  }
 }
 
 export class Link {
+  /** When it last gave a call a final response. */
+  answeredAt = -Infinity;
+  /** The same, or when a watch's probe last found it ready. */
+  heardAt = -Infinity;
+  /** When a watch last began to probe it. */
+  probedAt = -Infinity;
+  /** When such a probe last failed or found no leader. */
+  silentAt = -Infinity;
+  /** The client has warned of leaving it, and it has not served the client since. */
+  isReported = false;
   readonly #host: string;
   readonly #prefix: string;
   readonly #headers: Record<string, string>;
@@ -59,7 +87,6 @@ export class Link {
 
   /** Sends a request and lets `read` have its response, both before the deadline. */
   async send<T>(request: Request, progress: Progress, read: (response: Incoming) => Promise<T>): Promise<T> {
-    const { deadline } = progress;
     const isDownload = request.expects === "file" || /^[^?]*\/statement(\?|$)/.test(request.path);
     let isSent = false;
     let hasEnded = false;
@@ -67,7 +94,7 @@ export class Link {
       abandon() {},
       beforeSending() {
         // The timer is late if the event loop was blocked.
-        if (hasEnded || request.signal?.aborted || performance.now() >= deadline) throw new Error("timed out");
+        if (hasEnded || request.signal?.aborted || progress.leftMs() <= 0) throw new Error("timed out");
         isSent = true;
         progress.isSent = request.body !== undefined;
       },
@@ -77,31 +104,33 @@ export class Link {
       headers: { ...this.#headers, ...request.headers, ...(request.id && { "idempotency-key": request.id }) },
       body: request.body,
       isStream: request.expects === "stream",
+      isWatching: request.isWatching === true,
     };
     let timer: ReturnType<typeof setTimeout> | undefined;
     let forget = () => {};
     try {
       return await new Promise<T>((resolve, reject) => {
-        const allow = (ms: number) => {
-          clearTimeout(timer);
-          if (!hasEnded) timer = setTimeout(() => reject(new Error("timed out")), Math.max(ms, 1));
+        const expire = () => {
+          const leftMs = progress.leftMs();
+          if (leftMs > 0) timer = setTimeout(expire, Math.ceil(leftMs));
+          else reject(new Error("timed out"));
         };
-        const extend = () => {
-          progress.activeAt = performance.now();
-          allow(progress.silenceMs);
-        };
-        const watch = (response: Incoming) =>
-          isDownload && response.status === 200 ? { ...response, body: watched(response.body, extend) } : response;
-        allow(deadline - performance.now());
+        const track = (response: Incoming) =>
+          read({ ...response, body: tracked(response.body, progress, isDownload && response.status === 200) });
+        expire();
+        progress.onStop = expire;
         forget = onAbort(request.signal, () => reject(new Error("aborted")));
-        this.#transport.send(outgoing, attempt).then(watch).then(read).then(resolve, reject);
+        this.#transport.send(outgoing, attempt).then(track).then(resolve, reject);
       });
     } catch (cause) {
       hasEnded = true;
-      attempt.abandon();
-      if (isSent) throw new NoResponse(`no complete response from ${this.#host}: ${reason(cause)}`, { cause });
+      // A probe that is no longer needed casts no suspicion on the other connections.
+      attempt.abandon(!(request.isWatching && progress.isStopped));
+      // It goes into the log, and some runtimes quote the URL, which can hold a request's id.
+      const why = reason(cause).replaceAll(outgoing.path, "");
+      if (isSent) throw new NoResponse(`no complete response from ${this.#host}: ${why}`, { cause });
       if (cause instanceof Untrusted || cause instanceof WrongUsage) throw cause;
-      throw new NotSent(`cannot connect to ${this.#host}: ${reason(cause)}`, { cause });
+      throw new NotSent(`cannot connect to ${this.#host}: ${why}`, { cause });
     } finally {
       clearTimeout(timer);
       forget();
@@ -114,10 +143,14 @@ export class Link {
   }
 }
 
-async function* watched(body: AsyncIterable<Uint8Array>, onProgress: () => void): AsyncGenerator<Uint8Array, void> {
-  onProgress();
+async function* tracked(body: Incoming["body"], progress: Progress, isDownload: boolean): Incoming["body"] {
+  const note = () => {
+    progress.activeAt = performance.now();
+    if (isDownload) progress.deadline = progress.activeAt + progress.silenceMs;
+  };
+  note();
   for await (const chunk of body) {
-    onProgress();
+    note();
     yield chunk;
   }
 }

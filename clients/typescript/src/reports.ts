@@ -101,9 +101,14 @@ export class Reports {
     return this.#get("period", options);
   }
 
-  /** A request and its outcome. To resolve an `Unknown`, retry the write with the same id instead. */
+  /**
+   * A request and its outcome. To resolve an `Unknown`, retry the write with the same id instead.
+   *
+   * `stale` is true if no gateway could confirm the answer with a quorum, so later refunds may be missing.
+   */
   async request(id: string, options?: CallOptions): Promise<Schemas["RequestBody"]> {
-    return this.#get(`requests/${segment("id", id)}`, options);
+    const body = await this.#get<Schemas["RequestBody"]>(`requests/${segment("id", id)}`, options);
+    return { ...body, stale: body.stale === true };
   }
 
   /** Proof of a request or, with `account`, of all of that account's movements in it. Pass it to `verify`. */

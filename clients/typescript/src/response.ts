@@ -51,6 +51,19 @@ export function isRejection(response: Response): boolean {
   return isFromGateway ? status === 401 || body.code === "not_found" : !isTemporary(response) && status !== 413;
 }
 
+/** Whether no quorum has confirmed this answer, so that another gateway may have a newer one. */
+export function isStale(request: Request, { status, body }: Response): boolean {
+  return body.stale === true && status < 300 && request.body === undefined && !request.isWitnessed;
+}
+
+/** For the log. It leaves out the body's text, which can quote the request. */
+export function statusLine(response: Response): string {
+  const failedRow = rowsOf(response).find((row) => Number(row.status) >= 500);
+  const status = Number(failedRow?.status ?? response.status);
+  const { code } = failedRow ?? response.body;
+  return typeof code === "string" && /^[a-z_]+$/.test(code) ? `HTTP ${status} ${code}` : `HTTP ${status}`;
+}
+
 export function clusterId(text: unknown): string | undefined {
   return typeof text === "string" && /^[0-9a-f]{64}$/i.test(text) ? text.toLowerCase() : undefined;
 }

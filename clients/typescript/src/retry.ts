@@ -1,13 +1,12 @@
 // Retries and failover, by the rules in docs/guide/integration.md.
 import type { Call } from "./call.js";
 import type { Gateways } from "./gateways.js";
-import type { Link, Progress, Request } from "./link.js";
-import { isRejection, isTemporary, type Response, rowsOf } from "./response.js";
-import { Schedule, SILENT_MS } from "./schedule.js";
+import { type Link, Progress, type Request } from "./link.js";
+import { isRejection, isStale, isTemporary, type Response, rowsOf, statusLine } from "./response.js";
+import { REJECTED_MS, Schedule } from "./schedule.js";
 import { NoResponse, NotSent, Untrusted } from "./transport.js";
-import { onAbort } from "./waiting.js";
-
-const HEAD_START_MS_MAX = 5_000;
+import { sleep } from "./waiting.js";
+import { Watch, type Watched } from "./watch.js";
 
 export interface Settings {
   timeoutMs: number;
@@ -21,140 +20,110 @@ interface Hooks {
   inspect?(sent: readonly Call[], response: Response): void;
 }
 
-interface Attempt extends Progress {
-  link: Link;
-  calls: readonly Call[];
-  stop: AbortController;
-  result?: Response | NotSent | NoResponse;
-}
-
-/** The attempts of one request. A slow attempt keeps running while the next gateway is tried. */
-export class Retries {
-  readonly #running = new Set<Attempt>();
-  readonly #schedule: Schedule;
-  readonly #deadline: number;
+/** The attempts of one request, one at a time. */
+export class Retries implements Watched {
+  readonly schedule: Schedule;
+  readonly deadline: number;
+  /** The result, unless another gateway has a better one. */
+  staleAnswer?: Response;
+  overdueAttempts = 0;
   #throttledUntil = 0;
-  #wake = () => {};
-  #fatal?: unknown;
+  #hasGivenUpWrite = false;
 
-  constructor(private readonly gateways: Gateways, private readonly settings: Settings, private readonly hooks: Hooks) {
-    this.#schedule = new Schedule(gateways);
-    this.#deadline = performance.now() + settings.timeoutMs;
+  constructor(readonly gateways: Gateways, readonly settings: Settings, private readonly hooks: Hooks) {
+    this.schedule = new Schedule(gateways);
+    this.deadline = performance.now() + settings.timeoutMs;
   }
 
   /** Makes attempts until every call is settled or time is up. */
   async settle(calls: readonly Call[]): Promise<void> {
     const { signal } = this.settings;
-    const forget = onAbort(signal, () => {
-      this.#abandon();
-      this.#wake();
-    });
-    try {
-      if (!signal?.aborted) await this.#run(calls);
-    } finally {
-      forget();
-      this.#abandon();
+    let link: Link | undefined = this.gateways.current;
+    while (link && !signal?.aborted) {
+      const successor = await this.#attempt(link, calls.filter(isOpen));
+      if (!calls.some(isOpen) || (this.staleAnswer && this.schedule.hasTriedAll())) break;
+      link = successor ?? (await this.#pause());
     }
-    if (signal?.aborted) for (const call of calls.filter(isOpen)) call.aborted(signal.reason);
+    for (const call of calls.filter(isOpen)) {
+      if (signal?.aborted) call.aborted(signal.reason);
+      else if (this.staleAnswer) call.received(this.staleAnswer, undefined, false, true);
+    }
   }
 
-  async #run(calls: readonly Call[]): Promise<void> {
-    const { timeoutMs, signal } = this.settings;
+  /** Returns the next gateway when its turn has come, or nothing if that would be too late. */
+  async #pause(): Promise<Link | undefined> {
+    const { link, due } = this.schedule.next();
+    const now = performance.now();
+    const start = Math.max(now, due, this.#throttledUntil);
     // An attempt that begins shortly before the end would only make unknown what was not executed.
-    const lastStart = this.#deadline - Math.min(timeoutMs / 4, 1000);
-    const headStartMs = Math.min(timeoutMs / (4 * this.gateways.links.length), HEAD_START_MS_MAX);
-    this.#start(this.#schedule.next().link, calls);
-    while (calls.some(isOpen) && !signal?.aborted) {
-      if (this.#fatal) throw this.#fatal;
-      const now = performance.now();
-      const running = [...this.#running];
-      const ended = running.find(({ result }) => result);
-      const { link, due } = this.#schedule.next();
-      const start = Math.max(now, due, this.#throttledUntil, ...running.map((each) => each.activeAt + headStartMs));
-      if (ended?.result) this.#finish(ended, ended.result);
-      else if (start >= lastStart && running.length === 0) return;
-      else if (start >= lastStart) await this.#wait(timeoutMs);
-      else if (start > now) await this.#wait(start - now);
-      else this.#start(link, calls.filter(isOpen));
-    }
+    const lastStart = this.deadline - Math.min(this.settings.timeoutMs / 4, 1000);
+    if (start > now && start < lastStart) await sleep(Math.ceil(start - now), this.settings.signal);
+    return Math.max(start, performance.now()) < lastStart ? link : undefined;
   }
 
-  async #wait(ms: number): Promise<void> {
-    const timer = setTimeout(() => this.#wake(), Math.ceil(ms));
-    await new Promise<void>((resolve) => (this.#wake = resolve));
-    clearTimeout(timer);
-  }
-
-  #start(link: Link, calls: readonly Call[]): void {
-    const { timeoutMs: silenceMs, headers } = this.settings;
-    const activeAt = performance.now();
-    // Only a gateway's oldest attempt has the whole timeout, so that attempts do not pile up there.
-    const isSpare = [...this.#running].some((each) => each.link === link);
-    const deadline = Math.min(this.#deadline, isSpare ? activeAt + SILENT_MS : Infinity);
-    const stop = new AbortController();
-    const attempt: Attempt = { link, calls, stop, deadline, activeAt, silenceMs, isSent: false };
-    this.#schedule.started(link);
-    this.#running.add(attempt);
-    void this.#send(attempt, { ...this.hooks.build(calls), headers, signal: stop.signal });
-  }
-
-  async #send(attempt: Attempt, request: Request): Promise<void> {
+  /** If the watch gives the attempt up, returns the gateway that it has chosen. */
+  async #attempt(link: Link, calls: readonly Call[]): Promise<Link | undefined> {
+    const { timeoutMs, headers, signal } = this.settings;
+    const request = { ...this.hooks.build(calls), headers, signal };
+    const progress = new Progress(this.deadline, timeoutMs);
+    const watch = new Watch(this, link, progress);
+    let response: Response;
     try {
-      attempt.result = await this.gateways.send(attempt.link, request, attempt);
+      response = await this.gateways.send(link, request, progress);
     } catch (error) {
-      if (error instanceof NotSent || error instanceof NoResponse) attempt.result = error;
-      else this.#fatal = error;
+      if (!(error instanceof NotSent || error instanceof NoResponse)) throw error;
+      if (watch.successor && error instanceof NoResponse && request.body !== undefined) this.#hasGivenUpWrite = true;
+      const isFinal = this.#lost(link, error, progress, watch.successor);
+      for (const call of calls) call.lost(error, isFinal);
+      return watch.successor;
+    } finally {
+      watch.end();
     }
-    this.#wake();
+    if (isStale(request, response)) {
+      this.staleAnswer = response;
+      this.schedule.pause(link, REJECTED_MS);
+      this.gateways.leave(link, "its answer is stale");
+      return undefined;
+    }
+    const isFinal = this.#responded(link, response);
+    if (isFinal) this.hooks.inspect?.(calls, response);
+    const rows = rowsOf(response);
+    for (const [at, call] of calls.entries()) call.received(response, rows[at], progress.isSent, isFinal);
+    return undefined;
   }
 
-  #finish(attempt: Attempt, result: Response | Error): void {
-    const { link, calls, isSent } = attempt;
-    this.#running.delete(attempt);
-    const isFinal = this.#reschedule(link, result);
-    if (result instanceof Error) return calls.forEach((call) => call.lost(result, isFinal));
-    if (isFinal) this.hooks.inspect?.(calls, result);
-    const rows = rowsOf(result);
-    for (const [at, call] of calls.entries()) {
-      if (rows.length > 0 && this.#running.size > 0) call.doubt();
-      call.received(result, rows[at], isSent, isFinal);
-    }
+  /** Returns whether the error is final, so that no other gateway needs to be heard. */
+  #lost(link: Link, error: Error, progress: Progress, successor: Link | undefined): boolean {
+    if (error instanceof Untrusted) return this.schedule.rejected(link, error.message);
+    this.schedule.pause(link);
+    // An abort counts too: with short-lived signals, a gateway that hangs would otherwise get every call.
+    const isOver = this.settings.signal?.aborted || performance.now() >= progress.deadline;
+    // Under overload, the client stays on its warm connections.
+    const stays = successor ? successor === link : isOver && link.answeredAt >= progress.startedAt;
+    if (!stays) this.gateways.leave(link, successor || isOver ? "no response in time" : error.message);
+    return false;
   }
 
-  /** Returns whether the result is final, so that no other gateway needs to be heard. */
-  #reschedule(link: Link, result: Response | Error): boolean {
-    if (result instanceof Error ? result instanceof Untrusted : this.#needsSecondOpinion(result)) {
-      return this.#schedule.rejected(link, result) && this.#running.size === 0;
-    }
-    if (result instanceof Error) {
-      this.#schedule.failed(link);
+  /** Returns whether the response is final. */
+  #responded(link: Link, response: Response): boolean {
+    const { status, retryAfterMs } = response;
+    // This gateway may be outdated, while another has answered the read or may still execute the write.
+    const isDisputed = (this.#hasGivenUpWrite || this.staleAnswer) && [400, 403, 404].includes(status);
+    if (isRejection(response) || isDisputed) return this.schedule.rejected(link, statusLine(response));
+    if (status === 429 && response.isFromGateway) this.#throttledUntil = performance.now() + retryAfterMs;
+    // Even a success can lack the results of some rows.
+    this.schedule.pause(link, retryAfterMs);
+    if (isTemporary(response)) {
+      this.gateways.leave(link, statusLine(response));
       return false;
     }
-    if (result.status === 429 && result.isFromGateway) this.#throttledUntil = performance.now() + result.retryAfterMs;
-    if (isTemporary(result)) {
-      this.#schedule.failed(link, result.retryAfterMs);
-      return false;
-    }
-    this.#abandon();
+    link.answeredAt = performance.now();
+    link.heardAt = link.answeredAt;
     this.gateways.current = link;
     // It may be a proxy's after all.
-    if (result.status === 403 && !result.cluster) this.gateways.leave(link);
+    if (status === 403 && !response.cluster) this.gateways.leave(link, statusLine(response));
+    else link.isReported = false;
     return true;
-  }
-
-  #needsSecondOpinion(response: Response): boolean {
-    const isInvalid = [400, 403, 404].includes(response.status);
-    return isRejection(response) || (isInvalid && [...this.#running].some(({ isSent }) => isSent));
-  }
-
-  #abandon(): void {
-    for (const { link, calls, stop, isSent } of this.#running) {
-      stop.abort();
-      // Also after an abort: with short-lived signals, a gateway that hangs would otherwise get every call.
-      this.gateways.leave(link);
-      if (isSent) for (const call of calls) call.doubt();
-    }
-    this.#running.clear();
   }
 }
 

@@ -1,15 +1,9 @@
 // Which gateway a call or an event stream tries next, and when.
 import type { Gateways } from "./gateways.js";
 import type { Link } from "./link.js";
-import { runtime } from "./runtime.js";
-import { Untrusted } from "./transport.js";
 import { backoff } from "./waiting.js";
 
-/** A gateway that is silent gets another attempt after this time, in case only the connection is dead. */
-export const SILENT_MS = 10_000;
-const REJECTED_MS = 5_000;
-
-const warnedOf = new WeakSet<Link>();
+export const REJECTED_MS = 5_000;
 
 interface Slot {
   link: Link;
@@ -39,26 +33,25 @@ export class Schedule {
     return this.#slots.every(({ due }) => due > 0);
   }
 
-  started(link: Link): void {
-    Object.assign(this.#slot(link), { due: performance.now() + SILENT_MS, hasRejected: false });
+  /** The gateways whose pause has ended, in the order in which `next` would give them. */
+  available(): Link[] {
+    const now = performance.now();
+    const slots = this.#slots.filter(({ due }) => due <= now);
+    return slots.sort((one, other) => one.due - other.due).map(({ link }) => link);
   }
 
-  failed(link: Link, retryAfterMs = 0): void {
+  pause(link: Link, minimumMs = 0): void {
     const slot = this.#slot(link);
-    slot.due = performance.now() + Math.max(backoff(slot.failures++), retryAfterMs);
-    this.gateways.leave(link);
+    slot.due = performance.now() + Math.max(backoff(slot.failures++), minimumMs);
+    slot.hasRejected = false;
   }
 
-  /** Returns whether every gateway has now rejected the request. */
-  rejected(link: Link, cause: unknown): boolean {
-    this.failed(link, REJECTED_MS);
+  /** Leaves the gateway. Returns whether every gateway has now rejected the request. */
+  rejected(link: Link, why: string): boolean {
+    this.pause(link, REJECTED_MS);
+    this.gateways.leave(link, why);
     this.#slot(link).hasRejected = true;
-    const isLast = this.#slots.every(({ hasRejected }) => hasRejected);
-    if (cause instanceof Untrusted && !isLast && !warnedOf.has(link)) {
-      warnedOf.add(link);
-      runtime.warn(`raftbank: trying the next gateway: ${cause.message}`);
-    }
-    return isLast;
+    return this.#slots.every(({ hasRejected }) => hasRejected);
   }
 
   #slot(link: Link): Slot {

@@ -23,6 +23,8 @@ export interface Outgoing {
   body?: string;
   /** A stream has a connection of its own, so that it cannot starve other calls. */
   isStream: boolean;
+  /** A watch's probe does not queue behind the requests that it is asking about. */
+  isWatching: boolean;
 }
 
 export interface Incoming {
@@ -36,8 +38,8 @@ export interface Incoming {
 
 /** What a transport and its caller share about one attempt. */
 export interface Attempt {
-  /** Set by the transport: ends whatever it is doing for this attempt, which has failed. */
-  abandon(): void;
+  /** Set by the transport: ends whatever it is doing for this attempt. A failure also costs the idle connections. */
+  abandon(hasFailed: boolean): void;
   /** The transport calls this just before the first byte can leave. It throws if it is too late for that. */
   beforeSending(): void;
 }
@@ -56,7 +58,6 @@ export interface Runtime {
   decoder(): { decode(bytes?: Uint8Array, options?: { stream: boolean }): string };
   /** 32 hexadecimal digits. */
   randomId(): string;
-  warn(message: string): void;
   debug(message: string): void;
 }
 

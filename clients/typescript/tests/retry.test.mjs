@@ -56,7 +56,8 @@ test("a response that never ends times out, and the next gateway takes over", as
   const [hung, healthy] = [await serve(t, (response) => response.write("{")), await serve(t, committed)];
   const bank = new Bank({ url: [hung.url, healthy.url], token: "secret" });
   await assert.rejects(hung.bank.period({ timeout_ms: 40 }), { name: "NotExecuted" });
-  await bank.transfer({ ...PAYMENT, timeout_ms: 16_000 });
+  hung.probes.reply = json(200, { leader: null });
+  await bank.transfer(PAYMENT);
   hung.stop();
   const unsent = hung.bank.transfer({ ...PAYMENT, timeout_ms: 40 });
   await assert.rejects(unsent, { name: "NotExecuted", code: "unreachable" });

@@ -8,13 +8,21 @@ import { Bank } from "raftbank";
 const CLUSTER = "c".repeat(64);
 export const PAYMENT = { id: "x", from: "ada", to: "shop", amount: "1" };
 
-/** Uses each reply once, and the last one from then on. It stops when the test `t` ends. */
+/**
+ * Uses each reply once, and the last one from then on. It stops when the test `t` ends.
+ *
+ * Requests for the status go to `probes.reply` instead, which a test may replace.
+ */
 export async function serve(t, ...replies) {
   const seen = [];
+  const probes = { seen: [], reply: json(200, { cluster: CLUSTER }) };
   const server = createServer(async (request, response) => {
     const { method, url, headers } = request;
     const body = JSON.parse((await text(request)) || "null");
-    if (url.endsWith("/v1/status")) return json(200, { cluster: CLUSTER })(response);
+    if (url.endsWith("/v1/status")) {
+      probes.seen.push({ headers });
+      return probes.reply(response);
+    }
     seen.push({ method, url, headers, body });
     replies[Math.min(seen.length, replies.length) - 1](response, seen.at(-1));
   });
@@ -22,7 +30,7 @@ export async function serve(t, ...replies) {
   const stop = () => server.close().closeAllConnections();
   t.after(stop);
   const url = `http://127.0.0.1:${server.address().port}`;
-  return { url, seen, stop, bank: new Bank({ url, token: "secret" }) };
+  return { url, seen, probes, stop, bank: new Bank({ url, token: "secret" }) };
 }
 
 export const raw = (status, type, body, headers = {}) => (response) =>

@@ -1,5 +1,5 @@
 // Compiled against the installed package, and never run.
-import { Bank, Refused, type Step, Unknown } from "raftbank";
+import { Bank, Refused, type Schemas, type Step, Unknown } from "raftbank";
 
 export async function use(bank: Bank, maybe: string | undefined, error: unknown): Promise<unknown[]> {
   const steps: Step[] = [{ op: "postAll", hold: "h" }, { op: "refund", payment: "p", amount: "1" }];
@@ -7,6 +7,9 @@ export async function use(bank: Bank, maybe: string | undefined, error: unknown)
   await bank.receipt("t", { account: "ada" });
   await bank.export({ format: "chain", from: 0, to: new Date() });
   const { effects, balances } = await bank.draw({ from: ["promo:ada", "ada"], to: "shop", amount: "5.00" });
+  const stale: boolean | undefined = (await bank.request("t")).stale;
+  // @ts-expect-error It is a boolean, and not `any`.
+  (await bank.request("t")).stale satisfies string | undefined;
   // @ts-expect-error Amounts are strings.
   await bank.transfer({ from: "ada", to: "shop", amount: 12.5 });
   // @ts-expect-error It would be a full refund.
@@ -17,5 +20,10 @@ export async function use(bank: Bank, maybe: string | undefined, error: unknown)
   if (error instanceof Refused && error.code === "insufficient_fund") return [];
   if (error instanceof Unknown) return [error.id];
   for await (const page of bank.history("ada", { order: "desc" }).pages()) bank.history("ada", { after: page.next });
-  return [effects.length, balances.ada, (await bank.balance("ada")).available];
+  return [stale, effects.length, balances.ada, (await bank.balance("ada")).available];
+}
+
+/** A stand-in that was written before lookups always had `stale`. */
+export function stub(body: Omit<Schemas["RequestBody"], "stale">): Pick<Bank, "request"> {
+  return { request: async () => body };
 }

@@ -13,6 +13,5 @@ export const runtime: Runtime = {
   transport: (url, tls) => new NodeTransport(url, tls),
   decoder: () => new TextDecoder("utf-8", { ignoreBOM: true }),
   randomId: () => randomBytes(16).toString("hex"),
-  warn: (message) => process.emitWarning(message),
   debug: (message) => debug("%s", message),
 };

@@ -28,7 +28,7 @@ export class NodeTransport implements Transport {
   }
 
   async send(request: Outgoing, attempt: Attempt): Promise<Incoming> {
-    const turn = request.isStream ? undefined : this.#turns.take();
+    const turn = request.isStream || request.isWatching ? undefined : this.#turns.take();
     let isAbandoned = false;
     attempt.abandon = () => {
       isAbandoned = true;
@@ -39,11 +39,11 @@ export class NodeTransport implements Transport {
     if (isAbandoned) throw new Error("abandoned");
 
     const outgoing = this.#request(request);
-    attempt.abandon = () => {
-      if (outgoing.socket) recordFailed(outgoing.socket);
+    attempt.abandon = (hasFailed) => {
+      if (hasFailed && outgoing.socket) recordFailed(outgoing.socket);
       outgoing.destroy();
       // Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
-      this.#pool.dropAll();
+      if (hasFailed) this.#pool.dropAll();
       turn?.end();
     };
     const response = await this.#exchange(outgoing, request.body, attempt);
