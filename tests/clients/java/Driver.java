@@ -22,7 +22,12 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.logging.Level;
+import java.util.logging.Logger;
+import java.util.logging.SimpleFormatter;
 import java.util.stream.Stream;
 import raftbank.Bank;
 import raftbank.BankException;
@@ -43,7 +48,10 @@ import raftbank.UnknownOutcomeException;
 /** Lets scenarios.py use the Java client. The protocol is described in driver.py, and each command is a method. */
 public final class Driver {
   private static final Gson GSON = new GsonBuilder().serializeNulls().create();
+  /** The default backend of {@code System.Logger}. It forgets the settings of a logger that nobody refers to. */
+  private static final Logger LOG = Logger.getLogger("raftbank");
 
+  private final List<String> warnings = new CopyOnWriteArrayList<>();
   private Bank.Builder builder;
   private String cluster;
   private Bank bank;
@@ -55,6 +63,7 @@ public final class Driver {
 
   public static void main(String[] unused) throws IOException, ReflectiveOperationException {
     Security.setProperty("networkaddress.cache.ttl", "0");
+    LOG.setUseParentHandlers(false);
     Driver driver = new Driver();
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String line = input.readLine(); line != null; line = input.readLine()) {
@@ -174,8 +183,12 @@ public final class Driver {
   }
 
   void readConcurrently(int count) {
-    Stream.generate(() -> CompletableFuture.runAsync(() -> bank.balance("payer"), task -> new Thread(task).start()))
-        .limit(count).toList().forEach(CompletableFuture::join);
+    try {
+      Stream.generate(() -> CompletableFuture.runAsync(() -> bank.balance("payer"), task -> new Thread(task).start()))
+          .limit(count).toList().forEach(CompletableFuture::join);
+    } catch (CompletionException failed) {
+      throw failed.getCause() instanceof BankException error ? error : failed;
+    }
   }
 
   void readWithNewClients(int count) {
@@ -227,6 +240,19 @@ public final class Driver {
     }
   }
 
+  boolean isStale(String id) {
+    return bank.request(id).stale();
+  }
+
+  void recordLog() {
+    LOG.setLevel(Level.WARNING);
+    LOG.setFilter(entry -> warnings.add(new SimpleFormatter().formatMessage(entry)));
+  }
+
+  List<String> warnings() {
+    return warnings;
+  }
+
   String statement(String account) {
     return bank.statement(account, Span.ALL).closing().toString();
   }
@@ -256,7 +282,8 @@ public final class Driver {
 
   /** The JDK numbers its clients, so this also counts those that were garbage collected. */
   int countHttpClients() {
-    return Thread.getAllStackTraces().keySet().stream().map(Thread::getName).filter(name -> name.startsWith("HttpClient-"))
+    return Thread.getAllStackTraces().keySet().stream().map(Thread::getName)
+        .filter(name -> name.startsWith("HttpClient-"))
         .mapToInt(name -> Integer.parseInt(name.split("-")[1])).max().orElseThrow();
   }
 

@@ -1,38 +1,27 @@
 package raftbank;
 
-import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.nio.ByteBuffer;
-import java.util.List;
 import java.util.concurrent.Flow;
 
-/** One request to one gateway. A thread of its own sends it, and the caller's thread may abandon it. */
+/** One request to one gateway, which knows whether a write may have left. */
 final class Attempt {
   final Link link;
   final Link.Request request;
-  final List<Operation> operations;
-  final long deadline;
-  private final long silenceNanos;
-  volatile long activeAt = System.nanoTime();
-  /** The client whose connection it uses. */
-  volatile HttpClient http;
+  final Patience patience;
+  final long startedAt = System.nanoTime();
+  private final long deadline;
+  /** Where the call goes next, if the {@link Watch} gave this attempt up. */
+  Link successor;
   /** A write may have left. After {@link #shut}, a write that has not left never will. */
   volatile boolean isSent;
-  volatile boolean isAbandoned;
   private boolean isShut;
 
-  Attempt(Link link, Link.Request request, List<Operation> operations, long deadline, long silenceNanos) {
+  Attempt(Link link, Link.Request request, long deadline, Patience patience) {
     this.link = link;
     this.request = request;
-    this.operations = operations;
     this.deadline = deadline;
-    this.silenceNanos = silenceNanos;
-  }
-
-  /** Notes that a download is making progress, and returns how long it may now pause. */
-  long extend() {
-    activeAt = System.nanoTime();
-    return silenceNanos;
+    this.patience = patience;
   }
 
   /** Returns whether the body was released before. */

@@ -2,20 +2,23 @@ package raftbank;
 
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
-import java.net.http.HttpTimeoutException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Flow;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /**
- * The body of a response, read with a timeout. That of an {@code HttpRequest} ends with the headers, so a body that
- * stalls would block forever.
+ * A response as it arrives, for which a thread waits as long as its {@link Patience} lasts. The timeout of an
+ * {@code HttpRequest} cannot be extended, and ends with the headers.
  */
 final class Body implements HttpResponse.BodySubscriber<Body>, AutoCloseable {
   /** How many chunks may wait for a slow reader. */
@@ -25,15 +28,47 @@ final class Body implements HttpResponse.BodySubscriber<Body>, AutoCloseable {
   private record Chunk(List<ByteBuffer> data, Throwable failure) {}
 
   private final BlockingQueue<Chunk> chunks = new LinkedBlockingQueue<>();
+  /** When the last bytes arrived, or this body was made. */
+  volatile long activeAt = System.nanoTime();
+  /** Null until the headers have arrived. */
+  volatile HttpResponse.ResponseInfo head;
+  private volatile CompletableFuture<?> exchange;
   private volatile Flow.Subscription subscription;
   private volatile boolean isComplete;
   private volatile boolean isClosed;
 
+  /** Sends the request, and waits for the response's headers. */
+  void open(HttpClient client, HttpRequest request, Patience patience) throws IOException, InterruptedException {
+    exchange = client.sendAsync(request, this::onHead);
+    if (isClosed) {
+      exchange.cancel(true);
+    }
+    while (head == null) {
+      try {
+        exchange.get(exchange.isDone() ? 0 : patience.nanos(this), TimeUnit.NANOSECONDS);
+      } catch (TimeoutException expired) {
+        // The patience decides whether to go on.
+      } catch (ExecutionException failed) {
+        throw failed.getCause() instanceof IOException cause ? cause : new IOException(failed.getCause());
+      }
+    }
+  }
+
+  private Body onHead(HttpResponse.ResponseInfo arrived) {
+    activeAt = System.nanoTime();
+    head = arrived;
+    // HttpClient would complete it through the common pool, which on two cores starts a thread for each task.
+    if (exchange != null) {
+      exchange.complete(null);
+    }
+    return this;
+  }
+
   /** Appends the next chunk. Returns false at the end. */
-  boolean readInto(ByteArrayOutputStream bytes, long timeoutNanos) throws IOException, InterruptedException {
-    Chunk chunk = chunks.poll(timeoutNanos, TimeUnit.NANOSECONDS);
-    if (chunk == null) {
-      throw new HttpTimeoutException("the response has stalled");
+  boolean readInto(ByteArrayOutputStream bytes, Patience patience) throws IOException, InterruptedException {
+    Chunk chunk = chunks.poll();
+    while (chunk == null) {
+      chunk = chunks.poll(patience.nanos(this), TimeUnit.NANOSECONDS);
     }
     if (chunk.failure() != null) {
       throw new IOException(chunk.failure());
@@ -55,6 +90,9 @@ final class Body implements HttpResponse.BodySubscriber<Body>, AutoCloseable {
     isClosed = true;
     if (!isComplete) {
       onError(new IOException("closed"));
+      if (exchange != null) {
+        exchange.cancel(true);
+      }
       if (subscription != null) {
         subscription.cancel();
       }
@@ -78,6 +116,7 @@ final class Body implements HttpResponse.BodySubscriber<Body>, AutoCloseable {
 
   @Override
   public void onNext(List<ByteBuffer> data) {
+    activeAt = System.nanoTime();
     if (data.isEmpty()) {
       subscription.request(1);
     } else {
@@ -92,6 +131,7 @@ final class Body implements HttpResponse.BodySubscriber<Body>, AutoCloseable {
 
   @Override
   public void onComplete() {
+    activeAt = System.nanoTime();
     isComplete = true;
     chunks.add(new Chunk(List.of(), null));
   }

@@ -16,8 +16,6 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
@@ -38,7 +36,6 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
   private final EventOptions options;
   private final Set<EventStream> open;
   private final CountDownLatch closed = new CountDownLatch(1);
-  private volatile Future<?> connecting;
   /** Closes the connection, at the latest when this stream is garbage collected. */
   private volatile Cleaner.Cleanable release;
   private Body body;
@@ -134,7 +131,8 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
     }
     tried.add(link);
     long silence = options.silence.toNanos();
-    long patience = options.follows ? silence : Math.min(silence, client.timeoutNanos());
+    long deadline = System.nanoTime() + (options.follows ? silence : Math.min(silence, client.timeoutNanos()));
+    Patience patience = unused -> Patience.until(deadline);
     Query query = Query.NONE.with("from", options.height).with("account", options.account)
         .with("follow", options.follows ? null : false);
     Link.Request request = new Link.Request("/v1/events" + query.text(), client.headers(), null, null, false);
@@ -145,28 +143,25 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       IdleStreams.remove(opened);
       opened.close();
     });
-    Future<HttpResponse<Body>> attempt = link.subscribe(request, gateways.cluster.get(), cursor, body, patience);
-    connecting = attempt;
     try {
       if (isClosed()) {
         disconnect();
       }
-      HttpResponse<Body> incoming = attempt.get();
+      link.subscribe(request, gateways.cluster.get(), cursor, body, patience);
+      HttpResponse.ResponseInfo incoming = body.head;
       refusal = gateways.checkCluster(link, incoming.statusCode(), Response.clusterOf(incoming));
       if (refusal == null && incoming.statusCode() == 200 && Response.hasType(incoming, "text/event-stream")) {
         tried.clear();
         rejection = null;
+        link.wasWarnedOf.set(false);
         return new ServerSentEvents(body, silence);
       }
       if (refusal == null) {
-        long deadline = System.nanoTime() + patience;
-        refusal = Response.read(incoming, request, () -> deadline - System.nanoTime());
+        refusal = Response.read(body, request, patience);
       }
       throw new IOException(refusal.problem().message());
-    } catch (ExecutionException failed) {
-      throw link.failure(failed.getCause(), false);
     } catch (IOException | InterruptedException | CancellationException cause) {
-      throw link.failure(cause, true);
+      throw link.failure(cause, body.head != null);
     }
   }
 
@@ -236,32 +231,33 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       Thread.currentThread().interrupt();
     }
     link = schedule.next();
-    schedule.started(link);
   }
 
   /** Returns an error that no gateway will mend, or null. */
   private BankException reschedule(Link.Failure failure) {
+    if (refusal != null && refusal.status() >= 400 && !refusal.isTemporary() && !refusal.isRejection()) {
+      return new WrongUsageException(refusal.problem());
+    }
+    boolean isStopped = isClosed() || Thread.currentThread().isInterrupted();
+    String reason = refusal == null ? failure.reason() : refusal.reason();
+    client.gateways().leave(link, isStopped ? null : reason);
     if (failure.isUntrusted) {
       Problem problem = Problem.of("untrusted_certificate", failure.getMessage(), failure.getCause());
-      return schedule.rejected(link, failure) ? new WrongUsageException(problem) : null;
+      return schedule.rejected(link) ? new WrongUsageException(problem) : null;
     }
     if (refusal != null && refusal.isOtherCluster()) {
       rejection = new NotExecutedException(refusal.problem());
-      return schedule.rejected(link, null) ? rejection : null;
+      return schedule.rejected(link) ? rejection : null;
     }
     if (refusal == null || Response.isTemporary(refusal.status())) {
       schedule.failed(link, refusal == null ? 0 : Math.min(refusal.retryAfterNanos(), options.silence.toNanos()));
       return null;
     }
-    boolean isFinal = (refusal.status() >= 400 && !refusal.isRejection()) || schedule.rejected(link, null);
     rejection = new WrongUsageException(refusal.problem());
-    return isFinal ? rejection : null;
+    return schedule.rejected(link) ? rejection : null;
   }
 
   private void disconnect() {
-    if (connecting != null) {
-      connecting.cancel(true);
-    }
     if (release != null) {
       release.clean();
     }

@@ -1,11 +1,11 @@
 package raftbank;
 
 import com.google.gson.JsonObject;
+import java.lang.System.Logger.Level;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 
@@ -22,8 +22,8 @@ final class Gateways {
   final AtomicReference<Link> current;
   /** Null until it is known. */
   final AtomicReference<String> cluster;
-  /** Further calls wait in their own threads, which may be virtual. */
-  final Semaphore turns = new Semaphore(Pool.REQUESTS_MAX, true);
+  /** When an attempt last ended after more than half of its call's timeout. */
+  volatile long slowAt = Health.longAgo();
   private final Set<Link> introduced = ConcurrentHashMap.newKeySet();
   private final Set<Link> passingHeader = ConcurrentHashMap.newKeySet();
 
@@ -52,11 +52,13 @@ final class Gateways {
     if (mismatch != null) {
       return mismatch;
     }
-    boolean isSuccess = response.isFromGateway() && response.status() < 300;
-    if (isSuccess && response.cluster() == null && passingHeader.contains(link)) {
+    if (!response.isTemporary() && !response.isStale(attempt.request)) {
+      link.health.answered();
+    }
+    if (response.isSuccess() && response.cluster() == null && passingHeader.contains(link)) {
       // The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
       introduced.remove(link);
-    } else if (isSuccess && isWrite) {
+    } else if (response.isSuccess() && isWrite) {
       introduced.add(link);
     }
     // Then nothing gets through this URL.
@@ -84,15 +86,22 @@ final class Gateways {
     return new Response(503, TimeUnit.SECONDS.toNanos(1), problem, true, null);
   }
 
-  /** Moves on only once, so that concurrent calls that see the same failure do not skip a healthy gateway. */
-  void leave(Link failed) {
-    current.compareAndSet(failed, links.get((links.indexOf(failed) + 1) % links.size()));
+  /**
+   * Moves on only once, so that concurrent calls that see the same failure do not skip a healthy gateway. Without a
+   * reason, it logs nothing.
+   */
+  void leave(Link failed, String reason) {
+    Link next = links.get((links.indexOf(failed) + 1) % links.size());
+    current.compareAndSet(failed, next);
+    if (links.size() > 1 && reason != null && !failed.wasWarnedOf.getAndSet(true)) {
+      LOG.log(Level.WARNING, "leaving the gateway " + failed.url + ": " + reason);
+    }
   }
 
   /** Learns the gateway's cluster before the first write, whose reply may be lost. */
   private Response identify(Attempt attempt) throws Link.Failure {
     Link.Request write = attempt.request;
-    Response status = probe(attempt, new Link.Request("/v1/status", write.headers(), null, null, false));
+    Response status = probe(attempt, Link.Request.status(write.headers()));
     if (status.isFromGateway() || status.status() >= 500 || cluster.get() != null || links.size() == 1) {
       return status;
     }
@@ -116,11 +125,9 @@ final class Gateways {
 
   private Response probe(Attempt attempt, Link.Request request) throws Link.Failure {
     Response response = ask(attempt, request);
-    if (response.isFromGateway() && response.status() < 300 && response.cluster() == null) {
+    if (response.isSuccess() && response.cluster() == null) {
       passingHeader.remove(attempt.link);
     }
-    String found =
-        response.cluster() != null ? response.cluster() : Response.clusterId(Json.text(response.body(), "cluster"));
-    return Objects.requireNonNullElse(checkCluster(attempt.link, response.status(), found), response);
+    return Objects.requireNonNullElse(checkCluster(attempt.link, response.status(), response.namedCluster()), response);
   }
 }

@@ -3,29 +3,29 @@ package raftbank;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.InetAddress;
+import java.net.SocketException;
 import java.net.URI;
+import java.net.UnknownHostException;
 import java.net.http.HttpClient;
-import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
 import java.net.http.HttpTimeoutException;
 import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertificateException;
-import java.time.Duration;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
-import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
+import javax.net.ssl.SSLException;
 
 /** Makes attempts at one gateway, and tells whether they may have arrived. It follows no redirect. */
 final class Link {
   private static final Pattern LOOPBACK = Pattern.compile("localhost|127(\\.[0-9]+){3}|\\[::1]");
 
   final AtomicBoolean wasWarnedOf = new AtomicBoolean();
+  final Health health = new Health();
   final Pool pool;
+  final String url;
   final String base;
   private final String host;
   private final String authorization;
@@ -33,6 +33,10 @@ final class Link {
   /** A {@code body} makes it a POST. */
   @SuppressWarnings("ArrayRecordComponent")
   record Request(String target, Map<String, String> headers, String id, byte[] body, boolean isFile) {
+    static Request status(Map<String, String> headers) {
+      return new Request("/v1/status", headers, null, null, false);
+    }
+
     boolean isDownload() {
       return isFile || target.split("\\?", 2)[0].endsWith("/statement");
     }
@@ -50,6 +54,20 @@ final class Link {
       this.wasSent = wasSent;
       this.isUntrusted = isUntrusted;
     }
+
+    /** For the log. The messages of other causes can quote the response. */
+    String reason() {
+      Throwable cause = getCause();
+      if (isUntrusted) {
+        return getMessage();
+      }
+      if (cause instanceof HttpTimeoutException || cause instanceof InterruptedException) {
+        return "no response in time";
+      }
+      boolean isOfNetwork =
+          cause instanceof SocketException || cause instanceof UnknownHostException || cause instanceof SSLException;
+      return isOfNetwork ? cause.toString() : "no complete response";
+    }
   }
 
   Link(String url, String token, boolean allowsPlaintext, Function<String, Pool> poolOf) {
@@ -65,6 +83,7 @@ final class Link {
     if (token == null || !token.strip().matches("[ -~]+")) {
       throw new IllegalArgumentException("the token is missing, or is not one printed by `raftbank-httpd token add`");
     }
+    this.url = url;
     base = url.replaceAll("/+$", "");
     host = parsed.getHost();
     authorization = "Bearer " + token.strip();
@@ -73,7 +92,6 @@ final class Link {
 
   /** Sends a request and reads its response, within the attempt's time. */
   Response exchange(Request request, String cluster, Attempt attempt) throws Failure {
-    long deadline = attempt.deadline;
     HttpRequest.Builder outgoing = builder(request, cluster);
     if (request.body() != null) {
       boolean isProbe = !request.equals(attempt.request);
@@ -83,47 +101,51 @@ final class Link {
       outgoing.header("Idempotency-Key", request.id());
     }
     HttpClient client = null;
-    try {
+    try (Body body = new Body()) {
       // HttpClient would resolve the name in this thread too, and then connect however late it has become.
       InetAddress.getAllByName(host);
-      if (!pool.turns.tryAcquire(deadline - System.nanoTime(), TimeUnit.NANOSECONDS)) {
-        throw new HttpTimeoutException("too many calls are in flight");
+      while (!pool.turns.tryAcquire(attempt.patience.nanos(body), TimeUnit.NANOSECONDS)) {
+        // The calls that have the turns may be waiting for a silent gateway, so this wait is watched too.
       }
-      try (Body body = new Body()) {
-        HttpClient current = pool.client();
-        outgoing.timeout(until(deadline));
-        client = current;
-        attempt.http = client;
-        HttpResponse<Body> incoming = client.send(outgoing.build(), info -> body);
-        boolean isDownload = request.isDownload() && incoming.statusCode() == 200;
-        LongSupplier patience = isDownload ? attempt::extend : () -> deadline - System.nanoTime();
-        Response response = Response.read(incoming, request, patience);
+      try {
+        client = pool.client();
+        body.open(client, outgoing.build(), attempt.patience);
+        Response response = Response.read(body, request, attempt.patience);
         pool.markUsed(client);
         return response;
       } finally {
         pool.turns.release();
       }
     } catch (IOException | InterruptedException cause) {
-      boolean wasConnected =
-          client != null && !(cause instanceof ConnectException || cause instanceof HttpConnectTimeoutException);
+      boolean wasConnected = client != null && !(cause instanceof ConnectException);
       Failure failure = failure(cause, attempt.request.body() == null ? wasConnected : attempt.shut());
       // Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
-      if (wasConnected && !failure.isUntrusted && !attempt.isAbandoned) {
+      if (wasConnected && cause instanceof InterruptedException) {
+        pool.suspect();
+      } else if (wasConnected && !failure.isUntrusted) {
         pool.drop(client);
       }
       throw failure;
     }
   }
 
-  /** Begins to open an event stream. */
-  CompletableFuture<HttpResponse<Body>> subscribe(
-      Request request, String cluster, String cursor, Body body, long timeoutNanos) {
-    HttpRequest.Builder outgoing = builder(request, cluster).timeout(Duration.ofNanos(timeoutNanos))
-        .header("Accept", "text/event-stream").header("Event-Stream-Version", "2");
+  /** Takes no turn in the pool, because a busy gateway would then look silent. */
+  Response probe(Request request, String cluster, Patience patience) throws IOException, InterruptedException {
+    try (Body body = new Body()) {
+      body.open(pool.client(), builder(request, cluster).build(), patience);
+      return Response.read(body, request, patience);
+    }
+  }
+
+  /** Opens an event stream, up to its headers. */
+  void subscribe(Request request, String cluster, String cursor, Body body, Patience patience)
+      throws IOException, InterruptedException {
+    HttpRequest.Builder outgoing =
+        builder(request, cluster).header("Accept", "text/event-stream").header("Event-Stream-Version", "2");
     if (cursor != null) {
       outgoing.header("Last-Event-ID", cursor);
     }
-    return pool.client().sendAsync(outgoing.build(), info -> body);
+    body.open(pool.client(), outgoing.build(), patience);
   }
 
   /** Keeps an interrupt for the caller to see. */
@@ -148,13 +170,5 @@ final class Link {
         .header("User-Agent", "raftbank-java");
     request.headers().forEach(builder::setHeader);
     return cluster == null ? builder : builder.header(Response.CLUSTER_HEADER, cluster);
-  }
-
-  private static Duration until(long deadline) throws HttpTimeoutException {
-    long left = deadline - System.nanoTime();
-    if (left <= 0) {
-      throw new HttpTimeoutException("timed out");
-    }
-    return Duration.ofNanos(left);
   }
 }

@@ -12,14 +12,14 @@ import javax.net.ssl.SSLContext;
 /** The connections to one gateway. An {@code HttpClient} cannot drop its idle ones, so it is replaced instead. */
 final class Pool {
   /** Half of the requests that a gateway lets a token have in flight. Further calls wait, within their timeout. */
-  static final int REQUESTS_MAX = 256;
+  private static final int REQUESTS_MAX = 256;
   /** After a longer suspension of the machine, the gateway may have closed the connections unnoticed. */
   private static final long SUSPENSION_MILLIS_MAX = Duration.ofSeconds(30).toMillis();
   private static final long SUSPICION_INTERVAL = Duration.ofSeconds(30).toNanos();
   /** Keeps a program that makes a client for each request from leaking connections and threads. */
   private static final Map<List<?>, Pool> SHARED = new ConcurrentHashMap<>();
 
-  final Semaphore turns = new Semaphore(REQUESTS_MAX);
+  final Semaphore turns = new Semaphore(REQUESTS_MAX, true);
   private final SSLContext tls;
   private HttpClient client;
   /** It has had a response, so it may have idle connections. */
@@ -53,11 +53,11 @@ final class Pool {
     used = succeeded;
   }
 
-  /** An abandoned attempt may have met a dead connection, but more often its caller was only impatient. */
-  synchronized void suspect(HttpClient abandoned) {
-    if (abandoned != null && abandoned.equals(used) && System.nanoTime() - suspectedAt >= SUSPICION_INTERVAL) {
+  /** An interrupted attempt or a probe may have met a dead connection, but more often it was only too impatient. */
+  synchronized void suspect() {
+    if (used != null && System.nanoTime() - suspectedAt >= SUSPICION_INTERVAL) {
       suspectedAt = System.nanoTime();
-      drop(abandoned);
+      drop(used);
     }
   }
 

@@ -24,6 +24,8 @@ import java.util.Map;
  * @param hold the hold that it created or changed, from {@link Bank#request}
  * @param refundable the steps that can be refunded one by one, from {@link Bank#request}
  * @param refunds its refunds, from {@link Bank#request}
+ * @param stale from {@link Bank#request}: no gateway could confirm this answer with a quorum, so later changes such as
+ *     a refund may be missing
  */
 public record Request(
     String id, String by, String verb, String outcome, long height, @SerializedName("time_ms") Instant time,
@@ -31,7 +33,7 @@ public record Request(
     @SerializedName("reverses") String refundOf, String from, String to, String account, BigDecimal amount,
     List<RecordedStep> steps, List<Movement> transfers, List<Movement> effects, List<Movement> movements,
     Payment payment, HoldState hold, List<Movement> refundable,
-    @SerializedName("reversals") List<RecordedRefund> refunds) implements Result {
+    @SerializedName("reversals") List<RecordedRefund> refunds, boolean stale) implements Result {
   public Request {
     metadata = Json.orEmpty(metadata);
     steps = Json.orEmpty(steps);
@@ -40,6 +42,17 @@ public record Request(
     movements = Json.orEmpty(movements);
     refundable = Json.orEmpty(refundable);
     refunds = Json.orEmpty(refunds);
+  }
+
+  /** The constructor of 0.8.0. */
+  public Request(
+      String id, String by, String verb, String outcome, long height, Instant time, LocalDate date, String asset,
+      String memo, Map<String, String> metadata, String holdId, String refundOf, String from, String to, String account,
+      BigDecimal amount, List<RecordedStep> steps, List<Movement> transfers, List<Movement> effects,
+      List<Movement> movements, Payment payment, HoldState hold, List<Movement> refundable,
+      List<RecordedRefund> refunds) {
+    this(id, by, verb, outcome, height, time, date, asset, memo, metadata, holdId, refundOf, from, to, account, amount,
+        steps, transfers, effects, movements, payment, hold, refundable, refunds, false);
   }
 
   /** The constructor of 0.7.0. */

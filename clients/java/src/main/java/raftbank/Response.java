@@ -7,13 +7,12 @@ import com.google.gson.JsonParser;
 import com.google.gson.JsonPrimitive;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.ResponseInfo;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
 
 /**
@@ -28,6 +27,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
   private static final List<String> DISTINCT_CODES =
       List.of("id_reused", "no_leader", "no_quorum", OTHER_CLUSTER, "too_many_requests");
   private static final Pattern CLUSTER_ID = Pattern.compile("[0-9a-fA-F]{64}");
+  private static final Pattern WITNESSED = Pattern.compile("[?&]witnessed=(?!false)");
   private static final String FOREIGN = "the response is apparently not from a raftbank gateway";
   private static final int JSON_BYTES_MAX = 64 << 20;
   private static final int FILE_BYTES_MAX = 500 << 20;
@@ -43,14 +43,14 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     }
   }
 
-  /** Reads it up to a limit, and detects one that was cut off. {@code patience} is the longest wait for a chunk. */
-  static Response read(HttpResponse<Body> incoming, Link.Request request, LongSupplier patience)
-      throws IOException, InterruptedException {
+  /** Reads it up to a limit, and detects one that was cut off. */
+  static Response read(Body source, Link.Request request, Patience patience) throws IOException, InterruptedException {
+    ResponseInfo incoming = source.head;
     int status = incoming.statusCode();
     boolean hasFile = request.isFile() && status == 200;
     int bytesMax = hasFile ? FILE_BYTES_MAX : JSON_BYTES_MAX;
     ByteArrayOutputStream bytes = new ByteArrayOutputStream(256);
-    while (incoming.body().readInto(bytes, patience.getAsLong())) {
+    while (source.readInto(bytes, patience)) {
       if (bytes.size() > bytesMax) {
         throw new TooLong(bytesMax);
       }
@@ -65,7 +65,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return new Response(status, retryAfterNanos, isOwn ? body : describeForeign(incoming, body), isOwn, cluster);
   }
 
-  static String clusterOf(HttpResponse<?> incoming) {
+  static String clusterOf(ResponseInfo incoming) {
     return clusterId(header(incoming, CLUSTER_HEADER));
   }
 
@@ -74,7 +74,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return text != null && CLUSTER_ID.matcher(text).matches() ? text.toLowerCase(Locale.ROOT) : null;
   }
 
-  static boolean hasType(HttpResponse<?> incoming, String mediaType) {
+  static boolean hasType(ResponseInfo incoming, String mediaType) {
     return header(incoming, "Content-Type").toLowerCase(Locale.ROOT).startsWith(mediaType);
   }
 
@@ -94,6 +94,36 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     JsonObject description = new JsonObject();
     description.addProperty("detail", FOREIGN + ": %.200s".formatted(Json.text(body, "detail")));
     return new Response(status, retryAfterNanos, description, false, null);
+  }
+
+  /** For the log, which must not get the text of a body. */
+  String reason() {
+    return "HTTP " + status + (body.has("code") ? " " + Json.text(body, "code") : "");
+  }
+
+  /** Of a status, which names the cluster even where a proxy strips the header. */
+  String namedCluster() {
+    return cluster != null ? cluster : clusterId(Json.text(body, "cluster"));
+  }
+
+  /** Of a status. */
+  boolean lacksLeader() {
+    return body.has("leader") && body.get("leader").isJsonNull();
+  }
+
+  /** Of a status. A gateway that throttles is alive, and a proxy's 501 only says that it forwards no probe. */
+  boolean isUnavailable() {
+    return isTemporary() && status != 429 && status != 501;
+  }
+
+  boolean isSuccess() {
+    return isFromGateway && status < 300;
+  }
+
+  /** Whether another gateway may know more. With {@code witnessed}, the mark only says that the witnesses lag. */
+  boolean isStale(Link.Request request) {
+    boolean isMarked = body.get("stale") instanceof JsonPrimitive mark && mark.isBoolean() && mark.getAsBoolean();
+    return isMarked && isSuccess() && request.body() == null && !WITNESSED.matcher(request.target()).find();
   }
 
   boolean isOtherCluster() {
@@ -155,7 +185,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return !isVerdict || namesCluster || hasId || DISTINCT_CODES.contains(Json.text(body, "code"));
   }
 
-  private static JsonObject describeForeign(HttpResponse<?> incoming, JsonObject body) {
+  private static JsonObject describeForeign(ResponseInfo incoming, JsonObject body) {
     String said = Json.text(body, body.has("detail") ? "detail" : "message");
     JsonObject description = new JsonObject();
     description.addProperty("detail", incoming.statusCode() / 100 == 3
@@ -168,7 +198,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return Objects.requireNonNullElse(Json.integer(row, "status"), status);
   }
 
-  private static JsonObject parse(String text, HttpResponse<?> incoming) throws IOException {
+  private static JsonObject parse(String text, ResponseInfo incoming) throws IOException {
     try {
       return JsonParser.parseString(text) instanceof JsonObject object ? object : new JsonObject();
     } catch (JsonParseException cause) {
@@ -192,7 +222,7 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return file;
   }
 
-  private static String header(HttpResponse<?> incoming, String name) {
+  private static String header(ResponseInfo incoming, String name) {
     return incoming.headers().firstValue(name).orElse("");
   }
 }

@@ -1,9 +1,9 @@
 package raftbank;
 
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 
@@ -12,13 +12,11 @@ import java.util.concurrent.ThreadLocalRandom;
  * gateway's trouble does not delay the others.
  */
 final class Schedule {
-  /** A gateway that is silent gets another attempt after this time, in case only the connection is dead. */
-  static final long SILENT = Duration.ofSeconds(10).toNanos();
-  private static final long REJECTED = Duration.ofSeconds(5).toNanos();
+  static final long REJECTED = Duration.ofSeconds(5).toNanos();
   private static final long PAUSE_MIN = Duration.ofMillis(50).toNanos();
   private static final long PAUSE_MAX = Duration.ofSeconds(2).toNanos();
+  private static final Comparator<Slot> BY_DUE = (one, other) -> Long.signum(one.due - other.due);
 
-  private final Gateways gateways;
   private final List<Slot> slots = new ArrayList<>();
 
   private static final class Slot {
@@ -35,7 +33,6 @@ final class Schedule {
   }
 
   Schedule(Gateways gateways) {
-    this.gateways = gateways;
     long now = System.nanoTime();
     gateways.links.forEach(link -> slots.add(new Slot(link, now)));
     Collections.rotate(slots, -gateways.links.indexOf(gateways.current.get()));
@@ -43,7 +40,7 @@ final class Schedule {
 
   /** The gateway whose pause ends first. */
   Link next() {
-    return Collections.min(slots, (one, other) -> Long.signum(one.due - other.due)).link;
+    return Collections.min(slots, BY_DUE).link;
   }
 
   /** What is left of that pause. */
@@ -51,13 +48,15 @@ final class Schedule {
     return Math.max(slot(next()).due - System.nanoTime(), 0);
   }
 
-  boolean haveAllFailed() {
-    return slots.stream().allMatch(slot -> slot.failures > 0);
+  /** The other gateways whose pause has ended, in the order of {@link #next}. */
+  List<Link> dueBesides(Link own) {
+    long now = System.nanoTime();
+    return slots.stream().filter(slot -> !slot.link.equals(own) && now - slot.due >= 0).sorted(BY_DUE)
+        .map(slot -> slot.link).toList();
   }
 
-  void started(Link link) {
-    slot(link).due = System.nanoTime() + SILENT;
-    slot(link).hasRejected = false;
+  boolean haveAllFailed() {
+    return slots.stream().allMatch(slot -> slot.failures > 0);
   }
 
   void failed(Link link, long retryAfterNanos) {
@@ -65,18 +64,14 @@ final class Schedule {
     long longest = Math.min(PAUSE_MIN << Math.min(slot.failures++, 10), PAUSE_MAX);
     long backoff = longest - ThreadLocalRandom.current().nextLong(longest / 2);
     slot.due = System.nanoTime() + Math.max(backoff, retryAfterNanos);
-    gateways.leave(link);
+    slot.hasRejected = false;
   }
 
-  /** Returns whether every gateway has now rejected the request. {@code untrusted} is null after a response. */
-  boolean rejected(Link link, Link.Failure untrusted) {
+  /** Returns whether every gateway has now rejected the request. */
+  boolean rejected(Link link) {
     failed(link, REJECTED);
     slot(link).hasRejected = true;
-    boolean isLast = slots.stream().allMatch(slot -> slot.hasRejected);
-    if (untrusted != null && !isLast && !link.wasWarnedOf.getAndSet(true)) {
-      Gateways.LOG.log(Level.WARNING, "trying the next gateway: {0}", untrusted.getMessage());
-    }
-    return isLast;
+    return slots.stream().allMatch(slot -> slot.hasRejected);
   }
 
   private Slot slot(Link link) {

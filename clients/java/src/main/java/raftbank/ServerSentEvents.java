@@ -55,7 +55,8 @@ final class ServerSentEvents {
         return line.toString(StandardCharsets.UTF_8).stripTrailing();
       }
       ByteArrayOutputStream next = new ByteArrayOutputStream();
-      if (!body.readInto(next, silenceNanos)) {
+      long deadline = System.nanoTime() + silenceNanos;
+      if (!body.readInto(next, unused -> Patience.until(deadline))) {
         return null;
       }
       chunk = next.toByteArray();

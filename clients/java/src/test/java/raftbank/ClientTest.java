@@ -38,7 +38,7 @@ class ClientTest {
   private final Queue<HttpHandler> handlers = new ConcurrentLinkedQueue<>();
   private HttpServer server;
 
-  private static HttpHandler respond(int status, String body) {
+  static HttpHandler respond(int status, String body) {
     return exchange -> {
       exchange.getResponseHeaders().add("Content-Type", body.startsWith("event") ? "text/event-stream" : "text/html");
       exchange.sendResponseHeaders(status, 0);

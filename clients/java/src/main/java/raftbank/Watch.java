@@ -1,0 +1,142 @@
+package raftbank;
+
+import java.io.IOException;
+import java.net.http.HttpTimeoutException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Decides when a call gives up an attempt that is silent, and where it goes next. A slow gateway keeps the call,
+ * because another one would only queue behind the same leader. The watch runs in the caller's thread, between waits.
+ */
+final class Watch implements Patience {
+  private static final long FAILOVER_MAX = Duration.ofSeconds(5).toNanos();
+  private static final long DEAD_AFTER = Duration.ofSeconds(10).toNanos();
+  /** During a probe, the attempt's response waits at most this long. */
+  private static final long PROBE_SLICE = Duration.ofMillis(10).toNanos();
+
+  private final Client client;
+  private final Schedule schedule;
+  private final long deadline;
+  private final int gatewayCount;
+  /** Leaves time for one silence and a probe of each gateway, and one more for the calls that share these probes. */
+  private final long interval;
+  private Attempt attempt;
+  private boolean hasFallback;
+  private int overdueAttempts;
+  private long checkedAt;
+  private Body awaited;
+  private long silentSince;
+
+  Watch(Client client, Schedule schedule, long deadline) {
+    this.client = client;
+    this.schedule = schedule;
+    this.deadline = deadline;
+    gatewayCount = client.gateways().links.size();
+    interval = Math.min(client.timeoutNanos() / 2, FAILOVER_MAX) / (gatewayCount + 2);
+  }
+
+  /** A call that has a stale answer to fall back on does not wait for a silent gateway. */
+  void begin(Attempt attempt, boolean hasFallback) {
+    this.attempt = attempt;
+    this.hasFallback = hasFallback;
+    checkedAt = attempt.startedAt;
+  }
+
+  void end() {
+    long now = System.nanoTime();
+    if (now - attempt.startedAt > client.timeoutNanos() / 2) {
+      client.gateways().slowAt = now;
+    }
+  }
+
+  @Override
+  public long nanos(Body awaited) throws HttpTimeoutException, InterruptedException {
+    this.awaited = awaited;
+    silentSince = awaited.activeAt;
+    long now = System.nanoTime();
+    boolean isDownloading = awaited.head != null && awaited.head.statusCode() == 200 && attempt.request.isDownload();
+    long left = Patience.until(isDownloading ? silentSince + client.timeoutNanos() : deadline);
+    if (now - deadline >= 0) {
+      return left;
+    }
+    long silence = now - silentSince;
+    long untilOverdue = deadAfter(now) - silence;
+    long untilCheck = Math.min(interval - Math.min(silence, now - checkedAt), untilOverdue);
+    if (untilCheck > 0) {
+      return Math.min(untilCheck, left);
+    }
+    boolean isOverdue = untilOverdue <= 0;
+    Link successor = check(isOverdue);
+    if (successor != null && !hasProgressed()) {
+      overdueAttempts += isOverdue ? 1 : 0;
+      attempt.successor = successor;
+      throw new HttpTimeoutException("no response in time");
+    }
+    checkedAt = System.nanoTime();
+    return 0;
+  }
+
+  /** A short timeout gets one early repeat, unless another attempt was just as slow: that would add to an overload. */
+  private long deadAfter(long now) {
+    if (overdueAttempts == 0 && now - client.gateways().slowAt > DEAD_AFTER) {
+      return Math.min(DEAD_AFTER, client.timeoutNanos() / 10 * 9);
+    }
+    return DEAD_AFTER << overdueAttempts;
+  }
+
+  /** Returns the gateway for the next attempt, or null to keep waiting. */
+  private Link check(boolean isOverdue) throws InterruptedException {
+    Link own = attempt.link;
+    if (!isOverdue && gatewayCount > 1 && !own.health.isSilentSince(silentSince)) {
+      probe(own);
+    }
+    if (!isOverdue && !own.health.isSilentSince(silentSince)) {
+      return null;
+    }
+    List<Link> others = schedule.dueBesides(own);
+    List<Link> lastHeardFirst = new ArrayList<>(others);
+    lastHeardFirst.sort((one, other) -> Long.signum(other.health.heardAt - one.health.heardAt));
+    for (Link other : lastHeardFirst) {
+      probe(other);
+      if (other.health.isReadySince(silentSince)) {
+        return other;
+      }
+    }
+    if (!isOverdue && !hasFallback) {
+      return null;
+    }
+    return own.health.isSilentSince(silentSince) && !others.isEmpty() ? others.get(0) : own;
+  }
+
+  /** It pins no cluster, because the attempt's own gateway may yet answer. */
+  private void probe(Link link) throws InterruptedException {
+    if (hasProgressed() || !link.health.claimProbe(interval)) {
+      return;
+    }
+    long now = System.nanoTime();
+    long limit = now + Math.min(interval, (deadline - now) / (gatewayCount + 1));
+    String cluster = client.gateways().cluster.get();
+    try {
+      Response status = link.probe(Link.Request.status(client.headers()), cluster,
+          unused -> Math.min(Patience.until(hasProgressed() ? now : limit), PROBE_SLICE));
+      boolean isOurs = cluster == null || status.namedCluster() == null || cluster.equals(status.namedCluster());
+      if (status.isSuccess() && isOurs && !status.lacksLeader()) {
+        link.health.heardAt = System.nanoTime();
+      } else if (status.isUnavailable() || status.lacksLeader()) {
+        link.health.silentAt = System.nanoTime();
+      }
+    } catch (IOException failure) {
+      // A probe that was cut short for the attempt's response says nothing about the gateway.
+      if (!hasProgressed()) {
+        link.health.silentAt = System.nanoTime();
+        link.pool.suspect();
+      }
+    }
+  }
+
+  private boolean hasProgressed() {
+    return awaited.activeAt != silentSince;
+  }
+}
