@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -125,7 +125,7 @@ class Harness:
     def assert_received(self, amount: int) -> None:
         self.assertEqual(self.bankctl("balance", self.payee)["balance"], str(amount))
 
-    def assert_at_some_scale(self, succeeds: Callable[[float], bool], timeouts_s: tuple[float, ...] = (1, 3, 9)) -> None:
+    def assert_at_some_scale(self, succeeds: Callable[[float], bool], timeouts_s: Iterable[float] = (1, 3, 9)) -> None:
         """A busy machine needs a longer timeout. The fault grows with the timeout, so that does not hide it."""
         self.assertTrue(any(succeeds(timeout_s) for timeout_s in timeouts_s))
 

@@ -265,6 +265,11 @@ class Request(_LaterRequestFields):
     payment: Optional[Payment] = field(default=None, compare=False)
 
     @property
+    def stale(self) -> bool:
+        """No gateway could confirm this answer with a quorum, so later refunds or changes of a hold may be missing."""
+        return self.raw.get("stale") is True
+
+    @property
     def refunds(self) -> list[RecordedRefund]:
         """The refunds of this payment. Only `Bank.request` reports them."""
         rows = self.raw.get("reversals") or ()

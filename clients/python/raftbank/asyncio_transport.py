@@ -1,16 +1,17 @@
 """The transport of `AsyncBank`: asyncio's sockets, with h11 for HTTP."""
 import asyncio
+import math
+import selectors
 import socket
 import ssl
 import threading
-import time
 from collections import OrderedDict
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from http.client import HTTPException
-from typing import Any, Generic, Optional, TypeVar, cast
+from typing import Optional, TypeVar, cast
 
-from .transport import CHUNK_BYTES, AddressInfo, Connection, Endpoint, Head, Interrupt, Interrupted, is_readable
+from .transport import CHUNK_BYTES, AddressInfo, Connection, Deadline, Endpoint, Head
 
 try:
     import h11
@@ -29,11 +30,11 @@ class AsyncioTransport:
         self._tls, self._tls_lock = tls, threading.Lock()
         self._turns: Optional[_Turns] = None
 
-    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Interrupt) -> AddressInfo:
+    async def resolve(self, endpoint: Endpoint, deadline: Deadline) -> AddressInfo:
         lookup = asyncio.get_running_loop().getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
-        return await _within(timeout, lookup, lambda _: None, interrupt)
+        return await _within(deadline, math.inf, lookup, lambda _: None)
 
-    async def connect(self, endpoint: Endpoint, address: str, timeout: float, interrupt: Interrupt) -> Connection:
+    async def connect(self, endpoint: Endpoint, address: str, deadline: Deadline, limit: float) -> Connection:
         async def connect() -> _Connection:
             tls = (self._tls or await self.compute(self._default_tls)) if endpoint.is_tls else None
             _, connection = await asyncio.get_running_loop().create_connection(
@@ -41,17 +42,13 @@ class AsyncioTransport:
                 server_hostname=endpoint.host if tls else None)
             return connection
 
-        return await _within(timeout, connect(), _Connection.close, interrupt)
+        return await _within(deadline, limit, connect(), _Connection.close)
 
-    async def sleep(self, seconds: float, interrupt: Optional[Interrupt] = None) -> None:
-        sleep = asyncio.sleep(seconds)
-        await (sleep if interrupt is None else _within(None, sleep, lambda _: None, interrupt))
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
 
     async def compute(self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)
-
-    def tasks(self) -> "_Tasks[Any]":
-        return _Tasks()
 
     def turn(self, timeout: float) -> AbstractAsyncContextManager[bool]:
         turns = self._turns
@@ -64,30 +61,6 @@ class AsyncioTransport:
         with self._tls_lock:
             self._tls = self._tls or ssl.create_default_context()
             return self._tls
-
-
-class _Tasks(Generic[T]):
-    def __init__(self) -> None:
-        self._tasks: set[asyncio.Future[T]] = set()
-
-    def start(self, work: Callable[[], Awaitable[T]]) -> None:
-        self._tasks.add(asyncio.ensure_future(work()))
-
-    async def next(self, timeout: Optional[float]) -> Optional[T]:
-        if not self._tasks:
-            await asyncio.sleep(timeout or 0)
-            return None
-        done, _ = await asyncio.wait(self._tasks, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
-        for task in done:
-            self._tasks.remove(task)
-            if not isinstance(task.exception(), Interrupted):
-                return task.result()
-        return None
-
-    async def close(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
 class _Turns:
@@ -118,22 +91,19 @@ class _Turns:
             self._waiting.popitem(last=False)[0].set_result(None)
 
 
-async def _within(timeout: Optional[float], work: Awaitable[T], undo: Callable[[T], None],
-                  interrupt: Optional[Interrupt] = None) -> T:
+async def _within(deadline: Deadline, limit: float, work: Awaitable[T], undo: Callable[[T], None]) -> T:
     """Like `wait_for`, which before Python 3.12 can swallow a cancellation. `undo` gets a result that nobody takes."""
     task = asyncio.ensure_future(work)
     try:
-        with (interrupt or Interrupt()).calling(lambda: task.get_loop().call_soon_threadsafe(task.cancel)):
-            await asyncio.wait([task], timeout=timeout)
-        if not task.done():
-            raise TimeoutError("timed out")
-        if task.cancelled() and interrupt is not None and interrupt.is_set:
-            raise Interrupted
+        while not (await asyncio.wait([task], timeout=deadline.timeout(limit)))[0]:
+            await deadline.on_silence()
     except BaseException:
         task.cancel()
         task.add_done_callback(lambda _: None if task.cancelled() or task.exception() else undo(task.result()))
         raise
-    return task.result()
+    result = task.result()
+    deadline.on_progress()
+    return result
 
 
 class _Connection(asyncio.Protocol):
@@ -153,7 +123,7 @@ class _Connection(asyncio.Protocol):
         self._error: Optional[Exception] = None
 
     async def send(self, method: str, target: str, headers: Mapping[str, str], data: Optional[bytes],
-                   until: float) -> Head:
+                   deadline: Deadline) -> Head:
         if self._socket.is_closing():
             raise ConnectionResetError("the gateway closed the connection")
         if self._http.our_state is h11.DONE:
@@ -168,12 +138,12 @@ class _Connection(asyncio.Protocol):
             raise ValueError(f"cannot send the request: {error}") from error
         parts: list[h11.Event] = [request, h11.Data(data=data or b""), h11.EndOfMessage()]
         self._socket.write(b"".join(self._http.send(part) or b"" for part in parts))
-        while not isinstance(head := await self._next(until), h11.Response):
+        while not isinstance(head := await self._next(deadline), h11.Response):
             pass  # a status below 200
         return Head(head.status_code, {name.decode(): value.decode("latin-1") for name, value in head.headers})
 
-    async def read(self, until: float) -> bytes:
-        event = await self._next(until)
+    async def read(self, deadline: Deadline) -> bytes:
+        event = await self._next(deadline)
         return bytes(event.data) if isinstance(event, h11.Data) else b""
 
     def is_reusable(self) -> bool:
@@ -182,7 +152,7 @@ class _Connection(asyncio.Protocol):
         is_idle = self._http.our_state is self._http.their_state is h11.DONE and not self._http.trailing_data[0]
         # The loop may not have seen yet that the gateway has closed it.
         sock = self._socket.get_extra_info("socket")
-        return is_idle and sock is not None and not self._socket.get_write_buffer_size() and not is_readable(sock)
+        return is_idle and sock is not None and not self._socket.get_write_buffer_size() and not _is_readable(sock)
 
     def close(self) -> None:
         # The socket of a closed loop is left to the garbage collector, which can also call this from any thread.
@@ -205,7 +175,7 @@ class _Connection(asyncio.Protocol):
         self._is_lost, self._error = True, exc
         self._changed.set()
 
-    async def _next(self, until: float) -> object:
+    async def _next(self, deadline: Deadline) -> object:
         while True:
             try:
                 event = self._http.next_event()
@@ -214,22 +184,32 @@ class _Connection(asyncio.Protocol):
             if event is not h11.NEED_DATA:
                 return event
             if not self._is_lost:
-                await self._receive(until)
+                await self._receive(deadline)
             elif self._error is None and self._http.their_state is h11.SEND_BODY:
                 self._http.receive_data(b"")
             else:
                 raise ConnectionResetError(str(self._error or "closed without a response")) from self._error
 
-    async def _receive(self, until: float) -> None:
-        left = until - time.monotonic()
-        if left <= 0:
-            raise TimeoutError("timed out")
+    async def _receive(self, deadline: Deadline) -> None:
+        timeout = deadline.timeout()
         self._changed.clear()
         is_paused, self._unread_bytes = self._unread_bytes > CHUNK_BYTES, 0
         if is_paused and not self._socket.is_closing():
             self._socket.resume_reading()
-        timer = self._loop.call_later(left, self._changed.set)
+        timer = self._loop.call_later(timeout, self._changed.set)
         try:
             await self._changed.wait()
         finally:
             timer.cancel()
+        if not self._unread_bytes and not self._is_lost:
+            await deadline.on_silence()
+        if self._unread_bytes:
+            deadline.on_progress()
+
+
+def _is_readable(sock: socket.socket) -> bool:
+    """True if there is something to read. On an idle connection that is its end."""
+    # Unlike epoll, these need no file descriptor, of which there may be none left.
+    with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
+        selector.register(sock, selectors.EVENT_READ)
+        return bool(selector.select(0))

@@ -51,6 +51,12 @@ class Bank:
         view._core = self._core.with_headers(headers)
         return view
 
+    def with_timeout(self: Self, timeout: float) -> Self:
+        """Returns a view of this client, like `with_headers`, whose calls retry for up to `timeout` seconds."""
+        view = copy.copy(self)
+        view._core = self._core.with_timeout(timeout)
+        return view
+
     def __enter__(self: Self) -> Self:
         return self
 

@@ -1,5 +1,6 @@
 """The connection that reads and writes share."""
 import copy
+import math
 import re
 import secrets
 import ssl
@@ -46,6 +47,14 @@ class Client:
         view = copy.copy(self)
         view._headers = {**self._headers, **extra_headers(headers)}
         view._is_view = True
+        return view
+
+    def with_timeout(self: Self, timeout: float) -> Self:
+        """Returns a view of this client, like `with_headers`, whose calls retry for up to `timeout` seconds."""
+        if not 0 < timeout < math.inf:
+            raise ValueError(f"the timeout must be a positive number of seconds, not {timeout!r}")
+        view = self.with_headers({})
+        view._timeout = timeout
         return view
 
     async def close(self) -> None:

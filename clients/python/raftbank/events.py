@@ -1,24 +1,27 @@
 """The event stream, resumed across reconnects."""
 import json
 import logging
+import math
 import re
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from http.client import HTTPException
 from typing import Any, Optional
 
 from .answers import Event, read
 from .errors import BankError, NotExecuted, WrongUsage
 from .gateways import Gateways
-from .link import Link, NoAnswer, NotSent, Untrusted, read_object
+from .link import Link, NoAnswer, NotSent, Untrusted, read_object, reason_of
 from .messages import CLUSTER_HEADER, OTHER_CLUSTER, Request, Response, cluster_id
 from .schedule import Schedule
-from .transport import Connection, Interrupt, Interrupted
+from .transport import Connection, Deadline
 
 EVENT_BYTES_MAX = 16 << 20
 # A client whose timeout suits only pooled connections must still be able to open a stream.
 CONNECT_MIN_S = 2.0
+# How often a stream that is not connected looks whether it has been closed.
+POLL_S = 0.1
 log = logging.getLogger("raftbank")
 
 
@@ -45,7 +48,7 @@ class AsyncEvents(AsyncIterator[Event]):
         self._connection: Optional[Connection] = None
         self._parser = _Parser()
         self._link = gateways.current
-        self._closed = Interrupt()
+        self._is_closed = False
         self._is_waiting = False
 
     async def __anext__(self) -> Event:
@@ -55,7 +58,7 @@ class AsyncEvents(AsyncIterator[Event]):
         try:
             await self._gateways.transport.sleep(0)  # a backlog must not starve other tasks
             return await self._next()
-        except Interrupted:
+        except _ClosedError:
             raise StopAsyncIteration from None
         except BaseException as error:
             self._disconnect()
@@ -64,14 +67,16 @@ class AsyncEvents(AsyncIterator[Event]):
             raise
         finally:
             self._is_waiting = False
-            if self._closed.is_set:
+            if self._is_closed:
                 self._disconnect()
 
     def close(self) -> None:
         """Ends the iteration, also from another task."""
-        self._closed.set()
+        self._is_closed = True
         if not self._is_waiting:
             self._disconnect()
+        elif connection := self._connection:
+            connection.abort()
 
     async def aclose(self) -> None:
         """As `close`."""
@@ -91,12 +96,12 @@ class AsyncEvents(AsyncIterator[Event]):
         failing_since = None
         if self._connection is None:
             self._link = self._gateways.current
-        while not self._closed.is_set:
+        while not self._is_closed:
             try:
                 return await self._receive(self._connection or await self._resume())
             except (_TurnedAwayError, NotSent, NoAnswer, OSError, HTTPException) as error:
                 self._disconnect()
-                if self._closed.is_set:
+                if self._is_closed:
                     break
                 schedule = schedule or Schedule(self._gateways)
                 self._reschedule(schedule, self._link, error)
@@ -112,26 +117,26 @@ class AsyncEvents(AsyncIterator[Event]):
             if is_late and schedule.has_tried_all():
                 raise NotExecuted(f"the event stream did not catch up: {why}", "unreachable")
             log.info("reconnecting the event stream: %s", why)
-            await self._gateways.transport.sleep(max(due - now, 0), self._closed)
-            schedule.started(self._link)
+            while not self._is_closed and (pause_s := due - time.monotonic()) > 0:
+                await self._gateways.transport.sleep(min(pause_s, POLL_S))
         raise StopAsyncIteration
 
     def _reschedule(self, schedule: Schedule, link: Link, error: Exception) -> None:
         """Raises an error that no gateway will mend."""
         if isinstance(error, Untrusted):
-            if schedule.rejected(link, error):
+            if schedule.rejected(link, reason_of(error)):
                 raise WrongUsage(str(error), "untrusted_certificate") from error
         elif not isinstance(error, _TurnedAwayError):
-            schedule.failed(link)
-        elif error.response.code == OTHER_CLUSTER:
+            schedule.failed(link, reason_of(error))
+        elif (response := error.response).code == OTHER_CLUSTER:
             self._attempts.rejection = NotExecuted(str(error), OTHER_CLUSTER)
-            if schedule.rejected(link, error):
+            if schedule.rejected(link, response.summary):
                 raise self._attempts.rejection from None
-        elif error.response.is_temporary and error.response.status >= 400:
-            schedule.failed(link, min(error.response.retry_after_s, self._silence))
+        elif response.is_temporary and response.status >= 400:
+            schedule.failed(link, response.summary, min(response.retry_after_s, self._silence))
         else:
-            self._attempts.rejection = WrongUsage(str(error), error.response.code)
-            if (error.response.status >= 400 and not error.response.is_rejection) or schedule.rejected(link, error):
+            self._attempts.rejection = WrongUsage(str(error), response.code)
+            if (response.status >= 400 and not response.is_rejection) or schedule.rejected(link, response.summary):
                 raise self._attempts.rejection from None
 
     async def _receive(self, connection: Connection) -> Event:
@@ -148,8 +153,9 @@ class AsyncEvents(AsyncIterator[Event]):
                 elif name == "caught_up":
                     self.close()
                     raise StopAsyncIteration
-            with self._closed.calling(connection.abort):
-                chunk = await connection.read(time.monotonic() + self._silence)
+            if self._is_closed:
+                raise _ClosedError
+            chunk = await connection.read(Deadline(time.monotonic() + self._silence))
             if not chunk:
                 raise NoAnswer(why)
             self._parser.feed(chunk)
@@ -174,11 +180,13 @@ class AsyncEvents(AsyncIterator[Event]):
             headers["Last-Event-ID"] = cursor
         request = self._gateways.pinned(self._request._replace(headers=headers))
         patience = min(self._silence, max(self._timeout or self._silence, CONNECT_MIN_S))
+        deadline = _UnlessClosed(time.monotonic() + patience, lambda: self._is_closed)
         try:
-            head, connection = await self._link.stream(request, patience, self._closed)
-        except BaseException:
-            # Also if the caller cancels: with short timeouts, a gateway that hangs would otherwise get every call.
-            self._gateways.leave(self._link)
+            head, connection = await self._link.stream(request, deadline)
+        except BaseException as error:
+            # With short timeouts of the caller's own, a gateway that hangs would otherwise get every call.
+            if not isinstance(error, (_ClosedError, NotSent, OSError, HTTPException)):
+                self._gateways.leave(self._link, "the call was cancelled before a response")
             raise
         self._connection, self._parser = connection, _Parser()
         cluster = cluster_id(head.headers.get(CLUSTER_HEADER.lower()))
@@ -186,10 +194,9 @@ class AsyncEvents(AsyncIterator[Event]):
             raise _TurnedAwayError(mismatch)
         if head.status == 200 and head.content_type == "text/event-stream":
             self._attempts = _Attempts()
+            self._gateways.answered(self._link)
             return connection
-        until = time.monotonic() + self._silence
-        with self._closed.calling(connection.abort):
-            problem = await read_object(self._gateways.transport, connection, lambda: until)
+        problem = await read_object(self._gateways.transport, connection, Deadline(time.monotonic() + self._silence))
         raise _TurnedAwayError(Response.of(request, head, problem))
 
     def _disconnect(self) -> None:
@@ -205,6 +212,23 @@ class _Attempts:
         self.since = 0.0
         self.links: set[Link] = set()
         self.rejection: Optional[BankError] = None
+
+
+class _ClosedError(Exception):
+    """The application has closed the stream."""
+
+
+class _UnlessClosed(Deadline):
+    """Until a connection exists, `close` has nothing to abort."""
+
+    def __init__(self, until: float, is_closed: Callable[[], bool]) -> None:
+        super().__init__(until)
+        self._is_closed = is_closed
+
+    def timeout(self, limit: float = math.inf) -> float:
+        if self._is_closed():
+            raise _ClosedError
+        return min(super().timeout(limit), POLL_S)
 
 
 class _TurnedAwayError(Exception):

@@ -1,4 +1,7 @@
 """The gateways of one client, and the one cluster that the client stays with."""
+import logging
+import math
+import time
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Optional
@@ -8,6 +11,7 @@ from .messages import CLUSTER_HEADER, OTHER_CLUSTER, Request, Response, cluster_
 from .transport import Transport
 
 _GENERIC_ERRORS = (400, 401, 403, 429)
+log = logging.getLogger("raftbank")
 
 
 class Gateways:
@@ -21,6 +25,10 @@ class Gateways:
         self.links = [Link(url, token, transport, insecure_plaintext) for url in urls]
         # Where the next call starts.
         self.current = self.links[0]
+        # When an attempt last took more than half of its call's timeout.
+        self.slow_at = -math.inf
+        # Those whose failure has been logged, and which have not answered since.
+        self._reported: set[Link] = set()
         # Has the cluster header once the id is known. `setdefault` is atomic, so the first thread's id wins.
         self._pin: dict[str, str] = {}
         self._introduced: set[Link] = set()
@@ -35,11 +43,12 @@ class Gateways:
         link = attempt.link
         is_write = attempt.request.body is not None
         probe = None
+        # The cluster must be known before the first write, whose response may be lost.
         if is_write and link not in self._introduced:
-            probe = await self._probe(attempt, Request("/v1/status", attempt.request.headers))
+            probe = await self.probe(attempt, Request("/v1/status", attempt.request.headers))
             if not probe.is_from_gateway and probe.status < 500 and not self._pin and len(self.links) > 1:
                 # A write without an id executes nothing, but its error names the cluster.
-                probe = await self._probe(attempt, attempt.request._replace(body={}, id=None))
+                probe = await self.probe(attempt, attempt.request._replace(body={}, id=None))
             # A proxy may forward only some routes or methods, so its rejection does not stop the write.
             is_unavailable = probe.is_temporary and probe.status not in (200, 501)
             if is_unavailable or (probe.is_from_gateway and probe.status == 401):
@@ -74,7 +83,16 @@ class Gateways:
         detail = f"{link.url} serves cluster {cluster}, but this client uses cluster {expected}"
         return Response(503, {"code": OTHER_CLUSTER, "detail": detail}, is_from_gateway=True, retry_after_s=1)
 
-    def leave(self, failed: Link) -> None:
+    def answered(self, link: Link) -> None:
+        self.current = link
+        self._reported.discard(link)
+        link.answered_at = link.heard_at = time.monotonic()
+
+    def leave(self, failed: Link, reason: str) -> None:
+        """The reason goes to the log, so it must not quote a request or a response."""
+        if failed not in self._reported and len(self.links) > 1:
+            self._reported.add(failed)
+            log.warning("leaving the gateway %s: %s", failed.url, reason)
         # Threads that see the same failure must not skip the healthy gateway between them.
         if self.current is failed:
             self.current = self.links[(self.links.index(failed) + 1) % len(self.links)]
@@ -84,13 +102,14 @@ class Gateways:
         for link in self.links:
             link.close()
 
-    async def _probe(self, attempt: Attempt, request: Request) -> Response:
-        """Learns the gateway's cluster before the first write, whose reply may be lost."""
+    async def probe(self, attempt: Attempt, request: Request) -> Response:
+        """Sends a request that executes nothing, and learns the gateway's cluster. Raises `NotSent`."""
         try:
             response = await self._ask(attempt, request)
         except NoAnswer as error:
             raise NotSent(str(error)) from error
-        attempt.is_sent = False
+        finally:
+            attempt.is_sent = False
         if response.is_from_gateway and response.status < 300 and not response.cluster:
             self._passing_header.discard(attempt.link)
         cluster = response.cluster or cluster_id(response.body.get("cluster"))

@@ -1,5 +1,6 @@
 """Requests to one gateway, over pooled connections."""
 import json
+import math
 import ssl
 import time
 from collections.abc import Callable
@@ -10,7 +11,7 @@ from urllib.parse import urlsplit
 
 from .addresses import Addresses
 from .messages import Request, Response
-from .transport import CHUNK_BYTES, Connection, Endpoint, Head, Interrupt, Transport
+from .transport import CHUNK_BYTES, TOO_LATE, Connection, Deadline, Endpoint, Head, Transport
 
 ANSWER_BYTES_MAX = 64 << 20
 FILE_BYTES_MAX = 1 << 30
@@ -36,23 +37,16 @@ class NoAnswer(Exception):
     """The request may have reached the gateway, but no whole answer came back."""
 
 
-class Attempt:
-    """One request to one gateway, which another thread or task may abandon by setting `interrupt`."""
+class Attempt(Deadline):
+    """One request to one gateway."""
 
-    def __init__(self, link: "Link", request: Request, until: float, silence_s: float) -> None:
+    def __init__(self, link: "Link", request: Request, until: float) -> None:
+        super().__init__(until)
         self.link = link
         self.request = request
-        self.until = until
-        self.active_at = time.monotonic()
-        # A write may have left. Once `interrupt` is set, a write that has not left never will.
+        self.is_downloading = False
+        # A write may have left.
         self.is_sent = False
-        self.interrupt = Interrupt()
-        self._silence_s = silence_s
-
-    def extend(self) -> float:
-        """Notes that a download is making progress, and returns its new deadline."""
-        self.active_at = time.monotonic()
-        return self.active_at + self._silence_s
 
 
 class Link:
@@ -83,6 +77,10 @@ class Link:
                          "User-Agent": "raftbank-python"}
         self._addresses = Addresses(self._endpoint, transport)
         self._times_closed = 0
+        # When it last answered a call, and when it last answered either a call or the probe of a waiting call.
+        self.answered_at = self.heard_at = -math.inf
+        # When such a probe last began, and last failed.
+        self.probed_at = self.silent_at = -math.inf
 
     def __del__(self) -> None:
         self._close_idle()  # an event loop would keep them open for good
@@ -96,12 +94,11 @@ class Link:
                 return answer
         return await self._ask(request, attempt)
 
-    async def stream(self, request: Request, timeout: float, interrupt: Interrupt) -> tuple[Head, Connection]:
+    async def stream(self, request: Request, deadline: Deadline) -> tuple[Head, Connection]:
         """Begins an answer that has no end, on a connection that the caller must close."""
-        connection = await self._connect(time.monotonic() + timeout, interrupt)
+        connection = await self._connect(deadline)
         try:
-            with interrupt.calling(connection.abort):
-                return await self._send(connection, request, None, time.monotonic() + timeout), connection
+            return await self._send(connection, request, None, deadline), connection
         except BaseException:
             self._give_up(connection)
             raise
@@ -124,22 +121,20 @@ class Link:
 
     async def _ask(self, request: Request, attempt: Attempt) -> Response:
         body = request.body
-        until = attempt.until
         # Half of a surrogate pair becomes an escape, which the gateway rejects like any other bad text.
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
         times_closed = self._times_closed
-        connection = self._kept() or await self._connect(until, attempt.interrupt)
-        if time.monotonic() >= until:
+        connection = self._kept() or await self._connect(attempt)
+        if time.monotonic() >= attempt.until:
             connection.close()
-            raise NotSent(f"timed out before the request was sent to {self._endpoint.host}")
+            raise NotSent(f"timed out before the request was sent to {self._endpoint.host}") from TimeoutError(TOO_LATE)
         try:
-            with attempt.interrupt.calling(connection.abort):
-                attempt.is_sent = body is not None
-                head = await self._send(connection, request, data, until)
-                is_text = request.is_file and head.status == 200 and head.content_type in FILE_TYPES
-                read = _read_file if is_text else read_object
-                deadline = attempt.extend if request.is_download and head.status == 200 else lambda: until
-                content = await read(self._transport, connection, deadline)
+            attempt.is_sent = body is not None
+            head = await self._send(connection, request, data, attempt)
+            attempt.is_downloading = head.status == 200 and request.is_download
+            attempt.on_progress()
+            is_text = request.is_file and head.status == 200 and head.content_type in FILE_TYPES
+            content = await (_read_file if is_text else read_object)(self._transport, connection, attempt)
             if (body, head.status, head.content_type) == (None, 200, "application/json") and not content:
                 raise HTTPException("the response was cut off")
         except BaseException as error:
@@ -149,17 +144,18 @@ class Link:
                 why = str(error) or type(error).__name__
                 raise NoAnswer(f"no complete response from {self.url}: {why}") from error
             raise
-        if times_closed == self._times_closed and not attempt.interrupt.is_set:
+        if times_closed == self._times_closed:
             self._idle.append((connection, time.time()))
         else:
             connection.close()
         return Response.of(request, head, content)
 
-    async def _send(self, connection: Connection, request: Request, data: Optional[bytes], until: float) -> Head:
+    async def _send(self, connection: Connection, request: Request, data: Optional[bytes], deadline: Deadline) -> Head:
         headers = {**self._headers, **request.headers}
         if request.id is not None:
             headers["Idempotency-Key"] = request.id
-        return await connection.send("GET" if data is None else "POST", self._path + request.path, headers, data, until)
+        method = "GET" if data is None else "POST"
+        return await connection.send(method, self._path + request.path, headers, data, deadline)
 
     def _kept(self) -> Optional[Connection]:
         """An idle connection that is recent, and that the gateway has not closed."""
@@ -172,15 +168,22 @@ class Link:
                 return connection
             connection.close()
 
-    async def _connect(self, until: float, interrupt: Interrupt) -> Connection:
+    async def _connect(self, deadline: Deadline) -> Connection:
         host = self._endpoint.host
         try:
-            return await self._addresses.connect(until, interrupt)
+            return await self._addresses.connect(deadline)
         except ssl.SSLCertVerificationError as error:
             raise Untrusted(f"the certificate of {host} is not trusted: {error.verify_message}"
                             f"{_advice(error.verify_code)}") from error
         except OSError as error:
-            raise NotSent(f"cannot connect to {host}: {str(error) or type(error).__name__}") from error
+            raise NotSent(f"cannot connect to {host}: {reason_of(error)}") from error
+
+
+def reason_of(error: BaseException) -> str:
+    """For the log. Only an error of the operating system is sure not to quote a response."""
+    if isinstance(error, (OSError, Untrusted)):
+        return str(error) or type(error).__name__
+    return reason_of(error.__cause__) if error.__cause__ else "no complete response"
 
 
 def _advice(verify_code: int) -> str:
@@ -193,9 +196,9 @@ def _advice(verify_code: int) -> str:
     return ""
 
 
-async def read_object(transport: Transport, connection: Connection, until: Callable[[], float]) -> dict[str, Any]:
+async def read_object(transport: Transport, connection: Connection, deadline: Deadline) -> dict[str, Any]:
     """Reads a JSON object; an empty one if somebody else has answered, such as a proxy."""
-    data = await _read(connection, until, ANSWER_BYTES_MAX)
+    data = await _read(connection, deadline, ANSWER_BYTES_MAX)
     if len(data) <= CHUNK_BYTES:
         return _object(data)
     # Without a hook in Python, the parser would keep the interpreter's lock to its end.
@@ -210,8 +213,8 @@ def _object(data: bytearray, hook: Optional[Callable[[Any], Any]] = None) -> dic
     return value if isinstance(value, dict) else {}
 
 
-async def _read_file(transport: Transport, connection: Connection, until: Callable[[], float]) -> dict[str, Any]:
-    data = await _read(connection, until, FILE_BYTES_MAX)
+async def _read_file(transport: Transport, connection: Connection, deadline: Deadline) -> dict[str, Any]:
+    data = await _read(connection, deadline, FILE_BYTES_MAX)
     # Unlike JSON, a journal that is cut off still looks valid. A proxy can end such a response regularly, even within
     # its first line.
     if FRAME_BEGIN.startswith(data[:len(FRAME_BEGIN)]):
@@ -223,9 +226,9 @@ async def _read_file(transport: Transport, connection: Connection, until: Callab
     return {"text": await transport.compute(lambda: data.decode(errors="replace"))}
 
 
-async def _read(connection: Connection, until: Callable[[], float], bytes_max: int) -> bytearray:
+async def _read(connection: Connection, deadline: Deadline, bytes_max: int) -> bytearray:
     data = bytearray()
-    while chunk := await connection.read(until()):
+    while chunk := await connection.read(deadline):
         data += chunk
         if len(data) > bytes_max:
             raise HTTPException("the response is too long")

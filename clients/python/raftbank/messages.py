@@ -54,6 +54,15 @@ class Response:
         return str(self.body.get("code", f"http_{self.status}"))
 
     @property
+    def summary(self) -> str:
+        """For the log. The body stays out, because it can quote the request."""
+        return f"HTTP {self.status} {self.code}" if "code" in self.body else f"HTTP {self.status}"
+
+    def is_stale(self, request: Request) -> bool:
+        """Whether no quorum has confirmed it. With `witnessed`, the mark means that the witnesses are behind."""
+        return self.body.get("stale") is True and "witnessed=true" not in request.path
+
+    @property
     def rows(self) -> list[Json]:
         """The results of a batch."""
         return list(self.body.get("results", ()))

@@ -1,22 +1,20 @@
 """Retries and failover, by the rules in docs/guide/integration.md."""
-import functools
 import time
 from collections.abc import Callable, Sequence
 from typing import Optional, Union
 
 from .asking import Asked
 from .gateways import Gateways
-from .link import Attempt, Link, NoAnswer, NotSent, Untrusted
+from .link import NoAnswer, NotSent, Untrusted, reason_of
 from .messages import Request, Response
-from .schedule import SILENT_S, Schedule
-from .transport import Tasks
+from .schedule import REJECTED_S, Schedule
+from .watch import WatchedAttempt
 
-HEAD_START_MAX_S = 5.0
 Result = Union[Response, NotSent, NoAnswer]
 
 
 class Retries:
-    """The attempts of one call. A slow attempt keeps running while the next gateway is tried."""
+    """The attempts of one call, one at a time."""
 
     def __init__(self, gateways: Gateways, timeout: float, build: Callable[[Sequence[Asked]], Request],
                  inspect: Optional[Callable[[Sequence[Asked], Response], None]] = None) -> None:
@@ -28,56 +26,87 @@ class Retries:
         self._until = time.monotonic() + timeout
         # An attempt that begins shortly before the end would only make unknown what was not executed.
         self._last_start = self._until - min(timeout / 4, 1.0)
-        self._head_start_s = min(timeout / (4 * len(gateways.links)), HEAD_START_MAX_S)
         self._throttled_until = 0.0
-        self._running: dict[Attempt, Sequence[Asked]] = {}
-        self._tasks: Tasks[tuple[Attempt, Result]] = gateways.transport.tasks()
+        self._has_given_up_a_write = False
+        self._stale: Optional[Response] = None
 
     async def settle(self, operations: Sequence[Asked]) -> None:
         """Makes attempts until every operation is settled or time is up."""
         async with self._gateways.transport.turn(self._last_start - time.monotonic()) as is_admitted:
-            try:
-                if is_admitted:
-                    await self._run(operations, Schedule(self._gateways))
-            finally:
-                self._abandon()
-                await self._tasks.close()
+            if is_admitted:
+                await self._run(operations, Schedule(self._gateways))
+        if self._stale:
+            operations[0].heard(self._stale, None, was_sent=False, is_final=True)
 
     async def _run(self, operations: Sequence[Asked], schedule: Schedule) -> None:
-        self._start(schedule, schedule.next()[0], operations)
-        while unsettled := [each for each in operations if not each.is_settled]:
-            now = time.monotonic()
-            link, due = schedule.next()
-            head_starts = (each.active_at + self._head_start_s for each in self._running)
-            start = max(now, due, self._throttled_until, *head_starts)
-            has_time = start < self._last_start
-            if has_time and start == now:
-                self._start(schedule, link, unsettled)
-            elif not has_time and not self._running:
+        link = schedule.next()[0]
+        repeats = 0
+        while True:
+            attempt = WatchedAttempt(self._gateways, schedule, link, self._build(operations), self._until,
+                                     self._timeout, repeats, has_fallback=self._stale is not None)
+            result = await self._send(attempt)
+            if isinstance(result, Response) and result.is_stale(attempt.request):
+                self._stale = result
+                schedule.failed(link, "its answer is stale", REJECTED_S)
+            else:
+                self._deliver(operations, attempt, result, self._reschedule(schedule, attempt, result))
+            operations = [each for each in operations if not each.is_settled]
+            if not operations or (self._stale and schedule.has_tried_all()) or time.monotonic() >= self._until:
                 return
-            elif ended := await self._tasks.next(start - now if has_time else None):
-                self._finish(schedule, *ended)
+            if attempt.successor:
+                link = attempt.successor
+                repeats += attempt.is_overdue
+                continue
+            link, due = schedule.next()
+            start = max(due, self._throttled_until, time.monotonic())
+            if start >= self._last_start:
+                return
+            await self._gateways.transport.sleep(max(start - time.monotonic(), 0))
 
-    def _start(self, schedule: Schedule, link: Link, operations: Sequence[Asked]) -> None:
-        # Only a gateway's oldest attempt has the whole timeout, so that attempts do not pile up there.
-        is_spare = any(each.link is link for each in self._running)
-        until = min(self._until, time.monotonic() + SILENT_S) if is_spare else self._until
-        attempt = Attempt(link, self._build(operations), until, self._timeout)
-        schedule.started(link)
-        self._running[attempt] = operations
-        self._tasks.start(functools.partial(self._send, attempt))
-
-    async def _send(self, attempt: Attempt) -> tuple[Attempt, Result]:
+    async def _send(self, attempt: WatchedAttempt) -> Result:
         try:
-            return attempt, await self._gateways.send(attempt)
+            return await self._gateways.send(attempt)
         except (NotSent, NoAnswer) as error:
-            return attempt, error
+            self._has_given_up_a_write |= attempt.is_sent and attempt.successor is not None
+            return error
+        except BaseException:
+            self._ran_out(attempt, "the call was cancelled before a response")
+            raise
+        finally:
+            if time.monotonic() - attempt.began > self._timeout / 2:
+                self._gateways.slow_at = time.monotonic()
 
-    def _finish(self, schedule: Schedule, attempt: Attempt, result: Result) -> None:
-        operations = self._running.pop(attempt, None)
-        if operations is None:  # abandoned
-            return
-        is_final = self._reschedule(schedule, attempt.link, result)
+    def _ran_out(self, attempt: WatchedAttempt, reason: str) -> None:
+        """With short timeouts, a gateway that hangs would get every call. One that answers others is merely busy."""
+        if attempt.link.answered_at < attempt.began:
+            self._gateways.leave(attempt.link, reason)
+
+    def _reschedule(self, schedule: Schedule, attempt: WatchedAttempt, result: Result) -> bool:
+        """Returns whether the result is final, so that no other gateway needs to be heard."""
+        link = attempt.link
+        if isinstance(result, Untrusted):
+            return schedule.rejected(link, reason_of(result))
+        if not isinstance(result, Response):
+            if time.monotonic() >= self._until:
+                self._ran_out(attempt, reason_of(result))
+            else:
+                schedule.failed(link, reason_of(result))
+            return False
+        # An outdated gateway must not fail a call that another gateway has answered, or may still execute.
+        is_doubtful = result.status in (400, 403, 404) and (self._has_given_up_a_write or self._stale is not None)
+        if result.is_rejection or is_doubtful:
+            return schedule.rejected(link, result.summary)
+        if result.status == 429 and result.is_from_gateway:
+            self._throttled_until = time.monotonic() + result.retry_after_s
+        if result.is_temporary:
+            schedule.failed(link, result.summary, result.retry_after_s)
+            return False
+        self._gateways.answered(link)
+        if result.status == 403 and not result.cluster:  # it may be a proxy's after all
+            self._gateways.leave(link, result.summary)
+        return True
+
+    def _deliver(self, operations: Sequence[Asked], attempt: WatchedAttempt, result: Result, is_final: bool) -> None:
         if not isinstance(result, Response):
             for each in operations:
                 each.lost(result, is_final)
@@ -86,37 +115,4 @@ class Retries:
             self._inspect(operations, result)
         rows = result.rows
         for at, each in enumerate(operations):
-            if rows and self._running:
-                each.doubt()
             each.heard(result, rows[at] if at < len(rows) else None, attempt.is_sent, is_final)
-
-    def _reschedule(self, schedule: Schedule, link: Link, result: Result) -> bool:
-        """Returns whether the result is final, so that no other gateway needs to be heard."""
-        if isinstance(result, Untrusted) or (isinstance(result, Response) and self._needs_second_opinion(result)):
-            return schedule.rejected(link, result) and not self._running
-        if not isinstance(result, Response):
-            schedule.failed(link)
-            return False
-        if result.status == 429 and result.is_from_gateway:
-            self._throttled_until = time.monotonic() + result.retry_after_s
-        if result.is_temporary:
-            schedule.failed(link, result.retry_after_s)
-            return False
-        self._abandon()
-        self._gateways.current = link
-        if result.status == 403 and not result.cluster:  # it may be a proxy's after all
-            self._gateways.leave(link)
-        return True
-
-    def _needs_second_opinion(self, response: Response) -> bool:
-        is_invalid = response.status in (400, 403, 404)
-        return response.is_rejection or (is_invalid and any(each.is_sent for each in self._running))
-
-    def _abandon(self) -> None:
-        for attempt, operations in self._running.items():
-            attempt.interrupt.set()
-            # Also if the caller cancels: with short timeouts, a gateway that hangs would otherwise get every call.
-            self._gateways.leave(attempt.link)
-            for each in operations if attempt.is_sent else ():
-                each.doubt()
-        self._running.clear()

@@ -1,17 +1,18 @@
-"""What the client needs from sockets, timers and threads.
+"""What the client needs from sockets and timers.
 
 All rules are written once, as coroutines on top of `Transport`. That of `AsyncBank` suspends them. That of `Bank`
 blocks instead, so they run to their end without an event loop.
 """
-import selectors
-import socket
+import math
 import ssl
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, contextmanager
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from typing import Any, NamedTuple, Optional, Protocol, TypeVar
 
 T = TypeVar("T")
 CHUNK_BYTES = 1 << 16
+TOO_LATE = "no response in time"
 # What `socket.getaddrinfo` returns.
 AddressInfo = Sequence[tuple[Any, ...]]
 
@@ -35,67 +36,46 @@ class Head(NamedTuple):
         return self.headers.get("content-type", "").partition(";")[0].strip().lower()
 
 
-class Interrupted(Exception):
-    """A wait was ended by an `Interrupt`."""
+class Deadline:
+    """Ends the waits of one request at a `time.monotonic()`. A subclass can shorten each wait, and act between them."""
 
+    def __init__(self, until: float) -> None:
+        self.until = until
 
-class Interrupt:
-    """Ends the present and all later waits of one consumer. It takes no lock, so a signal handler may set it."""
+    def timeout(self, limit: float = math.inf) -> float:
+        """The seconds for the next wait. Raises `TimeoutError` once the deadline or `limit` has passed."""
+        left = min(self.until, limit) - time.monotonic()
+        if left <= 0:
+            raise TimeoutError(TOO_LATE)
+        return left
 
-    def __init__(self) -> None:
-        self.is_set = False
-        self._wake: Optional[Callable[[], object]] = None
+    def on_progress(self) -> None:
+        """A wait has ended with progress."""
 
-    def set(self) -> None:
-        self.is_set = True
-        if wake := self._wake:
-            wake()
-
-    @contextmanager
-    def calling(self, wake: Callable[[], object]) -> Iterator[None]:
-        """Surrounds a wait that `wake` ends."""
-        self._wake = wake
-        try:
-            if self.is_set:
-                raise Interrupted
-            yield
-        finally:
-            self._wake = None
+    async def on_silence(self) -> None:
+        """A wait has ended without progress."""
 
 
 class Connection(Protocol):
-    """HTTP/1.1, one request at a time. `until` is a `time.monotonic()`. Failures are `OSError` or `HTTPException`."""
+    """HTTP/1.1, one request at a time. Failures are `OSError` or `HTTPException`."""
 
     address: str
 
     async def send(self, method: str, target: str, headers: Mapping[str, str], data: Optional[bytes],
-                   until: float) -> Head:
+                   deadline: Deadline) -> Head:
         """Sends a request, and waits for its response to begin."""
 
-    async def read(self, until: float) -> bytes:
+    async def read(self, deadline: Deadline) -> bytes:
         """The next part of the body; empty at its end. A body that is cut off is a failure."""
 
     def is_reusable(self) -> bool:
         """After a whole response: whether the caller can send another request."""
 
     def abort(self) -> None:
-        """Ends a `send` or `read` of another thread or task."""
+        """Ends a `read` of another thread or task. It takes no lock, so a signal handler may call it."""
 
     def close(self) -> None:
         """Releases the socket."""
-
-
-class Tasks(Protocol[T]):
-    """The concurrent attempts of one call."""
-
-    def start(self, work: Callable[[], Awaitable[T]]) -> None:
-        """Runs `work` in the background."""
-
-    async def next(self, timeout: Optional[float]) -> Optional[T]:
-        """The next result, or None after the timeout or an interrupted task. Raises any other error of a task."""
-
-    async def close(self) -> None:
-        """Lets the remaining tasks release their connections. The caller has interrupted them."""
 
 
 class Transport(Protocol):
@@ -103,28 +83,17 @@ class Transport(Protocol):
 
     def __init__(self, tls: Optional[ssl.SSLContext]) -> None: ...
 
-    async def resolve(self, endpoint: Endpoint, timeout: float, interrupt: Interrupt) -> AddressInfo:
-        """Looks up the endpoint's name. Raises `OSError` or `Interrupted`."""
+    async def resolve(self, endpoint: Endpoint, deadline: Deadline) -> AddressInfo:
+        """Looks up the endpoint's name. Raises `OSError`."""
 
-    async def connect(self, endpoint: Endpoint, address: str, timeout: float, interrupt: Interrupt) -> Connection:
-        """Connects to one of its IP addresses. Raises `OSError` or `Interrupted`."""
+    async def connect(self, endpoint: Endpoint, address: str, deadline: Deadline, limit: float) -> Connection:
+        """Connects to one of its IP addresses, before both the deadline and `limit`. Raises `OSError`."""
 
-    async def sleep(self, seconds: float, interrupt: Optional[Interrupt] = None) -> None:
-        """Returns early, or raises `Interrupted`, if it is interrupted."""
+    async def sleep(self, seconds: float) -> None:
+        """Lets other tasks run, even for 0 seconds."""
 
     async def compute(self, work: Callable[[], T]) -> T:
         """Runs work that would hold up an event loop."""
 
-    def tasks(self) -> Tasks[Any]:
-        """An empty group of tasks."""
-
     def turn(self, timeout: float) -> AbstractAsyncContextManager[bool]:
         """Limits concurrent calls. False if this one was not admitted in time."""
-
-
-def is_readable(sock: socket.socket) -> bool:
-    """True if there is something to read. On an idle connection that is its end."""
-    # Unlike epoll, these need no file descriptor, of which there may be none left.
-    with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
-        selector.register(sock, selectors.EVENT_READ)
-        return bool(selector.select(0))

@@ -1,14 +1,16 @@
 """Several gateways, gateways of an older version, and answers that are cut off."""
 import itertools
 import json
+import math
 import pathlib
 import shutil
 import ssl
 import subprocess
 import tempfile
-import threading
+import time
 import unittest
 import unittest.mock
+from contextlib import suppress
 
 from raftbank import Bank, Capture, CaptureAll, NotExecuted, Transfer, WrongUsage
 from server import Server, answer, done, lose, problem
@@ -17,11 +19,9 @@ from test_events import event, stream
 
 class Failover(unittest.TestCase):
     def test_the_next_gateway_gets_the_same_id_and_is_kept(self):
-        ended = threading.Event()
-        self.addCleanup(ended.set)
-        for failure in (lose, problem(503, "no_leader"), answer(502, b"<html>"), lambda _: ended.wait(60)):
+        for failure in (lose, problem(503, "no_leader"), answer(502, b"<html>")):
             with Server(failure) as first, Server(done("a"), done("b")) as second:
-                with Bank([first.url, second.url], "secret", timeout=4) as bank:
+                with Bank([first.url, second.url], "secret") as bank:
                     self.assertEqual([bank.credit("alice", 1, id=id).id for id in "ab"], ["a", "b"])
                 self.assertEqual((first.keys(), second.keys()), (["a"], ["a", "b"]))
 
@@ -74,7 +74,7 @@ class Failover(unittest.TestCase):
 
         for url, address in [("https://[2001:db8::1]", ("2001:db8::1", 443)), ("http://[::1]", ("::1", 80)),
                              ("https://[2001:db8::a]:8645/", ("2001:db8::a", 8645))]:
-            with unittest.mock.patch("socket.create_connection", side_effect=Dialled) as connect:
+            with unittest.mock.patch("socket.socket.connect", side_effect=Dialled) as connect:
                 self.assertRaises(Dialled, Bank(url, "secret").balance, "alice")
             self.assertEqual(connect.call_args.args[0], address)
 
@@ -94,18 +94,30 @@ class Safety(unittest.TestCase):
                 self.assertRaises(TypeError, mistake)
             self.assertEqual(server.seen, [])
 
-    def test_a_silent_gateway_gets_spare_attempts_while_the_first_one_waits(self):
-        released = threading.Event()
-        self.addCleanup(released.set)
-
+    def test_a_gateway_that_is_always_slower_than_a_dead_connection_gets_more_time(self):
         def late(handler):
-            released.wait(60)
-            done("a")(handler)
+            time.sleep(0.25)
+            with suppress(OSError):
+                done("a")(handler)
 
-        with Server(late, lose, lambda _: released.set()) as server, Bank(server.url, "secret", timeout=60) as bank, \
-                unittest.mock.patch("raftbank.schedule.SILENT_S", 0.1), \
-                unittest.mock.patch("raftbank.retry.HEAD_START_MAX_S", 0.1):
+        with Server(late) as server, Bank(server.url, "secret", timeout=600) as bank, \
+                unittest.mock.patch("raftbank.watch.DEAD_S", 0.1):
             self.assertEqual(bank.deposit("alice", 1, id="a").height, 7)
+
+    def test_a_view_has_a_timeout_of_its_own(self):
+        with Server(lose, done("b")) as server, Bank(server.url, "secret", timeout=600) as bank:
+            with bank.with_headers({"x": "y"}).with_timeout(1e-9) as impatient:
+                self.assertRaises(NotExecuted, impatient.deposit, "alice", 1, id="a")
+            self.assertEqual(bank.deposit("alice", 1, id="b").id, "b")
+            for timeout in (0, -1, math.inf, math.nan):
+                self.assertRaises(ValueError, bank.with_timeout, timeout)
+
+    def test_a_checkpoint_whose_witnesses_lag_is_not_sought_elsewhere(self):
+        cosigned = "old " + "=" * 104
+        stale = answer(200, {"note": cosigned, "stale": True})
+        with Server(stale) as first, Server(answer(200, {"note": "new"})) as second:
+            with Bank([first.url, second.url], "secret") as bank:
+                self.assertEqual([bank.checkpoint(witnessed=True), bank.checkpoint()], [cosigned, "new"])
 
     def test_a_lost_dry_run_is_not_unknown(self):
         with Server(lose) as server, Bank(server.url, "secret", timeout=0.3) as bank:

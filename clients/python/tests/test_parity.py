@@ -96,7 +96,7 @@ OTHER_COMMANDS = set("""
 """.split()) | {"asset add"}
 OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
 # About the connection; older names; see OTHER_ROUTES.
-OTHER_METHODS = {"close", "with_headers", "credit", "debit", "post", "reverse", "keys"}
+OTHER_METHODS = {"close", "with_headers", "with_timeout", "credit", "debit", "post", "reverse", "keys"}
 # Options of the medium: local files and the local node; cursors and the event stream's protocol.
 OTHER_OPTIONS = (
     set("""socket relay-socket output excel by timeout help local checkpoint request-out id-prefix columns delimiter
