@@ -39,20 +39,22 @@ func (h *health) refresh(ctx context.Context, interval time.Duration, probe func
 	}
 	probed := h.probed
 	h.mutex.Unlock()
-	if !isDue {
+	if isDue {
+		defer close(probed)
+		status, failed := probe()
+		if failed == nil {
+			h.learn(status)
+			return
+		}
+	} else {
 		select {
 		case <-probed:
+			return
 		case <-ctx.Done():
 		}
-		return
 	}
-	defer close(probed)
-	status, failed := probe()
-	switch {
-	case failed == nil:
-		h.learn(status)
 	// A probe that was ended along with its attempt says nothing about the gateway.
-	case ctx.Err() == nil || errors.Is(context.Cause(ctx), errSilent):
+	if ctx.Err() == nil || errors.Is(context.Cause(ctx), errSilent) {
 		h.isSilent.Store(true)
 	}
 }
