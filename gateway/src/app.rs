@@ -86,7 +86,8 @@ pub struct Parts {
     calendar: Mutex<Option<Calendar>>,
     /// Pages of accounts in flight. Further ones wait here, where they cost a node nothing.
     pages: Semaphore,
-    read_barrier: ReadBarrier,
+    /// The quorum checks that reads share.
+    pub read_barrier: ReadBarrier,
 }
 
 impl App {
@@ -119,7 +120,7 @@ impl App {
 
     /// Lets the node catch up with the quorum, if it can. Call it before the read in question.
     pub async fn try_catch_up(&self) -> ReadFreshness {
-        self.read_barrier.pass(&self.client).await
+        self.read_barrier.pass(self.read_barrier.join(), &self.client).await
     }
 
     /// The verdict of the nodes that have responded, each with its index in `nodes`.

@@ -1,13 +1,14 @@
-//! A proxy for a node's Unix socket, which records the requests and can fail some of them.
+//! A proxy for a node's Unix socket, which records the requests and can answer some of them.
 
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
-use raftbank_api::{ApiError, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, KeysReply, NodeReply, NodeRequest};
 
 /// The id and the flag before the body of each request and reply.
 const ENVELOPE_BYTES: usize = 9;
@@ -20,12 +21,20 @@ pub struct Tap {
     pub socket: PathBuf,
     seen: Arc<Mutex<Vec<String>>>,
     failing: Arc<Mutex<Vec<(&'static str, ApiError)>>>,
+    quorum_checks: Arc<AtomicUsize>,
+    claimed_height: Arc<Mutex<Option<u64>>>,
 }
 
 impl Tap {
     /// Listens beside a node's socket.
     pub fn start(node: &Path) -> io::Result<Self> {
-        let tap = Self { socket: node.with_extension("tap"), seen: Arc::default(), failing: Arc::default() };
+        let tap = Self {
+            socket: node.with_extension("tap"),
+            seen: Arc::default(),
+            failing: Arc::default(),
+            quorum_checks: Arc::default(),
+            claimed_height: Arc::default(),
+        };
         let (listener, node, shared) = (UnixListener::bind(&tap.socket)?, node.to_owned(), tap.clone());
         thread::spawn(move || {
             for client in listener.incoming().map_while(Result::ok) {
@@ -43,6 +52,17 @@ impl Tap {
         lock(&self.seen).drain(..).filter(|name| !background.contains(&name.as_str())).collect()
     }
 
+    /// The number of reads since the last call that a client makes to learn the committed height from a quorum.
+    pub fn take_quorum_checks(&self) -> usize {
+        self.quorum_checks.swap(0, Ordering::Relaxed)
+    }
+
+    /// From now on, tells probes that the quorum has committed this height. A node below it looks like a follower that
+    /// is behind.
+    pub fn claim_committed(&self, height: u64) {
+        *lock(&self.claimed_height) = Some(height);
+    }
+
     /// From now on, answers the requests with these variant names itself.
     pub fn fail(&self, names: &[&'static str], error: &ApiError) {
         lock(&self.failing).extend(names.iter().map(|name| (*name, error.clone())));
@@ -51,6 +71,7 @@ impl Tap {
     /// Forwards all requests again.
     pub fn heal(&self) {
         lock(&self.failing).clear();
+        *lock(&self.claimed_height) = None;
     }
 
     fn serve(&self, client: UnixStream, node: UnixStream) -> io::Result<()> {
@@ -64,8 +85,8 @@ impl Tap {
         while let Ok(frame) = read_frame(&client) {
             match self.inspect(&frame[ENVELOPE_BYTES..]) {
                 None => write_frame(&node, &frame)?,
-                Some(error) => {
-                    let body = raftbank_codec::encode(&NodeReply::from(error));
+                Some(reply) => {
+                    let body = raftbank_codec::encode(&reply);
                     write_frame(&lock(&to_client), &[&frame[..ENVELOPE_BYTES - 1], &[LAST_REPLY], &body].concat())?;
                 }
             }
@@ -73,12 +94,19 @@ impl Tap {
         node.shutdown(Shutdown::Both)
     }
 
-    fn inspect(&self, body: &[u8]) -> Option<ApiError> {
+    fn inspect(&self, body: &[u8]) -> Option<NodeReply> {
         let request: NodeRequest = raftbank_codec::decode(body, body.len() as u64).ok()?;
         let name: String = format!("{request:?}").chars().take_while(char::is_ascii_alphabetic).collect();
         let name = name.trim_end_matches("Unless").to_owned();
         lock(&self.seen).push(name.clone());
-        lock(&self.failing).iter().find(|(failing, _)| *failing == name).map(|(_, error)| error.clone())
+        let is_probe = matches!(request, NodeRequest::Keys { local: false, .. });
+        if is_probe || matches!(request, NodeRequest::Balance { local: false, .. }) {
+            self.quorum_checks.fetch_add(1, Ordering::Relaxed);
+        }
+        if is_probe && let Some(height) = *lock(&self.claimed_height) {
+            return Some(NodeReply::Keys(KeysReply { height, keys: Vec::new(), next: None }));
+        }
+        lock(&self.failing).iter().find(|(failing, _)| *failing == name).map(|(_, error)| error.clone().into())
     }
 }
 

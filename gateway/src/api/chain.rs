@@ -19,7 +19,7 @@ use utoipa_axum::routes;
 
 use super::input::{Checked, Segment};
 use super::json::json;
-use super::lookup::{shown, visible_lines};
+use super::lookup::{shown_now, visible_lines};
 use super::paging::limit;
 use super::query::NoQuery;
 use super::responses::{Lookups, Problems};
@@ -131,8 +131,7 @@ async fn request(
     _: NoQuery,
     Segment(id): Segment,
 ) -> Result<Response, Problem> {
-    let freshness = app.try_catch_up().await;
-    let (shown, progress) = shown(&caller, &id).await?;
+    let (shown, progress, freshness) = shown_now(&app, &caller, &id).await?;
     let client = caller.client();
     let (row, calendar) = tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
     let mut lines = visible_lines(&caller, &row);

@@ -2,14 +2,18 @@
 //!
 //! Anyone can guess an id, so nothing is said about a request until the caller is known to have access to it.
 
-use raftbank_client::api::codes;
+use raftbank_client::api::{FailKind, codes};
 use raftbank_client::ledger::{EntryLine, Outcome, Pending, Request, RequestId};
-use raftbank_client::{ApiError, Found, Moved, PaymentDetails, Shown, request_id};
+use raftbank_client::{ApiError, Found, Moved, PaymentDetails, ReadFreshness, RequestDetails, Shown, request_id};
 use raftbank_frontend::payment::Progress;
 
+use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
 use crate::rights::Denied;
+
+/// The most quorum checks that [`settle`] makes. It needs another only after a failover.
+const CHECKS_MAX: u32 = 3;
 
 /// A request that the caller may see, without the parts that it may not.
 ///
@@ -26,73 +30,181 @@ pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
 /// # Errors
 /// As [`found`].
 pub async fn unredacted(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
-    match unless_hidden(caller, id, caller.look_up(id).await)? {
-        Some(found) if has_access(caller, id, &found).await? => Ok(found),
-        _ => Err(foreign(caller, id).await),
-    }
+    let client = caller.client();
+    let read = || async {
+        let found = client.local_entry(id).await?;
+        Ok((visibility(caller, id, &found).await?, found))
+    };
+    settle(caller, id, None, read).await
 }
 
-/// As [`found`], with its hold and refunds, and the input of its summary, which is not redacted.
+/// As [`found`], with its hold and refunds, and the input of its summary, which is not redacted. `freshness` is the
+/// result of the quorum check that this call has made already, if any.
 ///
 /// # Errors
 /// As [`found`].
-pub async fn shown(caller: &Caller, id: &str) -> Result<(Shown, Progress), Problem> {
-    let (id, client) = (request_id(id)?, caller.client());
+pub async fn shown(caller: &Caller, id: &str, freshness: Option<&ReadFreshness>) -> Result<(Shown, Progress), Problem> {
+    let id = request_id(id)?;
     let _turn = caller.short_read().await?;
-    let details = match unless_hidden(caller, &id, client.details(&id).await)? {
-        Some(details) if has_access(caller, &id, &details.found).await? => details,
-        _ => return Err(foreign(caller, &id).await),
+    let details = settle(caller, &id, freshness, || local_details(caller, &id)).await?;
+    show(caller, details).await
+}
+
+/// As [`shown`], but it includes every write that was acknowledged before the call, unless its freshness is stale.
+///
+/// A quorum check costs the cluster as much as many reads. Reading first delays the check, so that more lookups share
+/// it. That read is wasted if a block is committed meanwhile, so it is made only while the ledger is quiet.
+///
+/// # Errors
+/// As [`found`].
+pub async fn shown_now(app: &App, caller: &Caller, id: &str) -> Result<(Shown, Progress, ReadFreshness), Problem> {
+    let id = request_id(id)?;
+    let check = app.read_barrier.join();
+    let connection = app.client.connection_number();
+    let early = if app.read_barrier.is_quiet() { early_details(caller, &id).await? } else { None };
+    let freshness = app.read_barrier.pass(check, &app.client).await;
+    let _turn = caller.short_read().await?;
+    let details = match early {
+        Some(details) if freshness.covers(connection, &details) => details,
+        _ => settle(caller, &id, Some(&freshness), || local_details(caller, &id)).await?,
     };
-    let (mut shown, progress) = client.show_with_progress(details, |_, _| {}).await?;
+    let (shown, progress) = show(caller, details).await?;
+    Ok((shown, progress, freshness))
+}
+
+/// `None` for a foreign id as for an unused one, so that both take the same path afterwards.
+async fn early_details(caller: &Caller, id: &RequestId) -> Result<Option<RequestDetails>, Problem> {
+    let _turn = caller.short_read().await?;
+    match local_details(caller, id).await {
+        Ok((Visibility::Visible, details)) => Ok(Some(details)),
+        Err(error) if !is_absence(&error) => Err(Problem::from(error).of_lookup()),
+        _ => Ok(None),
+    }
+}
+
+async fn local_details(caller: &Caller, id: &RequestId) -> Result<(Visibility, RequestDetails), ApiError> {
+    let details = caller.client().local_details(id).await?;
+    Ok((visibility(caller, id, &details.found).await?, details))
+}
+
+async fn show(caller: &Caller, details: RequestDetails) -> Result<(Shown, Progress), Problem> {
+    let (mut shown, progress) = caller.client().show_with_progress(details, |_, _| {}).await?;
     caller.token.rights.redact_control(&mut shown.found.entry.request);
     caller.token.rights.redact_refundable(&mut shown);
     Ok((shown, progress))
 }
 
 /// A request with the requests around it. Only [`PaymentDetails::found`] is not redacted, because receipts are made
-/// from it.
+/// from it. `freshness` is as in [`shown`].
 ///
 /// # Errors
 /// As [`found`], or no node is of 0.6.0.
-pub async fn payment(caller: &Caller, id: &str) -> Result<PaymentDetails, Problem> {
+pub async fn payment(caller: &Caller, id: &str, freshness: Option<&ReadFreshness>) -> Result<PaymentDetails, Problem> {
     let id = request_id(id)?;
     let client = caller.client();
     let rights = &caller.token.rights;
     let patterns = rights.patterns();
     let _turn = caller.short_read().await?;
-    let found = unless_hidden(caller, &id, client.payment(&id, &patterns).await)?;
-    let Some(mut payment) = found else { return Err(foreign(caller, &id).await) };
-    for row in payment.related.iter_mut().chain([&mut payment.request]) {
-        rights.redact_control(&mut row.entry.request);
-    }
-    let is_allowed = match access(caller, &payment.found) {
-        Access::Granted => true,
-        Access::ByRow => rights.sees_row(&payment.request),
-        Access::ByEntry => {
-            let hold = payment.hold.as_ref().and_then(|hold| payment.holds.get(hold));
-            caller.sees_entry(&id, &payment.found.entry, hold.cloned())
+    let read = || async {
+        let mut payment = client.local_payment(&id, &patterns).await?;
+        for row in payment.related.iter_mut().chain([&mut payment.request]) {
+            rights.redact_control(&mut row.entry.request);
         }
+        let visibility = match access(caller, &payment.found) {
+            Access::Granted => Visibility::Visible,
+            Access::ByRow => Visibility::of(rights.sees_row(&payment.request)),
+            Access::ByEntry => {
+                let hold = payment.hold.as_ref().and_then(|hold| payment.holds.get(hold));
+                Visibility::of(caller.sees_entry(&id, &payment.found.entry, hold.cloned()))
+            }
+        };
+        Ok((visibility, payment))
     };
-    if !is_allowed {
-        return Err(foreign(caller, &id).await);
-    }
+    let mut payment = settle(caller, &id, freshness, read).await?;
     rights.redact_drawn_parts(&payment.found.entry.request, &mut payment.refundable);
     Ok(payment)
 }
 
-/// Whether the caller may see a request that was found under `id`: it is about one of its accounts, or its own.
+/// Whether the caller may see a request that was found under `id`: it is about one of its accounts, or its own. It
+/// makes no quorum check, so a node that is behind may deny a request whose hold it lacks.
 ///
 /// # Errors
 /// No node responds.
 pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Result<bool, Problem> {
+    Ok(visibility(caller, id, found).await? == Visibility::Visible)
+}
+
+/// Repeats `read` until its result can be given to the caller.
+///
+/// Only a node that has caught up can tell that an id is unused. For a caller that may not learn that, a foreign
+/// request takes the same quorum checks, and so fails in the same way without a quorum.
+async fn settle<T, F: Future<Output = Result<(Visibility, T), ApiError>>>(
+    caller: &Caller,
+    id: &RequestId,
+    freshness: Option<&ReadFreshness>,
+    read: impl Fn() -> F,
+) -> Result<T, Problem> {
+    let denial =
+        || Problem::from(Denied::Id(format!("request {id} does not exist, or your token has no access to it")));
+    let mut freshness = freshness.cloned();
+    let mut checks = 0;
+    loop {
+        let problem = match read().await {
+            Ok((Visibility::Visible, found)) => return Ok(found),
+            Ok((Visibility::Foreign, _)) if caller.may_learn_is_unused(id) => return Err(denial()),
+            Ok((Visibility::Foreign | Visibility::HoldMissing, _)) => denial(),
+            Err(error) if error.code == codes::UNKNOWN_REQUEST && !caller.may_learn_is_unused(id) => denial(),
+            Err(error) if is_absence(&error) => Problem::from(error).of_lookup(),
+            Err(error) => return Err(Problem::from(error).of_lookup()),
+        };
+        if freshness.is_some_and(|freshness| !freshness.is_stale()) {
+            return Err(problem);
+        }
+        if checks == CHECKS_MAX {
+            let why = "the gateway keeps losing its connection to the nodes; retry later";
+            return Err(ApiError::new(FailKind::NotExecuted, "unreachable", why).into());
+        }
+        checks += 1;
+        freshness = Some(caller.client().confirm_freshness().await?);
+    }
+}
+
+/// Whether a node could report this error only because it is behind.
+fn is_absence(error: &ApiError) -> bool {
+    error.kind == FailKind::Refused || error.code == codes::UNKNOWN_BLOCK
+}
+
+/// What one node's state says about a caller's access to a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Visibility {
+    Visible,
+    Foreign,
+    /// Only the hold that the request names could make it visible, and the node does not have that hold.
+    HoldMissing,
+}
+
+impl Visibility {
+    fn of(is_visible: bool) -> Self {
+        if is_visible { Self::Visible } else { Self::Foreign }
+    }
+}
+
+async fn visibility(caller: &Caller, id: &RequestId, found: &Found) -> Result<Visibility, ApiError> {
     match access(caller, found) {
-        Access::Granted => Ok(true),
+        Access::Granted => Ok(Visibility::Visible),
         Access::ByRow => {
             let mut row = caller.client().resolved(found).await?;
             caller.token.rights.redact_control(&mut row.entry.request);
-            Ok(caller.token.rights.sees_row(&row))
+            Ok(Visibility::of(caller.token.rights.sees_row(&row)))
         }
-        Access::ByEntry => Ok(caller.sees_entry(id, &found.entry, ended_hold(caller, &found.entry.request).await?)),
+        Access::ByEntry => {
+            let Some(hold_id) = found.entry.request.operation.ended_hold_of_single_verb() else {
+                return Ok(Visibility::of(caller.sees_entry(id, &found.entry, None)));
+            };
+            let hold = local_hold(caller, hold_id).await?;
+            let otherwise = if hold.is_some() { Visibility::Foreign } else { Visibility::HoldMissing };
+            Ok(if caller.sees_entry(id, &found.entry, hold) { Visibility::Visible } else { otherwise })
+        }
     }
 }
 
@@ -116,36 +228,21 @@ fn access(caller: &Caller, found: &Found) -> Access {
     }
 }
 
-/// The result of a lookup; `None` if the id is unused and the caller may not learn that.
-fn unless_hidden<T>(caller: &Caller, id: &RequestId, found: Result<T, ApiError>) -> Result<Option<T>, Problem> {
-    match found {
-        Err(error) if error.code == codes::UNKNOWN_REQUEST && !caller.may_learn_is_unused(id) => Ok(None),
-        found => found.map(Some).map_err(|error| Problem::from(error).of_lookup()),
-    }
-}
-
-/// Denies a lookup. Without a quorum, the lookup of an unused id fails, so a denial would reveal that the id is in use.
-async fn foreign(caller: &Caller, id: &RequestId) -> Problem {
-    if !caller.may_learn_is_unused(id)
-        && let Err(error) = Box::pin(caller.client().catch_up()).await
-    {
-        return Problem::from(error).of_lookup();
-    }
-    Denied::Id(format!("request {id} does not exist, or your token has no access to it")).into()
-}
-
-/// The hold that a single post or void names, whether or not the caller may see it.
+/// The hold that a single post or void names, whether or not the caller may see it. It may make a quorum check, so
+/// call it only for a request that the caller has access to.
 pub(super) async fn ended_hold(caller: &Caller, request: &Request) -> Result<Option<Pending>, Problem> {
     let Some(id) = request.operation.ended_hold_of_single_verb() else { return Ok(None) };
-    let client = caller.client();
-    let look = async || Ok::<_, Problem>(client.held_by_id(vec![id.to_string()]).await?.rows.pop());
-    let mut found = look().await?;
-    if found.is_none() {
-        // Only an up-to-date node can tell that a hold does not exist.
-        client.catch_up().await?;
-        found = look().await?;
+    if let Some(hold) = local_hold(caller, id).await? {
+        return Ok(Some(hold));
     }
-    Ok(found.map(|(_, pending)| pending))
+    // Only an up-to-date node can tell that a hold does not exist.
+    caller.client().catch_up().await?;
+    Ok(local_hold(caller, id).await?)
+}
+
+async fn local_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, ApiError> {
+    let mut held = caller.client().held_by_id(vec![id.to_string()]).await?;
+    Ok(held.rows.pop().map(|(_, pending)| pending))
 }
 
 /// The lines that touch an account that the caller may see. A request's author sees all of its lines.

@@ -182,7 +182,7 @@ impl Caller {
             return if rights.sees(&hold.from) || rights.sees(&hold.to) {
                 Ok(hold)
             } else {
-                Err(self.deny(Denied::Foreign))
+                Err(self.deny_foreign(id, facts))
             };
         }
         // That a foreign request is no hold would say what kind it is.
@@ -211,7 +211,16 @@ impl Caller {
         let entry = &recorded.entry;
         let hold = entry.request.operation.ended_hold_of_single_verb().and_then(|id| facts.holds.get(id)).cloned();
         let has_access = self.token.rights.sees_all() || self.is_author(recorded) || self.sees_entry(id, entry, hold);
-        if has_access { Ok(entry) } else { Err(self.deny(Denied::Foreign)) }
+        if has_access { Ok(entry) } else { Err(self.deny_foreign(id, facts)) }
+    }
+
+    /// An unused id is denied only after a quorum check. Where the caller may not learn that an id is unused, a foreign
+    /// one must wait for that check too.
+    fn deny_foreign(&self, id: &RequestId, facts: &Facts) -> Problem {
+        match facts.require(Freshness::Current) {
+            Err(stale) if !self.may_learn_is_unused(id) => stale.into(),
+            _ => self.deny(Denied::Foreign),
+        }
     }
 
     /// As in [`Hold::is_own`].

@@ -53,7 +53,7 @@ async fn payment(
         return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
     }
     let freshness = app.try_catch_up().await;
-    let payment = lookup::payment(&visitor.caller, id).await?;
+    let payment = lookup::payment(&visitor.caller, id, Some(&freshness)).await?;
     let is_stale = freshness.is_stale();
     let moved = &payment.request;
     let (entry, own) = (&moved.entry, &moved.entry.request);

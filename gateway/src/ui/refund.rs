@@ -56,13 +56,13 @@ async fn edit(visitor: Visitor, Query(form): Query<RefundForm>) -> Result<Respon
 /// The form under its first unspent key, and what is left of its payment. Or else the response that replaces it.
 async fn open(visitor: &Visitor, form: RefundForm) -> Result<Result<(RefundForm, Remainder), Response>, Problem> {
     // A node that is cut off would offer what has been refunded already.
-    visitor.caller.client().catch_up().await?;
+    let freshness = visitor.caller.client().confirm_freshness().await?;
     let FormId { id, is_done } = FormId::resolve(visitor, request_id(&form.id)?.as_str()).await;
     if is_done {
         let notice = already_submitted(&id, &url("/refund", &[("payment", &form.payment)]), "Refund more");
         return Ok(Err(page(visitor, "/payments", "Refund", &notice).into_response()));
     }
-    let (shown, _) = shown(&visitor.caller, &form.payment).await?;
+    let (shown, _) = shown(&visitor.caller, &form.payment, Some(&freshness)).await?;
     if let Some(hold) = shown.hold.as_ref().filter(|hold| hold.id.as_str() == form.payment)
         && let Some(response) = choose_capture(visitor, hold).await?
     {
@@ -74,7 +74,7 @@ async fn open(visitor: &Visitor, form: RefundForm) -> Result<Result<(RefundForm,
 
 /// A refund of the hold itself would keep whatever was paid along with a capture. `None` if it has no capture.
 async fn choose_capture(visitor: &Visitor, hold: &Hold) -> Result<Option<Response>, Problem> {
-    let payment = lookup::payment(&visitor.caller, hold.id.as_str()).await?;
+    let payment = lookup::payment(&visitor.caller, hold.id.as_str(), None).await?;
     let history = HoldHistory::of(&payment, &hold.id, payment.holds.get(&hold.id).unwrap_or(&hold.pending));
     let captures = Vec::from_iter(history.captures().map(|row| row.entry.request.id.as_str()));
     match captures[..] {
@@ -143,7 +143,7 @@ fn kept(visitor: &Visitor, remainder: &Remainder, review: &Review) -> Markup {
 
 async fn refund(Submitted(visitor, form): Submitted<RefundForm>) -> Result<Response, ErrorPage> {
     let read = async || {
-        let (shown, _) = shown(&visitor.caller, &form.payment).await?;
+        let (shown, _) = shown(&visitor.caller, &form.payment, None).await?;
         Ok::<_, Problem>(Remainder::of(
             &form.payment,
             &shown.found.entry,

@@ -16,6 +16,7 @@ mod hold_events;
 mod input;
 mod leader;
 mod limits;
+mod lookups;
 mod mistakes;
 mod payees;
 mod random_ledgers;

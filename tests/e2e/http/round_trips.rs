@@ -12,7 +12,7 @@ use super::{Api, hold, linked, op, steps, transfer, with};
 
 const STEPS: &str = "/v1/transactions";
 
-async fn tapped() -> (Api, Tap) {
+pub(super) async fn tapped() -> (Api, Tap) {
     let cluster = Cluster::start(Plan { assets: &["EUR"], ..Plan::new(1).aging() }).await.unwrap();
     let tap = Tap::start(&cluster.socket(0)).unwrap();
     let gateway = Gateway::start_at(&cluster, std::slice::from_ref(&tap.socket)).await.unwrap();

@@ -4,26 +4,44 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftbank_api::{ApiError, NodeReply, NodeRequest};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::lookup::POLL_INTERVAL;
 use crate::transport::answer;
-use crate::{NodeClient, boxed};
+use crate::{NodeClient, RequestDetails, boxed};
 
 /// The result of [`NodeClient::try_catch_up`]. Only raftbank's own programs use it.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ReadFreshness {
     connections: Arc<AtomicU64>,
+    confirmed: Option<Confirmed>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Confirmed {
     /// The number of the connection whose node has caught up.
-    confirmed: Option<u64>,
+    connection: u64,
+    /// The height that the quorum had committed.
+    height: u64,
 }
 
 impl ReadFreshness {
     /// Whether the reads since the catch-up may have missed a write. Ask after the last read, because a failover leads
     /// to a node that has not been checked.
     pub fn is_stale(&self) -> bool {
-        self.confirmed != Some(self.connections.load(Ordering::Relaxed))
+        self.confirmed.is_none_or(|confirmed| confirmed.connection != self.connections.load(Ordering::Relaxed))
+    }
+
+    /// The committed height, if a quorum has confirmed it.
+    pub fn height(&self) -> Option<u64> {
+        self.confirmed.map(|confirmed| confirmed.height)
+    }
+
+    /// Whether details that were read without waiting for the catch-up are as new as it. `connection` is the
+    /// [`NodeClient::connection_number`] from before that read.
+    pub fn covers(&self, connection: u64, details: &RequestDetails) -> bool {
+        self.confirmed.is_some_and(|confirmed| confirmed.connection == connection && details.height >= confirmed.height)
     }
 }
 
@@ -49,13 +67,30 @@ impl NodeClient {
         ReadFreshness { connections: Arc::clone(&self.connections), confirmed }
     }
 
-    /// Waits until the node has every acknowledged write, and returns the number of its connection.
-    async fn caught_up_connection(&self) -> Result<u64, ApiError> {
+    /// Like [`NodeClient::catch_up`], for a caller that must know whether its reads then reached the same node.
+    #[doc(hidden)]
+    #[boxed(Sync)]
+    pub async fn confirm_freshness(&self) -> Result<ReadFreshness, ApiError> {
+        let begun = Instant::now();
+        let committed = self.newest_height().await?;
+        let confirmed = Some(Confirmed { connection: self.connection_number(), height: committed });
+        self.wait_for_height(committed, begun).await?;
+        Ok(ReadFreshness { connections: Arc::clone(&self.connections), confirmed })
+    }
+
+    /// A number that changes whenever later requests may reach another node.
+    #[doc(hidden)]
+    pub fn connection_number(&self) -> u64 {
+        self.connections.load(Ordering::Relaxed)
+    }
+
+    /// Waits until the node has every acknowledged write.
+    async fn caught_up_connection(&self) -> Result<Confirmed, ApiError> {
         let committed = self.probe_height(false).await?;
         loop {
-            let connection = self.connections.load(Ordering::Relaxed);
+            let connection = self.connection_number();
             if self.probe_height(true).await? >= committed {
-                return Ok(connection);
+                return Ok(Confirmed { connection, height: committed });
             }
             sleep(POLL_INTERVAL).await;
         }

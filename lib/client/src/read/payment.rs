@@ -47,7 +47,10 @@ impl NodeClient {
         self.current(|| self.local_payment(id, patterns)).await
     }
 
-    async fn local_payment(&self, id: &RequestId, patterns: &[String]) -> Result<PaymentDetails, ApiError> {
+    /// Like [`NodeClient::payment`], but it needs no quorum, and so may miss a recent request.
+    #[doc(hidden)]
+    #[boxed(Sync)]
+    pub async fn local_payment(&self, id: &RequestId, patterns: &[String]) -> Result<PaymentDetails, ApiError> {
         let mut query = PaymentQuery::default();
         query.id = id.to_string();
         query.with_related = true;

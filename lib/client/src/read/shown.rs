@@ -35,6 +35,8 @@ pub struct RequestDetails {
     pub found: Found,
     /// The id under which it was found.
     pub(crate) id: RequestId,
+    /// The node had applied at least this block.
+    pub(crate) height: u64,
     pub(crate) holds: BTreeMap<RequestId, Pending>,
     pub(crate) totals: BTreeMap<RequestId, raftbank_ledger::Returned>,
     pub(crate) hold: Option<HoldDetails>,
@@ -52,7 +54,7 @@ impl RequestDetails {
         for (id, total) in &reply.totals {
             totals.insert(request_id(id)?, raftbank_ledger::Returned::decode(total).map_err(damaged)?);
         }
-        Ok(Self { found, id: id.clone(), holds, totals, hold: reply.hold })
+        Ok(Self { found, id: id.clone(), height: reply.height, holds, totals, hold: reply.hold })
     }
 
     /// What has happened to it since.
@@ -103,7 +105,13 @@ impl NodeClient {
 
     /// Like [`NodeClient::look_up_entry`], with the request's holds and refund totals in the same round trip.
     pub async fn details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
-        let reply = self.current(|| self.ask_or_stand_in(NodeRequest::Details { id: id.to_string() })).await?;
+        self.current(|| self.local_details(id)).await
+    }
+
+    /// Like [`NodeClient::details`], but it needs no quorum, and so may miss a recent request.
+    #[doc(hidden)]
+    pub async fn local_details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
+        let reply = self.ask_or_stand_in(NodeRequest::Details { id: id.to_string() }).await?;
         RequestDetails::decode(id, answer!(reply, NodeReply::Details(reply) => *reply)?)
     }
 

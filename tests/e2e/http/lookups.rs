@@ -1,0 +1,133 @@
+//! A lookup by id is current after one quorum check, and that check does not tell a narrow token which ids are in use.
+
+use std::thread;
+
+use raftbank_api::{ApiError, FailKind};
+use raftbank_tests::tap::Tap;
+use raftbank_tests::wait::eventually;
+use serde_json::json;
+
+use super::round_trips::tapped;
+use super::{Api, hold, transfer};
+
+/// The routes and pages that name a request or a hold.
+const LOOKUPS: [&str; 12] = [
+    "GET /v1/requests/ID",
+    "GET /v1/requests/ID/receipt",
+    "GET /v1/holds/ID",
+    "GET /request?id=ID",
+    "GET /receipt?id=ID",
+    "GET /refund?payment=ID&id=ada:form",
+    "GET /holds/review?hold=ID",
+    "GET /holds/cancel?hold=ID",
+    "POST /v1/requests/ID/reverse",
+    "POST /v1/holds/ID/post",
+    "POST /v1/holds/ID/void",
+    "POST /v1/holds/ID/void?dry_run=true",
+];
+/// A payment, a hold, its capture, and a refused capture of a hold that does not exist.
+const FOREIGN: [&str; 4] = ["paid", "held", "captured", "stray"];
+
+/// Returns a token that sees none of [`FOREIGN`], and may not learn which ids outside `ada:` are unused.
+fn add_stranger(api: &Api) -> String {
+    api.commit("/v1/transfers", "paid", &transfer("a0", "a1", "10"));
+    api.commit("/v1/holds", "held", &hold("a0", "a1", "10"));
+    api.commit("/v1/holds/held/post", "captured", &json!({}));
+    let ctl = api.cluster.ctl(0);
+    ctl.run_with(&["capture", "missing", "5", "--id", "stray"], b"").unwrap();
+    assert_eq!(api.get("/v1/requests/stray").json["outcome"], "unknown_pending");
+    api.add_token("ada --role spend --account a3 --ids ada:")
+}
+
+/// The status and the problem's code of a lookup, and the number of its quorum checks.
+fn look_up(api: &Api, tap: &Tap, token: &str, lookup: &str, id: &str) -> (u16, String, usize) {
+    let cookie = format!("raftbank={token}");
+    let headers = [("cookie", cookie.as_str()), ("idempotency-key", "ada:write")];
+    let body = lookup.starts_with("POST").then(|| json!({}));
+    tap.take_quorum_checks();
+    let answer = api.gateway.ask(token, &lookup.replace("ID", id), &headers, body.as_ref()).unwrap();
+    (answer.status, answer.code().to_owned(), tap.take_quorum_checks())
+}
+
+#[tokio::test]
+async fn unused_and_foreign_ids_take_one_quorum_check_each() {
+    let (api, tap) = tapped().await;
+    let stranger = add_stranger(&api);
+    assert_eq!(api.outcome(&stranger, "/v1/transfers", "ada:own", &transfer("a3", "a0", "1")), "201");
+    let mut wrong = Vec::new();
+    let mut expect = |token: &str, lookup: &str, id: &str, expected: (u16, usize)| {
+        let (status, _, checks) = look_up(&api, &tap, token, lookup, id);
+        if (status, checks) != expected {
+            wrong.push(format!("{lookup} with {id}: {status} after {checks} checks"));
+        }
+    };
+    for lookup in LOOKUPS {
+        for id in FOREIGN.into_iter().chain(["unused"]) {
+            expect(&stranger, lookup, id, (403, 1));
+        }
+    }
+    for lookup in ["GET /v1/requests/ID", "GET /request?id=ID"] {
+        expect(&stranger, lookup, "ada:own", (200, 1));
+        expect(&stranger, lookup, "ada:unused", (404, 1));
+        expect(&api.token, lookup, "unused", (404, 1));
+    }
+    expect(&stranger, "GET /v1/requests/ID/receipt", "ada:own", (200, 0));
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[tokio::test]
+async fn unused_and_foreign_ids_fail_alike_without_a_quorum() {
+    let (api, tap) = tapped().await;
+    let stranger = add_stranger(&api);
+    // A client does not retry this kind of error, so the test waits for no timeout.
+    tap.fail(&["Keys", "Balance"], &ApiError::new(FailKind::Corruption, "no_quorum", "the check has failed"));
+    let mut wrong = Vec::new();
+    for lookup in LOOKUPS {
+        let unused = look_up(&api, &tap, &stranger, lookup, "unused");
+        assert!(unused.0 >= 500, "{lookup}: {unused:?}");
+        for id in FOREIGN {
+            let foreign = look_up(&api, &tap, &stranger, lookup, id);
+            if foreign != unused {
+                wrong.push(format!("{lookup}: {id} gets {foreign:?}, and an unused id {unused:?}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert_eq!(api.get("/v1/requests/paid").json["stale"], true);
+    assert_eq!(api.get("/v1/requests/unused").code(), "no_quorum");
+}
+
+#[tokio::test]
+async fn lookup_at_a_node_that_is_behind_waits_for_refunds_captures_and_new_ids() {
+    let (api, tap) = tapped().await;
+    api.commit("/v1/transfers", "paid", &transfer("a0", "a1", "10"));
+    api.commit("/v1/holds", "held", &hold("a0", "a1", "10"));
+    let cases = [
+        ("paid", &["refund", "paid", "--id", "back"][..], "/reversed_by", "back"),
+        ("held", &["capture", "held", "--id", "captured"], "/hold/ended_by", "captured"),
+        ("late", &["transfer", "a0", "a1", "1", "--id", "late"], "/id", "late"),
+    ];
+    for (id, write, field, expected) in cases {
+        // After two checks at one height, the gateway reads before it checks.
+        tap.heal();
+        for _ in 0..2 {
+            api.get("/v1/requests/paid");
+        }
+        // The gateway hears that the next block is committed, but its node gets that block only during the lookup.
+        tap.claim_committed(api.height() + 1);
+        tap.take();
+        let answer = thread::scope(|scope| {
+            let lookup = scope.spawn(|| api.get(&format!("/v1/requests/{id}")));
+            let mut requests = 0;
+            eventually("the gateway to wait for its node", || {
+                requests += tap.take().len();
+                requests > 3 || lookup.is_finished()
+            });
+            api.cluster.ctl(0).json(write).unwrap();
+            lookup.join().unwrap()
+        });
+        // On a busy machine the gateway may give up first. It must then say so, or ask the real quorum.
+        let gave_up = tap.take().contains(&"Balance".to_owned()) || answer.json["stale"] == true;
+        assert!(gave_up || answer.json.pointer(field) == Some(&json!(expected)), "{id}: {}", answer.text);
+    }
+}
