@@ -85,3 +85,8 @@ pub use write::{
 pub type NodeClient = Client<api::NodeRequest>;
 /// A client for a relay.
 pub type RelayClient = Client<api::RelayRequest>;
+
+/// Compiles the README's example as a doc test.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
