@@ -76,7 +76,7 @@ type result struct {
 
 func (r *retries) attempt(ctx context.Context, slot *slot, request request) result {
 	start := time.Now()
-	ctx, watch := startWatch(ctx, r, slot)
+	ctx, watch := startWatch(ctx, r, slot, request.isDownload())
 	ended := result{slot: slot}
 	ended.response, ended.failure = r.client.gateways.send(ctx, request, &watch.attempt)
 	watch.stop()
@@ -123,6 +123,8 @@ func (r *retries) reschedule(ctx context.Context, ended result) bool {
 		r.schedule.failed(slot, rejectedPause, "its answer is stale")
 	default:
 		gateways.answered(slot.link, response)
+		// Some rows of a batch may still be open.
+		slot.pause(0)
 		return true
 	}
 	return false

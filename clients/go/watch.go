@@ -30,14 +30,16 @@ type watch struct {
 	timer    *time.Timer
 	running  sync.WaitGroup
 
+	isDownload bool
+
 	// next is the gateway in whose favour the watch has given up. Read it and isOverdue only after stop.
 	next      *slot
 	isOverdue bool
 }
 
 // startWatch returns the context for the attempt.
-func startWatch(ctx context.Context, call *retries, own *slot) (context.Context, *watch) {
-	w := &watch{attempt: attempt{link: own.link, deadline: call.deadline}, call: call, own: own}
+func startWatch(ctx context.Context, call *retries, own *slot, isDownload bool) (context.Context, *watch) {
+	w := &watch{attempt: attempt{link: own.link, deadline: call.deadline}, call: call, own: own, isDownload: isDownload}
 	// One interval of silence, one for a probe of each gateway, and one to spare.
 	w.interval = min(call.timeout/2, failoverMax) / time.Duration(len(call.schedule.slots)+2)
 	w.attempt.activeAt.mark()
@@ -88,11 +90,16 @@ func (w *watch) run(ctx context.Context) error {
 
 // deadAfter is the silence that makes the attempt overdue.
 func (w *watch) deadAfter() time.Duration {
+	usual := silenceMax << w.call.overdue
+	// A statement or an export may take long to begin.
+	if w.isDownload {
+		usual = w.call.timeout
+	}
 	// A call with a short timeout gets one repeat too, unless other slow attempts suggest an overload.
 	if w.call.overdue == 0 && w.call.client.gateways.slowAt.age() > silenceMax {
-		return min(silenceMax, w.call.timeout/10*9)
+		return min(usual, w.call.timeout/10*9)
 	}
-	return silenceMax << w.call.overdue
+	return usual
 }
 
 // check returns the gateway for the next attempt, or nil to keep waiting.
@@ -125,8 +132,9 @@ func (w *watch) isReady(ctx context.Context, slot *slot) bool {
 		limited, cancel := context.WithTimeoutCause(ctx, min(w.interval, share), errSilent)
 		defer cancel()
 		health.refresh(limited, w.interval, func() (*response, *failure) {
+			// It learns no cluster id, because the call may never use this gateway.
 			status := request{target: statusTarget, headers: w.call.client.headers, isApart: true}
-			return w.call.client.gateways.probe(limited, status, &attempt{link: slot.link})
+			return slot.link.ask(limited, w.call.client.gateways.pinned(status), &attempt{link: slot.link})
 		})
 	}
 	return health.heardAt.age() < w.interval

@@ -169,6 +169,12 @@ class Failover(Harness):
         for secret in (self.payee, self.cluster.token):
             self.assertNotIn(secret, left_failing + left_healthy)
 
+    def test_batch_whose_rows_stay_open_is_repeated_with_pauses(self) -> None:
+        proxy = self.through_proxy(self.cluster.url, timeout_s=0.5)
+        proxy.page_for_write = 200, {}, {"results": []}
+        self.assertIn("error", self.call("pay_many", [self.key("a")], self.payee))
+        self.assertLess(proxy.writes, 8)
+
     def test_download_times_out_only_on_silence(self) -> None:
         self.connect(self.cluster.url)
         self.pay("a")

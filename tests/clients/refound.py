@@ -64,6 +64,19 @@ class Refound(Harness):
         self.assertEqual(self.call("statement", self.payee), "1")
         self.assertEqual(self.balance(old), "0")
 
+    def test_probe_of_a_gateway_that_is_not_used_chooses_no_ledger(self) -> None:
+        old, new = self.two_ledgers()
+
+        def pays(timeout_s: float) -> bool:
+            slow, cut_off = self.proxy(new.url), self.proxy(old.url)
+            slow.delay_s = 0.35 * timeout_s
+            slow.delays_status = cut_off.is_cut_off = True
+            self.call("connect", [slow.url, cut_off.url], new.token, timeout_s)
+            return isinstance(self.pay("a"), bool) and bool(cut_off.requests)
+
+        self.assert_at_some_scale(pays)
+        self.assertEqual([self.balance(old), self.balance(new)], ["0", "1"])
+
     def two_ledgers(self) -> tuple[DevCluster, DevCluster]:
         old, new = old_and_new()
         self.assertEqual(old.token, new.token)

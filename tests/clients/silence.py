@@ -101,14 +101,14 @@ class Silence(Harness):
         self.assert_at_some_scale(is_left, (2, 6, 18))
 
     def test_overload_is_not_taken_for_dead_connections(self) -> None:
-        def repeats_at_most_once(timeout_s: float) -> bool:
+        def repeats_once(timeout_s: float) -> bool:
             proxies = self.three_proxies(timeout_s)
             for proxy in proxies:
                 proxy.writes_to_swallow = sys.maxsize
             errors = [self.pay_anew()["error"] for _ in range(3)]
-            return errors == ["Unknown"] * 3 and writes(proxies) <= 3 + 1
+            return errors == ["Unknown"] * 3 and writes(proxies) == 3 + 1
 
-        self.assert_at_some_scale(repeats_at_most_once, (0.4, 1, 3, 9))
+        self.assert_at_some_scale(repeats_once, (0.6, 2, 6, 6))
 
     def test_payment_that_was_left_behind_stays_in_doubt(self) -> None:
         def is_unknown(timeout_s: float) -> bool:

@@ -43,12 +43,11 @@ class Gateways:
         link = attempt.link
         is_write = attempt.request.body is not None
         probe = None
-        # The cluster must be known before the first write, whose response may be lost.
         if is_write and link not in self._introduced:
-            probe = await self.probe(attempt, Request("/v1/status", attempt.request.headers))
+            probe = await self._probe(attempt, Request("/v1/status", attempt.request.headers))
             if not probe.is_from_gateway and probe.status < 500 and not self._pin and len(self.links) > 1:
                 # A write without an id executes nothing, but its error names the cluster.
-                probe = await self.probe(attempt, attempt.request._replace(body={}, id=None))
+                probe = await self._probe(attempt, attempt.request._replace(body={}, id=None))
             # A proxy may forward only some routes or methods, so its rejection does not stop the write.
             is_unavailable = probe.is_temporary and probe.status not in (200, 501)
             if is_unavailable or (probe.is_from_gateway and probe.status == 401):
@@ -102,8 +101,8 @@ class Gateways:
         for link in self.links:
             link.close()
 
-    async def probe(self, attempt: Attempt, request: Request) -> Response:
-        """Sends a request that executes nothing, and learns the gateway's cluster. Raises `NotSent`."""
+    async def _probe(self, attempt: Attempt, request: Request) -> Response:
+        """Learns the gateway's cluster before the first write, whose reply may be lost."""
         try:
             response = await self._ask(attempt, request)
         except NoAnswer as error:

@@ -89,6 +89,8 @@ class Retries:
         if not isinstance(result, Response):
             if time.monotonic() >= self._until:
                 self._ran_out(attempt, reason_of(result))
+            elif attempt.successor is link:
+                schedule.pause(link)
             else:
                 schedule.failed(link, reason_of(result))
             return False
@@ -102,6 +104,8 @@ class Retries:
             schedule.failed(link, result.summary, result.retry_after_s)
             return False
         self._gateways.answered(link)
+        if "results" in result.body:  # some rows of a batch may still be open
+            schedule.pause(link)
         if result.status == 403 and not result.cluster:  # it may be a proxy's after all
             self._gateways.leave(link, result.summary)
         return True

@@ -32,12 +32,15 @@ class Schedule:
         return all(self._due.values())
 
     def failed(self, link: Link, reason: str, retry_after_s: float = 0.0) -> None:
+        self.pause(link, retry_after_s)
+        self._gateways.leave(link, reason)
+
+    def pause(self, link: Link, retry_after_s: float = 0.0) -> None:
         failures = self._failures.get(link, 0)
         backoff = min(PAUSE_S * 2 ** min(failures, 10), PAUSE_MAX_S) * random.uniform(0.5, 1)
         self._failures[link] = failures + 1
         self._due[link] = time.monotonic() + max(backoff, retry_after_s)
         self._rejecting.discard(link)
-        self._gateways.leave(link, reason)
 
     def rejected(self, link: Link, reason: str) -> bool:
         """Returns whether every gateway has now rejected the request."""

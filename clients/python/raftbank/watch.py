@@ -4,7 +4,7 @@ import time
 from typing import Optional
 
 from .gateways import Gateways
-from .link import Attempt, Link, NotSent
+from .link import Attempt, Link, NoAnswer, NotSent
 from .messages import Request
 from .schedule import Schedule
 
@@ -61,10 +61,12 @@ class WatchedAttempt(Attempt):
         return min(self._checked_at + self._interval_s, self._dead_at())
 
     def _dead_at(self) -> float:
-        # Under overload every attempt looks dead, and repeating them would add to the load.
+        # A statement or an export may take long to begin.
+        dead_s = math.inf if self.request.is_download else math.ldexp(DEAD_S, self._repeats)
+        # Under overload every attempt looks dead, and repeating them early would add to the load.
         if self._repeats or time.monotonic() - self._gateways.slow_at < DEAD_S:
-            return self._active_at + math.ldexp(DEAD_S, self._repeats)
-        return self._active_at + min(DEAD_S, DEAD_SHARE * self._timeout_s)
+            return self._active_at + dead_s
+        return self._active_at + min(dead_s, DEAD_SHARE * self._timeout_s)
 
     async def _find_successor(self) -> Optional[Link]:
         own = self.link
@@ -93,10 +95,11 @@ class WatchedAttempt(Attempt):
         link.probed_at = now
         # The probes must end early enough to read this attempt's response, or to make another attempt.
         limit_s = min(self._interval_s, (self._call_ends - now) / (len(self._gateways.links) + 1))
-        request = Request("/v1/status", self.request.headers)
+        # It learns no cluster id, because the call may never use this gateway.
+        request = self._gateways.pinned(Request("/v1/status", self.request.headers))
         try:
-            status = await self._gateways.probe(Attempt(link, request, now + limit_s), request)
-        except NotSent:
+            status = await link.ask(request, Attempt(link, request, now + limit_s))
+        except (NotSent, NoAnswer):
             link.silent_at = time.monotonic()
             return
         is_success = status.is_from_gateway and status.status == 200

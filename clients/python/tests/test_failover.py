@@ -104,6 +104,15 @@ class Safety(unittest.TestCase):
                 unittest.mock.patch("raftbank.watch.DEAD_S", 0.1):
             self.assertEqual(bank.deposit("alice", 1, id="a").height, 7)
 
+    def test_an_export_that_takes_long_to_begin_is_requested_once(self):
+        def late(handler):
+            time.sleep(0.25)
+            answer(200, b"a\n", Content_Type="text/csv")(handler)
+
+        with Server(late) as server, Bank(server.url, "secret", timeout=600) as bank, \
+                unittest.mock.patch("raftbank.watch.DEAD_S", 0.05):
+            self.assertEqual((bank.export("csv"), len(server.seen)), ("a\n", 1))
+
     def test_a_view_has_a_timeout_of_its_own(self):
         with Server(lose, done("b")) as server, Bank(server.url, "secret", timeout=600) as bank:
             with bank.with_headers({"x": "y"}).with_timeout(1e-9) as impatient:

@@ -85,14 +85,14 @@ export class Gateways {
   /** Learns the gateway's cluster before the first write, whose reply may be lost. */
   async #identify(link: Link, write: Request, progress: Progress): Promise<Response> {
     const { headers, signal } = write;
-    const status = await this.probe(link, { path: "/v1/status", headers, signal, expects: "json" }, progress);
+    const status = await this.#probe(link, { path: "/v1/status", headers, signal, expects: "json" }, progress);
     if (status.isFromGateway || status.status >= 500 || this.#cluster || this.links.length === 1) return status;
     // A write without an id executes nothing, but its error names the cluster.
-    return this.probe(link, { ...write, body: "{}", id: undefined }, progress);
+    return this.#probe(link, { ...write, body: "{}", id: undefined }, progress);
   }
 
   /** Sends a request that executes nothing, and learns the cluster from its response. */
-  async probe(link: Link, request: Request, progress: Progress): Promise<Response> {
+  async #probe(link: Link, request: Request, progress: Progress): Promise<Response> {
     const response = await this.#ask(link, request, progress).catch((error: unknown) => {
       throw error instanceof NoResponse ? new NotSent(error.message, { cause: error.cause }) : error;
     });
@@ -116,7 +116,7 @@ export class Gateways {
   }
 }
 
-async function exchange(link: Link, request: Request, progress: Progress): Promise<Response> {
+export async function exchange(link: Link, request: Request, progress: Progress): Promise<Response> {
   const send = (path: string) => link.send({ ...request, path }, progress, (each) => readResponse(each, request));
   if (request.expects === "file") {
     const response = await send(`${request.path}&framed=true`);

@@ -34,7 +34,7 @@ export class Progress {
   onStop?: () => void;
 
   /** A download moves the deadline for as long as it never pauses for `silenceMs`. */
-  constructor(public deadline: number, readonly silenceMs = 0) {}
+  constructor(public deadline: number, readonly silenceMs = 0, readonly isDownload = false) {}
 
   /** Ends the attempt like a timeout. An AbortController would cost every call too much CPU time in Node. */
   stop(): void {
@@ -87,7 +87,6 @@ export class Link {
 
   /** Sends a request and lets `read` have its response, both before the deadline. */
   async send<T>(request: Request, progress: Progress, read: (response: Incoming) => Promise<T>): Promise<T> {
-    const isDownload = request.expects === "file" || /^[^?]*\/statement(\?|$)/.test(request.path);
     let isSent = false;
     let hasEnded = false;
     const attempt: Attempt = {
@@ -116,7 +115,7 @@ export class Link {
           else reject(new Error("timed out"));
         };
         const track = (response: Incoming) =>
-          read({ ...response, body: tracked(response.body, progress, isDownload && response.status === 200) });
+          read({ ...response, body: tracked(response.body, progress, progress.isDownload && response.status === 200) });
         expire();
         progress.onStop = expire;
         forget = onAbort(request.signal, () => reject(new Error("aborted")));

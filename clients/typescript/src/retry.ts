@@ -65,7 +65,8 @@ export class Retries implements Watched {
   async #attempt(link: Link, calls: readonly Call[]): Promise<Link | undefined> {
     const { timeoutMs, headers, signal } = this.settings;
     const request = { ...this.hooks.build(calls), headers, signal };
-    const progress = new Progress(this.deadline, timeoutMs);
+    const isDownload = request.expects === "file" || /^[^?]*\/statement(\?|$)/.test(request.path);
+    const progress = new Progress(this.deadline, timeoutMs, isDownload);
     const watch = new Watch(this, link, progress);
     let response: Response;
     try {

@@ -1,7 +1,7 @@
 // Tells a slow gateway, which keeps the call, from a silent gateway or a dead connection.
 //
 // Calls share only timestamps, because an edge function's request must not use another's promises or timers.
-import type { Gateways } from "./gateways.js";
+import { exchange, type Gateways } from "./gateways.js";
 import { type Link, Progress } from "./link.js";
 import { isTemporary } from "./response.js";
 import type { Schedule } from "./schedule.js";
@@ -60,8 +60,9 @@ export class Watch {
     const { gateways, settings, overdueAttempts } = this.call;
     // If another attempt has just been slow, an early repeat would only add to an overload.
     const repeatsEarly = overdueAttempts === 0 && performance.now() - gateways.slowAt > DEAD_MS;
-    const deadAfterMs = repeatsEarly ? Math.min(DEAD_MS, 0.9 * settings.timeoutMs) : DEAD_MS * 2 ** overdueAttempts;
-    return this.attempt.activeAt + deadAfterMs;
+    // A statement or an export may take long to begin.
+    const usualMs = this.attempt.isDownload ? Infinity : DEAD_MS * 2 ** overdueAttempts;
+    return this.attempt.activeAt + (repeatsEarly ? Math.min(usualMs, 0.9 * settings.timeoutMs) : usualMs);
   }
 
   async #check(): Promise<void> {
@@ -104,7 +105,8 @@ export class Watch {
     link.probedAt = now;
     this.#probe = new Progress(now + Math.min(this.#intervalMs, (deadline - now) / (gateways.links.length + 1)));
     const request = { path: "/v1/status", headers: settings.headers, expects: "json", isWatching: true } as const;
-    const response = await gateways.probe(link, request, this.#probe).catch(() => undefined);
+    // It learns no cluster id, because the call may never use this gateway.
+    const response = await exchange(link, gateways.pinned(request), this.#probe).catch(() => undefined);
     // A probe that was cut short says nothing about the gateway.
     if (this.#hasEnded) return;
     const isSuccess = response?.isFromGateway && response.status < 300;

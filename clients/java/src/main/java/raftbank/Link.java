@@ -38,7 +38,7 @@ final class Link {
     }
 
     boolean isDownload() {
-      return isFile || target.split("\\?", 2)[0].endsWith("/statement");
+      return isFile || (body == null && target.split("\\?", 2)[0].endsWith("/statement"));
     }
   }
 

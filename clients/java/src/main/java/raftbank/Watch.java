@@ -80,10 +80,12 @@ final class Watch implements Patience {
 
   /** A short timeout gets one early repeat, unless another attempt was just as slow: that would add to an overload. */
   private long deadAfter(long now) {
+    // A statement or an export may take long to begin.
+    long usual = attempt.request.isDownload() ? client.timeoutNanos() : DEAD_AFTER << overdueAttempts;
     if (overdueAttempts == 0 && now - client.gateways().slowAt > DEAD_AFTER) {
-      return Math.min(DEAD_AFTER, client.timeoutNanos() / 10 * 9);
+      return Math.min(usual, client.timeoutNanos() / 10 * 9);
     }
-    return DEAD_AFTER << overdueAttempts;
+    return usual;
   }
 
   /** Returns the gateway for the next attempt, or null to keep waiting. */
