@@ -27,6 +27,8 @@ type gateways struct {
 	cluster atomic.Pointer[string]
 	// slowAt is when an attempt last ended after more than half of its call's timeout.
 	slowAt moment
+	// movedAt is when a failure last changed current.
+	movedAt moment
 }
 
 func newGateways(options Options) (*gateways, *Error) {
@@ -174,7 +176,10 @@ func (g *gateways) answered(link *link, response *response) {
 // leave moves on only once, so that concurrent calls that see the same failure do not skip a healthy gateway.
 func (g *gateways) leave(failed *link, reason string) {
 	next := g.links[(slices.Index(g.links, failed)+1)%len(g.links)]
-	if next != failed && g.current.CompareAndSwap(failed, next) && !failed.isReported.Swap(true) {
+	if g.current.CompareAndSwap(failed, next) {
+		g.movedAt.mark()
+	}
+	if next != failed && !failed.isReported.Swap(true) {
 		slog.Warn("raftbank: leaving the gateway " + failed.address + ": " + reason)
 	}
 }

@@ -106,8 +106,8 @@ func (r *retries) reschedule(ctx context.Context, ended result) bool {
 	case ended.failure != nil:
 		slot.pause(0)
 		isOver := ctx.Err() != nil || time.Until(r.deadline) <= 0
-		// A gateway that answers other calls is only busy, and its connections are warm.
-		isBusy := isOver && slot.link.health.answeredAt.age() < ended.took
+		// A gateway that answers other calls is only busy, and one that has just taken over is still warming up.
+		isBusy := isOver && (slot.link.health.answeredAt.age() < ended.took || gateways.movedAt.age() < time.Second)
 		if !isBusy && ended.next != slot {
 			gateways.leave(slot.link, ended.failure.reason())
 		}

@@ -10,6 +10,8 @@ import (
 const (
 	// A silent gateway is left within this time, or half of the call's timeout if that is less.
 	failoverMax = 5 * time.Second
+	// A busy gateway answers in bursts, so a shorter pause says nothing.
+	intervalMin = 100 * time.Millisecond
 	// A connection that is silent for this long is taken for dead.
 	silenceMax = 10 * time.Second
 )
@@ -41,7 +43,7 @@ type watch struct {
 func startWatch(ctx context.Context, call *retries, own *slot, isDownload bool) (context.Context, *watch) {
 	w := &watch{attempt: attempt{link: own.link, deadline: call.deadline}, call: call, own: own, isDownload: isDownload}
 	// One interval of silence, one for a probe of each gateway, and one to spare.
-	w.interval = min(call.timeout/2, failoverMax) / time.Duration(len(call.schedule.slots)+2)
+	w.interval = max(min(call.timeout/2, failoverMax)/time.Duration(len(call.schedule.slots)+2), intervalMin)
 	w.attempt.activeAt.mark()
 	ctx, w.cancel = context.WithCancelCause(ctx)
 	w.running.Add(1)

@@ -35,6 +35,23 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_sent_once)
 
+    def test_short_timeout_is_not_spent_on_probes(self) -> None:
+        # Under overload, such a short pause made a busy gateway look silent, and the calls stampeded to the next.
+        silent, idle = self.forwarder(None), self.proxy()
+        self.connect(silent.url, idle.url, timeout_s=0.09)
+        self.assertEqual(self.pay("a")["error"], "NotExecuted")
+        self.assertLessEqual(len(silent.used), 1)
+
+    def test_timeouts_do_not_chase_the_client_around_its_gateways(self) -> None:
+        def stays_for_a_second(timeout_s: float) -> bool:
+            silent = [self.forwarder(None) for _ in range(3)]
+            self.connect(*(each.url for each in silent), timeout_s=timeout_s)
+            for _ in range(4):
+                self.pay("a")
+            return bool(silent[1].used) and not silent[2].used
+
+        self.assert_at_some_scale(stays_for_a_second, [0.05, 0.09] * 10)
+
     def test_silent_gateways_are_left_within_half_of_the_timeout(self) -> None:
         def is_left(timeout_s: float) -> bool:
             first = self.forwarder(self.cluster.url)

@@ -398,9 +398,9 @@ def read(kind: type[T], body: Mapping[str, Any]) -> T:
 
 
 def _value(hint: Any, value: Any) -> Any:
+    if value is None or hint in (str, int, bool):
+        return value
     parts = typing.get_args(hint)
-    if value is None:
-        return None
     if typing.get_origin(hint) is typing.Union:  # Optional
         return _value(parts[0], value)
     if isinstance(value, list):

@@ -106,6 +106,7 @@ class _Stream(io.RawIOBase):
     def __init__(self, sock: socket.socket, deadline: Deadline) -> None:
         self.sock = sock
         self.deadline = deadline
+        self._unsent = b""
 
     def wait(self, operation: Callable[[], T], limit: float = math.inf) -> T:
         while True:
@@ -121,7 +122,12 @@ class _Stream(io.RawIOBase):
             finish(self.deadline.on_silence())
 
     def sendall(self, data: bytes) -> None:
-        rest = memoryview(data)
+        """Collects the head and the body, because each system call hands the interpreter to another thread."""
+        self._unsent += data
+
+    def send_collected(self) -> None:
+        rest = memoryview(self._unsent)
+        self._unsent = b""
         while rest:
             rest = rest[self.wait(functools.partial(self.sock.send, rest)):]
 
@@ -151,10 +157,11 @@ class _Connection:
     async def send(self, method: str, target: str, headers: Mapping[str, str], data: Optional[bytes],
                    deadline: Deadline) -> Head:
         self._stream.deadline = deadline
+        self._http.request(method, target, data, headers)
         # A gateway that turns a request away may close before it has read all of it. Its answer tells why.
         # With some versions of Python and OpenSSL, that is a plain `SSLError`. Any other fault also fails the read.
         with suppress(ConnectionError, ssl.SSLError):
-            self._http.request(method, target, data, headers)
+            self._stream.send_collected()
         self._response = self._http.getresponse()
         return Head(self._response.status, {name.lower(): value for name, value in self._response.getheaders()})
 

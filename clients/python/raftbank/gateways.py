@@ -27,6 +27,8 @@ class Gateways:
         self.current = self.links[0]
         # When an attempt last took more than half of its call's timeout.
         self.slow_at = -math.inf
+        # When a failure last changed `current`.
+        self.moved_at = -math.inf
         # Those whose failure has been logged, and which have not answered since.
         self._reported: set[Link] = set()
         # Has the cluster header once the id is known. `setdefault` is atomic, so the first thread's id wins.
@@ -95,6 +97,7 @@ class Gateways:
         # Threads that see the same failure must not skip the healthy gateway between them.
         if self.current is failed:
             self.current = self.links[(self.links.index(failed) + 1) % len(self.links)]
+            self.moved_at = time.monotonic()
 
     def close(self) -> None:
         """As `Link.close`."""

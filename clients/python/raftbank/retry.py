@@ -77,8 +77,9 @@ class Retries:
                 self._gateways.slow_at = time.monotonic()
 
     def _ran_out(self, attempt: WatchedAttempt, reason: str) -> None:
-        """With short timeouts, a gateway that hangs would get every call. One that answers others is merely busy."""
-        if attempt.link.answered_at < attempt.began:
+        """With short timeouts, a gateway that hangs would get every call."""
+        # A gateway that answers other calls is only busy, and one that has just taken over is still warming up.
+        if attempt.link.answered_at < attempt.began and time.monotonic() - self._gateways.moved_at >= 1:
             self._gateways.leave(attempt.link, reason)
 
     def _reschedule(self, schedule: Schedule, attempt: WatchedAttempt, result: Result) -> bool:

@@ -10,6 +10,8 @@ from .schedule import Schedule
 
 # A silent gateway is left within this time, and within half of the call's timeout.
 LEAVE_S = 5.0
+# A busy gateway answers in bursts, so a shorter pause says nothing.
+INTERVAL_MIN_S = 0.1
 # A gateway responds within this time even if its node does not, so a longer silence means a dead connection.
 DEAD_S = 10.0
 # A call whose timeout is too short for that assumes a dead connection after this share of its timeout.
@@ -34,7 +36,7 @@ class WatchedAttempt(Attempt):
         self._repeats = repeats
         self._has_fallback = has_fallback
         # One interval of silence, a probe of each gateway, and one interval for calls that share these probes.
-        self._interval_s = min(timeout_s / 2, LEAVE_S) / (len(gateways.links) + 2)
+        self._interval_s = max(min(timeout_s / 2, LEAVE_S) / (len(gateways.links) + 2), INTERVAL_MIN_S)
         self.began = self._active_at = self._checked_at = time.monotonic()
 
     def timeout(self, limit: float = math.inf) -> float:

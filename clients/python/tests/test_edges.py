@@ -1,5 +1,4 @@
 """Ids, stated assets, refusals, proxies and cursors."""
-import http.client
 import itertools
 import json
 import pathlib
@@ -16,6 +15,7 @@ from unittest import mock
 
 from cluster import Cluster, needs_programs
 from raftbank import Bank, Refused, Transfer, WrongUsage
+from raftbank.blocking_transport import _Stream
 from server import Server, answer, done, problem
 from test_events import event, stream, take
 
@@ -71,14 +71,14 @@ class Sending(unittest.TestCase):
         self.assertEqual(caught.exception.code, "bad_body")
 
     def test_an_answer_is_read_after_a_plain_tls_error_while_sending(self) -> None:
-        request = http.client.HTTPConnection.request
+        send = _Stream.send_collected
 
         def send_and_fail(*arguments) -> None:
-            request(*arguments)
+            send(*arguments)
             raise ssl.SSLError(5, "[SYS] unknown error")
 
         with Server(done("x")) as server, Bank(server.url, "secret", timeout=10) as bank:
-            with mock.patch.object(http.client.HTTPConnection, "request", send_and_fail):
+            with mock.patch.object(_Stream, "send_collected", send_and_fail):
                 self.assertEqual(bank.transfer("alice", "shop", 1, id="x").height, 7)
             self.assertEqual(server.keys(), ["x"])
 

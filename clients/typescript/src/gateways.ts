@@ -16,6 +16,8 @@ export class Gateways {
   current: Link;
   /** When an attempt last ended after more than half of its call's timeout. */
   slowAt = -Infinity;
+  /** When a failure last changed `current`. */
+  movedAt = -Infinity;
   readonly #introduced = new Set<Link>();
   readonly #passingHeader = new Set<Link>();
   #cluster?: string;
@@ -72,7 +74,10 @@ export class Gateways {
   /** Starts the next call at the next gateway. `why` is logged, so it must not quote a request or a response. */
   leave(failed: Link, why?: string): void {
     // Concurrent calls that see the same failure must not skip the healthy gateway between them.
-    if (this.current === failed) this.current = this.links[(this.links.indexOf(failed) + 1) % this.links.length]!;
+    if (this.current === failed) {
+      this.current = this.links[(this.links.indexOf(failed) + 1) % this.links.length]!;
+      this.movedAt = performance.now();
+    }
     if (!why || failed.isReported || this.links.length === 1) return;
     failed.isReported = true;
     console.warn(`raftbank: leaving the gateway ${failed.url}: ${why}`);

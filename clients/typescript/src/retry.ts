@@ -99,8 +99,9 @@ export class Retries implements Watched {
     this.schedule.pause(link);
     // An abort counts too: with short-lived signals, a gateway that hangs would otherwise get every call.
     const isOver = this.settings.signal?.aborted || performance.now() >= progress.deadline;
-    // Under overload, the client stays on its warm connections.
-    const stays = successor ? successor === link : isOver && link.answeredAt >= progress.startedAt;
+    // A gateway that answers other calls is only busy, and one that has just taken over is still warming up.
+    const isBusy = link.answeredAt >= progress.startedAt || performance.now() - this.gateways.movedAt < 1000;
+    const stays = successor ? successor === link : isOver && isBusy;
     if (!stays) this.gateways.leave(link, successor || isOver ? "no response in time" : error.message);
     return false;
   }

@@ -8,6 +8,8 @@ import type { Schedule } from "./schedule.js";
 
 /** A silent gateway is left within this time, and within half of the timeout. */
 const LEAVE_MS_MAX = 5_000;
+/** A busy gateway answers in bursts, so a shorter pause says nothing. */
+const INTERVAL_MS_MIN = 100;
 /** After this much silence, the connection is presumed dead. */
 const DEAD_MS = 10_000;
 
@@ -33,7 +35,8 @@ export class Watch {
 
   constructor(private readonly call: Watched, private readonly own: Link, private readonly attempt: Progress) {
     // One interval of silence, a probe of each gateway, and one interval for the calls that share these probes.
-    this.#intervalMs = Math.min(call.settings.timeoutMs / 2, LEAVE_MS_MAX) / (call.gateways.links.length + 2);
+    const shareMs = Math.min(call.settings.timeoutMs / 2, LEAVE_MS_MAX) / (call.gateways.links.length + 2);
+    this.#intervalMs = Math.max(shareMs, INTERVAL_MS_MIN);
     this.#wait();
   }
 

@@ -24,6 +24,8 @@ final class Gateways {
   final AtomicReference<String> cluster;
   /** When an attempt last ended after more than half of its call's timeout. */
   volatile long slowAt = Health.longAgo();
+  /** When a failure last changed {@link #current}. */
+  volatile long movedAt = Health.longAgo();
   private final Set<Link> introduced = ConcurrentHashMap.newKeySet();
   private final Set<Link> passingHeader = ConcurrentHashMap.newKeySet();
 
@@ -92,7 +94,9 @@ final class Gateways {
    */
   void leave(Link failed, String reason) {
     Link next = links.get((links.indexOf(failed) + 1) % links.size());
-    current.compareAndSet(failed, next);
+    if (current.compareAndSet(failed, next)) {
+      movedAt = System.nanoTime();
+    }
     if (links.size() > 1 && reason != null && !failed.wasWarnedOf.getAndSet(true)) {
       LOG.log(Level.WARNING, "leaving the gateway " + failed.url + ": " + reason);
     }

@@ -142,13 +142,14 @@ final class Retries {
     return true;
   }
 
-  private static boolean isGatewayAtFault(Attempt attempt, Throwable cause) {
+  private boolean isGatewayAtFault(Attempt attempt, Throwable cause) {
     Health health = attempt.link.health;
     if (attempt.successor != null) {
       return health.isSilentSince(attempt.startedAt) || !attempt.successor.equals(attempt.link);
     }
-    // Under overload, the client stays on its warm connections. But a gateway that hangs must not get every call.
     boolean isOutOfPatience = cause instanceof HttpTimeoutException || cause instanceof InterruptedException;
-    return !isOutOfPatience || !health.hasAnsweredSince(attempt.startedAt);
+    // A gateway that answers other calls is only busy, and one that has just taken over is still warming up.
+    boolean isBusy = health.hasAnsweredSince(attempt.startedAt) || System.nanoTime() - gateways.movedAt < SECOND;
+    return !isOutOfPatience || !isBusy;
   }
 }

@@ -13,6 +13,8 @@ import java.util.List;
 final class Watch implements Patience {
   private static final long FAILOVER_MAX = Duration.ofSeconds(5).toNanos();
   private static final long DEAD_AFTER = Duration.ofSeconds(10).toNanos();
+  /** A busy gateway answers in bursts, so a shorter pause says nothing. */
+  private static final long INTERVAL_MIN = Duration.ofMillis(100).toNanos();
   /** During a probe, the attempt's response waits at most this long. */
   private static final long PROBE_SLICE = Duration.ofMillis(10).toNanos();
 
@@ -34,7 +36,7 @@ final class Watch implements Patience {
     this.schedule = schedule;
     this.deadline = deadline;
     gatewayCount = client.gateways().links.size();
-    interval = Math.min(client.timeoutNanos() / 2, FAILOVER_MAX) / (gatewayCount + 2);
+    interval = Math.max(Math.min(client.timeoutNanos() / 2, FAILOVER_MAX) / (gatewayCount + 2), INTERVAL_MIN);
   }
 
   /** A call that has a stale answer to fall back on does not wait for a silent gateway. */
