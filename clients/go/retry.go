@@ -81,7 +81,8 @@ func (r *retries) attempt(ctx context.Context, slot *slot, request request) resu
 	ended.response, ended.failure = r.client.gateways.send(ctx, request, &watch.attempt)
 	watch.stop()
 	ended.took = time.Since(start)
-	if ended.took > r.timeout/2 {
+	// A dead connection is no sign of an overload, unless its repeat times out too.
+	if time.Until(r.deadline) <= 0 || (ended.took > r.timeout/2 && watch.next == nil) {
 		r.client.gateways.slowAt.mark()
 	}
 	// A response wins, even if the watch gave up just as it arrived.

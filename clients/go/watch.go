@@ -42,8 +42,8 @@ type watch struct {
 // startWatch returns the context for the attempt.
 func startWatch(ctx context.Context, call *retries, own *slot, isDownload bool) (context.Context, *watch) {
 	w := &watch{attempt: attempt{link: own.link, deadline: call.deadline}, call: call, own: own, isDownload: isDownload}
-	// One interval of silence, one for a probe of each gateway, and one to spare.
-	w.interval = max(min(call.timeout/2, failoverMax)/time.Duration(len(call.schedule.slots)+2), intervalMin)
+	// One interval of silence, two for this gateway's probe, one for each other's, and one to spare.
+	w.interval = max(min(call.timeout/2, failoverMax)/time.Duration(len(call.schedule.slots)+3), intervalMin)
 	w.attempt.activeAt.mark()
 	ctx, w.cancel = context.WithCancelCause(ctx)
 	w.running.Add(1)
@@ -117,7 +117,7 @@ func (w *watch) check(ctx context.Context) *slot {
 		}
 	}
 	switch {
-	case !w.isOverdue && w.call.stale == nil:
+	case !w.isOverdue:
 		return nil
 	case health.isSilent.Load() && len(others) > 0:
 		return others[0]
@@ -130,8 +130,12 @@ func (w *watch) isReady(ctx context.Context, slot *slot) bool {
 	health := &slot.link.health
 	if health.heardAt.age() >= w.interval && ctx.Err() == nil {
 		// This leaves time for the other probes and for another attempt.
-		share := time.Until(w.call.deadline) / time.Duration(len(w.call.schedule.slots)+1)
-		limited, cancel := context.WithTimeoutCause(ctx, min(w.interval, share), errSilent)
+		left := time.Until(w.call.deadline)
+		limit := min(w.interval, left/time.Duration(len(w.call.schedule.slots)+1))
+		if slot == w.own {
+			limit = min(2*w.interval, left/2)
+		}
+		limited, cancel := context.WithTimeoutCause(ctx, limit, errSilent)
 		defer cancel()
 		health.refresh(limited, w.interval, func() (*response, *failure) {
 			// It learns no cluster id, because the call may never use this gateway.

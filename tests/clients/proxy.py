@@ -36,9 +36,9 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.page: Page | None = None
         self.page_for_write: Page | None = None
         self.page_after_write: Page | None = None
-        # The pause before each reply but the status, and the time over which its body is spread.
+        # The pause before any reply but the status, the pause before the status, and the time that a body takes.
         self.delay_s = 0.0
-        self.delays_status = False
+        self.status_delay_s = 0.0
         self.drip_s = 0.0
         # The next response that contains this text ends just before it.
         self.cut_at: str | None = None
@@ -105,7 +105,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def relay(self, response: http.client.HTTPResponse) -> None:
         is_probe = self.path == "/v1/status"
-        self.server.closed.wait(self.server.delay_s if self.server.delays_status or not is_probe else 0)
+        self.server.closed.wait(self.server.status_delay_s if is_probe else self.server.delay_s)
         self.send_response_only(response.status)
         for name in self.server.response_headers:
             if name in response.headers:

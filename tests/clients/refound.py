@@ -69,8 +69,8 @@ class Refound(Harness):
 
         def pays(timeout_s: float) -> bool:
             slow, cut_off = self.proxy(new.url), self.proxy(old.url)
-            slow.delay_s = 0.35 * timeout_s
-            slow.delays_status = cut_off.is_cut_off = True
+            slow.delay_s = slow.status_delay_s = 0.35 * timeout_s
+            cut_off.is_cut_off = True
             self.call("connect", [slow.url, cut_off.url], new.token, timeout_s)
             return isinstance(self.pay("a"), bool) and bool(cut_off.requests)
 

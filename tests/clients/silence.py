@@ -26,8 +26,7 @@ class Silence(Harness):
         def is_sent_once(timeout_s: float) -> bool:
             slow, cut_off, wrong = proxies = [self.proxy() for _ in range(3)]
             # The first payment takes two requests.
-            slow.delay_s = 0.35 * timeout_s
-            slow.delays_status = True
+            slow.delay_s = slow.status_delay_s = 0.35 * timeout_s
             cut_off.is_cut_off = True
             wrong.page = 404, {}, "no route"
             self.connect(slow.url, self.forwarder(None).url, cut_off.url, wrong.url, timeout_s=timeout_s)
@@ -35,22 +34,27 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_sent_once)
 
-    def test_short_timeout_is_not_spent_on_probes(self) -> None:
-        # Under overload, such a short pause made a busy gateway look silent, and the calls stampeded to the next.
-        silent, idle = self.forwarder(None), self.proxy()
-        self.connect(silent.url, idle.url, timeout_s=0.09)
-        self.assertEqual(self.pay("a")["error"], "NotExecuted")
-        self.assertLessEqual(len(silent.used), 1)
+    def test_gateway_whose_probes_are_slow_too_keeps_the_call(self) -> None:
+        def stays(timeout_s: float) -> bool:
+            slow, fast = self.proxy(), self.proxy()
+            slow.delay_s = 0.6 * timeout_s
+            slow.status_delay_s = 0.15 * timeout_s
+            self.connect(slow.url, fast.url, timeout_s=timeout_s)
+            return self.pays() and not fast.writes
 
-    def test_timeouts_do_not_chase_the_client_around_its_gateways(self) -> None:
-        def stays_for_a_second(timeout_s: float) -> bool:
+        self.assert_at_some_scale(stays, (1.5, 4, 9))
+
+    def test_very_short_timeouts_cause_neither_probes_nor_a_move_for_each_call(self) -> None:
+        def stays(timeout_s: float) -> bool:
             silent = [self.forwarder(None) for _ in range(3)]
             self.connect(*(each.url for each in silent), timeout_s=timeout_s)
-            for _ in range(4):
+            self.pay("a")
+            before = [len(each.used) for each in silent]
+            for _ in range(3):
                 self.pay("a")
-            return bool(silent[1].used) and not silent[2].used
+            return [len(each.used) - count for each, count in zip(silent, before)] == [0, 3, 0]
 
-        self.assert_at_some_scale(stays_for_a_second, [0.05, 0.09] * 10)
+        self.assert_at_some_scale(stays, [0.09] * 30)
 
     def test_silent_gateways_are_left_within_half_of_the_timeout(self) -> None:
         def is_left(timeout_s: float) -> bool:
@@ -79,15 +83,32 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_left)
 
-    def test_silent_gateway_does_not_hold_back_a_stale_answer(self) -> None:
+    def test_stale_answer_waits_for_a_slower_gateway_but_outlives_a_silent_one(self) -> None:
         self.bankctl("transfer", "payer", self.payee, "1", "--id", self.key("a"))
 
-        def returns(timeout_s: float) -> bool:
-            self.connect(self.cut_off_proxy().url, self.forwarder(None).url, timeout_s=timeout_s)
-            start = time.monotonic()
-            return self.call("is_stale", self.key("a")) is True and time.monotonic() - start < timeout_s / 2
+        def prefers_current(timeout_s: float) -> bool:
+            slow = self.proxy()
+            slow.delay_s = slow.status_delay_s = 0.6 * timeout_s
+            answers = []
+            for other in (slow.url, self.forwarder(None).url):
+                self.connect(self.cut_off_proxy().url, other, timeout_s=timeout_s)
+                answers.append(self.call("is_stale", self.key("a")))
+            return answers == [False, True]
 
-        self.assert_at_some_scale(returns)
+        self.assert_at_some_scale(prefers_current)
+
+    def test_dead_connections_in_a_row_and_at_once_cost_no_call(self) -> None:
+        def succeeds(timeout_s: float) -> bool:
+            forwarder = self.forwarder(self.cluster.url)
+            forwarder.gather = 4
+            self.connect(forwarder.url, timeout_s=timeout_s)
+            for _ in range(3):
+                if self.call("read_concurrently", 4) is not None:
+                    return False
+                forwarder.forget(resets=False)
+            return True
+
+        self.assert_at_some_scale(succeeds, (1.5, 3, 9, 9))
 
     def test_dead_connection_does_not_cost_the_call(self) -> None:
         for others in ([], [self.forwarder(None).url]):

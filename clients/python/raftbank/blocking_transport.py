@@ -179,7 +179,8 @@ class _Connection:
         return b""
 
     def is_reusable(self) -> bool:
-        if self._owner != os.getpid() or self._http.sock is None:
+        # A socket from before gevent's patch would block every greenlet.
+        if self._owner != os.getpid() or self._http.sock is None or not isinstance(self._stream.sock, socket.socket):
             return False
         self._stream.sock.settimeout(0)
         try:

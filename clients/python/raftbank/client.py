@@ -51,7 +51,7 @@ class Client:
 
     def with_timeout(self: Self, timeout: float) -> Self:
         """Returns a view of this client, like `with_headers`, whose calls retry for up to `timeout` seconds."""
-        if not 0 < timeout < math.inf:
+        if not isinstance(timeout, (int, float)) or not 0 < timeout < math.inf:
             raise ValueError(f"the timeout must be a positive number of seconds, not {timeout!r}")
         view = self.with_headers({})
         view._timeout = timeout

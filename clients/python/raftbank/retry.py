@@ -43,7 +43,7 @@ class Retries:
         repeats = 0
         while True:
             attempt = WatchedAttempt(self._gateways, schedule, link, self._build(operations), self._until,
-                                     self._timeout, repeats, has_fallback=self._stale is not None)
+                                     self._timeout, repeats)
             result = await self._send(attempt)
             if isinstance(result, Response) and result.is_stale(attempt.request):
                 self._stale = result
@@ -73,8 +73,10 @@ class Retries:
             self._ran_out(attempt, "the call was cancelled before a response")
             raise
         finally:
-            if time.monotonic() - attempt.began > self._timeout / 2:
-                self._gateways.slow_at = time.monotonic()
+            # A dead connection is no sign of an overload, unless its repeat times out too.
+            now = time.monotonic()
+            if now >= self._until or (now - attempt.began > self._timeout / 2 and not attempt.successor):
+                self._gateways.slow_at = now
 
     def _ran_out(self, attempt: WatchedAttempt, reason: str) -> None:
         """With short timeouts, a gateway that hangs would get every call."""

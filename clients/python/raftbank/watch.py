@@ -24,8 +24,8 @@ class WatchedAttempt(Attempt):
     """Probes the gateways whenever the attempt is silent. To give up, it sets `successor` and times out."""
 
     def __init__(self, gateways: Gateways, schedule: Schedule, link: Link, request: Request, until: float,
-                 timeout_s: float, repeats: int, has_fallback: bool) -> None:
-        """`repeats` counts the call's overdue attempts. With a fallback, a silent gateway is not worth the wait."""
+                 timeout_s: float, repeats: int) -> None:
+        """`repeats` counts the call's overdue attempts."""
         super().__init__(link, request, until)
         self.successor: Optional[Link] = None
         self.is_overdue = False
@@ -34,9 +34,8 @@ class WatchedAttempt(Attempt):
         self._call_ends = until
         self._timeout_s = timeout_s
         self._repeats = repeats
-        self._has_fallback = has_fallback
-        # One interval of silence, a probe of each gateway, and one interval for calls that share these probes.
-        self._interval_s = max(min(timeout_s / 2, LEAVE_S) / (len(gateways.links) + 2), INTERVAL_MIN_S)
+        # One interval of silence, two for this gateway's probe, one for each other's, and one to spare.
+        self._interval_s = max(min(timeout_s / 2, LEAVE_S) / (len(gateways.links) + 3), INTERVAL_MIN_S)
         self.began = self._active_at = self._checked_at = time.monotonic()
 
     def timeout(self, limit: float = math.inf) -> float:
@@ -82,7 +81,7 @@ class WatchedAttempt(Attempt):
             await self._probe(link)
             if link.heard_at > max(self._active_at, link.silent_at):
                 return link
-        if self.is_overdue or self._has_fallback:
+        if self.is_overdue:
             return others[0] if others and self._is_silent(own) else own
         return None
 
@@ -96,7 +95,10 @@ class WatchedAttempt(Attempt):
             return
         link.probed_at = now
         # The probes must end early enough to read this attempt's response, or to make another attempt.
-        limit_s = min(self._interval_s, (self._call_ends - now) / (len(self._gateways.links) + 1))
+        left_s = self._call_ends - now
+        limit_s = min(self._interval_s, left_s / (len(self._gateways.links) + 1))
+        if link is self.link:
+            limit_s = min(2 * self._interval_s, left_s / 2)
         # It learns no cluster id, because the call may never use this gateway.
         request = self._gateways.pinned(Request("/v1/status", self.request.headers))
         try:

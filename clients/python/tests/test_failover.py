@@ -118,7 +118,7 @@ class Safety(unittest.TestCase):
             with bank.with_headers({"x": "y"}).with_timeout(1e-9) as impatient:
                 self.assertRaises(NotExecuted, impatient.deposit, "alice", 1, id="a")
             self.assertEqual(bank.deposit("alice", 1, id="b").id, "b")
-            for timeout in (0, -1, math.inf, math.nan):
+            for timeout in (0, -1, math.inf, math.nan, None):
                 self.assertRaises(ValueError, bank.with_timeout, timeout)
 
     def test_a_checkpoint_whose_witnesses_lag_is_not_sought_elsewhere(self):

@@ -34,7 +34,6 @@ from raftbank import Bank
 bank = Bank(url, "secret")
 reach("after the import")
 bank.deposit("ada", 1, id="a")
-bank.close()
 reach("after a call")
 gevent.joinall([gevent.spawn(bank.deposit, "ada", 1, id="a") for _ in range(3)], raise_error=True)
 events = bank.events()

@@ -14,7 +14,7 @@ export class Gateways {
   readonly links: Link[];
   /** Where the next call starts. */
   current: Link;
-  /** When an attempt last ended after more than half of its call's timeout. */
+  /** When a call last timed out, or waited for over half of its timeout. */
   slowAt = -Infinity;
   /** When a failure last changed `current`. */
   movedAt = -Infinity;

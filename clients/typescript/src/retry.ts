@@ -25,7 +25,7 @@ export class Retries implements Watched {
   readonly schedule: Schedule;
   readonly deadline: number;
   /** The result, unless another gateway has a better one. */
-  staleAnswer?: Response;
+  #stale?: Response;
   overdueAttempts = 0;
   #throttledUntil = 0;
   #hasGivenUpWrite = false;
@@ -41,12 +41,12 @@ export class Retries implements Watched {
     let link: Link | undefined = this.gateways.current;
     while (link && !signal?.aborted) {
       const successor = await this.#attempt(link, calls.filter(isOpen));
-      if (!calls.some(isOpen) || (this.staleAnswer && this.schedule.hasTriedAll())) break;
+      if (!calls.some(isOpen) || (this.#stale && this.schedule.hasTriedAll())) break;
       link = successor ?? (await this.#pause());
     }
     for (const call of calls.filter(isOpen)) {
       if (signal?.aborted) call.aborted(signal.reason);
-      else if (this.staleAnswer) call.received(this.staleAnswer, undefined, false, true);
+      else if (this.#stale) call.received(this.#stale, undefined, false, true);
     }
   }
 
@@ -81,7 +81,7 @@ export class Retries implements Watched {
       watch.end();
     }
     if (isStale(request, response)) {
-      this.staleAnswer = response;
+      this.#stale = response;
       this.schedule.pause(link, REJECTED_MS);
       this.gateways.leave(link, "its answer is stale");
       return undefined;
@@ -110,7 +110,7 @@ export class Retries implements Watched {
   #responded(link: Link, response: Response): boolean {
     const { status, retryAfterMs } = response;
     // This gateway may be outdated, while another has answered the read or may still execute the write.
-    const isDisputed = (this.#hasGivenUpWrite || this.staleAnswer) && [400, 403, 404].includes(status);
+    const isDisputed = (this.#hasGivenUpWrite || this.#stale) && [400, 403, 404].includes(status);
     if (isRejection(response) || isDisputed) return this.schedule.rejected(link, statusLine(response));
     if (status === 429 && response.isFromGateway) this.#throttledUntil = performance.now() + retryAfterMs;
     // Even a success can lack the results of some rows.

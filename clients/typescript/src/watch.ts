@@ -19,7 +19,6 @@ export interface Watched {
   readonly schedule: Schedule;
   readonly settings: { timeoutMs: number; headers?: Record<string, string> };
   readonly deadline: number;
-  readonly staleAnswer?: unknown;
   overdueAttempts: number;
 }
 
@@ -34,8 +33,8 @@ export class Watch {
   #hasEnded = false;
 
   constructor(private readonly call: Watched, private readonly own: Link, private readonly attempt: Progress) {
-    // One interval of silence, a probe of each gateway, and one interval for the calls that share these probes.
-    const shareMs = Math.min(call.settings.timeoutMs / 2, LEAVE_MS_MAX) / (call.gateways.links.length + 2);
+    // One interval of silence, two for this gateway's probe, one for each other's, and one to spare.
+    const shareMs = Math.min(call.settings.timeoutMs / 2, LEAVE_MS_MAX) / (call.gateways.links.length + 3);
     this.#intervalMs = Math.max(shareMs, INTERVAL_MS_MIN);
     this.#wait();
   }
@@ -45,7 +44,9 @@ export class Watch {
     clearTimeout(this.#timer);
     this.#probe?.stop();
     const now = performance.now();
-    if (now - this.attempt.startedAt > this.call.settings.timeoutMs / 2) this.call.gateways.slowAt = now;
+    // A dead connection is no sign of an overload, unless its repeat times out too.
+    const wasSlow = now - this.attempt.startedAt > this.call.settings.timeoutMs / 2 && !this.successor;
+    if (wasSlow || now >= this.call.deadline) this.call.gateways.slowAt = now;
   }
 
   #wait(): void {
@@ -92,7 +93,7 @@ export class Watch {
       await this.#ask(other);
       if (other.heardAt > Math.max(this.attempt.activeAt, other.silentAt)) return other;
     }
-    if (!isOverdue && !this.call.staleAnswer) return undefined;
+    if (!isOverdue) return undefined;
     return this.#isOwnSilent() ? others[0] ?? this.own : this.own;
   }
 
@@ -106,7 +107,10 @@ export class Watch {
     const now = performance.now();
     if (this.#hasEnded || now >= deadline || now - Math.max(link.heardAt, link.probedAt) < this.#intervalMs) return;
     link.probedAt = now;
-    this.#probe = new Progress(now + Math.min(this.#intervalMs, (deadline - now) / (gateways.links.length + 1)));
+    const leftMs = deadline - now;
+    const limitMs = link === this.own ? Math.min(2 * this.#intervalMs, leftMs / 2)
+      : Math.min(this.#intervalMs, leftMs / (gateways.links.length + 1));
+    this.#probe = new Progress(now + limitMs);
     const request = { path: "/v1/status", headers: settings.headers, expects: "json", isWatching: true } as const;
     // It learns no cluster id, because the call may never use this gateway.
     const response = await exchange(link, gateways.pinned(request), this.#probe).catch(() => undefined);

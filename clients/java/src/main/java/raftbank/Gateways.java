@@ -22,7 +22,7 @@ final class Gateways {
   final AtomicReference<Link> current;
   /** Null until it is known. */
   final AtomicReference<String> cluster;
-  /** When an attempt last ended after more than half of its call's timeout. */
+  /** When a call last timed out, or waited for over half of its timeout. */
   volatile long slowAt = Health.longAgo();
   /** When a failure last changed {@link #current}. */
   volatile long movedAt = Health.longAgo();

@@ -76,7 +76,7 @@ final class Retries {
 
   private void run(Attempt attempt, List<Operation> operations) {
     Response response;
-    watch.begin(attempt, stale != null);
+    watch.begin(attempt);
     try {
       response = gateways.send(attempt);
     } catch (Link.Failure | RuntimeException thrown) {

@@ -22,10 +22,9 @@ final class Watch implements Patience {
   private final Schedule schedule;
   private final long deadline;
   private final int gatewayCount;
-  /** Leaves time for one silence and a probe of each gateway, and one more for the calls that share these probes. */
+  /** One passes in silence, two in this gateway's probe, one in each other's, and one in calls that share them. */
   private final long interval;
   private Attempt attempt;
-  private boolean hasFallback;
   private int overdueAttempts;
   private long checkedAt;
   private Body awaited;
@@ -36,19 +35,18 @@ final class Watch implements Patience {
     this.schedule = schedule;
     this.deadline = deadline;
     gatewayCount = client.gateways().links.size();
-    interval = Math.max(Math.min(client.timeoutNanos() / 2, FAILOVER_MAX) / (gatewayCount + 2), INTERVAL_MIN);
+    interval = Math.max(Math.min(client.timeoutNanos() / 2, FAILOVER_MAX) / (gatewayCount + 3), INTERVAL_MIN);
   }
 
-  /** A call that has a stale answer to fall back on does not wait for a silent gateway. */
-  void begin(Attempt attempt, boolean hasFallback) {
+  void begin(Attempt attempt) {
     this.attempt = attempt;
-    this.hasFallback = hasFallback;
     checkedAt = attempt.startedAt;
   }
 
   void end() {
     long now = System.nanoTime();
-    if (now - attempt.startedAt > client.timeoutNanos() / 2) {
+    // A dead connection is no sign of an overload, unless its repeat times out too.
+    if (now - deadline >= 0 || (now - attempt.startedAt > client.timeoutNanos() / 2 && attempt.successor == null)) {
       client.gateways().slowAt = now;
     }
   }
@@ -108,7 +106,7 @@ final class Watch implements Patience {
         return other;
       }
     }
-    if (!isOverdue && !hasFallback) {
+    if (!isOverdue) {
       return null;
     }
     return own.health.isSilentSince(silentSince) && !others.isEmpty() ? others.get(0) : own;
@@ -120,7 +118,9 @@ final class Watch implements Patience {
       return;
     }
     long now = System.nanoTime();
-    long limit = now + Math.min(interval, (deadline - now) / (gatewayCount + 1));
+    long left = deadline - now;
+    boolean isOwn = link.equals(attempt.link);
+    long limit = now + (isOwn ? Math.min(2 * interval, left / 2) : Math.min(interval, left / (gatewayCount + 1)));
     String cluster = client.gateways().cluster.get();
     try {
       Response status = link.probe(Link.Request.status(client.headers()), cluster,
