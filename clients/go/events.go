@@ -171,13 +171,13 @@ func (s *stream) connect(ctx context.Context, link *link) *failure {
 		patience = min(patience, s.client.timeout)
 	}
 	gateways := s.client.gateways
-	get := request{target: target("events", query), cursor: s.cursor, isStream: true, isApart: true}
+	get := request{target: target("events", query), cursor: s.cursor, isStream: true}
 	get.headers = s.client.headers
 	attempt, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watchdog := time.AfterFunc(patience, func() { cancel(errSilent) })
 	defer watchdog.Stop()
-	return link.exchange(attempt, gateways.pinned(get), time.Time{}, func(incoming *http.Response) error {
+	return link.exchange(attempt, gateways.pinned(get), &progress{isApart: true}, func(incoming *http.Response) error {
 		cluster := clusterID(incoming.Header.Get(clusterHeader))
 		if mismatch := gateways.checkCluster(link, incoming.StatusCode, cluster); mismatch != nil {
 			return turnedAway{mismatch}

@@ -22,8 +22,6 @@ import (
 const (
 	ready = `{"leader":"n1"}`
 	stale = `{"id":"a","stale":true}`
-	// So many gateways make the watch check often, although the timeout is long enough for a busy machine.
-	manyGateways = 100
 )
 
 // gateway returns the URL of a server with one handler for probes and one for the rest.
@@ -46,12 +44,15 @@ func connect(urls ...string) *raftbank.Client {
 	return must(raftbank.New(raftbank.Options{URLs: urls, Token: "s3cret", Timeout: time.Minute}))
 }
 
-func connectToMany(first, rest string) *raftbank.Client {
-	urls := []string{first}
-	for len(urls) < manyGateways {
-		urls = append(urls, rest)
+// lookUpAt returns the answer of the gateway that has kept a call with a short timeout.
+func lookUpAt(urls ...string) string {
+	short, cancel := context.WithTimeout(ctx, 1500*time.Millisecond)
+	defer cancel()
+	found, err := connect(urls...).Request(short, "a")
+	if err != nil {
+		return ""
 	}
-	return connect(urls...)
+	return found.ID
 }
 
 func recordWarnings(t *testing.T) *strings.Builder {
@@ -84,7 +85,7 @@ func TestProbeThatIsExcusedDoesNotMoveTheCall(t *testing.T) {
 			probes <- true
 		}
 		slow := gateway(t, excuse, func(w http.ResponseWriter, r *http.Request) {
-			for range 2 {
+			for range 4 {
 				select {
 				case <-probes:
 				case <-r.Context().Done():
@@ -93,7 +94,7 @@ func TestProbeThatIsExcusedDoesNotMoveTheCall(t *testing.T) {
 			fmt.Fprint(w, `{"id":"slow"}`)
 		})
 		other := gateway(t, respond(200, ready), respond(200, `{"id":"other"}`))
-		eventually(t, func() bool { return must(connectToMany(slow, other).Request(ctx, "a")).ID == "slow" })
+		eventually(t, func() bool { return lookUpAt(slow, other) == "slow" })
 	}
 }
 
@@ -102,13 +103,13 @@ func TestArrivingBytesEndTheSilence(t *testing.T) {
 		fmt.Fprint(w, `{"id":"slow"`)
 		for range 40 {
 			w.(http.Flusher).Flush()
-			time.Sleep(5 * time.Millisecond)
+			time.Sleep(20 * time.Millisecond)
 			fmt.Fprint(w, " ")
 		}
 		fmt.Fprint(w, "}")
 	})
 	other := gateway(t, respond(200, ready), respond(200, `{"id":"other"}`))
-	eventually(t, func() bool { return must(connectToMany(dripping, other).Request(ctx, "a")).ID == "slow" })
+	eventually(t, func() bool { return lookUpAt(dripping, other) == "slow" })
 }
 
 func TestCancelledCallStaysWithAGatewayThatAnswersOthers(t *testing.T) {

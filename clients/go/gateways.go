@@ -53,12 +53,12 @@ func newGateways(options Options) (*gateways, *Error) {
 }
 
 // send makes one attempt.
-func (g *gateways) send(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
-	link := attempt.link
+func (g *gateways) send(ctx context.Context, request request, progress *progress) (*response, *failure) {
+	link := progress.link
 	isWrite := request.body != nil
 	rejectedWith := 0
 	if isWrite && !link.isIntroduced.Load() {
-		probe, failed := g.identify(ctx, request, attempt)
+		probe, failed := g.identify(ctx, request, progress)
 		if failed != nil {
 			return nil, failed
 		}
@@ -71,7 +71,7 @@ func (g *gateways) send(ctx context.Context, request request, attempt *attempt) 
 			rejectedWith = probe.status
 		}
 	}
-	response, failed := g.ask(ctx, request, attempt)
+	response, failed := g.ask(ctx, request, progress)
 	if failed != nil {
 		return nil, failed
 	}
@@ -94,18 +94,18 @@ func (g *gateways) send(ctx context.Context, request request, attempt *attempt) 
 }
 
 // identify learns the gateway's cluster before the first write, whose reply may be lost.
-func (g *gateways) identify(ctx context.Context, write request, attempt *attempt) (*response, *failure) {
-	status, failed := g.probe(ctx, request{target: statusTarget, headers: write.headers}, attempt)
+func (g *gateways) identify(ctx context.Context, write request, progress *progress) (*response, *failure) {
+	status, failed := g.probe(ctx, request{target: statusTarget, headers: write.headers}, progress)
 	if failed != nil || status.isFromGateway || status.status >= 500 || g.cluster.Load() != nil || len(g.links) == 1 {
 		return status, failed
 	}
 	// A write without an id executes nothing, but its error names the cluster.
-	return g.probe(ctx, request{target: write.target, headers: write.headers, body: []byte("{}")}, attempt)
+	return g.probe(ctx, request{target: write.target, headers: write.headers, body: []byte("{}")}, progress)
 }
 
-func (g *gateways) probe(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
-	link := attempt.link
-	response, failed := g.ask(ctx, request, attempt)
+func (g *gateways) probe(ctx context.Context, request request, progress *progress) (*response, *failure) {
+	link := progress.link
+	response, failed := g.ask(ctx, request, progress)
 	if failed != nil {
 		failed.wasSent = false
 		return nil, failed
@@ -121,9 +121,9 @@ func (g *gateways) probe(ctx context.Context, request request, attempt *attempt)
 }
 
 // ask unmasks a proxy whose errors look like a gateway's, at a URL where the cluster header gets through.
-func (g *gateways) ask(ctx context.Context, request request, attempt *attempt) (*response, *failure) {
-	link := attempt.link
-	response, failed := link.ask(ctx, g.pinned(request), attempt)
+func (g *gateways) ask(ctx context.Context, request request, progress *progress) (*response, *failure) {
+	link := progress.link
+	response, failed := link.ask(ctx, g.pinned(request), progress)
 	// Reads send no probe, so they stop expecting the header as soon as it is in doubt.
 	expectsHeader := link.passesHeader.Load() && (request.body != nil || link.isIntroduced.Load())
 	switch {
@@ -162,8 +162,8 @@ func (g *gateways) checkCluster(link *link, status int, cluster string) *respons
 
 // answered makes the next call start at the gateway that has given this final response.
 func (g *gateways) answered(link *link, response *response) {
-	link.health.answeredAt.mark()
-	link.health.heard()
+	link.answeredAt.mark()
+	link.heardAt.mark()
 	g.current.Store(link)
 	// It may be a proxy's after all.
 	if response.status == http.StatusForbidden && response.cluster == "" {

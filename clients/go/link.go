@@ -27,8 +27,6 @@ type request struct {
 	// cursor resumes a stream.
 	cursor           string
 	isFile, isStream bool
-	// isApart takes a new connection, which is neither dead nor behind the calls that wait for the pool.
-	isApart bool
 	// isWitnessed means that "stale" in the response is about the witnesses, and not about the gateway.
 	isWitnessed bool
 	// cluster is the id that the gateway must have.
@@ -40,6 +38,8 @@ func (r request) isDownload() bool {
 	path, _, _ := strings.Cut(r.target, "?")
 	return r.isFile || strings.HasSuffix(path, "/statement")
 }
+
+var errSilent = errors.New("no response in time")
 
 // failure is an attempt without a complete response.
 type failure struct {
@@ -87,7 +87,8 @@ type link struct {
 	// authorization is a function so that printing a Client does not print its token.
 	authorization func() string
 	pool          *pool
-	health        health
+	// answeredAt is when it last answered a call. heardAt also counts the probes of waiting calls.
+	answeredAt, heardAt, probedAt moment
 	// isReported means that the log has a warning about it, and it has not answered since.
 	isReported atomic.Bool
 	// isIntroduced means that a write needs no probe for the cluster.
@@ -120,13 +121,17 @@ func newLink(address string, options Options) (*link, *Error) {
 	}, nil
 }
 
-// attempt is the progress of a request, and of the probes that precede a first write.
-type attempt struct {
+// progress is how far a request has come, with the probes that precede a first write.
+type progress struct {
 	link     *link
 	deadline time.Time
 	// activeAt is when it began, or when bytes of a response last arrived.
-	activeAt      moment
-	isDownloading atomic.Bool
+	activeAt moment
+	// isApart takes a new connection, which is neither dead nor behind the calls that wait for the pool.
+	isApart bool
+	// peer is the address of its connection.
+	peer                  atomic.Pointer[net.Addr]
+	isSent, isDownloading atomic.Bool
 }
 
 // tracked notes when bytes arrive: each read follows the headers or the bytes of the read before it.
@@ -141,39 +146,49 @@ func (t tracked) Read(buffer []byte) (int, error) {
 }
 
 // ask sends a request and reads its whole response.
-func (l *link) ask(ctx context.Context, request request, attempt *attempt) (result *response, failed *failure) {
-	failed = l.exchange(ctx, request, attempt.deadline, func(incoming *http.Response) (err error) {
-		attempt.isDownloading.Store(request.isDownload() && incoming.StatusCode == http.StatusOK)
-		result, err = readResponse(incoming, tracked{body: incoming.Body, activeAt: &attempt.activeAt}, request)
+func (l *link) ask(ctx context.Context, request request, progress *progress) (result *response, failed *failure) {
+	failed = l.exchange(ctx, request, progress, func(incoming *http.Response) (err error) {
+		progress.isDownloading.Store(request.isDownload() && incoming.StatusCode == http.StatusOK)
+		result, err = readResponse(incoming, tracked{body: incoming.Body, activeAt: &progress.activeAt}, request)
 		return err
 	})
 	return result, failed
 }
 
 // exchange sends a request and lets read have its response, both until ctx ends. It follows no redirect.
-func (l *link) exchange(ctx context.Context, request request, sendBy time.Time, read func(*http.Response) error) *failure {
-	var used net.Conn
+func (l *link) exchange(ctx context.Context, request request, progress *progress, read func(*http.Response) error) *failure {
+	progress.peer.Store(nil)
 	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
-		used = got.Conn
+		peer := got.Conn.RemoteAddr()
+		progress.peer.Store(&peer)
+		progress.isSent.Store(request.body != nil)
 		// Another goroutine writes the request, and it may run after this call has given up. The error of a closed
 		// connection recurs in that write.
-		_ = used.SetWriteDeadline(sendBy)
+		_ = got.Conn.SetWriteDeadline(progress.deadline)
 	}}
-	err := l.roundTrip(httptrace.WithClientTrace(ctx, trace), request, read)
+	err := l.roundTrip(httptrace.WithClientTrace(ctx, trace), request, l.pool.transport(progress.isApart), read)
 	if err == nil {
 		return nil
 	}
-	if used != nil && !request.isApart {
+	wasSent := l.distrust(progress)
+	return &failure{host: l.host, wasSent: wasSent, cause: err}
+}
+
+// distrust makes later attempts avoid this one's fate. It returns false if the attempt has no connection.
+func (l *link) distrust(progress *progress) bool {
+	peer := progress.peer.Load()
+	if peer == nil {
+		return false
+	}
+	l.pool.dialer.avoid((*peer).String())
+	if !progress.isApart {
 		// Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
 		l.pool.dropIdle()
 	}
-	if used != nil {
-		l.pool.dialer.avoid(used.RemoteAddr().String())
-	}
-	return &failure{host: l.host, wasSent: used != nil, cause: err}
+	return true
 }
 
-func (l *link) roundTrip(ctx context.Context, request request, read func(*http.Response) error) error {
+func (l *link) roundTrip(ctx context.Context, request request, via *http.Transport, read func(*http.Response) error) error {
 	method := http.MethodGet
 	var body io.Reader
 	if request.body != nil {
@@ -206,7 +221,7 @@ func (l *link) roundTrip(ctx context.Context, request request, read func(*http.R
 	if request.cursor != "" {
 		outgoing.Header.Set("Last-Event-ID", request.cursor)
 	}
-	incoming, err := l.pool.transport(request.isApart).RoundTrip(outgoing)
+	incoming, err := via.RoundTrip(outgoing)
 	if err != nil {
 		return err
 	}

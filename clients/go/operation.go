@@ -35,8 +35,8 @@ func unsettled(all []*operation) []*operation {
 	return slices.DeleteFunc(slices.Clone(all), func(o *operation) bool { return o.isSettled })
 }
 
-// doubt notes that an attempt may have been executed. That does not matter for a read.
-func (o *operation) doubt() { o.isInDoubt = o.isWrite }
+// doubtIf notes whether an attempt may have been executed. That does not matter for a read.
+func (o *operation) doubtIf(mayHaveRun bool) { o.isInDoubt = o.isInDoubt || (mayHaveRun && o.isWrite) }
 
 // received takes the response to a request in which the operation had this position.
 func (o *operation) received(response *response, at int, isFinal bool) {
@@ -64,9 +64,7 @@ func (o *operation) received(response *response, at int, isFinal bool) {
 		// A proxy may have passed the request on, whatever it says, unless it found the request too large.
 		hadNoEffect = status == http.StatusRequestEntityTooLarge
 	}
-	if response.isToWrite && !hadNoEffect {
-		o.doubt()
-	}
+	o.doubtIf(response.isToWrite && !hadNoEffect)
 	switch {
 	// A receipt that cannot be issued is also a 422, and must not pass for a declined payment.
 	case isOwn && status == http.StatusUnprocessableEntity && o.id != "":
@@ -100,8 +98,8 @@ func (o *operation) lost(failure *failure, isFinal bool) {
 	default:
 		if failure.wasSent {
 			err.Code = "connection_lost"
-			o.doubt()
 		}
+		o.doubtIf(failure.wasSent)
 		o.again(err)
 	}
 }

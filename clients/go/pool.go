@@ -40,7 +40,7 @@ func poolFor(host string, options Options) *pool {
 	calls := &http.Transport{
 		DialContext:         dialer.dial,
 		TLSClientConfig:     options.TLS.Clone(),
-		TLSHandshakeTimeout: silenceMax,
+		TLSHandshakeTimeout: deadMax,
 		MaxConnsPerHost:     connectionsMax,
 		MaxIdleConnsPerHost: connectionsMax,
 		IdleConnTimeout:     idleMax,
@@ -117,7 +117,7 @@ func (d *dialer) addresses(ctx context.Context, name string) ([]string, error) {
 
 func (d *dialer) dial(ctx context.Context, network, name string) (net.Conn, error) {
 	// The transport lets a dial outlive its request.
-	ctx, cancel := context.WithTimeout(ctx, silenceMax)
+	ctx, cancel := context.WithTimeout(ctx, deadMax)
 	defer cancel()
 	waiting, err := d.addresses(ctx, name)
 	if err != nil {

@@ -22,7 +22,7 @@ type schedule struct {
 
 type slot struct {
 	link *link
-	// due is when its pause ends. It is zero before the first attempt.
+	// due is when its pause ends, or its running attempt looks dead. It is zero before the first attempt.
 	due         time.Time
 	failures    int
 	hasRejected bool
@@ -38,7 +38,9 @@ func newSchedule(gateways *gateways) *schedule {
 }
 
 // next returns the gateway whose pause ends first.
-func (s *schedule) next() *slot { return slices.MinFunc(s.slots, byDue) }
+func (s *schedule) next() *slot {
+	return slices.MinFunc(s.slots, func(a, b *slot) int { return a.due.Compare(b.due) })
+}
 
 // reset forgets all failures.
 func (s *schedule) reset() {
@@ -47,16 +49,8 @@ func (s *schedule) reset() {
 	}
 }
 
-// availableBesides returns the other gateways whose pause has ended, the earliest first.
-func (s *schedule) availableBesides(own *slot) []*slot {
-	isUnavailable := func(each *slot) bool { return each == own || time.Until(each.due) > 0 }
-	others := slices.DeleteFunc(slices.Clone(s.slots), isUnavailable)
-	slices.SortStableFunc(others, byDue)
-	return others
-}
-
 func (s *schedule) hasTriedAll() bool {
-	return !slices.ContainsFunc(s.slots, func(each *slot) bool { return each.failures == 0 })
+	return !slices.ContainsFunc(s.slots, func(each *slot) bool { return each.due.IsZero() })
 }
 
 func (s *schedule) failed(slot *slot, retryAfter time.Duration, reason string) {
@@ -76,8 +70,6 @@ func (s *slot) pause(retryAfter time.Duration) {
 	s.failures++
 	s.hasRejected = false
 }
-
-func byDue(a, b *slot) int { return a.due.Compare(b.due) }
 
 // backoff is the pause after so many earlier failures in a row: exponential, with jitter.
 func backoff(failures int) time.Duration {

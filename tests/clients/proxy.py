@@ -36,7 +36,7 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.page: Page | None = None
         self.page_for_write: Page | None = None
         self.page_after_write: Page | None = None
-        # The pause before any reply but the status, the pause before the status, and the time that a body takes.
+        # The pause before any reply but the status is sent or lost, the pause before the status, and a body's time.
         self.delay_s = 0.0
         self.status_delay_s = 0.0
         self.drip_s = 0.0
@@ -88,6 +88,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 return
             if is_write and proxy.replies_to_lose:
                 proxy.replies_to_lose -= 1
+                proxy.closed.wait(proxy.delay_s)
                 return
             # Either side may leave a stream.
             with suppress(ConnectionError, http.client.IncompleteRead):
@@ -96,6 +97,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_GET = do_POST = forward
 
     def send_page(self, status: int, headers: dict[str, str], body: object) -> None:
+        self.server.closed.wait(self.server.delay_s)
         self.send_response_only(status)
         for name, value in {"Content-Type": "application/problem+json", **headers}.items():
             self.send_header(name, value)

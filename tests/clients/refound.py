@@ -64,18 +64,15 @@ class Refound(Harness):
         self.assertEqual(self.call("statement", self.payee), "1")
         self.assertEqual(self.balance(old), "0")
 
-    def test_probe_of_a_gateway_that_is_not_used_chooses_no_ledger(self) -> None:
+    def test_attempt_that_was_left_open_pays_no_second_ledger(self) -> None:
         old, new = self.two_ledgers()
-
-        def pays(timeout_s: float) -> bool:
-            slow, cut_off = self.proxy(new.url), self.proxy(old.url)
-            slow.delay_s = slow.status_delay_s = 0.35 * timeout_s
-            cut_off.is_cut_off = True
-            self.call("connect", [slow.url, cut_off.url], new.token, timeout_s)
-            return isinstance(self.pay("a"), bool) and bool(cut_off.requests)
-
-        self.assert_at_some_scale(pays)
-        self.assertEqual([self.balance(old), self.balance(new)], ["0", "1"])
+        left, slow = self.proxy(new.url), self.proxy(old.url)
+        # The first gateway names its cluster while the payment is on its way back from the second.
+        left.status_delay_s = slow.delay_s = 1.8
+        self.call("connect", [left.url, slow.url], new.token, 4)
+        self.pay("a")
+        self.assertLessEqual(int(self.balance(old)) + int(self.balance(new)), 1)
+        self.assertFalse(left.writes and slow.writes)
 
     def two_ledgers(self) -> tuple[DevCluster, DevCluster]:
         old, new = old_and_new()

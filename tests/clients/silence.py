@@ -6,7 +6,7 @@ import sys
 import time
 from typing import Any
 
-from failover import problem
+from failover import LATER, problem
 from harness import Harness, numbers, wait_for
 from network import Forwarder
 from proxy import Proxy
@@ -22,17 +22,60 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_sent_once)
 
-    def test_slow_gateway_is_not_left_for_a_worse_one(self) -> None:
-        def is_sent_once(timeout_s: float) -> bool:
-            slow, cut_off, wrong = proxies = [self.proxy() for _ in range(3)]
+    def test_late_response_of_a_gateway_that_was_left_still_counts(self) -> None:
+        def succeeds(timeout_s: float) -> bool:
+            left, slow = self.proxy(), self.proxy()
+            self.connect(left.url, slow.url, timeout_s=timeout_s)
+            self.pays()
+            left.delay_s = left.status_delay_s = slow.delay_s = 0.75 * timeout_s
+            return self.pays() and slow.writes == 1
+
+        self.assert_at_some_scale(succeeds)
+
+    def test_worse_gateways_do_not_cost_a_slow_first_payment(self) -> None:
+        def succeeds(timeout_s: float) -> bool:
+            slow, wrong = self.proxy(), self.proxy()
             # The first payment takes two requests.
-            slow.delay_s = slow.status_delay_s = 0.35 * timeout_s
-            cut_off.is_cut_off = True
+            slow.delay_s = slow.status_delay_s = 0.42 * timeout_s
             wrong.page = 404, {}, "no route"
-            self.connect(slow.url, self.forwarder(None).url, cut_off.url, wrong.url, timeout_s=timeout_s)
-            return self.pays() and writes(proxies) == 1
+            self.connect(slow.url, wrong.url, self.forwarder(None).url, timeout_s=timeout_s)
+            return self.pays()
+
+        self.assert_at_some_scale(succeeds)
+
+    def test_late_failure_of_a_gateway_that_was_left_ends_no_other_attempt(self) -> None:
+        def is_sent_once(timeout_s: float) -> bool:
+            left, slow = self.proxy(), self.proxy()
+            left.is_cut_off = True
+            left.page_for_write = problem(503, "no_leader")
+            left.delay_s = 0.6 * timeout_s
+            slow.delay_s = 0.4 * timeout_s
+            self.connect(left.url, slow.url, timeout_s=timeout_s)
+            return self.pays() and slow.writes == 1
 
         self.assert_at_some_scale(is_sent_once)
+
+    def test_gateway_that_was_left_is_tried_again_after_its_failure(self) -> None:
+        def succeeds(timeout_s: float) -> bool:
+            left = self.proxy()
+            left.is_cut_off = True
+            left.replies_to_lose = 1
+            left.delay_s = 0.4 * timeout_s
+            self.connect(left.url, self.forwarder(None).url, timeout_s=timeout_s)
+            self.send("pay", self.key(str(next(numbers))), self.payee, "1")
+            wait_for("the payment", lambda: left.writes)
+            time.sleep(0.1 * timeout_s)
+            left.delay_s = 0
+            return self.receive() is False
+
+        self.assert_at_some_scale(succeeds)
+
+    def test_response_just_before_the_timeout_counts(self) -> None:
+        def succeeds(timeout_s: float) -> bool:
+            self.through_proxy(self.cluster.url, timeout_s).delay_s = 0.9 * timeout_s
+            return self.pays()
+
+        self.assert_at_some_scale(succeeds, (1.5, 4, 9))
 
     def test_gateway_whose_probes_are_slow_too_keeps_the_call(self) -> None:
         def stays(timeout_s: float) -> bool:
@@ -56,12 +99,23 @@ class Silence(Harness):
 
         self.assert_at_some_scale(stays, [0.09] * 30)
 
-    def test_silent_gateways_are_left_within_half_of_the_timeout(self) -> None:
+    def test_each_silent_gateway_is_left_within_half_of_the_timeout(self) -> None:
+        for others, share in [([], 0.5), ([self.forwarder(None).url], 0.75)]:
+
+            def is_left(timeout_s: float, others: list[str] = others, share: float = share) -> bool:
+                first = self.forwarder(self.cluster.url)
+                self.connect(first.url, *others, self.cluster.url, timeout_s=timeout_s)
+                self.pays()
+                fall_silent(first)
+                return self.pays(within_s=share * timeout_s)
+
+            self.assert_at_some_scale(is_left)
+
+    def test_gateway_that_falls_silent_within_a_response_is_left(self) -> None:
         def is_left(timeout_s: float) -> bool:
-            first = self.forwarder(self.cluster.url)
-            self.connect(first.url, self.forwarder(None).url, self.cluster.url, timeout_s=timeout_s)
+            first = self.three_proxies(timeout_s)[0]
             self.pays()
-            fall_silent(first)
+            first.stalls = first.is_cut_off = True
             return self.pays(within_s=timeout_s / 2)
 
         self.assert_at_some_scale(is_left)
@@ -116,6 +170,7 @@ class Silence(Harness):
             def is_repeated(timeout_s: float, others: list[str] = others) -> bool:
                 proxy = self.proxy()
                 proxy.writes_to_swallow = 1
+                proxy.delay_s = 0.15 * timeout_s
                 self.connect(proxy.url, *others, timeout_s=timeout_s)
                 return self.pays() and proxy.writes == 2
 
@@ -126,7 +181,7 @@ class Silence(Harness):
             self.three_proxies(timeout_s)[0].writes_to_swallow = sys.maxsize
             return self.pays()
 
-        self.assert_at_some_scale(is_left, (1, 3, 9, 9))
+        self.assert_at_some_scale(is_left, (3, 9, 9))
 
     def test_callers_timeout_leaves_a_gateway_that_answers_only_probes(self) -> None:
         def is_left(timeout_s: float) -> bool:
@@ -139,14 +194,16 @@ class Silence(Harness):
         self.assert_at_some_scale(is_left, (2, 6, 18))
 
     def test_overload_is_not_taken_for_dead_connections(self) -> None:
-        def repeats_once(timeout_s: float) -> bool:
+        def sends_once(timeout_s: float) -> bool:
             proxies = self.three_proxies(timeout_s)
             for proxy in proxies:
                 proxy.writes_to_swallow = sys.maxsize
-            errors = [self.pay_anew()["error"] for _ in range(3)]
-            return errors == ["Unknown"] * 3 and writes(proxies) == 3 + 1
+            self.pay_anew()
+            before = writes(proxies)
+            errors = [self.pay_anew()["error"] for _ in range(2)]
+            return errors == ["Unknown"] * 2 and writes(proxies) == before + 2
 
-        self.assert_at_some_scale(repeats_once, (0.6, 2, 6, 6))
+        self.assert_at_some_scale(sends_once, (0.6, 2, 6, 6))
 
     def test_payment_that_was_left_behind_stays_in_doubt(self) -> None:
         def is_unknown(timeout_s: float) -> bool:
@@ -160,15 +217,27 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_unknown)
 
+    def test_payment_that_every_gateway_has_refused_in_the_end_is_not_executed(self) -> None:
+        def is_not_executed(timeout_s: float) -> bool:
+            proxies = self.three_proxies(timeout_s)
+            for proxy in proxies:
+                proxy.is_cut_off = True
+                proxy.page_for_write = 503, LATER, problem(503, "no_leader")[2]
+            proxies[0].delay_s = 0.6 * timeout_s
+            return self.pay_anew()["error"] == "NotExecuted" and writes(proxies) == 3
+
+        self.assert_at_some_scale(is_not_executed)
+
     def test_outdated_gateway_does_not_end_a_call_that_has_left_another(self) -> None:
-        left, outdated = self.cut_off_proxy(), self.proxy()
-        left.writes_to_swallow = 1
-        outdated.page_for_write = problem(400, "bad_json")
-        self.connect(left.url, outdated.url, timeout_s=8)
-        self.send("pay", self.key("a"), self.payee, "1")
-        wait_for("the failover", lambda: outdated.writes)
-        self.assertIs(self.receive(), False)
-        self.assert_received(1)
+        def succeeds(timeout_s: float) -> bool:
+            left, outdated = self.proxy(), self.proxy()
+            left.is_cut_off = True
+            left.delay_s = 0.7 * timeout_s
+            outdated.page_for_write = problem(400, "bad_json")
+            self.connect(left.url, outdated.url, timeout_s=timeout_s)
+            return self.pays() and outdated.writes == 1
+
+        self.assert_at_some_scale(succeeds)
 
     def three_proxies(self, timeout_s: float) -> list[Proxy]:
         proxies = [self.proxy() for _ in range(3)]

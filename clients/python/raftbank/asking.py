@@ -22,19 +22,21 @@ class Asked:
         # The code and message of a gateway that turned it away. Another gateway's outage must not hide them.
         self._rejection: Optional[tuple[str, str]] = None
 
-    def _doubt(self) -> None:
+    def doubt(self) -> None:
         """An attempt may have been executed. That does not matter for a read."""
         self._is_unsure = self._is_write
 
     def lost(self, error: Union[NotSent, NoAnswer], is_final: bool) -> None:
         """An attempt without an answer."""
+        if self.is_settled:
+            return
         if isinstance(error, Untrusted):
             self._wrong("untrusted_certificate", str(error), is_final)
         elif isinstance(error, NotSent):
             self._again("unreachable", str(error))
         else:
             self.has_made_contact = True
-            self._doubt()
+            self.doubt()
             self._again("connection_lost", str(error))
 
     def skipped(self) -> None:
@@ -59,7 +61,7 @@ class Asked:
         # A proxy may have passed the request on, whatever it says, unless it found the request too large.
         had_no_effect = (400 <= status < 500 and status != 408) or status == 503 if is_own else status == 413
         if was_sent and not had_no_effect:
-            self._doubt()
+            self.doubt()
         if code == "upgrade_required" and self.id is None:  # of a receipt: its payment was not declined
             self._wrong(code, message, is_final)
         elif is_own and status == 422:

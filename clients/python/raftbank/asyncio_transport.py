@@ -6,12 +6,12 @@ import socket
 import ssl
 import threading
 from collections import OrderedDict
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from http.client import HTTPException
-from typing import Optional, TypeVar, cast
+from typing import Any, Optional, TypeVar, cast
 
-from .transport import CHUNK_BYTES, AddressInfo, Connection, Deadline, Endpoint, Head
+from .transport import CHUNK_BYTES, AddressInfo, Connection, Deadline, Endpoint, Head, Task
 
 try:
     import h11
@@ -46,6 +46,9 @@ class AsyncioTransport:
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
+
+    def spawn(self, work: Coroutine[Any, Any, Any]) -> Task:
+        return asyncio.create_task(work)
 
     async def compute(self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)
@@ -96,7 +99,7 @@ async def _within(deadline: Deadline, limit: float, work: Awaitable[T], undo: Ca
     task = asyncio.ensure_future(work)
     try:
         while not (await asyncio.wait([task], timeout=deadline.timeout(limit)))[0]:
-            await deadline.on_silence()
+            deadline.on_silence()
     except BaseException:
         task.cancel()
         task.add_done_callback(lambda _: None if task.cancelled() or task.exception() else undo(task.result()))
@@ -202,7 +205,7 @@ class _Connection(asyncio.Protocol):
         finally:
             timer.cancel()
         if not self._unread_bytes and not self._is_lost:
-            await deadline.on_silence()
+            deadline.on_silence()
         if self._unread_bytes:
             deadline.on_progress()
 

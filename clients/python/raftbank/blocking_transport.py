@@ -1,4 +1,4 @@
-"""The transport of `Bank`, on `http.client`. Its coroutines block and never suspend.
+"""The transport of `Bank`, on `http.client`. Its coroutines block, and only those in the background suspend.
 
 It waits only in the methods of a socket and in `time.sleep`, and looks both up at each use. That is why it works under
 gevent, whichever modules are patched, and whenever that happens.
@@ -12,11 +12,12 @@ import os
 import socket
 import ssl
 import time
-from collections.abc import Awaitable, Callable, Mapping
+import types
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
 from typing import Any, Optional, TypeVar, cast
 
-from .transport import CHUNK_BYTES, AddressInfo, Connection, Deadline, Endpoint, Head
+from .transport import CHUNK_BYTES, POLL_S, AddressInfo, Connection, Deadline, Endpoint, Head, Task
 
 T = TypeVar("T")
 CONNECT_POLL_S = 0.005
@@ -38,11 +39,11 @@ class BlockingTransport:
         stream = _Stream(socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET), deadline)
         try:
             stream.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            stream.wait(lambda: _connect(stream.sock, address, endpoint.port), limit)
+            await stream.wait(lambda: _connect(stream.sock, address, endpoint.port), limit)
             if tls:
                 stream.sock = secure = tls.wrap_socket(stream.sock, server_hostname=endpoint.host,
                                                        do_handshake_on_connect=False)
-                stream.wait(secure.do_handshake, limit)
+                await stream.wait(secure.do_handshake, limit)
         except BaseException:
             stream.sock.close()
             raise
@@ -51,6 +52,9 @@ class BlockingTransport:
     async def sleep(self, seconds: float) -> None:
         if seconds:
             time.sleep(seconds)
+
+    def spawn(self, work: Coroutine[Any, Any, Any]) -> Task:
+        return _Task(work)
 
     async def compute(self, work: Callable[[], T]) -> T:
         return work()
@@ -68,12 +72,39 @@ class BlockingTransport:
 
 
 def finish(call: Awaitable[T]) -> T:
-    """Runs a coroutine that never suspends."""
+    """Runs a coroutine to its end."""
+    steps = call.__await__()
     try:
-        next(call.__await__())
+        while True:
+            next(steps)
     except StopIteration as end:
         return cast(T, end.value)
-    raise AssertionError("a blocking call waits for an event loop")
+
+
+@types.coroutine
+def _suspend() -> Generator[None, None, None]:
+    yield
+
+
+class _Task:
+    """Each poll runs the coroutine until one of its waits has timed out."""
+
+    def __init__(self, work: Coroutine[Any, Any, Any]) -> None:
+        self._work = work
+
+    def done(self) -> bool:
+        try:
+            self._work.send(None)
+        except StopIteration as end:
+            self._result = end.value
+            return True
+        return False
+
+    def result(self) -> Any:
+        return self._result
+
+    def cancel(self) -> None:
+        self._work.close()
 
 
 class _Admitted:
@@ -107,10 +138,12 @@ class _Stream(io.RawIOBase):
         self.sock = sock
         self.deadline = deadline
         self._unsent = b""
+        self._unread = b""
 
-    def wait(self, operation: Callable[[], T], limit: float = math.inf) -> T:
+    async def wait(self, operation: Callable[[], T], limit: float = math.inf) -> T:
         while True:
-            self.sock.settimeout(self.deadline.timeout(limit))
+            timeout = self.deadline.timeout(limit)
+            self.sock.settimeout(min(timeout, POLL_S) if self.deadline.is_in_background else timeout)
             try:
                 result = operation()
             except socket.timeout as error:
@@ -119,20 +152,29 @@ class _Stream(io.RawIOBase):
             else:
                 self.deadline.on_progress()
                 return result
-            finish(self.deadline.on_silence())
+            self.deadline.on_silence()
+            await _suspend()
 
     def sendall(self, data: bytes) -> None:
         """Collects the head and the body, because each system call hands the interpreter to another thread."""
         self._unsent += data
 
-    def send_collected(self) -> None:
+    async def send_collected(self) -> None:
         rest = memoryview(self._unsent)
         self._unsent = b""
         while rest:
-            rest = rest[self.wait(functools.partial(self.sock.send, rest)):]
+            rest = rest[await self.wait(functools.partial(self.sock.send, rest)):]
+
+    async def await_response(self) -> None:
+        """`http.client` cannot suspend, so a task gives way to the others only until its response begins."""
+        self._unread = await self.wait(lambda: self.sock.recv(1))
 
     def readinto(self, buffer: Any) -> int:
-        return self.wait(lambda: self.sock.recv_into(buffer))
+        if not self._unread:
+            return finish(self.wait(lambda: self.sock.recv_into(buffer)))
+        buffer[:1] = self._unread
+        self._unread = b""
+        return 1
 
     def readable(self) -> bool:
         return True
@@ -161,7 +203,9 @@ class _Connection:
         # A gateway that turns a request away may close before it has read all of it. Its answer tells why.
         # With some versions of Python and OpenSSL, that is a plain `SSLError`. Any other fault also fails the read.
         with suppress(ConnectionError, ssl.SSLError):
-            self._stream.send_collected()
+            await self._stream.send_collected()
+        if deadline.is_in_background:
+            await self._stream.await_response()
         self._response = self._http.getresponse()
         return Head(self._response.status, {name.lower(): value for name, value in self._response.getheaders()})
 

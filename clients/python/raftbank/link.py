@@ -44,6 +44,7 @@ class Attempt(Deadline):
         super().__init__(until)
         self.link = link
         self.request = request
+        self.connection: Optional[Connection] = None
         self.is_downloading = False
         # A write may have left.
         self.is_sent = False
@@ -79,8 +80,7 @@ class Link:
         self._times_closed = 0
         # When it last answered a call, and when it last answered either a call or the probe of a waiting call.
         self.answered_at = self.heard_at = -math.inf
-        # When such a probe last began, and last failed.
-        self.probed_at = self.silent_at = -math.inf
+        self.probed_at = -math.inf
 
     def __del__(self) -> None:
         self._close_idle()  # an event loop would keep them open for good
@@ -108,23 +108,27 @@ class Link:
         self._times_closed += 1
         self._close_idle()
 
+    def distrust(self, connection: Optional[Connection]) -> None:
+        """Whatever has silenced one connection has probably silenced the idle ones too, and each would cost an attempt."""
+        self._close_idle()
+        if connection:
+            self._addresses.demote(connection.address)
+
     def _close_idle(self) -> None:
         with suppress(IndexError):
             while True:
                 self._idle.pop()[0].close()
 
     def _give_up(self, connection: Connection) -> None:
-        """Whatever has silenced one connection has probably silenced the idle ones too, and each would cost an attempt."""
         connection.close()
-        self._close_idle()
-        self._addresses.demote(connection.address)
+        self.distrust(connection)
 
     async def _ask(self, request: Request, attempt: Attempt) -> Response:
         body = request.body
         # Half of a surrogate pair becomes an escape, which the gateway rejects like any other bad text.
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
         times_closed = self._times_closed
-        connection = self._kept() or await self._connect(attempt)
+        connection = attempt.connection = self._kept() or await self._connect(attempt)
         if time.monotonic() >= attempt.until:
             connection.close()
             raise NotSent(f"timed out before the request was sent to {self._endpoint.host}") from TimeoutError(TOO_LATE)
@@ -144,6 +148,7 @@ class Link:
                 why = str(error) or type(error).__name__
                 raise NoAnswer(f"no complete response from {self.url}: {why}") from error
             raise
+        attempt.connection = None
         if times_closed == self._times_closed:
             self._idle.append((connection, time.time()))
         else:

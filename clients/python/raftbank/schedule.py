@@ -31,6 +31,10 @@ class Schedule:
     def has_tried_all(self) -> bool:
         return all(self._due.values())
 
+    def begun(self, link: Link, dead_at: float) -> None:
+        """Unless the attempt fails, the gateway gets no other before `dead_at`."""
+        self._due[link] = dead_at
+
     def failed(self, link: Link, reason: str, retry_after_s: float = 0.0) -> None:
         self.pause(link, retry_after_s)
         self._gateways.leave(link, reason)

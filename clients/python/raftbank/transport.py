@@ -1,18 +1,20 @@
 """What the client needs from sockets and timers.
 
 All rules are written once, as coroutines on top of `Transport`. That of `AsyncBank` suspends them. That of `Bank`
-blocks instead, so they run to their end without an event loop.
+blocks instead, so they need no event loop.
 """
 import math
 import ssl
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, NamedTuple, Optional, Protocol, TypeVar
 
 T = TypeVar("T")
 CHUNK_BYTES = 1 << 16
 TOO_LATE = "no response in time"
+# How often a call with work in the background turns from one piece of work to the next.
+POLL_S = 0.02
 # What `socket.getaddrinfo` returns.
 AddressInfo = Sequence[tuple[Any, ...]]
 
@@ -41,6 +43,8 @@ class Deadline:
 
     def __init__(self, until: float) -> None:
         self.until = until
+        # The request runs in a `Task`.
+        self.is_in_background = False
 
     def timeout(self, limit: float = math.inf) -> float:
         """The seconds for the next wait. Raises `TimeoutError` once the deadline or `limit` has passed."""
@@ -52,8 +56,18 @@ class Deadline:
     def on_progress(self) -> None:
         """A wait has ended with progress."""
 
-    async def on_silence(self) -> None:
+    def on_silence(self) -> None:
         """A wait has ended without progress."""
+
+
+class Task(Protocol):
+    """The part of `asyncio.Task` that a call needs. The caller must poll `done`."""
+
+    def done(self) -> bool: ...
+
+    def result(self) -> Any: ...
+
+    def cancel(self) -> object: ...
 
 
 class Connection(Protocol):
@@ -91,6 +105,9 @@ class Transport(Protocol):
 
     async def sleep(self, seconds: float) -> None:
         """Lets other tasks run, even for 0 seconds."""
+
+    def spawn(self, work: Coroutine[Any, Any, Any]) -> Task:
+        """Runs a request in the background."""
 
     async def compute(self, work: Callable[[], T]) -> T:
         """Runs work that would hold up an event loop."""

@@ -73,8 +73,8 @@ class Sending(unittest.TestCase):
     def test_an_answer_is_read_after_a_plain_tls_error_while_sending(self) -> None:
         send = _Stream.send_collected
 
-        def send_and_fail(*arguments) -> None:
-            send(*arguments)
+        async def send_and_fail(*arguments) -> None:
+            await send(*arguments)
             raise ssl.SSLError(5, "[SYS] unknown error")
 
         with Server(done("x")) as server, Bank(server.url, "secret", timeout=10) as bank:

@@ -94,14 +94,14 @@ class Safety(unittest.TestCase):
                 self.assertRaises(TypeError, mistake)
             self.assertEqual(server.seen, [])
 
-    def test_a_gateway_that_is_always_slower_than_a_dead_connection_gets_more_time(self):
+    def test_a_response_that_is_later_than_a_dead_connection_counts(self):
         def late(handler):
             time.sleep(0.25)
             with suppress(OSError):
                 done("a")(handler)
 
         with Server(late) as server, Bank(server.url, "secret", timeout=600) as bank, \
-                unittest.mock.patch("raftbank.watch.DEAD_S", 0.1):
+                unittest.mock.patch.multiple("raftbank.watch", DEAD_S=0.1, SILENT_MAX_S=0.1):
             self.assertEqual(bank.deposit("alice", 1, id="a").height, 7)
 
     def test_an_export_that_takes_long_to_begin_is_requested_once(self):
@@ -110,7 +110,7 @@ class Safety(unittest.TestCase):
             answer(200, b"a\n", Content_Type="text/csv")(handler)
 
         with Server(late) as server, Bank(server.url, "secret", timeout=600) as bank, \
-                unittest.mock.patch("raftbank.watch.DEAD_S", 0.05):
+                unittest.mock.patch.multiple("raftbank.watch", DEAD_S=0.05, SILENT_MAX_S=0.1):
             self.assertEqual((bank.export("csv"), len(server.seen)), ("a\n", 1))
 
     def test_a_view_has_a_timeout_of_its_own(self):

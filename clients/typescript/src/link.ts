@@ -32,6 +32,8 @@ export class Progress {
   isSent = false;
   isStopped = false;
   onStop?: () => void;
+  /** Of its latest request. */
+  exchange?: Attempt;
 
   /** A download moves the deadline for as long as it never pauses for `silenceMs`. */
   constructor(public deadline: number, readonly silenceMs = 0, readonly isDownload = false) {}
@@ -54,8 +56,6 @@ export class Link {
   heardAt = -Infinity;
   /** When a watch last began to probe it. */
   probedAt = -Infinity;
-  /** When such a probe last failed or found no leader. */
-  silentAt = -Infinity;
   /** The client has warned of leaving it, and it has not served the client since. */
   isReported = false;
   readonly #host: string;
@@ -91,6 +91,7 @@ export class Link {
     let hasEnded = false;
     const attempt: Attempt = {
       abandon() {},
+      distrust() {},
       beforeSending() {
         // The timer is late if the event loop was blocked.
         if (hasEnded || request.signal?.aborted || progress.leftMs() <= 0) throw new Error("timed out");
@@ -98,6 +99,7 @@ export class Link {
         progress.isSent = request.body !== undefined;
       },
     };
+    progress.exchange = attempt;
     const outgoing = {
       path: this.#prefix + request.path,
       headers: { ...this.#headers, ...request.headers, ...(request.id && { "idempotency-key": request.id }) },
@@ -124,7 +126,8 @@ export class Link {
     } catch (cause) {
       hasEnded = true;
       // A probe that is no longer needed casts no suspicion on the other connections.
-      attempt.abandon(!(request.isWatching && progress.isStopped));
+      if (!request.isWatching || !progress.isStopped) attempt.distrust();
+      attempt.abandon();
       // It goes into the log, and some runtimes quote the URL, which can hold a request's id.
       const why = reason(cause).replaceAll(outgoing.path, "");
       if (isSent) throw new NoResponse(`no complete response from ${this.#host}: ${why}`, { cause });

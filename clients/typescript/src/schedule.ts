@@ -7,7 +7,7 @@ export const REJECTED_MS = 5_000;
 
 interface Slot {
   link: Link;
-  /** When its pause ends, as a `performance.now()`. */
+  /** When its pause ends or its running attempt looks dead, as a `performance.now()`. */
   due: number;
   failures: number;
   hasRejected: boolean;
@@ -33,15 +33,8 @@ export class Schedule {
     return this.#slots.every(({ due }) => due > 0);
   }
 
-  /** The gateways whose pause has ended, in the order in which `next` would give them. */
-  available(): Link[] {
-    const now = performance.now();
-    const slots = this.#slots.filter(({ due }) => due <= now);
-    return slots.sort((one, other) => one.due - other.due).map(({ link }) => link);
-  }
-
   pause(link: Link, minimumMs = 0): void {
-    const slot = this.#slot(link);
+    const slot = this.slot(link);
     slot.due = performance.now() + Math.max(backoff(slot.failures++), minimumMs);
     slot.hasRejected = false;
   }
@@ -50,11 +43,11 @@ export class Schedule {
   rejected(link: Link, why: string): boolean {
     this.pause(link, REJECTED_MS);
     this.gateways.leave(link, why);
-    this.#slot(link).hasRejected = true;
+    this.slot(link).hasRejected = true;
     return this.#slots.every(({ hasRejected }) => hasRejected);
   }
 
-  #slot(link: Link): Slot {
+  slot(link: Link): Slot {
     return this.#slots.find((slot) => slot.link === link)!;
   }
 }

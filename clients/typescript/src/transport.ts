@@ -38,8 +38,10 @@ export interface Incoming {
 
 /** What a transport and its caller share about one attempt. */
 export interface Attempt {
-  /** Set by the transport: ends whatever it is doing for this attempt. A failure also costs the idle connections. */
-  abandon(hasFailed: boolean): void;
+  /** Set by the transport: ends whatever it is doing for this attempt. */
+  abandon(): void;
+  /** Set by the transport: makes later attempts avoid this one's fate, and not queue behind it. */
+  distrust(): void;
   /** The transport calls this just before the first byte can leave. It throws if it is too late for that. */
   beforeSending(): void;
 }

@@ -45,8 +45,8 @@ test("a response ends the probe, which has the call's headers", async (t) => {
     const answeredAt = performance.now();
     await closed;
     assert.equal(slow.probes.seen[0].headers.traceparent, "00-7");
-    // The probe's own limit is an eighth of the timeout.
-    return performance.now() - answeredAt < timeout_ms / 16;
+    // The probe's own limit is a third of the timeout.
+    return performance.now() - answeredAt < timeout_ms / 6;
   });
 });
 
@@ -60,9 +60,7 @@ test("a probe does not queue behind the 256 calls in flight", async (t) => {
       isReleased ||= held.length >= 256;
       if (isReleased) held.splice(0).forEach(current);
     };
-    const cutOff = await serve(t, silent);
-    cutOff.probes.reply = json(200, { leader: null });
-    const { bank } = connect(t, slow, cutOff);
+    const { bank } = connect(t, slow, await serve(t, silent));
     await Promise.allSettled(Array.from({ length: 300 }, () => bank.request("x", { timeout_ms: 4 * timeoutMs })));
     return slow.seen.length === 300;
   });

@@ -39,11 +39,14 @@ export class NodeTransport implements Transport {
     if (isAbandoned) throw new Error("abandoned");
 
     const outgoing = this.#request(request);
-    attempt.abandon = (hasFailed) => {
-      if (hasFailed && outgoing.socket) recordFailed(outgoing.socket);
+    attempt.abandon = () => {
       outgoing.destroy();
+      turn?.end();
+    };
+    attempt.distrust = () => {
+      if (outgoing.socket) recordFailed(outgoing.socket);
       // Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
-      if (hasFailed) this.#pool.dropAll();
+      this.#pool.dropAll();
       turn?.end();
     };
     const response = await this.#exchange(outgoing, request.body, attempt);

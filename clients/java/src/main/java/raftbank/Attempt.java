@@ -1,5 +1,6 @@
 package raftbank;
 
+import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.nio.ByteBuffer;
 import java.util.concurrent.Flow;
@@ -10,9 +11,10 @@ final class Attempt {
   final Link.Request request;
   final Patience patience;
   final long startedAt = System.nanoTime();
-  private final long deadline;
-  /** Where the call goes next, if the {@link Watch} gave this attempt up. */
-  Link successor;
+  long deadline;
+  /** Null while it waits for its turn in the pool. */
+  volatile HttpClient client;
+  boolean needsTurn = true;
   /** A write may have left. After {@link #shut}, a write that has not left never will. */
   volatile boolean isSent;
   private boolean isShut;
@@ -22,6 +24,13 @@ final class Attempt {
     this.request = request;
     this.deadline = deadline;
     this.patience = patience;
+  }
+
+  /** Takes a new connection, and does not queue behind the earlier attempt. The limit keeps repeats from piling up. */
+  void replace(Attempt earlier, long nanosMax) {
+    deadline = startedAt + Math.min(deadline - startedAt, nanosMax);
+    needsTurn = earlier.client == null;
+    link.pool.drop(earlier.client);
   }
 
   /** Returns whether the body was released before. */

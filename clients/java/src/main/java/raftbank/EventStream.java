@@ -215,7 +215,7 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       fatal = rejection;
     }
     long pause = schedule.pauseNanos();
-    boolean isLate = schedule.haveAllFailed() && System.nanoTime() - failingSince + pause >= client.timeoutNanos();
+    boolean isLate = schedule.hasTriedAll() && System.nanoTime() - failingSince + pause >= client.timeoutNanos();
     if (fatal == null && !options.follows && isLate) {
       String message = "the event stream did not catch up: " + failure.getMessage();
       fatal = new NotExecutedException(Problem.of("unreachable", message, failure.getCause()));

@@ -23,9 +23,9 @@ final class Gateways {
   /** Null until it is known. */
   final AtomicReference<String> cluster;
   /** When a call last timed out, or waited for over half of its timeout. */
-  volatile long slowAt = Health.longAgo();
+  volatile long slowAt = longAgo();
   /** When a failure last changed {@link #current}. */
-  volatile long movedAt = Health.longAgo();
+  volatile long movedAt = longAgo();
   private final Set<Link> introduced = ConcurrentHashMap.newKeySet();
   private final Set<Link> passingHeader = ConcurrentHashMap.newKeySet();
 
@@ -33,6 +33,11 @@ final class Gateways {
     this.links = links;
     this.current = new AtomicReference<>(links.get(0));
     this.cluster = new AtomicReference<>(cluster);
+  }
+
+  /** As a {@code System.nanoTime()}. */
+  static long longAgo() {
+    return System.nanoTime() - TimeUnit.DAYS.toNanos(1);
   }
 
   Response send(Attempt attempt) throws Link.Failure {
@@ -55,7 +60,8 @@ final class Gateways {
       return mismatch;
     }
     if (!response.isTemporary() && !response.isStale(attempt.request)) {
-      link.health.answered();
+      link.answeredAt = System.nanoTime();
+      link.heardAt = link.answeredAt;
     }
     if (response.isSuccess() && response.cluster() == null && passingHeader.contains(link)) {
       // The gateway was rolled back, or a cache has responded. The next write's probe finds out which.

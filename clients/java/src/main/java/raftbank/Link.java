@@ -14,6 +14,7 @@ import java.security.cert.CertificateException;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
@@ -23,7 +24,11 @@ final class Link {
   private static final Pattern LOOPBACK = Pattern.compile("localhost|127(\\.[0-9]+){3}|\\[::1]");
 
   final AtomicBoolean wasWarnedOf = new AtomicBoolean();
-  final Health health = new Health();
+  /** When it last answered a call. */
+  volatile long answeredAt = Gateways.longAgo();
+  /** The same, or when the probe of a waiting call last found it ready. */
+  volatile long heardAt = Gateways.longAgo();
+  final AtomicLong probedAt = new AtomicLong(Gateways.longAgo());
   final Pool pool;
   final String url;
   final String base;
@@ -104,17 +109,18 @@ final class Link {
     try (Body body = new Body()) {
       // HttpClient would resolve the name in this thread too, and then connect however late it has become.
       InetAddress.getAllByName(host);
-      while (!pool.turns.tryAcquire(attempt.patience.nanos(body), TimeUnit.NANOSECONDS)) {
+      while (attempt.needsTurn && !pool.turns.tryAcquire(attempt.patience.nanos(body), TimeUnit.NANOSECONDS)) {
         // The calls that have the turns may be waiting for a silent gateway, so this wait is watched too.
       }
       try {
         client = pool.client();
+        attempt.client = client;
         body.open(client, outgoing.build(), attempt.patience);
         Response response = Response.read(body, request, attempt.patience);
         pool.markUsed(client);
         return response;
       } finally {
-        pool.turns.release();
+        pool.turns.release(attempt.needsTurn ? 1 : 0);
       }
     } catch (IOException | InterruptedException cause) {
       boolean wasConnected = client != null && !(cause instanceof ConnectException);

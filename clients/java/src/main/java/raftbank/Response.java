@@ -106,14 +106,10 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return cluster != null ? cluster : clusterId(Json.text(body, "cluster"));
   }
 
-  /** Of a status. */
-  boolean lacksLeader() {
-    return body.has("leader") && body.get("leader").isJsonNull();
-  }
-
-  /** Of a status. A gateway that throttles is alive, and a proxy's 501 only says that it forwards no probe. */
-  boolean isUnavailable() {
-    return isTemporary() && status != 429 && status != 501;
+  /** Of a status. A rate limit, or a proxy that forwards only some routes, is no sign of an outage. */
+  boolean isReady() {
+    boolean lacksLeader = body.has("leader") && body.get("leader").isJsonNull();
+    return !lacksLeader && (!isTemporary(status) || status == 429 || status == 501);
   }
 
   boolean isSuccess() {

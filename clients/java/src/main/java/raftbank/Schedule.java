@@ -24,6 +24,7 @@ final class Schedule {
     /** When its pause ends, as a {@code System.nanoTime()}. */
     long due;
     int failures;
+    boolean wasTried;
     boolean hasRejected;
 
     Slot(Link link, long due) {
@@ -48,15 +49,19 @@ final class Schedule {
     return Math.max(slot(next()).due - System.nanoTime(), 0);
   }
 
-  /** The other gateways whose pause has ended, in the order of {@link #next}. */
-  List<Link> dueBesides(Link own) {
-    long now = System.nanoTime();
-    return slots.stream().filter(slot -> !slot.link.equals(own) && now - slot.due >= 0).sorted(BY_DUE)
-        .map(slot -> slot.link).toList();
+  boolean isDue(Link link) {
+    return System.nanoTime() - slot(link).due >= 0;
   }
 
-  boolean haveAllFailed() {
-    return slots.stream().allMatch(slot -> slot.failures > 0);
+  boolean hasTriedAll() {
+    return slots.stream().allMatch(slot -> slot.wasTried);
+  }
+
+  /** Unless the attempt fails, the gateway gets no other before {@code deadAt}. */
+  void begun(Link link, long deadAt) {
+    Slot slot = slot(link);
+    slot.due = deadAt;
+    slot.wasTried = true;
   }
 
   void failed(Link link, long retryAfterNanos) {
@@ -64,6 +69,7 @@ final class Schedule {
     long longest = Math.min(PAUSE_MIN << Math.min(slot.failures++, 10), PAUSE_MAX);
     long backoff = longest - ThreadLocalRandom.current().nextLong(longest / 2);
     slot.due = System.nanoTime() + Math.max(backoff, retryAfterNanos);
+    slot.wasTried = true;
     slot.hasRejected = false;
   }
 

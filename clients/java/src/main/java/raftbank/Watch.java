@@ -3,144 +3,104 @@ package raftbank;
 import java.io.IOException;
 import java.net.http.HttpTimeoutException;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.function.BooleanSupplier;
 
-/**
- * Decides when a call gives up an attempt that is silent, and where it goes next. A slow gateway keeps the call,
- * because another one would only queue behind the same leader. The watch runs in the caller's thread, between waits.
- */
+/** Tells a slow gateway, which keeps the call, from a silent gateway or a dead connection. */
 final class Watch implements Patience {
-  private static final long FAILOVER_MAX = Duration.ofSeconds(5).toNanos();
-  private static final long DEAD_AFTER = Duration.ofSeconds(10).toNanos();
-  /** A busy gateway answers in bursts, so a shorter pause says nothing. */
-  private static final long INTERVAL_MIN = Duration.ofMillis(100).toNanos();
-  /** During a probe, the attempt's response waits at most this long. */
-  private static final long PROBE_SLICE = Duration.ofMillis(10).toNanos();
+  /** A gateway responds within this time even if its node does not, so a longer wait means a dead connection. */
+  static final long DEAD_AFTER = Duration.ofSeconds(10).toNanos();
+  /** How often the caller's thread looks for the results of other threads. */
+  static final long POLL = Duration.ofMillis(20).toNanos();
+  /** A gateway is silent after a third of the time that is left, within these limits. A busy one answers in bursts. */
+  private static final long SILENT_MIN = Duration.ofMillis(300).toNanos();
+  private static final long SILENT_MAX = Duration.ofSeconds(4).toNanos();
 
+  final Attempt attempt;
+  final List<Operation> operations;
+  /** Runs between the waits of the attempt in the caller's thread. Returns whether other threads have attempts too. */
+  BooleanSupplier check = () -> false;
+  volatile boolean hasEnded;
   private final Client client;
-  private final Schedule schedule;
-  private final long deadline;
-  private final int gatewayCount;
-  /** One passes in silence, two in this gateway's probe, one in each other's, and one in calls that share them. */
-  private final long interval;
-  private Attempt attempt;
-  private int overdueAttempts;
-  private long checkedAt;
-  private Body awaited;
-  private long silentSince;
+  private final long left;
+  private final long silentAfter;
+  private long checkAt;
+  private volatile Body awaited;
 
-  Watch(Client client, Schedule schedule, long deadline) {
+  Watch(Client client, Link link, Link.Request request, List<Operation> operations, long deadline) {
     this.client = client;
-    this.schedule = schedule;
-    this.deadline = deadline;
-    gatewayCount = client.gateways().links.size();
-    interval = Math.max(Math.min(client.timeoutNanos() / 2, FAILOVER_MAX) / (gatewayCount + 3), INTERVAL_MIN);
+    this.operations = operations;
+    attempt = new Attempt(link, request, deadline, this);
+    left = deadline - attempt.startedAt;
+    silentAfter = Math.min(Math.max(left / 3, SILENT_MIN), SILENT_MAX);
+    checkAt = attempt.startedAt + silentAfter / 3;
   }
 
-  void begin(Attempt attempt) {
-    this.attempt = attempt;
-    checkedAt = attempt.startedAt;
-  }
-
-  void end() {
-    long now = System.nanoTime();
-    // A dead connection is no sign of an overload, unless its repeat times out too.
-    if (now - deadline >= 0 || (now - attempt.startedAt > client.timeoutNanos() / 2 && attempt.successor == null)) {
-      client.gateways().slowAt = now;
-    }
+  static void inBackground(Runnable work) {
+    Thread thread = new Thread(work, "raftbank-failover");
+    thread.setDaemon(true);
+    thread.start();
   }
 
   @Override
-  public long nanos(Body awaited) throws HttpTimeoutException, InterruptedException {
+  public long nanos(Body awaited) throws HttpTimeoutException {
     this.awaited = awaited;
-    silentSince = awaited.activeAt;
-    long now = System.nanoTime();
+    if (System.nanoTime() - checkAt >= 0) {
+      checkAt = System.nanoTime() + (check.getAsBoolean() ? POLL : silentAfter / 10);
+    }
+    // A download outlasts the deadline for as long as data arrives.
     boolean isDownloading = awaited.head != null && awaited.head.statusCode() == 200 && attempt.request.isDownload();
-    long left = Patience.until(isDownloading ? silentSince + client.timeoutNanos() : deadline);
-    if (now - deadline >= 0) {
-      return left;
-    }
-    long silence = now - silentSince;
-    long untilOverdue = deadAfter(now) - silence;
-    long untilCheck = Math.min(interval - Math.min(silence, now - checkedAt), untilOverdue);
-    if (untilCheck > 0) {
-      return Math.min(untilCheck, left);
-    }
-    boolean isOverdue = untilOverdue <= 0;
-    Link successor = check(isOverdue);
-    if (successor != null && !hasProgressed()) {
-      overdueAttempts += isOverdue ? 1 : 0;
-      attempt.successor = successor;
-      throw new HttpTimeoutException("no response in time");
-    }
-    checkedAt = System.nanoTime();
-    return 0;
+    long deadline = isDownloading ? awaited.activeAt + client.timeoutNanos() : attempt.deadline;
+    return Math.min(unlessEnded(deadline), checkAt - System.nanoTime());
   }
 
-  /** A short timeout gets one early repeat, unless another attempt was just as slow: that would add to an overload. */
-  private long deadAfter(long now) {
+  boolean isSilent() {
+    return unheardNanos() >= silentAfter;
+  }
+
+  long deadAt() {
+    long share = Math.max(left / 4 * 3, SILENT_MIN);
     // A statement or an export may take long to begin.
-    long usual = attempt.request.isDownload() ? client.timeoutNanos() : DEAD_AFTER << overdueAttempts;
-    if (overdueAttempts == 0 && now - client.gateways().slowAt > DEAD_AFTER) {
-      return Math.min(usual, client.timeoutNanos() / 10 * 9);
-    }
-    return usual;
+    long usual = attempt.request.isDownload() ? share : Math.min(share, DEAD_AFTER);
+    // Under overload every connection looks dead, and an early repeat would add to the load.
+    boolean isOverloaded = System.nanoTime() - client.gateways().slowAt < DEAD_AFTER;
+    return activeAt() + (isOverloaded ? Math.max(usual, DEAD_AFTER) : usual);
   }
 
-  /** Returns the gateway for the next attempt, or null to keep waiting. */
-  private Link check(boolean isOverdue) throws InterruptedException {
-    Link own = attempt.link;
-    if (!isOverdue && gatewayCount > 1 && !own.health.isSilentSince(silentSince)) {
-      probe(own);
-    }
-    if (!isOverdue && !own.health.isSilentSince(silentSince)) {
-      return null;
-    }
-    List<Link> others = schedule.dueBesides(own);
-    List<Link> lastHeardFirst = new ArrayList<>(others);
-    lastHeardFirst.sort((one, other) -> Long.signum(other.health.heardAt - one.health.heardAt));
-    for (Link other : lastHeardFirst) {
-      probe(other);
-      if (other.health.isReadySince(silentSince)) {
-        return other;
-      }
-    }
-    if (!isOverdue) {
-      return null;
-    }
-    return own.health.isSilentSince(silentSince) && !others.isEmpty() ? others.get(0) : own;
-  }
-
-  /** It pins no cluster, because the attempt's own gateway may yet answer. */
-  private void probe(Link link) throws InterruptedException {
-    if (hasProgressed() || !link.health.claimProbe(interval)) {
-      return;
-    }
+  /** Concurrent calls share their probes, and send none to a gateway that is answering other calls. */
+  void probeIfDue() {
     long now = System.nanoTime();
-    long left = deadline - now;
-    boolean isOwn = link.equals(attempt.link);
-    long limit = now + (isOwn ? Math.min(2 * interval, left / 2) : Math.min(interval, left / (gatewayCount + 1)));
-    String cluster = client.gateways().cluster.get();
+    long last = attempt.link.probedAt.get();
+    if (Math.min(unheardNanos(), now - last) >= silentAfter / 3 && attempt.link.probedAt.compareAndSet(last, now)) {
+      inBackground(() -> probe(now + silentAfter));
+    }
+  }
+
+  private void probe(long limit) {
+    Link link = attempt.link;
+    Patience patience = unused -> Math.min(unlessEnded(limit), silentAfter / 10);
     try {
-      Response status = link.probe(Link.Request.status(client.headers()), cluster,
-          unused -> Math.min(Patience.until(hasProgressed() ? now : limit), PROBE_SLICE));
-      boolean isOurs = cluster == null || status.namedCluster() == null || cluster.equals(status.namedCluster());
-      if (status.isSuccess() && isOurs && !status.lacksLeader()) {
-        link.health.heardAt = System.nanoTime();
-      } else if (status.isUnavailable() || status.lacksLeader()) {
-        link.health.silentAt = System.nanoTime();
+      if (link.probe(Link.Request.status(client.headers()), client.gateways().cluster.get(), patience).isReady()) {
+        link.heardAt = System.nanoTime();
       }
-    } catch (IOException failure) {
-      // A probe that was cut short for the attempt's response says nothing about the gateway.
-      if (!hasProgressed()) {
-        link.health.silentAt = System.nanoTime();
+    } catch (IOException | InterruptedException failure) {
+      if (!hasEnded) {
         link.pool.suspect();
       }
     }
   }
 
-  private boolean hasProgressed() {
-    return awaited.activeAt != silentSince;
+  private long unlessEnded(long deadline) throws HttpTimeoutException {
+    return Patience.until(hasEnded ? System.nanoTime() : deadline);
+  }
+
+  private long activeAt() {
+    return awaited == null ? attempt.startedAt : awaited.activeAt;
+  }
+
+  /** A call with a single gateway has nowhere else to go. */
+  private long unheardNanos() {
+    long now = System.nanoTime();
+    return client.gateways().links.size() > 1 ? Math.min(now - activeAt(), now - attempt.link.heardAt) : 0;
   }
 }

@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static raftbank.ClientTest.respond;
 
-import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpHandler;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
@@ -17,7 +16,6 @@ import java.net.Socket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Logger;
@@ -30,7 +28,6 @@ import org.junit.jupiter.api.Timeout;
 class FailoverTest {
   private static final Logger LOG = Logger.getLogger("raftbank");
   private static final String CLUSTER = "1".repeat(64);
-  private static final HttpHandler SILENT = exchange -> {};
   private static final HttpHandler READY = closing(respond(200, "{'leader':'n1'}"));
   private static final HttpHandler CURRENT = closing(respond(200, "{'id':'a'}"));
   private static final HttpHandler STALE = closing(respond(200, "{'id':'a','stale':true}"));
@@ -75,32 +72,6 @@ class FailoverTest {
     Bank bank = bank(gateway(READY, STALE), gateway(READY, CURRENT));
     assertTrue(bank.call(Call.get("/v1/checkpoint").with("witnessed", true), Request.class).stale());
     assertFalse(bank.call(Call.get("/v1/checkpoint").with("witnessed", false), Request.class).stale());
-  }
-
-  /** With a stale answer in hand, the failed probe would otherwise end the attempt. */
-  @Test
-  void responseDuringAProbeWins() throws IOException {
-    boolean isStale = true;
-    // On a busy machine, the probe can expire before the response arrives.
-    for (int round = 0; round < 5 && isStale; round++) {
-      CompletableFuture<HttpExchange> lookup = new CompletableFuture<>();
-      String slow = gateway(probe -> CURRENT.handle(lookup.getNow(probe)), lookup::complete);
-      isStale = bank(gateway(READY, STALE), slow).request("a").stale();
-    }
-    assertFalse(isStale);
-  }
-
-  @Test
-  void silentGatewayIsNotLeftForAnotherCluster() throws IOException {
-    AtomicInteger lookups = new AtomicInteger();
-    HttpHandler foreign = closing(respond(200, "{'leader':'n1','cluster':'%064d'}".formatted(2)));
-    String other = gateway(foreign, exchange -> {
-      lookups.incrementAndGet();
-      CURRENT.handle(exchange);
-    });
-    Bank bank = bank(gateway(SILENT, SILENT), other, gateway(READY, CURRENT));
-    bank.request("a");
-    assertEquals(0, lookups.get());
   }
 
   @Test
