@@ -126,7 +126,8 @@ final class Link {
       boolean wasConnected = client != null && !(cause instanceof ConnectException);
       Failure failure = failure(cause, attempt.request.body() == null ? wasConnected : attempt.shut());
       // Whatever has silenced this connection has probably silenced the idle ones too, and each would cost an attempt.
-      if (wasConnected && cause instanceof InterruptedException) {
+      boolean isBusy = cause instanceof HttpTimeoutException && answeredAt - attempt.startedAt > 0;
+      if (wasConnected && (isBusy || cause instanceof InterruptedException)) {
         pool.suspect();
       } else if (wasConnected && !failure.isUntrusted) {
         pool.drop(client);

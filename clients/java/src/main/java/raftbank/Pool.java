@@ -53,7 +53,7 @@ final class Pool {
     used = succeeded;
   }
 
-  /** An interrupted attempt or a probe may have met a dead connection, but more often it was only too impatient. */
+  /** An interrupt, a probe or a timeout under load may point to a dead connection, but mostly means impatience. */
   synchronized void suspect() {
     if (used != null && System.nanoTime() - suspectedAt >= SUSPICION_INTERVAL) {
       suspectedAt = System.nanoTime();
