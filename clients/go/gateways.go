@@ -25,7 +25,7 @@ type gateways struct {
 	// current is where the next call starts.
 	current atomic.Pointer[link]
 	cluster atomic.Pointer[string]
-	// slowAt is when a call last timed out, or waited for over half of its timeout.
+	// slowAt is when a call last timed out, or waited for over three quarters of its timeout.
 	slowAt moment
 	// movedAt is when a failure last changed current.
 	movedAt moment

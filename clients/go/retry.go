@@ -104,13 +104,13 @@ func (r *retries) begin(ctx context.Context, slot *slot) *attempt {
 	next.activeAt.mark()
 	slot.due = next.began.Add(next.untilDead())
 	for _, earlier := range r.running {
-		if earlier.slot != slot {
+		if earlier.slot == slot {
+			next.isApart = slot.link.distrust(&earlier.progress)
+			// Repeats must not pile up.
+			next.deadline = next.began.Add(min(next.left, deadMax))
+		} else if earlier.isSilent() || earlier.untilDead() <= 0 {
 			r.client.gateways.leave(earlier.link, errSilent.Error())
-			continue
 		}
-		next.isApart = slot.link.distrust(&earlier.progress)
-		// Repeats must not pile up.
-		next.deadline = next.began.Add(min(next.left, deadMax))
 	}
 	r.running = append(r.running, next)
 	return next
@@ -146,6 +146,12 @@ func (r *retries) check(ctx context.Context) time.Duration {
 
 // successor returns the gateway for another attempt, if each running one has a silent gateway or a dead connection.
 func (r *retries) successor() *slot {
+	// The call's first gateway gets the retries that it would get if no other were listed.
+	first := r.schedule.slots[0]
+	isBusy := slices.ContainsFunc(r.running, func(each *attempt) bool { return each.slot == first })
+	if !isBusy && r.stale == nil && r.mayStart(first, r.lastStart) {
+		return first
+	}
 	alive := slices.DeleteFunc(slices.Clone(r.running), (*attempt).isSilent)
 	lastStart := r.lastStart
 	next := r.schedule.next()
@@ -159,15 +165,19 @@ func (r *retries) successor() *slot {
 	if len(alive) == 1 && time.Until(alive[0].slot.due) <= 0 {
 		next = alive[0].slot
 	}
-	if time.Until(next.due) > 0 || time.Until(r.throttledUntil) > 0 || time.Until(lastStart) <= 0 {
+	if !r.mayStart(next, lastStart) {
 		return nil
 	}
 	return next
 }
 
+func (r *retries) mayStart(slot *slot, before time.Time) bool {
+	return time.Until(slot.due) <= 0 && time.Until(r.throttledUntil) <= 0 && time.Until(before) > 0
+}
+
 func (r *retries) record(ctx context.Context, ended *attempt) {
 	r.running = slices.DeleteFunc(r.running, func(each *attempt) bool { return each == ended })
-	if time.Until(r.deadline) <= 0 || time.Since(ended.began) > r.timeout/2 {
+	if time.Until(r.deadline) <= 0 || time.Since(ended.began) > r.timeout/4*3 {
 		r.client.gateways.slowAt.mark()
 	}
 	isFinal := r.reschedule(ctx, ended)

@@ -47,7 +47,7 @@ class Silence(Harness):
         def is_sent_once(timeout_s: float) -> bool:
             left, slow = self.proxy(), self.proxy()
             left.is_cut_off = True
-            left.page_for_write = problem(503, "no_leader")
+            left.page_for_write = 503, LATER, problem(503, "no_leader")[2]
             left.delay_s = 0.6 * timeout_s
             slow.delay_s = 0.4 * timeout_s
             self.connect(left.url, slow.url, timeout_s=timeout_s)
@@ -67,6 +67,27 @@ class Silence(Harness):
             time.sleep(0.1 * timeout_s)
             left.delay_s = 0
             return self.receive() is False
+
+        self.assert_at_some_scale(succeeds)
+
+    def test_first_gateway_is_tried_again_while_a_second_one_hangs(self) -> None:
+        def succeeds(timeout_s: float) -> bool:
+            first, hanging = self.proxy(), self.proxy()
+            first.replies_to_lose = 1
+            hanging.writes_to_swallow = sys.maxsize
+            self.connect(first.url, hanging.url, timeout_s=timeout_s)
+            return self.pays(within_s=timeout_s / 2) and hanging.writes == 1
+
+        self.assert_at_some_scale(succeeds)
+
+    def test_one_slow_call_does_not_hide_a_dead_connection(self) -> None:
+        def succeeds(timeout_s: float) -> bool:
+            proxy = self.through_proxy(self.cluster.url, timeout_s)
+            proxy.delay_s = 0.55 * timeout_s
+            self.pays()
+            proxy.delay_s = 0
+            proxy.writes_to_swallow = 1
+            return self.pays()
 
         self.assert_at_some_scale(succeeds)
 

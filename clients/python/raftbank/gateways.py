@@ -25,7 +25,7 @@ class Gateways:
         self.links = [Link(url, token, transport, insecure_plaintext) for url in urls]
         # Where the next call starts.
         self.current = self.links[0]
-        # When a call last timed out, or waited for over half of its timeout.
+        # When a call last timed out, or waited for over three quarters of its timeout.
         self.slow_at = -math.inf
         # When a failure last changed `current`.
         self.moved_at = -math.inf

@@ -9,7 +9,7 @@ from .link import Link, NoAnswer, NotSent, Untrusted, reason_of
 from .messages import Request, Response
 from .schedule import REJECTED_S, Schedule
 from .transport import POLL_S, TOO_LATE, Task
-from .watch import DEAD_S, WatchedAttempt
+from .watch import DEAD_S, DEAD_SHARE, WatchedAttempt
 
 Result = Union[Response, NotSent, NoAnswer]
 
@@ -76,11 +76,11 @@ class Retries:
         attempt = WatchedAttempt(self._gateways, link, self._build(self._open), self._until, self._timeout)
         self._schedule.begun(link, attempt.dead_at())
         for earlier in self._running:
-            if earlier.link is not link:
-                self._gateways.leave(earlier.link, TOO_LATE)
-            else:
+            if earlier.link is link:
                 link.distrust(earlier.connection)
                 attempt.until = min(self._until, attempt.began + DEAD_S)  # so that repeats do not pile up
+            elif earlier.is_silent() or attempt.began >= earlier.dead_at():
+                self._gateways.leave(earlier.link, TOO_LATE)
         self._running[attempt] = self._open
         return attempt
 
@@ -116,20 +116,29 @@ class Retries:
         now = time.monotonic()
         alive = [each for each in self._running if not each.is_silent()]
         is_allowed = self._throttled_until <= now < (self._until if alive else self._last_start)
-        if not self._running or not is_allowed or any(now < each.dead_at() for each in alive):
+        if not self._running or not is_allowed:
             return None
         due = self._schedule.due()
+        # The call's first gateway gets the retries that it would get if no other were listed.
+        first = self._schedule.first
+        if first in due and now < self._last_start and not self._stale and first not in self._busy_links():
+            return first
+        if any(now < each.dead_at() for each in alive):
+            return None
         # A dead connection is first replaced at its own gateway, just as if no other were listed.
         if len(alive) == 1 and alive[0].link in due:
             return alive[0].link
         return due[0] if due else None
+
+    def _busy_links(self) -> list[Link]:
+        return [each.link for each in self._running]
 
     def _record(self, attempt: WatchedAttempt, result: Result) -> None:
         operations = self._running.pop(attempt, None)
         if operations is None:
             return
         now = time.monotonic()
-        if now >= self._until or now - attempt.began > self._timeout / 2:
+        if now >= self._until or now - attempt.began > DEAD_SHARE * self._timeout:
             self._gateways.slow_at = now
         if isinstance(result, Response) and result.is_stale(attempt.request):
             self._stale = result

@@ -14,7 +14,8 @@ class Schedule:
     """Each gateway has a pause of its own, so that one gateway's trouble does not delay the others."""
 
     def __init__(self, gateways: Gateways) -> None:
-        first = gateways.links.index(gateways.current)
+        self.first = gateways.current
+        first = gateways.links.index(self.first)
         self._gateways = gateways
         self._due = dict.fromkeys(gateways.links[first:] + gateways.links[:first], 0.0)
         self._failures: dict[Link, int] = {}

@@ -13,6 +13,8 @@ SILENT_MIN_S = 0.3
 SILENT_MAX_S = 4.0
 # A gateway responds within this time even if its node does not, so a longer wait means a dead connection.
 DEAD_S = 10.0
+# A call whose timeout is too short for that waits for this share of the time that is left.
+DEAD_SHARE = 0.75
 
 
 class WatchedAttempt(Attempt):
@@ -41,7 +43,7 @@ class WatchedAttempt(Attempt):
         self._wait_s = POLL_S if self.check() else self._silent_s / 10
 
     def dead_at(self) -> float:
-        dead_s = max(0.75 * self._left_s, SILENT_MIN_S)
+        dead_s = max(DEAD_SHARE * self._left_s, SILENT_MIN_S)
         if not self.request.is_download:  # a statement or an export may take long to begin
             dead_s = min(dead_s, DEAD_S)
         # Under overload every connection looks dead, and an early repeat would add to the load.

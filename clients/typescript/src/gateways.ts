@@ -14,7 +14,7 @@ export class Gateways {
   readonly links: Link[];
   /** Where the next call starts. */
   current: Link;
-  /** When a call last timed out, or waited for over half of its timeout. */
+  /** When a call last timed out, or waited for over three quarters of its timeout. */
   slowAt = -Infinity;
   /** When a failure last changed `current`. */
   movedAt = -Infinity;

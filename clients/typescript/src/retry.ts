@@ -100,7 +100,9 @@ export class Retries {
         earlier.exchange?.distrust();
         // Repeats must not pile up.
         attempt.deadline = Math.min(this.#deadline, attempt.startedAt + DEAD_MS);
-      } else this.gateways.leave(earlier.link, "no response in time");
+      } else if (earlier.isSilent() || attempt.startedAt >= earlier.deadAt()) {
+        this.gateways.leave(earlier.link, "no response in time");
+      }
     }
     this.#running.set(attempt, this.#send(attempt, calls));
     return attempt;
@@ -128,7 +130,12 @@ export class Retries {
   /** The gateway for another attempt, if each running one has a silent gateway or a dead connection. */
   #successor(): Link | undefined {
     const now = performance.now();
-    const alive = [...this.#running.keys()].filter((each) => !each.isSilent());
+    const running = [...this.#running.keys()];
+    // The call's first gateway gets the retries that it would get if no other were listed.
+    const first = this.schedule.first();
+    const isFree = !this.#stale && running.every((each) => each.link !== first.link);
+    if (isFree && now >= Math.max(first.due, this.#throttledUntil) && now < this.#lastStart) return first.link;
+    const alive = running.filter((each) => !each.isSilent());
     const isAllowed = now >= this.#throttledUntil && now < (alive.length > 0 ? this.#deadline : this.#lastStart);
     if (!isAllowed || alive.some((each) => now < each.deadAt())) return undefined;
     // A dead connection is first replaced at its own gateway, just as if no other were listed.
@@ -139,7 +146,8 @@ export class Retries {
   #record({ attempt, calls, result }: Ended): void {
     const now = performance.now();
     this.#running.delete(attempt);
-    if (now >= this.#deadline || now - attempt.startedAt > this.settings.timeoutMs / 2) this.gateways.slowAt = now;
+    const wasSlow = now - attempt.startedAt > 0.75 * this.settings.timeoutMs;
+    if (wasSlow || now >= this.#deadline) this.gateways.slowAt = now;
     if (result instanceof Error) {
       const isFinal = this.#lost(attempt, result);
       for (const call of calls) call.lost(result, isFinal);

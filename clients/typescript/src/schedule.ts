@@ -24,6 +24,10 @@ export class Schedule {
     this.#slots = order.map((link) => ({ link, due: 0, failures: 0, hasRejected: false }));
   }
 
+  first(): Slot {
+    return this.#slots[0]!;
+  }
+
   /** The gateway whose pause ends first. */
   next(): Slot {
     return this.#slots.reduce((best, slot) => (slot.due < best.due ? slot : best));

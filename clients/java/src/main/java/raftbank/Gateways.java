@@ -22,7 +22,7 @@ final class Gateways {
   final AtomicReference<Link> current;
   /** Null until it is known. */
   final AtomicReference<String> cluster;
-  /** When a call last timed out, or waited for over half of its timeout. */
+  /** When a call last timed out, or waited for over three quarters of its timeout. */
   volatile long slowAt = longAgo();
   /** When a failure last changed {@link #current}. */
   volatile long movedAt = longAgo();

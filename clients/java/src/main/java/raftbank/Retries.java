@@ -89,7 +89,7 @@ final class Retries {
     for (Watch earlier : running) {
       if (earlier.attempt.link.equals(link)) {
         next.attempt.replace(earlier.attempt, Watch.DEAD_AFTER);
-      } else {
+      } else if (earlier.isSilent() || next.attempt.startedAt - earlier.deadAt() >= 0) {
         gateways.leave(earlier.attempt.link, "no response in time");
       }
     }
@@ -130,6 +130,12 @@ final class Retries {
   /** Returns the gateway for another attempt, if each running one has a silent gateway or a dead connection. */
   private Link successor() {
     long now = System.nanoTime();
+    // The call's first gateway gets the retries that it would get if no other were listed.
+    Link first = schedule.first();
+    boolean isFree = !running.isEmpty() && running.stream().noneMatch(each -> each.attempt.link.equals(first));
+    if (isFree && stale == null && schedule.isDue(first) && now - throttledUntil >= 0 && lastStart - now > 0) {
+      return first;
+    }
     List<Watch> alive = running.stream().filter(each -> !each.isSilent()).toList();
     boolean isAllowed = now - throttledUntil >= 0 && (alive.isEmpty() ? lastStart : deadline) - now > 0;
     if (running.isEmpty() || !isAllowed || alive.stream().anyMatch(each -> each.deadAt() - now > 0)) {
@@ -149,7 +155,7 @@ final class Retries {
     Attempt attempt = result.watch().attempt;
     List<Operation> operations = result.watch().operations;
     long now = System.nanoTime();
-    if (now - deadline >= 0 || now - attempt.startedAt > client.timeoutNanos() / 2) {
+    if (now - deadline >= 0 || now - attempt.startedAt > client.timeoutNanos() / 4 * 3) {
       gateways.slowAt = now;
     }
     if (result.failure() != null) {

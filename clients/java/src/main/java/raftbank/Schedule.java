@@ -39,6 +39,10 @@ final class Schedule {
     Collections.rotate(slots, -gateways.links.indexOf(gateways.current.get()));
   }
 
+  Link first() {
+    return slots.get(0).link;
+  }
+
   /** The gateway whose pause ends first. */
   Link next() {
     return Collections.min(slots, BY_DUE).link;
