@@ -270,6 +270,10 @@ class Page(Case):
           .map(button => button.getBoundingClientRect()).map(box => [box.x + scrollX, box.y + scrollY])"""
         before = browser.run(places)
         self.assertTrue(browser.run("return heal.getBoundingClientRect().bottom + scrollY < innerHeight"))
+        browser.size(1280, 720)
+        hidden = """return [...document.querySelectorAll('#live button, .logs tr:nth-child(-n + 8)')]
+          .filter(each => each.getBoundingClientRect().bottom + scrollY > innerHeight).length"""
+        self.assertEqual(browser.run(hidden), 0)
         browser.click(f"#apart-{first}")
         second = browser.until(lambda: browser.run(leader) not in (None, first) and browser.run(leader))
         self.assertEqual(browser.run(cut), 2)

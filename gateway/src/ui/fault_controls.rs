@@ -213,13 +213,6 @@ pub fn panel(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
     html! {
         section.card {
             h2 { "Fault controls" }
-            p.faint {
-                "Click a link in the diagram, or a button below, to cut it and watch the failover. "
-                @if visitor.caller.token.rights.sees_all() {
-                    "“Isolate and write” cuts off the leader and at once sends it a write that moves no money: its "
-                    "record stays uncommitted, and is replaced when you heal the links."
-                }
-            }
             div.links {
                 @if members.is_empty() && has_supervisor(app) {
                     @for node in local_names(app) { (start_button(visitor, node)) }
@@ -230,6 +223,13 @@ pub fn panel(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                     @let label = html! { (if is_cut { "Restore " } else { "Cut " }) (one) " – " (other) };
                     @let what = if is_cut { "restore" } else { "cut" };
                     (button(visitor, &format!("link-{one}-{other}"), [what, one, other], &label))
+                }
+            }
+            p.faint {
+                "Click a link in the diagram, or its button, to cut it and watch the failover. "
+                @if visitor.caller.token.rights.sees_all() {
+                    "“Isolate and write” cuts off the leader and at once sends it a write that moves no money: its "
+                    "record stays uncommitted, and is replaced when you heal the links."
                 }
             }
         }

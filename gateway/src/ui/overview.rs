@@ -58,6 +58,14 @@ fn draw(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
         Some(0) if verdict.voters > 1 => "open",
         Some(_) => "good",
     };
+    let sees_all = visitor.caller.token.rights.sees_all();
+    let network = html! {
+        section.card {
+            h2 { "Network" }
+            @if !snapshot.members.is_empty() { (topology::draw(snapshot, has_controls)) }
+            p.faint.caption { (topology::summary(snapshot)) }
+        }
+    };
     // Whatever grows during a failover comes after the controls, so that no button moves under the pointer.
     html! {
         div #verdict .says.(tone).steady[has_controls] {
@@ -65,17 +73,16 @@ fn draw(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
             @if has_controls { (fault_controls::heal_button(visitor)) }
         }
         @if !has_controls { (findings(app, snapshot)) }
-        div.two {
-            section.card {
-                h2 { "Network" }
-                @if !snapshot.members.is_empty() { (topology::draw(snapshot, has_controls)) }
-                p.faint.caption { (topology::summary(snapshot)) }
+        @if has_controls {
+            div.bench {
+                div.two { (network) (members(app, visitor, snapshot)) }
+                (fault_controls::panel(app, visitor, snapshot))
+                @if sees_all { (logs::table(snapshot)) }
             }
-            (members(app, visitor, snapshot))
-        }
-        @if has_controls { (fault_controls::panel(app, visitor, snapshot)) }
-        @if visitor.caller.token.rights.sees_all() {
-            div.two.unequal { (logs::table(snapshot)) (logs::elections(visitor, snapshot)) }
+            @if sees_all { (logs::elections(visitor, snapshot)) }
+        } @else {
+            div.two { (network) (members(app, visitor, snapshot)) }
+            @if sees_all { div.two.unequal { (logs::table(snapshot)) (logs::elections(visitor, snapshot)) } }
         }
         @if has_controls { (findings(app, snapshot)) }
         div.two { section.card { (requests(snapshot)) } section.card { (reads(snapshot)) } }
