@@ -35,6 +35,8 @@ mod text;
 use std::hash::{BuildHasher, RandomState};
 use std::io::Read;
 
+use raftbank_client::Warning;
+
 use raftbank_ledger::RequestId;
 
 use self::ambiguities::Ambiguities;
@@ -137,8 +139,13 @@ impl PaymentFile {
         let keys = [RandomState::new(), RandomState::new()];
         let mut ids = Vec::with_capacity(self.row_count());
         let (mut numeric_ids, mut padded, mut long) = (0, None, None);
+        let mut far_ahead = None;
+        let now_ms = raftbank_os::time::now_ms();
         for row in self.rows()? {
             let row = row?;
+            if far_ahead.is_none() {
+                far_ahead = Warning::of_value_date(row.date, now_ms).map(|text| format!("line {}: {text}", row.line));
+            }
             numeric_ids += usize::from(row.numeric_id().is_some());
             if padded.is_none()
                 && let Some(id) = row.numeric_id().filter(|id| id.len() > 1 && id.starts_with('0'))
@@ -161,7 +168,7 @@ impl PaymentFile {
             ids.extend(row.id.map(|id| (keys.each_ref().map(|key| key.hash_one(&id)), row.line)));
         }
         self.numeric_ids = numeric_ids;
-        self.warnings.extend(padded.into_iter().chain(long));
+        self.warnings.extend(padded.into_iter().chain(long).chain(far_ahead));
         ids.sort_unstable();
         let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
         if let Some((line, first)) = pairs().min().filter(|_| !self.format.args.allows(Allow::RepeatedIds)) {

@@ -9,7 +9,7 @@ use axum::response::Response;
 use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult, codes};
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody, null_as_default};
 use raftbank_client::ledger::{Leg, Operation, Request, STEPS_MAX, Step, Transaction};
-use raftbank_client::{ApiError, Culprit, Facts, Form, STALE_FACTS, request_id};
+use raftbank_client::{ApiError, Culprit, Facts, Form, STALE_FACTS, Warning, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -123,7 +123,7 @@ async fn batch(
         let mut requests = Vec::new();
         let mut warnings = build(&app, &caller, &rows, notation, &mut |request| requests.push(request)).await?;
         let mut results = Box::pin(dry_run(&caller, &rows, requests)).await?;
-        results.iter_mut().enumerate().for_each(|(row, result)| result.warn(warnings.remove(&row)));
+        results.iter_mut().enumerate().for_each(|(row, result)| result.warn(warnings.remove(&row).unwrap_or_default()));
         results.iter_mut().for_each(|result| result.warn(mode.warning()));
         let misdating = date_warning(&caller).await;
         results.iter_mut().for_each(|result| result.warn(misdating.clone()));
@@ -145,7 +145,7 @@ async fn batch(
     for (row, rejection) in rows.iter().zip(rejections) {
         let outcome = rejection.map_or_else(|| outcome(row), |problem| Err(*problem));
         let mut result = outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done);
-        result.warn(warnings.remove(&statuses.len()));
+        result.warn(warnings.remove(&statuses.len()).unwrap_or_default());
         result.warn(mode.warning());
         result.warn(misdating.clone());
         if !statuses.is_empty() {
@@ -180,6 +180,7 @@ async fn build(
     };
     let mut left = rows;
     let mut warnings = Warnings::new();
+    let now_ms = raftbank_os::time::now_ms();
     let resume = |facts: &Facts| {
         while let [row, rest @ ..] = left {
             match row.write(caller, facts) {
@@ -188,7 +189,10 @@ async fn build(
                 Ok(write) => {
                     let position = rows.len() - left.len();
                     let warning = write.whole_amounts.first().and_then(|(_, money)| notation.warning(position, *money));
-                    warnings.extend(warning.map(|text| (position, text)));
+                    let far_ahead = Warning::of_value_date(write.request.date, now_ms);
+                    for text in warning.into_iter().chain(far_ahead) {
+                        warnings.entry(position).or_default().push(text);
+                    }
                     each(Ok(write.request));
                 }
             }
@@ -201,7 +205,7 @@ async fn build(
 }
 
 /// By the position of their row.
-type Warnings = BTreeMap<usize, String>;
+type Warnings = BTreeMap<usize, Vec<String>>;
 
 struct Encoded {
     /// The requests for the node.
@@ -318,8 +322,9 @@ fn depends_on_balances(problem: &Problem) -> bool {
 }
 
 impl RowResult {
-    fn warn(&mut self, warning: Option<String>) {
-        if let (Self::Done(written), Some(warning)) = (self, warning) {
+    fn warn(&mut self, warnings: impl IntoIterator<Item = String>) {
+        let Self::Done(written) = self else { return };
+        for warning in warnings {
             written.warnings.get_or_insert_default().push(warning);
         }
     }

@@ -67,7 +67,8 @@ pub struct PaymentAmountBody {
     #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub unpaid: Option<String>,
     /// How much of `amount` went back to the accounts that funded the payment. A refund to an account that only passed
-    /// the money on does not count here: `refunded_to` says who got what.
+    /// the money on does not count here, so this can be 0 in the state `partly_refunded`. `refunded_to` says who got
+    /// what.
     pub refunded: String,
 }
 

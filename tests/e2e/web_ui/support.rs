@@ -63,8 +63,8 @@ async fn reports_keep_their_period_and_their_account_types() {
     for posting in ["Income:Fees  -120.00", "Liabilities:Buyer  -5000.00", "Assets:World:EUR  5000.00"] {
         assert!(journal.contains(posting), "{journal}");
     }
-    assert_eq!(http("/v1/export?format=beancount&account_type=fee=income&account_type=f=equity").text, journal);
-    assert_eq!(market.get("/export?format=beancount&account_type=f%3Dequity,+fee%3Dincome").html, journal);
+    assert_eq!(http("/v1/export?format=beancount&account_type=fee*=income&account_type=f=equity").text, journal);
+    assert_eq!(market.get("/export?format=beancount&account_type=f%3Dequity,+fee*%3Dincome").html, journal);
     assert!(http("/v1/export?format=hledger&account_type=w=income").text.contains("; warning: no account"));
     for query in [
         "csv&account_type=f=income",

@@ -3,9 +3,14 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use raftbank_ledger::{Amount, Money, Operation, Pending, Refundable, Request, RequestId, Step, Transaction};
+use raftbank_ledger::{Amount, Day, Money, Operation, Pending, Refundable, Request, RequestId, Step, Transaction};
+use raftbank_os::time::now_ms;
 
 use crate::NodeClient;
+
+/// A value date further ahead is more likely a wrong year than a plan.
+const DAYS_AHEAD_MAX: u64 = 90;
+const DAY_MS: u64 = 86_400_000;
 
 /// A probable mistake in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +50,15 @@ impl fmt::Display for LaterCapture {
     }
 }
 
+impl Warning {
+    /// Warns of a value date that is far ahead of `now_ms`.
+    #[doc(hidden)]
+    pub fn of_value_date(date: Option<Day>, now_ms: u64) -> Option<String> {
+        let date = date.filter(|date| *date > Day::of(now_ms + DAYS_AHEAD_MAX * DAY_MS))?;
+        Some(format!("the value date {date} is more than {DAYS_AHEAD_MAX} days ahead; check its year"))
+    }
+}
+
 impl fmt::Display for Warning {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -69,6 +83,7 @@ impl NodeClient {
 /// The warnings that the holds of a reply show, and the `others` that it has.
 pub(super) fn collect(request: &Request, holds: &BTreeMap<RequestId, Pending>, others: Vec<String>) -> Vec<Warning> {
     let mut warnings = Vec::from_iter(others.into_iter().map(Warning::Other));
+    warnings.extend(Warning::of_value_date(request.date, now_ms()).map(Warning::Other));
     warnings.extend(request.transaction().into_iter().flat_map(|refund| later_captures(refund, holds)));
     warnings.sort_by_cached_key(Warning::to_string);
     warnings.dedup();
@@ -98,4 +113,16 @@ fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) ->
         }
     }
     warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DAY_MS, Day, Warning};
+
+    #[test]
+    fn value_date_may_be_90_days_ahead() {
+        let now_ms = 20_000 * DAY_MS + 1;
+        let warns = |days: u64| Warning::of_value_date(Some(Day::of(now_ms + days * DAY_MS)), now_ms).is_some();
+        assert_eq!([0, 90, 91].map(warns), [false, false, true]);
+    }
 }

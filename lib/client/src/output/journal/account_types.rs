@@ -3,7 +3,7 @@
 //! The ledger keeps its books like a bank: a positive balance is a credit. Accounting programs take a positive amount for
 //! a debit, so a journal with types inverts every sign.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::ApiError;
 use raftbank_ledger::Account;
@@ -13,7 +13,7 @@ use crate::input::names::usage_error;
 /// Every posting is compared with every rule.
 const RULES_MAX: usize = 256;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum AccountType {
     Asset,
     Liability,
@@ -27,6 +27,8 @@ pub(super) enum AccountType {
 #[non_exhaustive]
 pub struct AccountTypes {
     by_prefix: BTreeMap<String, AccountType>,
+    /// The prefixes that were written with a `*`, and so are meant to match within a word.
+    wildcards: BTreeSet<String>,
 }
 
 impl AccountTypes {
@@ -36,6 +38,7 @@ impl AccountTypes {
     /// `bad_argument`: a rule is malformed or contradicts another, or there are too many.
     pub fn parse<'a>(rules: impl IntoIterator<Item = &'a str>) -> Result<Self, ApiError> {
         let mut by_prefix = BTreeMap::new();
+        let mut wildcards = BTreeSet::new();
         for rule in rules {
             let invalid = |why: &str| {
                 usage_error(
@@ -45,7 +48,11 @@ impl AccountTypes {
             };
             let parts = rule.trim().split_once('=').filter(|(prefix, _)| !prefix.is_empty());
             let (prefix, name) = parts.ok_or_else(|| invalid("write PREFIX=TYPE, as in customer:=liability"))?;
+            let is_wildcard = prefix.trim().ends_with('*');
             let prefix = crate::prefix(prefix.trim().trim_end_matches('*')).map_err(|error| invalid(&error.message))?;
+            if is_wildcard {
+                wildcards.insert(prefix.as_str().to_owned());
+            }
             let kind = match name.trim().to_ascii_lowercase().as_str() {
                 "asset" => AccountType::Asset,
                 "liability" => AccountType::Liability,
@@ -61,7 +68,7 @@ impl AccountTypes {
                 return Err(invalid(&format!("an export takes at most {RULES_MAX} prefixes")));
             }
         }
-        Ok(Self { by_prefix })
+        Ok(Self { by_prefix, wildcards })
     }
 
     /// Whether there is no rule. The journal then has the ledger's own signs.
@@ -92,8 +99,20 @@ impl AccountTypes {
         }
         // `world` stands for the cash that was deposited, and the other accounts say to whom that cash is owed.
         let default = if account.is_world() { AccountType::Asset } else { AccountType::Liability };
-        let mut rules = self.by_prefix.iter();
-        rules.rfind(|(prefix, _)| covers(prefix, account)).map_or(default, |(_, kind)| *kind)
+        self.rule_for(account).map_or(default, |(_, kind)| *kind)
+    }
+
+    /// The prefix that gives this account its type, if it ends within a word of the name, as `sales` in `sales-tax`.
+    pub(super) fn partial_match(&self, account: &Account) -> Option<&str> {
+        let (prefix, _) = self.rule_for(account)?;
+        let rest = &account.as_str()[prefix.len()..];
+        let ends_in_word = prefix.ends_with(|last: char| last.is_ascii_alphanumeric());
+        let is_partial = ends_in_word && !rest.is_empty() && !rest.starts_with(':');
+        (is_partial && !self.wildcards.contains(prefix)).then_some(prefix)
+    }
+
+    fn rule_for(&self, account: &Account) -> Option<(&String, &AccountType)> {
+        self.by_prefix.iter().rfind(|(prefix, _)| covers(prefix, account))
     }
 
     /// The signs of the payer's and the payee's posting.

@@ -22,14 +22,36 @@ pub fn preamble(out: &mut String, assets: &BTreeSet<Asset>) {
 
 /// Declares an account with the type that reports such as `balancesheet` need.
 pub fn declare(out: &mut String, account: &Account, types: &AccountTypes) {
-    let kind = match types.of(account) {
-        AccountType::Asset => "A",
-        AccountType::Liability => "L",
-        AccountType::Equity => "E",
-        AccountType::Income => "R",
-        AccountType::Expense => "X",
-    };
-    _ = writeln!(out, "account {account}  ; type: {kind}");
+    _ = writeln!(out, "account {account}  ; type: {}", letter(types.of(account)));
+}
+
+/// The type that hledger would guess from the account's name.
+pub fn guessed_type(account: &Account) -> Option<AccountType> {
+    let top = account.as_str().split(':').next()?.to_ascii_lowercase();
+    match top.as_str() {
+        "asset" | "assets" => Some(AccountType::Asset),
+        "debt" | "debts" | "liability" | "liabilities" => Some(AccountType::Liability),
+        "equity" => Some(AccountType::Equity),
+        "income" | "incomes" | "revenue" | "revenues" => Some(AccountType::Income),
+        "expense" | "expenses" => Some(AccountType::Expense),
+        _ => None,
+    }
+}
+
+/// hledger guesses a type unless some account is declared with it, and then lists an account under both of its types.
+/// No account of the ledger has a space in its name.
+pub fn prevent_guessing(out: &mut String, kind: AccountType) {
+    _ = writeln!(out, "account unused type {0}  ; type: {0}", letter(kind));
+}
+
+fn letter(kind: AccountType) -> char {
+    match kind {
+        AccountType::Asset => 'A',
+        AccountType::Liability => 'L',
+        AccountType::Equity => 'E',
+        AccountType::Income => 'R',
+        AccountType::Expense => 'X',
+    }
 }
 
 /// Writes each part as a transaction with its own memo. Their code is the payment's id.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftbank_api::{ApiError, When};
 use raftbank_ledger::{Account, Amount, Asset, Day, Metadata, Money, RequestId};
 
-use super::account_types::{AccountTypes, covers};
+use super::account_types::{AccountType, AccountTypes, covers};
 use super::{Audience, CsvWriter, JournalFormat, beancount, hledger};
 use crate::input::names::usage_error;
 use crate::{AccountStream, NodeClient, Part, Payment, PaymentFilter, PaymentStream, Span, SpanAccount, when};
@@ -57,6 +57,10 @@ struct AccountFacts {
     has_opening: bool,
     /// The prefixes of account types that match no account so far.
     unused_prefixes: Vec<String>,
+    /// The prefixes that match in the middle of a word, each with the first such account.
+    partial_matches: BTreeMap<String, Account>,
+    /// The types that hledger would guess for accounts that have another.
+    wrong_guesses: BTreeSet<AccountType>,
 }
 
 impl NodeClient {
@@ -115,11 +119,19 @@ impl JournalStream {
         Ok(Self { types, ..self })
     }
 
-    /// Once the journal is complete, a warning for each prefix that matched no account. The journal has them as comments.
+    /// Once the journal is complete, a warning for each prefix that matched no account, or only a part of a word. The
+    /// journal has them as comments.
     pub fn warnings(&self) -> Vec<String> {
         let warning =
             |prefix: &String| format!("no account in this journal starts with {prefix:?}, so its type was not used");
-        self.survey.unused_prefixes.iter().map(warning).collect()
+        let mut warnings = Vec::from_iter(self.survey.unused_prefixes.iter().map(warning));
+        for (prefix, account) in &self.survey.partial_matches {
+            warnings.push(format!(
+                "the type of {prefix:?} also applies to {account}; give that account its own type, or write \
+                 {prefix}* if you mean this"
+            ));
+        }
+        warnings
     }
 
     /// Returns the next piece, which may be empty, or `None` once the journal is complete.
@@ -136,10 +148,15 @@ impl JournalStream {
                 self.phase = Phase::Payments;
             }
             Phase::Survey(accounts) => match accounts.next().await? {
-                Some(accounts) => accounts.iter().for_each(|account| self.survey.add(account)),
+                Some(accounts) => accounts.iter().for_each(|account| self.survey.add(account, &self.types)),
                 None => {
                     match self.syntax {
-                        Syntax::Hledger => hledger::preamble(&mut out, &self.survey.assets),
+                        Syntax::Hledger => {
+                            hledger::preamble(&mut out, &self.survey.assets);
+                            for kind in &self.survey.wrong_guesses {
+                                hledger::prevent_guessing(&mut out, *kind);
+                            }
+                        }
                         _ => out.push_str(beancount::PREAMBLE),
                     }
                     out.extend(self.warnings().iter().map(|warning| format!("; warning: {warning}\n")));
@@ -218,8 +235,13 @@ impl JournalStream {
 }
 
 impl AccountFacts {
-    fn add(&mut self, account: &SpanAccount) {
+    fn add(&mut self, account: &SpanAccount, types: &AccountTypes) {
         self.assets.insert(account.asset);
+        if let Some(prefix) = types.partial_match(&account.account) {
+            self.partial_matches.entry(prefix.to_owned()).or_insert_with(|| account.account.clone());
+        }
+        let guessed = hledger::guessed_type(&account.account);
+        self.wrong_guesses.extend(guessed.filter(|guessed| *guessed != types.of(&account.account)));
         self.unused_prefixes.retain(|prefix| !covers(prefix, &account.account));
         self.first_payment = self.first_payment.into_iter().chain(account.first_payment).min();
         if has_opening(account) {
