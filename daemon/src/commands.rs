@@ -94,6 +94,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         if let Err(why) = genesis.check_time(&config.node.genesis) {
             output::note(format_args!("warning: {why}"));
         }
+        check_config::check_paths(&config)?;
         let number = number.map_or_else(|| genesis.founder(&config.node.id).map(|(number, _)| number), Ok)?;
         output::text(check_config::report(&config, &genesis, number, &relays::resolve(&config, join.as_ref())?.0))?;
         return Ok(0);

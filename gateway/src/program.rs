@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use raftbank_service::config::Settings;
 use raftbank_service::log::{self, Logging};
+use raftbank_service::paths;
 use raftbank_service::signals::{self, Signal};
 use raftbank_service::watchdog::Watchdog;
 use raftbank_service::{Failure, notify, output};
@@ -62,6 +63,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let dates = identity.as_ref().map_or(Ok(()), Identity::check_dates);
     if args.check_config {
         dates?;
+        paths::check_directory("log.dir", &config.log.dir)?;
         tokens.check(&config.http.tokens)?;
         if config.http.has_insecure_links() {
             output::note(format_args!("warning: {INSECURE_LINKS}"));
@@ -69,7 +71,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::text(summary(&config, &tokens, witnesses.as_ref()))?;
         return Ok(0);
     }
-    let logging = log::init("raftbank-httpd", &[], config.log.level, &config.log.dir, log::Overflow::Drop)?;
+    let logging = log::init("raftbank-httpd", &[], config.log.level, &config.log.dir, log::Style::Full)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

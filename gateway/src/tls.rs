@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use raftbank_client::text::BOM;
 use raftbank_client::when;
+use raftbank_os::file::read_short;
 use raftbank_os::time::now;
 use raftbank_service::Failure;
 use tokio_rustls::rustls::crypto::ring;
@@ -116,7 +117,10 @@ impl Identity {
     }
 }
 
+/// A system's whole list of authorities takes a fiftieth of this.
+pub const PEM_BYTES_MAX: u64 = 16 << 20;
+
 /// Notepad's byte order mark would hide the first `BEGIN` line.
 fn read_pem(path: &Path) -> std::io::Result<String> {
-    Ok(String::from_utf8_lossy(&std::fs::read(path)?).replace(BOM, ""))
+    Ok(String::from_utf8_lossy(&read_short(path, PEM_BYTES_MAX)?).replace(BOM, ""))
 }

@@ -1,9 +1,9 @@
 //! The file with the secret that relays and nodes share.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use raftbank_os::file::read_short_text;
 use raftbank_service::Failure;
 use raftbank_wire::admission::{NO_SECRET, Secret};
 use rand::TryRng;
@@ -14,7 +14,7 @@ use rand::rngs::SysRng;
 /// # Errors
 /// The file is missing, unreadable or malformed.
 pub fn load(path: &Path) -> Result<Secret, Failure> {
-    let text = fs::read_to_string(path).map_err(|source| match source.kind() {
+    let text = read_short_text(path, Secret::FILE_BYTES_MAX).map_err(|source| match source.kind() {
         ErrorKind::NotFound => Failure::Usage(format!("relay.secret, {}: {NO_SECRET}", path.display())),
         _ => Failure::of_setting("relay.secret", path, source),
     })?;

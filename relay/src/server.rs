@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use raftbank_service::config::Settings;
 use raftbank_service::log::{self, Logging};
+use raftbank_service::paths;
 use raftbank_service::signals::{self, Signal};
 use raftbank_service::watchdog::Watchdog;
 use raftbank_service::{Failure, notify, output};
@@ -43,10 +44,11 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let config = Config::load(&args.config)?;
     if args.check_config {
         secret::load(&config.relay.secret)?;
+        check_paths(&config)?;
         output::text(summarize(&config))?;
         return Ok(0);
     }
-    let logging = log::init("raftbank-relayd", &[], config.log.level, &config.log.dir, log::Overflow::Wait)?;
+    let logging = log::init("raftbank-relayd", &[], config.log.level, &config.log.dir, log::Style::Full)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -55,6 +57,14 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         Ok(()) => logging.end(0, "stopped on request"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
     })
+}
+
+fn check_paths(config: &Config) -> Result<(), Failure> {
+    paths::check_directory("log.dir", &config.log.dir)?;
+    match server::check_path(&config.relay.socket) {
+        Ok(_) | Err(BindError::Io { .. }) => paths::check_socket_directory("relay.socket", &config.relay.socket),
+        Err(error) => Err(Failure::Usage(format!("relay.socket: {error}"))),
+    }
 }
 
 /// Formats the output of `--check-config`, one setting per line.
@@ -123,6 +133,7 @@ async fn serve(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fa
     };
     tokio::select! {
         () = until_stopped(path, &hub, logging, &mut signals) => {}
+        () = report_dropped_lines(logging) => {}
         () = conn::accept(Arc::clone(&hub), listener, secret) => {}
         () = admin::serve(Arc::clone(&hub), requests_in) => {}
         () = hub.run(Watchdog::from_env(), report_status) => {}
@@ -144,6 +155,13 @@ async fn until_stopped(path: &Path, hub: &Hub, logging: &Logging, signals: &mut 
         if let Err(error) = reload(path, hub, logging) {
             tracing::error!("not reloaded: {error}");
         }
+    }
+}
+
+async fn report_dropped_lines(logging: &Logging) {
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        logging.report_dropped();
     }
 }
 

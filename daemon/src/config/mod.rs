@@ -176,6 +176,8 @@ pub struct Log {
     pub level: Level,
     /// The directory of the rotated log files. If empty, logs go only to standard error.
     pub dir: PathBuf,
+    /// Log each block with its payments, and keep routine messages off standard error.
+    pub blocks: bool,
 }
 
 fn default_genesis() -> PathBuf {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use raftbank_api::relay_list::SEEDS_EXTENSION;
 use raftbank_node::relay_list::{Configured, Origin};
-use raftbank_os::file::read_text;
+use raftbank_os::file::{read_short_text, read_text};
 use raftbank_proofs::Join;
 use raftbank_service::Failure;
 use raftbank_wire::admission::{NO_SECRET, Secret};
@@ -20,7 +20,7 @@ pub fn resolve(config: &Config, join: Option<&Join>) -> Result<(Vec<String>, Sec
     let (text, file) = match join {
         Some(join) if path.symlink_metadata().is_err() => (join.secret.clone(), "the join file".to_owned()),
         _ => {
-            let text = std::fs::read_to_string(path).map_err(|source| match source.kind() {
+            let text = read_short_text(path, Secret::FILE_BYTES_MAX).map_err(|source| match source.kind() {
                 ErrorKind::NotFound => Failure::Usage(format!("relay.secret, {}: {NO_SECRET}", path.display())),
                 _ => Failure::of_setting("relay.secret", path, source),
             })?;

@@ -4,12 +4,25 @@ use std::fmt::Write;
 use std::time::{Duration, Instant};
 
 use raftbank_ledger::{Header, MemberNumber, pow};
+use raftbank_service::{Failure, paths};
+use raftbank_wire::server::{BindError, check_path};
 
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 
 /// How long this machine's hash rate is measured.
 const MEASURE: Duration = Duration::from_millis(200);
+
+/// Fails for a log directory or a socket path that a start would reject.
+pub fn check_paths(config: &Config) -> Result<(), Failure> {
+    paths::check_directory("log.dir", &config.log.dir)?;
+    match check_path(&config.node.socket) {
+        // The socket may be meant for the data directory, which `--init` has yet to create.
+        Ok(_) if config.node.socket.parent() == Some(&config.node.data_dir) => Ok(()),
+        Ok(_) | Err(BindError::Io { .. }) => paths::check_socket_directory("node.socket", &config.node.socket),
+        Err(error) => Err(Failure::Usage(format!("node.socket: {error}"))),
+    }
+}
 
 /// Renders the summary.
 pub fn report(config: &Config, genesis: &GenesisBlock, number: MemberNumber, relays: &[String]) -> String {

@@ -27,12 +27,12 @@ use raftbank_wire::link::LinkEvent;
 use raftbank_wire::server::Incoming;
 use tokio::time::sleep_until;
 
+use super::WorkerEvent;
 use super::clock::now;
 use super::disk::{self, Disk};
 use super::index_lag::LagLog;
 use super::ports::Runtime;
 use super::relays::{self, roster};
-use super::{WorkerEvent, notices};
 use crate::failure::of_store;
 use crate::random;
 
@@ -142,7 +142,7 @@ impl EventLoop {
             }
             self.submit_for_queries();
             let started = self.runtime.started;
-            self.runtime.node.set_verbose(notices::logs_details());
+            self.runtime.node.set_verbose(self.runtime.notices.wants_details());
             self.driver.step(&mut self.runtime.node, || now(started));
             self.runtime.cpu_budget.set_height(self.runtime.node.state().tip().height);
             self.runtime.fencing.update(&self.runtime.node, &self.runtime.paths)?;

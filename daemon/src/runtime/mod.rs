@@ -26,6 +26,7 @@ pub mod relays;
 mod repair;
 pub mod scrub;
 mod space;
+pub mod story;
 pub mod supervisor;
 pub mod sync_times;
 pub mod verification;

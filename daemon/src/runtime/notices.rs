@@ -6,16 +6,19 @@
 use std::time::{Duration, Instant};
 
 use raftbank_consensus::Role;
-use raftbank_service::log::NOTICE;
+use raftbank_service::log::{Logging, NOTICE};
 
 use raftbank_node::{Node, Notice};
+
+use super::story::Story;
 
 /// The interval between summaries of committed blocks.
 const SUMMARY_EVERY: Duration = Duration::from_secs(60);
 
 /// The notices that are not logged yet.
-#[derive(Debug, Default)]
 pub struct Notices {
+    logging: Logging,
+    story: Option<Story>,
     waiting: Vec<Notice>,
     blocks: Option<BlockSummary>,
 }
@@ -30,7 +33,17 @@ struct BlockSummary {
 }
 
 impl Notices {
-    /// Queues a notice for [`Notices::log`]. Below debug level, blocks are only counted.
+    /// `tells_story` is the setting `log.blocks`.
+    pub fn new(logging: Logging, tells_story: bool) -> Self {
+        Self { logging, story: tells_story.then(|| Story::new(Instant::now())), waiting: Vec::new(), blocks: None }
+    }
+
+    /// Returns true if the log needs the details of each request and each block.
+    pub fn wants_details(&self) -> bool {
+        self.story.is_some() || tracing::enabled!(tracing::Level::DEBUG)
+    }
+
+    /// Queues a notice for [`Notices::log`]. Unless details are wanted, blocks are only counted.
     pub fn add(&mut self, notice: Notice) {
         if let Notice::Committed { height, requests, .. } = notice {
             let blocks = self.blocks.get_or_insert_with(|| BlockSummary {
@@ -42,7 +55,7 @@ impl Notices {
             blocks.blocks += 1;
             blocks.requests += requests;
             blocks.height = height;
-            if !logs_details() {
+            if !self.wants_details() {
                 return;
             }
         }
@@ -56,11 +69,20 @@ impl Notices {
 
     /// Logs the queued notices.
     pub fn log(&mut self, node: &Node) {
-        self.waiting.drain(..).for_each(|notice| log(&notice, node));
+        for notice in self.waiting.drain(..) {
+            log(&notice, node, self.story.is_some());
+            if let Some(story) = &mut self.story {
+                story.tell(&notice, node);
+            }
+        }
     }
 
-    /// Logs a summary of the committed blocks, if one is due or the node has stopped.
+    /// Logs the summaries of committed blocks and of dropped lines, if they are due or the node has stopped.
     pub fn log_summary(&mut self, has_ended: bool) {
+        self.logging.report_dropped();
+        if let Some(story) = &mut self.story {
+            story.end_window(has_ended);
+        }
         if let Some(BlockSummary { blocks, requests, height, .. }) =
             self.blocks.take_if(|blocks| has_ended || blocks.since.elapsed() >= SUMMARY_EVERY)
         {
@@ -69,12 +91,7 @@ impl Notices {
     }
 }
 
-/// Returns true if each request and each block is logged.
-pub fn logs_details() -> bool {
-    tracing::enabled!(tracing::Level::DEBUG)
-}
-
-fn log(notice: &Notice, node: &Node) {
+fn log(notice: &Notice, node: &Node, is_brief: bool) {
     match notice {
         Notice::Role { role, leader, term } => {
             tracing::info!(
@@ -93,7 +110,7 @@ fn log(notice: &Notice, node: &Node) {
             tracing::debug!("reporting a duplicate that may be this node's own earlier attempt");
         }
         Notice::TransferringLeadership { to } => tracing::info!(to = node.name(*to), "transferring leadership"),
-        Notice::Committed { height, hash, requests, balances } => {
+        Notice::Committed { height, hash, requests, balances, .. } => {
             tracing::debug!(height, %hash, requests, "block committed");
             for (account, before, after) in balances {
                 let (account, unit) = (account.as_str(), after.asset);
@@ -106,6 +123,9 @@ fn log(notice: &Notice, node: &Node) {
             }
         }
         Notice::Warning(text) => tracing::warn!("{text}"),
+        // Its remedy is for an installation, and `bankctl status` has the one for a development cluster.
+        Notice::Finding { text, .. } if is_brief => tracing::warn!("{text}"),
+        Notice::Finding { text, remedy } => tracing::warn!("{text} -> {remedy}"),
         Notice::Info(text) => tracing::info!("{text}"),
     }
 }

@@ -13,6 +13,7 @@ use raftbank_node::{
 };
 use raftbank_proofs::SignerKey;
 use raftbank_service::Failure;
+use raftbank_service::log::Logging;
 use raftbank_service::watchdog::Watchdog;
 use raftbank_store::{Meta, Opened, SledReader, SledStore};
 use raftbank_wire::admission::{Hello, Secret};
@@ -62,6 +63,7 @@ pub struct NodeParts {
     pub relays: Vec<Configured>,
     pub secret: Secret,
     pub started: Instant,
+    pub logging: Logging,
 }
 
 /// Starts the threads and sockets, runs the node, and shuts them down.
@@ -75,7 +77,7 @@ pub async fn run_node(
         BindError::Io { path, source } => Failure::of_setting("node.socket", &path, source),
         error => Failure::Usage(format!("node.socket: {error}")),
     })?;
-    let NodeParts { store, reader, genesis, opened, signers, joined, relays, secret, started } = parts;
+    let NodeParts { store, reader, genesis, opened, signers, joined, relays, secret, started, logging } = parts;
     let disk = Disk::start(store).map_err(Failure::io("cannot start the store thread"))?;
     let Opened { meta, durable, applied, state, peers, .. } = opened;
     let now = clock::now(started);
@@ -138,7 +140,7 @@ pub async fn run_node(
         knows_leader,
         reader,
         scrubber,
-        notices: Notices::default(),
+        notices: Notices::new(logging, config.log.blocks),
         worker_events,
         to_loop,
         // Timed from here, because loading the chain may have taken minutes.

@@ -26,7 +26,7 @@ use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};
 use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
-use crate::runtime::{WORKER_EVENTS_MAX, WorkerEvent};
+use crate::runtime::{WORKER_EVENTS_MAX, WorkerEvent, story};
 
 /// The node's identity and credentials.
 pub struct NodeIdentity {
@@ -38,7 +38,10 @@ pub struct NodeIdentity {
 /// Runs the node until it stops, and returns the exit code.
 pub fn serve(args: &Args, config: &Config, start: NodeIdentity) -> Result<u8, Failure> {
     let about = [("NODE", config.node.id.as_str())];
-    let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir, log::Overflow::Wait)?;
+    // Whoever asks for debug lines wants to see them.
+    let is_brief = config.log.blocks && config.log.level.0 <= tracing::Level::INFO;
+    let style = if is_brief { log::Style::Brief } else { log::Style::Full };
+    let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir, style)?;
     let data_dir = &config.node.data_dir;
     let (exit_code, reason, is_corrupt) = match open_and_run(args, config, start, &logging) {
         Ok(NodeExit { exit_code, reason }) => (exit_code, reason, exit_code == EXIT_CORRUPT),
@@ -72,9 +75,11 @@ fn open_and_run(args: &Args, config: &Config, start: NodeIdentity, logging: &Log
     }
     let joined = start.join.map(|join| join.members);
     let genesis = start.genesis.block;
-    let parts = NodeParts { store, reader, genesis, signers: start.keys, joined, relays, secret, opened, started };
     let (to_loop, worker_events) = mpsc::channel(WORKER_EVENTS_MAX);
     watch_signals(args, logging, to_loop.clone())?;
+    let signers = start.keys;
+    let logging = logging.clone();
+    let parts = NodeParts { store, reader, genesis, signers, joined, relays, secret, opened, started, logging };
     let executor = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(THREADS_MAX)
@@ -116,6 +121,10 @@ fn announce(config: &Config, genesis: &GenesisBlock, reader: &SledReader, opened
         beyond = opened.durable.tail.len(),
         "{SOFTWARE} starting"
     );
+    if config.log.blocks {
+        let head = story::short(tip.hash);
+        tracing::info!(name: log::STORY, "{} starts at block {}  {head}", config.node.id, tip.height);
+    }
     for note in &opened.notes {
         tracing::warn!("{note}");
     }

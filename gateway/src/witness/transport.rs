@@ -1,7 +1,6 @@
 //! Bounded HTTP or HTTPS requests to a witness, on one persistent connection. No redirect is followed, and no proxy used.
 
 use std::error::Error;
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -135,7 +134,7 @@ fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
 pub(super) fn client_config(authorities: Option<&Path>) -> Result<Arc<ClientConfig>, AnyError> {
     let mut roots = RootCertStore::empty();
     if let Some(path) = authorities {
-        let pem = fs::read(path)?;
+        let pem = raftbank_os::file::read_short(path, crate::tls::PEM_BYTES_MAX)?;
         let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem);
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>()?);
         if roots.is_empty() {

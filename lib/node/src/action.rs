@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftbank_api::NodeReply;
 use raftbank_consensus::{NodeId, Role, Term};
-use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, RequestId};
+use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, Money, RequestId};
 use raftbank_log::Batch;
 
 /// A list of actions keeps room for this many between steps. A burst does not hold its memory for good.
@@ -145,9 +145,18 @@ pub enum Notice {
         /// The accounts it changed, sorted by name, with the previous balance (`None` if just opened) and the new
         /// state. Empty unless [`Node::set_verbose`](crate::Node::set_verbose) or a watcher asks for them.
         balances: Vec<(Account, Option<Balance>, AccountState)>,
+        /// The payer, payee and amount of its movements. Empty without [`Node::set_verbose`](crate::Node::set_verbose).
+        payments: Vec<(Account, Account, Money)>,
     },
     /// A warning for the operator.
     Warning(String),
+    /// A warning about the node's or the cluster's health.
+    Finding {
+        /// What is wrong.
+        text: String,
+        /// What to do about it.
+        remedy: String,
+    },
     /// Information for the operator.
     Info(String),
 }

@@ -31,6 +31,27 @@ pub fn read_text(path: &Path, bytes_max: u64) -> io::Result<Option<String>> {
     read_text_from(&mut File::open(path)?, bytes_max)
 }
 
+/// Like [`read_text`], for a file that is invalid if it is too long.
+///
+/// # Errors
+/// As [`read_text`], or the file is longer than `bytes_max`.
+pub fn read_short_text(path: &Path, bytes_max: u64) -> io::Result<String> {
+    read_text(path, bytes_max)?.ok_or_else(|| too_long(bytes_max))
+}
+
+/// Like [`read_short_text`], for any bytes.
+///
+/// # Errors
+/// The file cannot be opened or read, or is longer than `bytes_max`.
+pub fn read_short(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
+    let bytes = read_prefix(path, bytes_max.saturating_add(1))?;
+    if bytes.len() as u64 > bytes_max { Err(too_long(bytes_max)) } else { Ok(bytes) }
+}
+
+fn too_long(bytes_max: u64) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("the file is longer than {bytes_max} bytes"))
+}
+
 /// Like [`read_text`], for an input that is already open.
 ///
 /// # Errors

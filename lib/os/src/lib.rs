@@ -6,6 +6,8 @@
 
 pub mod file;
 mod skip;
+#[cfg(feature = "linux")]
+pub mod terminal;
 pub mod time;
 #[cfg(any(test, feature = "write"))]
 pub mod write;

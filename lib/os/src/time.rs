@@ -30,6 +30,11 @@ pub fn utc_millis(time_ms: u64) -> String {
     humantime::format_rfc3339_millis(system_time(time_ms)).to_string()
 }
 
+/// The time of day in this machine's zone, as in `18:04:12`.
+pub fn local_clock() -> String {
+    jiff::Zoned::now().strftime("%H:%M:%S").to_string()
+}
+
 /// Parses an RFC 3339 time in UTC into the time since 1970.
 pub fn parse_utc(text: &str) -> Option<Duration> {
     humantime::parse_rfc3339(text).ok()?.duration_since(UNIX_EPOCH).ok()

@@ -10,6 +10,7 @@ pub mod log;
 mod log_queue;
 pub mod notify;
 pub mod output;
+pub mod paths;
 mod repeats;
 pub mod signals;
 pub mod watchdog;

@@ -1,22 +1,27 @@
 //! Logging: to the journal if standard error is a journal stream (`journal.rs`), otherwise to standard error; and to
 //! daily files if a directory is configured.
 //!
-//! The level applies to this project's crates; other crates log only warnings and errors. A dedicated thread writes the
-//! files; see [`Overflow`] for when it falls behind. Repeated warnings are suppressed and counted (`repeats.rs`).
+//! The level applies to this project's crates; other crates log only warnings and errors. Logging never makes the caller
+//! wait: each destination has a queue, and lines that do not fit are dropped and counted. Repeated warnings are
+//! suppressed and counted (`repeats.rs`).
 
 use std::error::Error;
 use std::fs;
-use std::io;
+use std::io::{self, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use raftbank_os::time::local_clock;
 use serde::Deserialize;
+use tracing::{Event, Subscriber};
 use tracing_appender::non_blocking::NonBlocking;
 use tracing_appender::rolling::{InitError, RollingFileAppender, Rotation};
 use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt::FormatFields;
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 use tracing_subscriber::fmt::writer::{MakeWriterExt, OptionalWriter};
-use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Registry, reload};
 
@@ -33,13 +38,21 @@ const FILES_MAX: usize = 14;
 /// The target of an access log's lines. They are logged at every level but `off`, and never taken for repeats.
 pub const ACCESS: &str = "access";
 
-/// What happens to a line when standard error or the files do not keep up. The journal always drops and counts it.
+/// The event name of the lines that tell a person what the program is doing. They are never taken for repeats either.
+pub const STORY: &str = "story";
+
+/// How long a destination has for its last lines.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How much longer standard error has for the reason of a failure, which the reader must not miss.
+const FAILURE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// What standard error shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Overflow {
-    /// The caller waits, so nothing is lost.
-    Wait,
-    /// It is dropped, for a program that logs on behalf of its clients. See [`Logging::report_dropped`].
-    Drop,
+pub enum Style {
+    /// Every line, as in the files.
+    Full,
+    /// For a person who watches: only [`STORY`], warnings and errors, each with the time of day.
+    Brief,
 }
 
 /// The minimum level that is logged: `log.level` in every daemon's configuration.
@@ -76,9 +89,8 @@ pub struct Logging {
     filter: reload::Handle<Targets, Registry>,
     /// The current log file.
     file: SharedQueue,
-    /// The queue before standard error, with [`Overflow::Drop`].
+    /// Empty if the journal takes its place.
     stderr: SharedQueue,
-    overflow: Overflow,
     journal: Option<Journal>,
     repeats: Repeats,
 }
@@ -94,34 +106,36 @@ pub fn init(
     common: &[(&str, &str)],
     level: Level,
     dir: &Path,
-    overflow: Overflow,
+    style: Style,
 ) -> Result<Logging, Failure> {
     let (filter, filter_handle) = reload::Layer::new(targets(level));
-    let file = Arc::new(Mutex::new(file(name, dir, overflow)?));
+    let file = Arc::new(Mutex::new(file(name, dir)?));
     let (journal, journal_error) = match journal::is_stderr().then(|| Journal::start(name, common, QUEUED_LINES_MAX)) {
         Some(Ok(journal)) => (Some(journal), None),
         Some(Err(error)) => (None, Some(error)),
         None => (None, None),
     };
-    let is_direct = journal.is_none() && overflow == Overflow::Wait;
-    let is_queued = journal.is_none() && overflow == Overflow::Drop;
-    let direct = move || OptionalWriter::from(is_direct.then(io::stderr));
-    let stderr = Arc::new(Mutex::new(is_queued.then(|| Queue::start("standard error", io::stderr(), overflow))));
+    let stderr = Arc::new(Mutex::new(journal.is_none().then(|| Queue::start("standard error", io::stderr()))));
+    let (full_stderr, brief_stderr) = match style {
+        Style::Full => (Arc::clone(&stderr), None),
+        Style::Brief => (SharedQueue::default(), Some(BriefLines(Arc::clone(&stderr)))),
+    };
     // Each line goes to every writer. An error in one stops neither the others nor the program.
     let lines = tracing_subscriber::fmt::layer().with_ansi(false).log_internal_errors(false);
-    let lines = lines.with_writer(writer_of(&file).and(writer_of(&stderr)).and(direct));
+    let lines = lines.with_writer(writer_of(&file).and(writer_of(&full_stderr)));
     let repeats = Repeats::start();
-    let layers = Registry::default().with(filter).with(lines).with(journal.clone()).with(repeats.clone());
+    let layers = Registry::default().with(filter).with(lines).with(brief_stderr);
+    let layers = layers.with(journal.clone()).with(repeats.clone());
     layers.try_init().map_err(|error| Failure::Usage(format!("logging is already set up: {error}")))?;
     if let Some(error) = journal_error {
         tracing::warn!("cannot use the journal socket, logging to standard error instead: {error}");
     }
-    Ok(Logging { name, filter: filter_handle, file, stderr, overflow, journal, repeats })
+    Ok(Logging { name, filter: filter_handle, file, stderr, journal, repeats })
 }
 
 fn writer_of(queue: &SharedQueue) -> impl Fn() -> OptionalWriter<NonBlocking> + use<> {
     let queue = Arc::clone(queue);
-    move || OptionalWriter::from(lock(&queue).as_ref().map(|queue| queue.writer.clone()))
+    move || OptionalWriter::from(lock(&queue).as_mut().map(Queue::next_line))
 }
 
 /// Logging goes on after a panic in another thread.
@@ -129,10 +143,41 @@ fn lock(queue: &SharedQueue) -> MutexGuard<'_, Option<Queue>> {
     queue.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn replace(shared: &SharedQueue, queue: Option<Queue>) {
+fn replace(shared: &SharedQueue, queue: Option<Queue>, limit: Duration) {
     let old = std::mem::replace(&mut *lock(shared), queue);
     // Outside the lock: this waits for the old queue's last lines.
-    report(old.and_then(Queue::close));
+    report(old.and_then(|old| old.close(limit)));
+}
+
+/// Empties the queue, so that the last lines fit and come soon. Returns what has been lost.
+fn make_room(queue: &mut Queue, limit: Duration) -> Option<String> {
+    if !queue.drain(CLOSE_TIMEOUT) {
+        queue.skip_backlog();
+        queue.drain(limit);
+    }
+    queue.take_last_loss()
+}
+
+/// Writes [`Style::Brief`].
+struct BriefLines(SharedQueue);
+
+impl<S: Subscriber> Layer<S> for BriefLines {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let metadata = event.metadata();
+        let label = match *metadata.level() {
+            tracing::Level::ERROR => "error: ",
+            tracing::Level::WARN => "warning: ",
+            _ if metadata.name() == STORY => "",
+            _ => return,
+        };
+        let mut line = format!("{} {label}", local_clock());
+        // Neither a string nor the queue reports errors.
+        let _ = DefaultFields::new().format_fields(Writer::new(&mut line), event);
+        line.push('\n');
+        if let Some(queue) = lock(&self.0).as_mut() {
+            let _ = queue.next_line().write_all(line.as_bytes());
+        }
+    }
 }
 
 fn report(loss: Option<String>) {
@@ -147,32 +192,34 @@ impl Logging {
     /// # Errors
     /// As [`init`]. The old settings then stay in effect.
     pub fn reload(&self, level: Level, dir: &Path) -> Result<(), Failure> {
-        let file = file(self.name, dir, self.overflow)?;
+        let file = file(self.name, dir)?;
         // This fails only if the subscriber is gone.
         let _ = self.filter.reload(targets(level));
-        replace(&self.file, file);
+        replace(&self.file, file, CLOSE_TIMEOUT);
         Ok(())
     }
 
     /// Logs the reason for exiting, reports it to the supervisor and flushes the log. Returns `exit_code`.
     pub fn end(&self, exit_code: u8, reason: &str) -> u8 {
         let reason = &*raftbank_codec::excerpt(reason, crate::failure::REASON_CHARS_MAX);
+        notify::ended(reason);
+        self.repeats.flush();
+        let stderr_limit = if exit_code == 0 { CLOSE_TIMEOUT } else { FAILURE_TIMEOUT };
+        let deadline = Instant::now() + CLOSE_TIMEOUT + stderr_limit;
+        for (queue, limit) in [(&self.stderr, stderr_limit), (&self.file, Duration::ZERO)] {
+            let loss = lock(queue).as_mut().and_then(|queue| make_room(queue, limit));
+            report(loss);
+        }
         match exit_code {
-            0 => tracing::info!("{reason}"),
+            0 => tracing::info!(name: STORY, "{reason}"),
             _ => tracing::error!(exit_code, "{reason}"),
         }
-        notify::ended(reason);
-        self.close();
-        exit_code
-    }
-
-    fn close(&self) {
-        self.repeats.flush();
-        replace(&self.file, None);
-        replace(&self.stderr, None);
+        replace(&self.file, None, CLOSE_TIMEOUT);
+        replace(&self.stderr, None, deadline.saturating_duration_since(Instant::now()));
         if let Some(journal) = &self.journal {
             journal.flush();
         }
+        exit_code
     }
 
     /// Logs how many lines have been dropped, or could not be written. Call it regularly.
@@ -190,7 +237,7 @@ fn targets(Level(level): Level) -> Targets {
     own.with_target(ACCESS, if level == LevelFilter::OFF { level } else { LevelFilter::INFO })
 }
 
-fn file(name: &str, dir: &Path, overflow: Overflow) -> Result<Option<Queue>, Failure> {
+fn file(name: &str, dir: &Path) -> Result<Option<Queue>, Failure> {
     if dir.as_os_str().is_empty() {
         return Ok(None);
     }
@@ -203,7 +250,7 @@ fn file(name: &str, dir: &Path, overflow: Overflow) -> Result<Option<Queue>, Fai
         .max_log_files(FILES_MAX)
         .build(dir)
         .map_err(|cause| failed(system_error(&cause)))?;
-    Ok(Some(Queue::start("the log file", appender, overflow)))
+    Ok(Some(Queue::start("the log file", appender)))
 }
 
 /// Extracts the operating system error, keeping its kind.
@@ -222,7 +269,7 @@ type SharedQueue = Arc<Mutex<Option<Queue>>>;
 mod tests {
     use std::path::Path;
 
-    use super::{Level, Overflow, init};
+    use super::{Level, Style, init};
 
     fn level(name: &str) -> Result<Level, String> {
         Level::try_from(name.to_owned())
@@ -246,12 +293,12 @@ mod tests {
         let (info, debug) = (Level::default(), level("debug").unwrap());
         // The first directory cannot be created, and the second is not writable.
         for dir in ["/proc/none", "/proc"] {
-            let Err(failure) = init("sample", &[], info, Path::new(dir), Overflow::Wait) else { panic!("{dir}") };
+            let Err(failure) = init("sample", &[], info, Path::new(dir), Style::Full) else { panic!("{dir}") };
             assert!(failure.exit_code() == 2 && failure.to_string().contains("os error"), "{failure}");
         }
 
-        let logging = init("sample", &[], info, first.path(), Overflow::Wait).unwrap();
-        assert!(init("sample", &[], info, Path::new(""), Overflow::Wait).is_err());
+        let logging = init("sample", &[], info, first.path(), Style::Full).unwrap();
+        assert!(init("sample", &[], info, Path::new(""), Style::Full).is_err());
         tracing::info!(target: "raftbankd::node", "one");
         tracing::debug!(target: "raftbankd::node", "two");
         tracing::info!(target: "elsewhere", "three");
@@ -261,7 +308,7 @@ mod tests {
         tracing::debug!(target: "raftbank_wire", "not yet");
         logging.reload(debug, second.path()).unwrap();
         tracing::debug!(target: "raftbankd::node", "five");
-        logging.close();
+        logging.end(0, "stopped");
 
         let (first, second) = (text(first.path()), text(second.path()));
         assert!(first.contains("one") && first.contains("four"), "{first}");

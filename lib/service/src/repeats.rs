@@ -95,7 +95,8 @@ impl Repeats {
 impl<S: Subscriber> Layer<S> for Repeats {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let metadata = event.metadata();
-        let is_exempt = metadata.name() == COUNT || metadata.target() == crate::log::ACCESS;
+        let is_exempt =
+            [COUNT, crate::log::STORY].contains(&metadata.name()) || metadata.target() == crate::log::ACCESS;
         *metadata.level() > Level::INFO || is_exempt || self.should_log(event)
     }
 }

@@ -49,6 +49,9 @@ pub const NO_SECRET: &str = "no such file. Copy it from another machine in the c
  `(umask 077; raftbank-relayd --new-secret > FILE)`";
 
 impl Secret {
+    /// The limit for its file, which leaves ample room for white space.
+    pub const FILE_BYTES_MAX: u64 = 1 << 16;
+
     /// From 32 random bytes.
     pub fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)

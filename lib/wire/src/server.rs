@@ -22,7 +22,7 @@ pub use self::config::ServerConfig;
 pub use self::listener::ACCEPT_ADVICE;
 use self::listener::accept;
 pub use self::responder::{Incoming, Responder};
-pub use self::socket::{BindError, Bound, SOCKET_PATH_BYTES_MAX, bind};
+pub use self::socket::{BindError, Bound, SOCKET_PATH_BYTES_MAX, bind, check_path};
 use crate::old_clients::OldProcesses;
 
 /// A running server.

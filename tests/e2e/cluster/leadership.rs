@@ -95,8 +95,9 @@ async fn queue_shows_requests_that_a_partition_blocks() {
     assert!(is_empty(&ctl));
     // The log records where the request was forwarded.
     let leader = name(cluster.leader().await.unwrap());
-    let log = cluster.log(alone);
     let reported = format!("response sent what=\"transfer rent\" forwarded_to=\"{leader}\" waited_ms=");
+    eventually(&reported, || cluster.log(alone).contains(&reported));
+    let log = cluster.log(alone);
     assert_eq!(log.matches(&reported).count(), 1, "no {reported} in {log}");
 }
 

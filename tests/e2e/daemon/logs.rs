@@ -1,60 +1,16 @@
-//! Logging never delays a response, and exhausted descriptors and wrong ownership get clear messages.
+//! Exhausted descriptors and wrong ownership get clear messages.
 
-use std::io::PipeWriter;
-use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
-use raftbank_api::{NodeReply, NodeRequest, Written};
-use raftbank_tests::process::Process;
+use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_tests::wait::POLL_TIMEOUT;
 use raftbank_wire::client::{ClientError, NodeConnection};
 
-use super::fixture::{Fixture, assert_exit, transfer, write};
+use super::fixture::{Fixture, assert_exit};
 
-/// How long a node with a full log pipe must stay silent to count as blocked.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The descriptor limit under test. A node needs about twenty for itself.
 const FILES_MAX: usize = 64;
-
-#[tokio::test]
-async fn payment_is_acknowledged_before_it_is_logged() {
-    let mut cluster = Fixture::new(1).await;
-    let mut command = cluster.command(0);
-    // Nothing reads the pipe, so the node blocks in a log write once it is full.
-    let (_unread, log) = std::io::pipe().unwrap();
-    command.env("RAFTBANKD_LOG__LEVEL", "debug").stderr(log.try_clone().unwrap());
-    let node = Process::spawn(&mut command).unwrap();
-    let client = cluster.connect(0).await;
-    let mut acknowledged = 0;
-    let mut retries = 0;
-    loop {
-        match write(&client, &format!("a-{acknowledged}"), transfer("bob2", "bob", 1), RESPONSE_TIMEOUT).await {
-            Ok(NodeReply::Written(Written { height, .. })) => acknowledged = height,
-            Ok(other) => panic!("{other:?}"),
-            Err(_) if is_full(&log) => break,
-            // The node is merely slow, and gets the same id again.
-            Err(_) => retries += 1,
-        }
-        assert!(acknowledged < 5_000 && retries < 20, "the log never hung");
-    }
-    drop(node);
-    // The request that got no response was never executed.
-    cluster.start(0);
-    cluster.leader().await.unwrap();
-    // A new leader applies its last blocks only once its own term commits; a linearizable read waits for that.
-    cluster.balance(0, "bob").await;
-    assert_eq!(cluster.wait_for_status(0).await.height, acknowledged);
-}
-
-/// Whether a pipe has used its last page.
-#[allow(unsafe_code)]
-fn is_full(pipe: &PipeWriter) -> bool {
-    let mut request = libc::pollfd { fd: pipe.as_raw_fd(), events: libc::POLLOUT, revents: 0 };
-    // SAFETY: the descriptor is open, and poll() writes only to the one structure that it is given.
-    unsafe { libc::poll(&raw mut request, 1, 0) == 0 }
-}
 
 #[tokio::test]
 async fn descriptor_exhaustion_is_reported_to_clients_and_logged_once() {

@@ -1,11 +1,10 @@
 //! The node's `sd_notify` messages: readiness, status and the watchdog.
 
-use std::process::Stdio;
-
-use raftbank_tests::process::{Process, wait_until_stopped};
+use raftbank_tests::process::wait_until_stopped;
 use raftbank_tests::supervisor::{Supervisor, WATCHDOG};
+use raftbank_tests::wait::eventually;
 
-use super::fixture::{Fixture, transfer, write};
+use super::fixture::Fixture;
 
 #[tokio::test]
 async fn node_notifies_readiness_role_and_shutdown() {
@@ -32,7 +31,7 @@ async fn leaderless_node_becomes_ready_and_reports_that_it_waits() {
     cluster.start_with(0, &[supervisor.variable()]);
     let ready = supervisor.wait_for("READY=1");
     assert!(ready.contains("waiting for a leader"), "{ready}");
-    assert!(cluster.log(0).contains("still waiting for a leader"), "{}", cluster.log(0));
+    eventually("the node logs that it waits", || cluster.log(0).contains("still waiting for a leader"));
     cluster.start(1);
     supervisor.wait_for("STATUS=");
     let leader = cluster.leader().await.unwrap();
@@ -66,31 +65,27 @@ async fn watchdog_pings_stop_while_the_process_is_paused() {
 
 #[tokio::test]
 async fn watchdog_pings_stop_while_the_event_loop_is_blocked() {
-    let cluster = Fixture::new(1).await;
+    let mut cluster = Fixture::new(1).await;
     let supervisor = Supervisor::bind();
-    let mut command = cluster.command(0);
-    command.envs([supervisor.variable(), ("WATCHDOG_USEC", &WATCHDOG.as_micros().to_string())]);
-    command.env("RAFTBANKD_LOG__LEVEL", "debug").stderr(Stdio::piped());
-    let mut node = Process::spawn(&mut command).unwrap();
-    let mut stderr = node.stderr.take().unwrap();
-    let client = cluster.connect(0).await;
-    // Nothing reads the log, so once the pipe is full the event loop alone blocks. A write that times out while the
-    // watchdog is fed may merely be slow; several in a row are not.
-    let mut timeouts = 0;
-    for number in 0.. {
-        assert!(number < 5_000, "the loop never hung");
-        if write(&client, &format!("w-{number}"), transfer("alice", "bob", 1), 2 * WATCHDOG).await.is_ok() {
-            timeouts = 0;
-        } else if supervisor.stays_silent() {
-            break;
-        } else {
-            timeouts += 1;
-            assert!(timeouts < 5, "the watchdog was fed while the loop hung");
-        }
+    cluster.start_with(0, &[supervisor.variable(), ("WATCHDOG_USEC", &WATCHDOG.as_micros().to_string())]);
+    supervisor.wait_for("WATCHDOG=1");
+    // The event loop runs on the main thread, and a tracer can stop that thread alone.
+    let pid = cluster.pid(0).unwrap();
+    if !trace(libc::PTRACE_SEIZE, pid) {
+        return raftbank_os::skipped("ptrace is not allowed");
     }
-    // Drain the pipe again.
-    std::thread::spawn(move || std::io::copy(&mut stderr, &mut std::io::sink()));
+    assert!(trace(libc::PTRACE_INTERRUPT, pid));
+    eventually("the thread stops", || std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap().contains(") t "));
+    assert!(supervisor.stays_silent(), "the watchdog was fed while the loop hung");
+    assert!(trace(libc::PTRACE_DETACH, pid));
     for _ in 0..3 {
         supervisor.wait_for("WATCHDOG=1");
     }
+}
+
+#[allow(unsafe_code)]
+fn trace(request: libc::c_uint, pid: u32) -> bool {
+    let none = std::ptr::null_mut::<libc::c_void>();
+    // SAFETY: these requests take no pointers, and touch no memory of this process.
+    unsafe { libc::ptrace(request, pid.cast_signed(), none, none) == 0 }
 }

@@ -218,7 +218,7 @@ impl World {
                 Effect::Reply { reply, .. } => self.answered += committed(reply)?,
                 Effect::Load(load) => self.later(SYNC_US, at, Event::Loaded(load)),
                 Effect::OpenWindow(window) => self.members[at].host.driver.push(NodeEvent::WindowExpired { window }),
-                Effect::Notice(Notice::Warning(text)) => bail!("node {at}: {text}"),
+                Effect::Notice(Notice::Warning(text) | Notice::Finding { text, .. }) => bail!("node {at}: {text}"),
                 Effect::Notice(_) | Effect::CancelMine(_) => {}
                 // Nothing is evicted, and nonces are found inline.
                 effect => bail!("node {at}: unexpected {effect:?}"),

@@ -196,7 +196,7 @@ impl World {
             let (_, _, term) = process.node.role();
             self.successors.insert((*to, term + 1));
         }
-        if let Notice::Warning(text) = notice {
+        if let Notice::Warning(text) | Notice::Finding { text, .. } = notice {
             self.check_copy_warning(node, text)?;
             if text.starts_with("impossible: ") && self.counts.lies == 0 {
                 return Err(Violation(format!("{node:?}: {text}")));

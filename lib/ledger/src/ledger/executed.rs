@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{Backfill, Blame, BookedLine, Slot};
 use crate::account_state::AccountState;
-use crate::amount::Balance;
-use crate::asset::Assets;
+use crate::amount::{Amount, Balance};
+use crate::asset::{Assets, Money};
 use crate::blinding::{Blinding, Seed};
 use crate::block::{Block, Entry, Header, entries_of};
 use crate::controls::ControlChanges;
@@ -133,6 +133,16 @@ impl Executed {
     /// The accounts that change, with the balance before and the account after. In no particular order.
     pub fn accounts_changed(&self) -> impl Iterator<Item = (&Account, Option<Balance>, AccountState)> {
         self.effects.changed().map(|(account, slot, after)| (account, slot.before(), after))
+    }
+
+    /// The payer, the payee and the amount of each movement of money, in order.
+    pub fn payments(&self) -> impl Iterator<Item = (&Account, &Account, Money)> {
+        let rows = self.effects.accounts.rows();
+        self.effects.lines.iter().filter_map(|line| {
+            let amount = Amount::new(line.moved).ok()?;
+            let (from, slot) = &rows[line.from as usize];
+            Some((from, &rows[line.to as usize].0, Money { amount, asset: slot.now()?.asset }))
+        })
     }
 
     /// Returns an account's held amount after the block, if the block changes it.

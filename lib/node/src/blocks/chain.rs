@@ -370,6 +370,10 @@ impl Chain {
             balances.extend(changed.map(|(account, before, after)| (account.clone(), before, after)));
             balances.sort_unstable_by(|(one, ..), (other, ..)| one.cmp(other));
         }
+        let mut payments = Vec::new();
+        if cx.is_verbose() {
+            payments.extend(executed.payments().map(|(from, to, amount)| (from.clone(), to.clone(), amount)));
+        }
         let blames = std::mem::take(&mut executed.blames);
         let delta = self.state.commit(executed, &header)?;
         if delta.changes.has_settings() {
@@ -378,7 +382,7 @@ impl Chain {
         self.refusals.push_block(header.height, blames);
         let height = delta.tip.height;
         let hash = delta.tip.hash;
-        Ok(Some((delta, Notice::Committed { height, hash, requests, balances })))
+        Ok(Some((delta, Notice::Committed { height, hash, requests, balances, payments })))
     }
 
     /// Returns the head that this chain would have with `block` appended.

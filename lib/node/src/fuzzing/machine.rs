@@ -174,7 +174,12 @@ impl Machine {
                     self.outstanding.remove(token);
                 }
             }
-            Effect::Notice(Notice::Warning(text) | Notice::Info(text) | Notice::Responded { what: text, .. }) => {
+            Effect::Notice(
+                Notice::Warning(text)
+                | Notice::Finding { text, .. }
+                | Notice::Info(text)
+                | Notice::Responded { what: text, .. },
+            ) => {
                 assert!(!text.chars().any(char::is_control), "a control character in the log: {text:?}");
                 if text.starts_with("impossible: ") {
                     observed.impossible = Some(text.clone());

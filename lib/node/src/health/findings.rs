@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_api::catch_up::CatchUp;
 use raftbank_api::{Finding, Level};
 
+use crate::action::Notice;
 use crate::context::Context;
 use crate::forks::state::CHECK_FORKED;
 use crate::health::clocks::{ClockJumpDetector, format_duration};
@@ -96,7 +97,9 @@ impl Health {
             }
             if finding.level >= Level::Warning && !record.is_reported {
                 record.is_reported = true;
-                record.log(&finding, now_ms).into_iter().for_each(|text| cx.warn(text));
+                if let Some(notice) = record.log(&finding, now_ms) {
+                    cx.notice(notice);
+                }
             }
             // The list of missing members already has durations, and a fork may be older than this process.
             if !finding.message.ends_with(')') && finding.check != CHECK_FORKED {
@@ -109,7 +112,7 @@ impl Health {
 
 impl FindingHistory {
     /// Returns the log line for a finding that has begun, unless it was logged recently.
-    fn log(&mut self, finding: &Finding, now_ms: u64) -> Option<String> {
+    fn log(&mut self, finding: &Finding, now_ms: u64) -> Option<Notice> {
         if self.logged_ms.is_some_and(|logged_ms| now_ms - logged_ms < LOG_INTERVAL_MS) {
             self.recurrences += 1;
             return None;
@@ -120,7 +123,7 @@ impl FindingHistory {
             0 => String::new(),
             recurrences => format!(" (recurred {recurrences} times since it was last logged)"),
         };
-        let remedy = finding.remedy.as_deref().unwrap_or_default();
-        Some(format!("{}: {}{recurrences} -> {remedy}", finding.check, finding.message))
+        let remedy = finding.remedy.clone().unwrap_or_default();
+        Some(Notice::Finding { text: format!("{}: {}{recurrences}", finding.check, finding.message), remedy })
     }
 }

@@ -58,7 +58,7 @@ impl Watchers {
 
     /// Publishes an applied block.
     pub fn committed(&self, block: &Notice, cx: &mut Context) {
-        let Notice::Committed { height, hash, requests, balances } = block else { return };
+        let Notice::Committed { height, hash, requests, balances, .. } = block else { return };
         let height = *height;
         let requests = u32::try_from(*requests).unwrap_or(u32::MAX);
         let block = WatchEvent::Block { height, hash: hash.0, requests };

@@ -298,6 +298,7 @@ impl Node {
         let has_decoded_all = self.engine.status().last_index <= self.chain.last_validated();
         let uncommitted = self.chain.uncommitted().map(|(_, executed)| executed);
         let blocks: Vec<&Executed> = uncommitted.chain(self.batcher.unproposed()).collect();
-        self.tracker.time_out(tickets, has_decoded_all.then_some(&blocks), self.leadership.leader(), &mut self.cx);
+        let blocks = has_decoded_all.then_some(&blocks[..]);
+        self.tracker.time_out(tickets, blocks, self.leadership.leader(), self.peers.is_linked(), &mut self.cx);
     }
 }

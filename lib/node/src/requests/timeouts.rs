@@ -73,6 +73,7 @@ impl RequestTracker {
         tickets: Vec<Ticket>,
         blocks: Option<&[&Executed]>,
         leader: Option<NodeId>,
+        is_linked: bool,
         cx: &mut Context,
     ) {
         let is_batch = |tracked: &TrackedRequest| matches!(tracked.kind, RequestKind::Batch(_));
@@ -88,6 +89,7 @@ impl RequestTracker {
             None if cx.members().get(cx.id().0).is_none() => {
                 "this node has left the cluster: use another node".to_owned()
             }
+            None if !is_linked => "this node is not connected to any relay".to_owned(),
             None => "this node knows of no leader".to_owned(),
         };
         for tracked in &expired {

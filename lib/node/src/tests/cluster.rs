@@ -248,6 +248,9 @@ impl Cluster {
                 assert!(self.replies[id].insert(token, reply).is_none(), "one response per token");
             }
             (Effect::Notice(Notice::Warning(text)), ..) => self.warnings[id].push(text),
+            (Effect::Notice(Notice::Finding { text, remedy }), ..) => {
+                self.warnings[id].push(format!("{text} -> {remedy}"))
+            }
             (Effect::Notice(Notice::TransferringLeadership { to }), ..) => self.successors[id].push(to),
             (job @ Effect::Mine(..), ..) if self.slow_mining.is_some() => self.slow_mining.as_mut().unwrap().push(job),
             (effect, ..) => self.hosts[id].complete(effect, self.archives.get(&id)),

@@ -50,23 +50,31 @@ pub struct Bound {
     pub(super) path: PathBuf,
 }
 
+/// Checks what is wrong with the path whether or not a daemon is running. Returns whether a socket is there.
+///
+/// # Errors
+/// The path is too long or not a socket, or cannot be examined.
+pub fn check_path(path: &Path) -> Result<bool, BindError> {
+    let bytes = path.as_os_str().len();
+    if bytes > SOCKET_PATH_BYTES_MAX {
+        return Err(BindError::TooLong { path: path.to_owned(), bytes });
+    }
+    match std::fs::symlink_metadata(path) {
+        Ok(metadata) if metadata.file_type().is_socket() => Ok(true),
+        Ok(_) => Err(BindError::NotASocket { path: path.to_owned() }),
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(source) => Err(BindError::Io { path: path.to_owned(), source }),
+    }
+}
+
 /// Binds the socket with mode 0660, replacing a stale one.
 ///
 /// # Errors
 /// The socket is in use, the path is too long or not a socket, or a system call fails.
 pub async fn bind(path: &Path) -> Result<Bound, BindError> {
-    let bytes = path.as_os_str().len();
-    if bytes > SOCKET_PATH_BYTES_MAX {
-        return Err(BindError::TooLong { path: path.to_owned(), bytes });
-    }
     let error = |source| BindError::Io { path: path.to_owned(), source };
-    match std::fs::symlink_metadata(path) {
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => {}
-        Err(cause) => return Err(error(cause)),
-        Ok(metadata) if !metadata.file_type().is_socket() => {
-            return Err(BindError::NotASocket { path: path.to_owned() });
-        }
-        Ok(_) => match UnixStream::connect(path).await {
+    if check_path(path)? {
+        match UnixStream::connect(path).await {
             // A stale socket, left by a killed process.
             Err(cause) if cause.kind() == io::ErrorKind::ConnectionRefused => {
                 std::fs::remove_file(path).map_err(error)?;
@@ -75,7 +83,7 @@ pub async fn bind(path: &Path) -> Result<Bound, BindError> {
             Err(cause) if cause.kind() == io::ErrorKind::PermissionDenied => return Err(error(cause)),
             // Accepted, or the backlog is full: another process is listening.
             Ok(_) | Err(_) => return Err(BindError::InUse { path: path.to_owned() }),
-        },
+        }
     }
     let listener = UnixListener::bind(path).map_err(error)?;
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o660)).map_err(error)?;
