@@ -1,8 +1,9 @@
 //! The list of all commands, grouped as in `--help`. Each command's arguments and examples are in its own file.
 
+mod help;
 mod parse;
+pub mod two_ledgers;
 
-use clap::builder::StyledStr;
 use clap::{Command, CommandFactory, Parser, Subcommand};
 use raftbank_api::codes;
 
@@ -16,15 +17,6 @@ use crate::verbs::{
     verify_receipt, watch, witness, writes,
 };
 use crate::{bench, cluster, demo, dev};
-
-const FIRST_STEPS: &str = "\
-Getting started:
-  bankctl dev up                  run a local cluster until Ctrl-C
-  bankctl open alice              open an account; likewise for bob
-  bankctl deposit alice 100       put money into it
-  bankctl transfer alice bob 40   make a payment
-  bankctl balance bob             show a balance
-  bankctl status                  show the nodes and their leader";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -42,7 +34,7 @@ Exit codes:
 
 /// Command-line client for raftbank, a replicated double-entry ledger.
 #[derive(Clone, Debug, Parser)]
-#[command(name = "bankctl", version, before_help = FIRST_STEPS, after_help = EXAMPLES, arg_required_else_help = true)]
+#[command(name = "bankctl", version, before_help = help::FIRST_STEPS, after_help = EXAMPLES, arg_required_else_help = true)]
 pub struct Args {
     #[command(flatten)]
     pub options: Options,
@@ -51,18 +43,10 @@ pub struct Args {
     /// What to ask on a terminal first.
     #[arg(skip)]
     pub question: Option<&'static str>,
+    /// See [`two_ledgers::is_write`].
+    #[arg(skip)]
+    pub is_write: bool,
 }
-
-/// The command groups of `--help`: each one's title and first command. A group ends where the next begins.
-pub const GROUPS: [(&str, &str); 7] = [
-    ("Accounts and transfers", "open"),
-    ("Holds", "hold"),
-    ("History", "show"),
-    ("Cluster", "status"),
-    ("Proofs", "keys"),
-    ("Fault injection", "partition"),
-    ("Development", "dev"),
-];
 
 /// The commands. The first doc line is the summary in `--help`: at most 58 characters, to fit 80 columns.
 #[derive(Clone, Debug, Subcommand)]
@@ -240,24 +224,9 @@ Example:
     Version,
 }
 
-/// Returns the clap command, with its subcommands grouped in `--help`.
+/// Returns the clap command with all its options, as manual pages and completions need it.
 pub fn command() -> Command {
-    let command = Args::command();
-    let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
-    let names = |verb: &Command| verb.get_name_and_visible_aliases().join(", ");
-    let width = command.get_subcommands().map(|verb| names(verb).len()).max().unwrap_or(0);
-    let mut groups = String::new();
-    for verb in command.get_subcommands() {
-        if let Some((title, _)) = GROUPS.iter().find(|(_, first)| *first == verb.get_name()) {
-            groups += &format!("\n{header}{title}:{header:#}\n");
-        }
-        let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
-        groups += &format!("  {literal}{:<width$}{literal:#}  {about}\n", names(verb));
-    }
-    let mut template =
-        "{about-with-newline}\n{usage-heading} {usage}\n\n{before-help}".to_owned() + groups.trim_start();
-    template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
-    command.help_template(StyledStr::from(template))
+    Args::command()
 }
 
 /// Runs one command. A failure mentions any injected faults that may have caused it.
@@ -272,6 +241,7 @@ pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> 
     if matches!(verb, Verb::Doctor(_) | Verb::Debug { .. } | Verb::Verify(_) | Verb::Queue) {
         context.node = context.node.regardless_of_leader();
     }
+    let is_about_installation = matches!(verb, Verb::Cluster(_) | Verb::Restore(_) | Verb::Import(_));
     let Err(mut failure) = run(context, verb).await else { return Ok(()) };
     if takes_local && failure.next == [NO_QUORUM_HINT] {
         failure.next.push("use --local to read this node's possibly stale state".to_owned());
@@ -284,7 +254,11 @@ pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> 
             .next
             .insert(at, "if bankctl dev up is running, change to the directory where you started it".to_owned());
     }
-    Err(faults::explain(context, failure).await)
+    let mut failure = faults::explain(context, failure).await;
+    if !is_about_installation {
+        dev::advice::adapt_steps(&mut failure.next, &context.node_sockets[0]);
+    }
+    Err(failure)
 }
 
 async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {

@@ -25,9 +25,9 @@ pub const SPINNER_DELAY: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Options {
-    /// The node's Unix socket. Repeat the flag to fail over when a node does not respond or has no leader. Default: the
-    /// colon-separated list in BANKCTL_SOCKET, then the local node (/run/raftbank/raftbankd.sock), then local
-    /// raftbankd@ instances, then the cluster in ./raftbank-dev.
+    /// The node's Unix socket, or a development cluster's directory. Repeat the flag to fail over when a node does not
+    /// respond or has no leader. Default: the colon-separated list in BANKCTL_SOCKET, then the local node
+    /// (/run/raftbank/raftbankd.sock), then local raftbankd@ instances, then the cluster in ./raftbank-dev.
     #[arg(long = "socket", global = true, value_name = "PATH")]
     pub sockets: Vec<PathBuf>,
 
@@ -64,11 +64,21 @@ pub struct Options {
 }
 
 impl Options {
+    /// Whether a flag or the environment says which cluster is meant. `--node` does not: both may have an n1.
+    pub fn names_cluster(&self) -> bool {
+        !self.sockets.is_empty() || !from_environment("BANKCTL_SOCKET").is_empty()
+    }
+
+    /// Likewise for the relay.
+    pub fn names_relay(&self) -> bool {
+        !self.relay_sockets.is_empty() || !from_environment("BANKCTL_RELAY_SOCKET").is_empty()
+    }
+
     /// Replaces `--node` by that node's socket. A line of the shell inherits the shell's sockets as candidates.
     pub async fn with_node_selected(mut self, inherited: &[PathBuf]) -> Result<Self, Failure> {
         let Some(name) = self.node_name.take() else { return Ok(self) };
         let lists = [self.sockets, inherited.to_vec(), from_environment("BANKCTL_SOCKET")];
-        let listed = lists.into_iter().find(|sockets| !sockets.is_empty());
+        let listed = lists.into_iter().find(|sockets| !sockets.is_empty()).map(sockets::expand);
         let candidates = listed.unwrap_or_else(|| sockets::all_nodes(Path::new("/"), Path::new("")));
         self.sockets = vec![sockets::of_node(&name, candidates).await?];
         Ok(self)
@@ -107,6 +117,7 @@ impl Context {
         }
         let named = |sockets: Vec<PathBuf>, name| if sockets.is_empty() { from_environment(name) } else { sockets };
         let (sockets, relay_sockets) = (named(sockets, "BANKCTL_SOCKET"), named(relay_sockets, "BANKCTL_RELAY_SOCKET"));
+        let sockets = sockets::expand(sockets);
         let root = Path::new("/");
         let nodes = if sockets.is_empty() { sockets::nodes(root, Path::new("")) } else { sockets.clone() };
         let is_relay_named = !relay_sockets.is_empty();

@@ -1,4 +1,4 @@
-//! Lets a command account for what it has done before Ctrl-C or SIGTERM ends it.
+//! Lets a command account for what it has done before a signal ends it.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -6,6 +6,33 @@ use std::sync::{Arc, OnceLock};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::{flag, low_level};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::failure::Failure;
+
+/// SIGTERM and a closed terminal, besides Ctrl-C, for a command that must stop its child processes.
+pub struct StopSignals {
+    terminate: Signal,
+    /// `None` under `nohup`.
+    hangup: Option<Signal>,
+}
+
+impl StopSignals {
+    pub fn listen() -> Result<Self, Failure> {
+        let listen = |kind| signal(kind).map_err(|error| Failure::internal(format!("cannot handle signals: {error}")));
+        let hangup = if raftbank_os::terminal::ignores_hangup() { None } else { Some(listen(SignalKind::hangup())?) };
+        Ok(Self { terminate: listen(SignalKind::terminate())?, hangup })
+    }
+
+    pub async fn received(&mut self) {
+        let hangup = async { self.hangup.as_mut()?.recv().await };
+        tokio::select! {
+            _ = tokio::signal::ctrl_c() => {}
+            _ = self.terminate.recv() => {}
+            Some(()) = hangup => {}
+        }
+    }
+}
 
 /// A handler cannot be removed, so the commands of a shell share one.
 static FLAGS: OnceLock<Flags> = OnceLock::new();

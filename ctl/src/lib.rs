@@ -13,6 +13,7 @@ mod describe;
 mod dev;
 mod failure;
 mod files;
+mod fit;
 mod interrupt;
 mod local;
 mod membership;
@@ -25,6 +26,7 @@ mod report;
 mod screen;
 mod shell;
 mod survey;
+mod table;
 mod typed;
 mod verbs;
 
@@ -66,6 +68,7 @@ pub fn run() -> u8 {
         }
     };
     let done = runtime.block_on(async {
+        cli::two_ledgers::confirm(&args).await?;
         if args.question.is_some_and(|question| prompt::is_declined(question, false)) {
             return Err(prompt::cancelled());
         }

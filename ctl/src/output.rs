@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use crate::csv;
 use crate::failure::Failure;
+use crate::table::Table;
 
 /// The `schema` field of every JSON object.
 pub const SCHEMA: u32 = 1;
@@ -318,25 +319,14 @@ pub fn new_id(id: &str) {
     crate::screen::print_above(|| write_note(&format!("id: {id}")));
 }
 
-/// Formats an aligned table. A column whose name starts with `>` is right-aligned.
+/// Formats a [`Table`].
 pub fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
-    let names = header.map(|name| name.trim_start_matches('>').to_owned());
-    lines(header, std::iter::once(names).chain(rows)).join("\n")
+    Table::new(header).format(rows)
 }
 
 /// Like [`table`], without the header line.
 pub fn lines<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> Vec<String> {
-    let rows: Vec<[String; N]> = rows.into_iter().collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-    let widths: [usize; N] = std::array::from_fn(width);
-    let show = |row: &[String; N]| {
-        let cells = row.iter().zip(widths).zip(header).map(|((cell, width), name)| match name.starts_with('>') {
-            true => format!("{cell:>width$}"),
-            false => format!("{cell:<width$}"),
-        });
-        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(show).collect()
+    table(header, rows).lines().skip(1).map(str::to_owned).collect()
 }
 
 /// Returns how many rows to show, given a soft limit: one extra row is shown rather than "and 1 more".

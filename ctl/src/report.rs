@@ -1,7 +1,5 @@
 //! Prints reports of any length in bounded memory, with progress on a terminal.
 
-mod table;
-
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
 
@@ -10,7 +8,6 @@ use raftbank_client::text::BOM;
 use raftbank_client::{JsonStyle, JsonWriter};
 use serde::Serialize;
 
-pub use self::table::Table;
 use crate::csv;
 use crate::failure::Failure;
 use crate::output::{self, Format, Out, SCHEMA, progress_bar, reader_has_gone};

@@ -5,8 +5,9 @@
 use std::io::{Write, stdout};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use rustix::termios::tcgetwinsize;
 use unicode_width::UnicodeWidthStr;
+
+use crate::fit::Window;
 
 const COLUMNS_DEFAULT: usize = 80;
 
@@ -40,8 +41,7 @@ pub fn print_above(print: impl FnOnce()) {
     if drawn.prompt.is_empty() {
         return print();
     }
-    let columns = tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_col));
-    let columns = if columns == 0 { COLUMNS_DEFAULT } else { columns };
+    let columns = Window::of_stdout().map_or(COLUMNS_DEFAULT, |window| window.columns);
     write(&drawn.erase(columns));
     print();
     write(&drawn.draw(columns));

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use crate::process::Process;
 use crate::wait::poll_blocking;
 
-/// A program on a colour terminal of 100 columns.
+/// A program on a colour terminal.
 #[derive(Debug)]
 pub struct Terminal {
     script: Process,
@@ -21,12 +21,18 @@ pub struct Terminal {
 }
 
 impl Terminal {
-    /// Starts the command's program with its arguments, in its directory.
+    /// Starts the command's program with its arguments, in its directory, in a roomy window.
     pub fn start(command: &Command) -> Result<Self> {
+        Self::start_sized(command, 100, 40)
+    }
+
+    /// Like [`Terminal::start`], in a window of this size.
+    pub fn start_sized(command: &Command, columns: usize, rows: usize) -> Result<Self> {
         let words = [command.get_program()].into_iter().chain(command.get_args());
         let line = Vec::from_iter(words.map(|word| format!("'{}'", word.display()))).join(" ");
         let mut script = Command::new("script");
-        script.args(["--quiet", "--return", "--command", &format!("stty cols 100 rows 40; exec {line}"), "/dev/null"]);
+        let line = format!("stty cols {columns} rows {rows}; exec {line}");
+        script.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
         script.env("TERM", "xterm").env("SHELL", "/bin/sh").env_remove("NO_COLOR");
         script.current_dir(command.get_current_dir().unwrap_or(".".as_ref()));
         let mut script = Process::spawn(script.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
@@ -61,6 +67,11 @@ impl Terminal {
     /// All that the program has shown so far.
     pub fn shown(&self) -> String {
         shown(&self.output)
+    }
+
+    /// Closes the window, which hangs up the terminal.
+    pub fn close(self) {
+        drop(self.script);
     }
 
     /// Waits for the program to end. Returns its exit code, or 128 plus its signal, and all that it has shown.

@@ -7,16 +7,24 @@ use std::path::Path;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, ArgMatches, Command, CommandFactory, Error, FromArgMatches};
 
-use super::{Args, command};
+use super::help::command;
+use super::{Args, two_ledgers};
 use crate::output::{Format, note};
 
 /// Words that people try as commands, and what to do instead.
-const NOT_COMMANDS: [(&[&str], &str); 4] = [
+const NOT_COMMANDS: [(&[&str], &str); 7] = [
     (&["token", "tokens"], "the gateway manages tokens: see raftbank-httpd token --help"),
     (
         &["delete", "remove", "rm", "undo", "cancel"],
         "a ledger deletes nothing: close an account, void a hold, or refund a payment",
     ),
+    (&["chain", "blockchain", "ledger"], "bankctl blocks lists the chain, and bankctl accounts the balances"),
+    (
+        &["log", "logs"],
+        "a development cluster logs to raftbank-dev/logs, and an installed node to the journal: journalctl -u \
+         'raftbankd*'. bankctl blocks lists the committed blocks",
+    ),
+    (&["nodes", "leader", "health"], "use bankctl status"),
     (&["send", "pay"], "to pay, use transfer"),
     (&["up", "down", "kill", "start", "stop"], "bankctl dev --help lists the commands of a development cluster"),
 ];
@@ -44,7 +52,8 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
         return Err(command().error(ErrorKind::ArgumentConflict, "--by is given twice, with different names"));
     }
     let question = warn_of_swallowed_amount(&matches, &words);
-    let mut args = Args { question, ..Args::from_arg_matches_mut(&mut matches)? };
+    let is_write = two_ledgers::is_write(&matches);
+    let mut args = Args { question, is_write, ..Args::from_arg_matches_mut(&mut matches)? };
     // clap sees no conflict between global options on different sides of the command's name.
     if args.options.json {
         if matches!(args.options.output, Format::Csv | Format::Jsonl) {
@@ -100,8 +109,12 @@ pub fn advice(word: &str) -> Option<String> {
 
 /// Replaces clap's suggestions for an unknown command, which can be of a quite different one that moves money.
 fn advise(error: Error, words: &[OsString]) -> Error {
-    let Some(word) = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string) else { return error };
     let mut all = command();
+    if error.use_stderr() && is_stray_dir(&all, words) {
+        let tip = "to use the development cluster in DIR, write --socket DIR";
+        return all.error(ErrorKind::UnknownArgument, format!("unknown option --dir\n\n  tip: {tip}"));
+    }
+    let Some(word) = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string) else { return error };
     let earlier = words.iter().skip(1).take_while(|earlier| **earlier != *word);
     let parent = earlier.into_iter().find_map(|earlier| all.find_subcommand(earlier));
     let tip = match (parent.map(Command::get_name), word.as_str()) {
@@ -109,9 +122,25 @@ fn advise(error: Error, words: &[OsString]) -> Error {
         (None, _) => advice(&word).unwrap_or_else(|| "bankctl --help lists the commands".to_owned()),
         (Some("dev" | "cluster"), "status") => "use bankctl status".to_owned(),
         (Some("dev"), "stop") => "use bankctl dev down, or bankctl dev kill NODE".to_owned(),
+        (Some("dev"), "restart") => "use bankctl dev kill NODE, and then bankctl dev start NODE".to_owned(),
+        (Some("partition"), "clear" | "restore" | "reset" | "remove" | "off") => {
+            "use bankctl partition heal".to_owned()
+        }
+        (Some("partition"), groups) if groups.contains('/') => format!("use bankctl partition set {groups}"),
+        (Some("partition"), _) => "use bankctl partition set n1/n2,n3, or bankctl partition heal".to_owned(),
+        (Some("link"), "heal" | "reset" | "off") => "use bankctl link clear, or bankctl link restore A B".to_owned(),
         _ => return error,
     };
     all.error(ErrorKind::InvalidSubcommand, format!("unknown command {word}\n\n  tip: {tip}"))
+}
+
+/// Whether `--dir` is given to a command that lacks it, also in all of its subcommands.
+fn is_stray_dir(all: &Command, words: &[OsString]) -> bool {
+    fn has_dir(command: &Command) -> bool {
+        command.get_arguments().any(|arg| arg.get_long() == Some("dir")) || command.get_subcommands().any(has_dir)
+    }
+    let is_given = words.iter().any(|word| word == "--dir" || word.as_encoded_bytes().starts_with(b"--dir="));
+    is_given && !words.iter().find_map(|word| all.find_subcommand(word)).is_some_and(has_dir)
 }
 
 /// The values of `--by` on both sides of a command's name. clap keeps only the last value of a global option.

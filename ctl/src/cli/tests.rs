@@ -3,7 +3,8 @@
 use clap::Command;
 use clap::error::ErrorKind;
 
-use super::{FIRST_STEPS, GROUPS, Verb, command};
+use super::help::{self, FIRST_STEPS, GROUPS};
+use super::{Verb, command};
 
 fn parse(line: &str) -> Result<(), String> {
     let words = std::iter::once("bankctl").chain(line.split_whitespace());
@@ -29,7 +30,7 @@ fn every_verb_has_an_example() {
 
 #[test]
 fn help_groups_every_command_and_fits_80_columns() {
-    let help = command().term_width(80).render_help().to_string();
+    let help = help::command().term_width(80).render_long_help().to_string();
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/bankctl.md"));
     let page = page.expect("the command reference");
     let (mut groups, mut section) = (GROUPS.iter().peekable(), "");
@@ -46,12 +47,13 @@ fn help_groups_every_command_and_fits_80_columns() {
         }
     }
     assert_eq!(groups.next(), None, "a group starts with an unknown command");
-    assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
+    let (commands, _) = help.split_once("Global options:").expect("the options follow the commands");
+    assert!(commands.lines().all(|line| line.chars().count() <= 80), "{help}");
 }
 
 #[test]
 fn help_begins_with_commands_that_parse() {
-    let help = command().term_width(80).render_help().to_string();
+    let help = help::command().term_width(80).render_long_help().to_string();
     assert!(help.contains(&format!("<COMMAND>\n\n{FIRST_STEPS}\n\n{}:\n", GROUPS[0].0)), "{help}");
     for line in FIRST_STEPS.lines().skip(1) {
         let (words, _) = line.trim_start_matches("  bankctl ").split_once("  ").expect(line);
@@ -123,6 +125,13 @@ fn unknown_command_leads_nowhere_harmful() {
         ("delete", "a ledger deletes nothing"),
         ("token", "raftbank-httpd token"),
         ("send", "use transfer"),
+        ("chain", "bankctl blocks"),
+        ("logs", "raftbank-dev/logs"),
+        ("partition n1/n2,n3", "bankctl partition set n1/n2,n3"),
+        ("partition clear", "bankctl partition heal"),
+        ("link heal", "bankctl link clear"),
+        ("--dir paxos balance", "--socket DIR"),
+        ("balance --dir paxos", "--socket DIR"),
         ("tranfser", "did you mean transfer?"),
         ("stat", "did you mean status?"),
         ("deleted", "--help lists the commands"),

@@ -10,12 +10,12 @@ use std::time::Instant;
 use clap::Args;
 use raftbank_ledger::Engine;
 use serde_json::json;
-use tokio::signal::ctrl_c;
 
 use self::tour::{Tour, step_failed};
 use crate::context::Context;
 use crate::dev::{Cluster, GenesisOptions, Options};
 use crate::failure::Failure;
+use crate::interrupt::StopSignals;
 use crate::output::{Format, note};
 
 /// `demo`.
@@ -45,11 +45,12 @@ pub async fn run(context: &Context, args: DemoArgs) -> Result<(), Failure> {
         http: stdin().is_terminal() && stdout().is_terminal() && out.format == Format::Table,
         ..Options::default()
     };
+    let mut stop = StopSignals::listen()?;
     let cluster = Cluster::start(&dir, options).await?;
     let mut tour = Tour { cluster, out, step: 0 };
     let result = tokio::select! {
         result = tour.run() => result,
-        _ = ctrl_c() => Err(step_failed("interrupted")),
+        () = stop.received() => Err(step_failed("interrupted")),
     };
     if result.is_ok() {
         let seconds = started.elapsed().as_secs_f32();
@@ -57,7 +58,7 @@ pub async fn run(context: &Context, args: DemoArgs) -> Result<(), Failure> {
             let held = out.green("all steps passed");
             format!("\n{held} in {seconds:.1} s\nnext: bankctl dev up starts a development cluster with a web UI")
         });
-        tour.offer_web_ui().await;
+        tour.offer_web_ui(&mut stop).await;
     }
     tour.cluster.stop().await;
     if result.is_err() || args.keep {

@@ -7,11 +7,11 @@ use raftbank_api::{FailKind, PartitionCommand, StatusReply, WriteOutcome, Writte
 use raftbank_client::{NodeClient, RelayClient};
 use raftbank_ledger::{Operation, Request, RequestId};
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::signal::ctrl_c;
 use tokio::time::sleep;
 
 use crate::dev::Cluster;
 use crate::failure::Failure;
+use crate::interrupt::StopSignals;
 use crate::output::Out;
 
 /// Limit on every wait in the tour.
@@ -28,14 +28,14 @@ pub struct Tour {
 
 impl Tour {
     /// Keeps the cluster running until the user has finished with the web UI.
-    pub async fn offer_web_ui(&self) {
+    pub async fn offer_web_ui(&self, stop: &mut StopSignals) {
         let Some(http) = self.cluster.http() else { return };
         self.out.tell(&format!("\nWeb UI:       {}\nLog in with:  {}", http.url(), http.token));
         self.out.tell(&format!("Press Enter to stop the cluster. It stops automatically in {WEB_UI_MINUTES} minutes."));
         let enter = tokio::task::spawn_blocking(|| stdin().read_line(&mut String::new()));
         tokio::select! {
             _ = enter => {}
-            _ = ctrl_c() => {}
+            () = stop.received() => {}
             () = sleep(Duration::from_secs(60 * WEB_UI_MINUTES)) => {}
         }
     }

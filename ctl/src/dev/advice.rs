@@ -51,6 +51,15 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
     }
 }
 
+/// Like [`adapt`], for the steps that a failure suggests.
+pub fn adapt_steps(steps: &mut [String], socket: &Path) {
+    for step in steps {
+        let mut findings = [Finding::problem("", "", step.as_str())];
+        adapt(&mut findings, socket);
+        *step = findings[0].remedy.take().unwrap_or_default();
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -87,7 +87,7 @@ impl Cluster {
         let _ = std::fs::remove_file(&control); // it exists only if the previous run was killed
         // After the orphans have released the port, and before a cluster is created.
         let port = gateway::reserve_port(&mut layout, options.listen)?;
-        layout.write_configs(options.slow)?;
+        layout.write_configs(options)?;
         if is_migration_due {
             migrate::run(&daemon, &layout).await?;
         }

@@ -31,7 +31,7 @@ pub async fn run(context: &Context, dir: &Path, options: Options) -> Result<(), 
     }
     let rows = processes.iter().zip(&commands).map(|((_, name), command)| json!({ "name": name, "command": command }));
     note(&format!(
-        "Wrote a cluster of {} to {}. Run each command in its own terminal:",
+        "Wrote a cluster of {} to {}.\nRun each command in its own terminal:",
         counted(layout.nodes.len(), "node"),
         layout.dir.display()
     ));
@@ -39,7 +39,7 @@ pub async fn run(context: &Context, dir: &Path, options: Options) -> Result<(), 
     note(&format!("Then, in this terminal: bankctl {}status", socket_flag(&layout)));
     if let Some(http) = http {
         let token = if options.token.is_some() { "your token" } else { http.token.as_str() };
-        note(&format!("The web UI will be at {}; log in with {token}", http.url()));
+        note(&format!("The web UI will be at {}\nLog in with {token}", http.url()));
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
 use serde_json::{Value, json};
 
+use super::cluster::Options;
 use super::port::Port;
 use crate::failure::Failure;
 use crate::local;
@@ -111,7 +112,7 @@ impl Layout {
     }
 
     /// Writes the configurations of relays and nodes, and the secret that they share.
-    pub fn write_configs(&self, slow: bool) -> Result<(), Failure> {
+    pub fn write_configs(&self, options: &Options) -> Result<(), Failure> {
         let secret = self.dir.join("relay.secret");
         if !secret.exists() {
             write_private(&secret, &Secret::new(rand::random()).to_text())?;
@@ -124,23 +125,27 @@ impl Layout {
             write_toml(&self.config(name), &json!({ "relay": relay }))?;
         }
         // Sized for message delays of up to 5 s each way, so a round trip of up to 10 s.
-        let timers = match slow {
+        let timers = match options.slow {
             true => {
                 json!({ "tick_ms": 50, "heartbeat_ms": 2_000, "election_min_ms": 10_000, "election_max_ms": 20_000 })
             }
             false => json!({}),
         };
-        self.nodes.iter().try_for_each(|id| self.write_node_config(id, &timers))
+        self.nodes.iter().try_for_each(|id| self.write_node_config(id, &timers, options.is_manual))
     }
 
-    fn write_node_config(&self, id: &str, timers: &Value) -> Result<(), Failure> {
+    fn write_node_config(&self, id: &str, timers: &Value, is_manual: bool) -> Result<(), Failure> {
         let addresses: Vec<String> = self.ports.iter().map(|port| port.address.to_string()).collect();
         let node = json!({
             "id": id, "data_dir": self.data_dir(id), "genesis": self.dir.join("genesis.toml"), "socket": self.socket(id),
             "key": self.dir.join(format!("{id}.key")),
         });
         let relay = json!({ "addresses": addresses, "secret": self.dir.join("relay.secret") });
-        write_toml(&self.config(id), &json!({ "node": node, "relay": relay, "timers": timers }))
+        let mut config = json!({ "node": node, "relay": relay, "timers": timers });
+        if is_manual {
+            config["log"] = json!({ "blocks": true, "dir": self.dir.join("logs").join(id) });
+        }
+        write_toml(&self.config(id), &config)
     }
 
     /// Writes a new node's configuration, copied from the first node's with its own id and paths.

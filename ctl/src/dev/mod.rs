@@ -22,7 +22,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use raftbank_frontend::words::counted;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
 pub use self::args::DevAction;
@@ -34,7 +33,8 @@ use self::messages::MessageFilter;
 use crate::caveats;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::paths::DEV_DIR;
+use crate::interrupt::StopSignals;
+use crate::local::sockets;
 use crate::output::{line, note};
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
@@ -67,9 +67,9 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
     }
 }
 
-/// `dev up`, until Ctrl-C.
+/// `dev up`, until Ctrl-C or until its terminal is closed.
 async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
-    let mut terminate = signal(SignalKind::terminate()).map_err(|error| Failure::internal(error.to_string()))?;
+    let mut stop = StopSignals::listen()?;
     let has_own_token = options.token.is_some();
     let genesis = options.genesis.clone();
     let cluster = Cluster::start(dir, options).await?;
@@ -91,6 +91,8 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
         let mut waiting = true;
         loop {
             tokio::select! {
+                biased;
+                () = stop.received() => break Ok(()),
                 served = &mut served, if waiting => {
                     waiting = false;
                     match served {
@@ -104,8 +106,6 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
                         note(&format!("see: {}\n     log in with {token}", http.url()));
                     }
                 }
-                _ = tokio::signal::ctrl_c() => break Ok(()),
-                _ = terminate.recv() => break Ok(()),
             }
         }
     };
@@ -115,12 +115,10 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
     result
 }
 
-/// The flag that points `bankctl` at this cluster, with a space after it. The default directory needs none.
+/// The flag that points `bankctl` at this cluster, with a space after it. It is empty if `bankctl` finds the cluster.
 fn socket_flag(layout: &layout::Layout) -> String {
-    match std::env::current_dir().is_ok_and(|here| layout.dir == here.join(DEV_DIR)) {
-        true => String::new(),
-        false => format!("--socket {} ", quoted(&layout.socket(&layout.nodes[0]))),
-    }
+    let found = sockets::nodes(Path::new("/"), Path::new(""));
+    if found[0].parent() == Some(&layout.dir) { String::new() } else { format!("--socket {} ", quoted(&layout.dir)) }
 }
 
 /// Quotes a path for a POSIX shell, if it needs that.

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use raftbank_os::file::parent_dir;
+use raftbank_os::file::{parent_dir, read_prefix};
 use rustix::fs::{Access, FlockOperation, access, flock};
 use rustix::io::Errno;
 use tokio::net::UnixStream;
@@ -25,6 +25,7 @@ pub const OTHER_NODES: &str = "other_nodes";
 const SET_UP: &str = "to set up a node, as root: bankctl cluster install NAME.bundle; bankctl cluster new writes the \
                       bundles (installation.md, Set up a cluster). To recover a ledger instead: bankctl cluster recover \
                       --from-backup DIR (backup.md, Restore)";
+const SOCKET_LIST_BYTES_MAX: u64 = 16 << 20;
 /// The most instances that a message lists.
 const INSTANCES_LISTED_MAX: usize = 7;
 
@@ -102,7 +103,26 @@ fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<I
     }
     genesis(&config, &file, &paths.check_command())?;
     check_data_dir(&paths, &file)?;
+    if let Some(why) = deleted_socket(&paths) {
+        return Err(why);
+    }
     Ok(Installation { paths, config, is_locked: file.data_dir.as_deref().is_some_and(is_locked) })
+}
+
+/// The kernel still lists a socket under the path that it was bound to.
+fn deleted_socket(paths: &NodePaths) -> Option<Absence> {
+    // The user may have named the socket by another path than the node.
+    let socket = paths.file().ok()?.socket.unwrap_or_else(|| paths.socket.clone());
+    if socket.exists() {
+        return None;
+    }
+    let bound = read_prefix(Path::new("/proc/net/unix"), SOCKET_LIST_BYTES_MAX).ok()?;
+    let ending = format!(" {}", socket.display());
+    if !String::from_utf8_lossy(&bound).lines().any(|line| line.ends_with(&ending)) {
+        return None;
+    }
+    let message = format!("the node is running, but its socket {} has been deleted", socket.display());
+    Some(Absence::new("no_socket", message, [format!("to get it back, {}", paths.restart_advice())]))
 }
 
 /// A node locks its data directory before it loads it, and listens only afterwards. One that starts at this very moment

@@ -120,6 +120,16 @@ impl NodePaths {
         }
     }
 
+    /// How to restart a running node.
+    pub fn restart_advice(&self) -> String {
+        let start = self.start_command();
+        match (&self.unit, start.strip_prefix("bankctl dev start")) {
+            (Some(unit), _) => format!("restart the node: systemctl restart {unit}"),
+            (None, Some(node)) => format!("restart the node: bankctl dev kill{node} && {start}"),
+            (None, None) => format!("stop the node and start it again: {start}"),
+        }
+    }
+
     /// The command that creates the data directory of an initial member.
     pub fn init_command(&self) -> String {
         self.data_dir_command("init", "--init")

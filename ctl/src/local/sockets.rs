@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raftbank_client::NodeClient;
+use raftbank_frontend::availability::stopped_nodes;
 use serde_json::Value;
 
 use super::files;
@@ -32,6 +33,28 @@ pub fn nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
     // Without an installation, default to a stopped development cluster.
     let is_installed = root.join("etc/raftbank/raftbankd.toml").exists();
     vec![of_dev.into_iter().next().filter(|_| !is_installed).unwrap_or(packaged)]
+}
+
+/// Replaces the directory of a development cluster by its nodes' sockets, those that exist first.
+pub fn expand(named: Vec<PathBuf>) -> Vec<PathBuf> {
+    let mut sockets = Vec::new();
+    for path in named {
+        let mut of_dev = of_dev(&path);
+        of_dev.sort_by_key(|socket| !is_there(socket));
+        sockets.extend(if of_dev.is_empty() { vec![path] } else { of_dev });
+    }
+    sockets
+}
+
+/// Returns the installed sockets that [`nodes`] chooses, if a development cluster is running here too.
+pub async fn hiding_dev(root: &Path, here: &Path) -> Option<Vec<PathBuf>> {
+    let chosen = nodes(root, here);
+    let of_dev = of_dev(&here.join(DEV_DIR));
+    if of_dev.contains(&chosen[0]) {
+        return None;
+    }
+    let count = of_dev.len();
+    (stopped_nodes(of_dev).await.len() < count).then_some(chosen)
 }
 
 /// Returns the sockets of all nodes of the installation that [`nodes`] chooses, including those that are down.

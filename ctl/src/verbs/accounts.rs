@@ -15,7 +15,8 @@ use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
 use crate::output::{Format, progress, to_object};
-use crate::report::{ReportOutput, Table};
+use crate::report::ReportOutput;
+use crate::table::Table;
 use crate::typed::Moment;
 
 /// The last is present only if a listed account is frozen, so that other importers see no change.

@@ -14,11 +14,12 @@ use crate::args::{SpanArg, height, number};
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
+use crate::fit::{self, Window};
 use crate::output::{Format, export_line, line, reader_has_gone, shown, table};
 
 /// The maximum number of requests per block that `blocks` shows.
 const REQUESTS_SHOWN: usize = 5;
-/// Width of a terminal.
+/// A pipe gets the requests cut to this width.
 const COLUMNS: usize = 80;
 
 /// `block`.
@@ -89,14 +90,15 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
         return each(context, args.span, args.limit, row).await;
     }
     let mut title = Some(["HEIGHT", "TIME", "HASH", "TERM", "PROPOSER", "REQUESTS"]);
+    let columns = Window::of_stdout().map(|window| window.columns);
     let show = |block: &Block| {
         if let Some([height, time, hash, term, proposer, requests]) = title.take() {
-            line(&row([&height, &time, &hash, &term, &proposer, &requests]));
+            line(&row([&height, &time, &hash, &term, &proposer, &requests], columns));
         }
         let Header { height, time_ms, term, proposer, request_count, .. } = &block.header;
         let (hash, time) = (block.hash().to_string(), when::local(*time_ms));
-        line(&row([height, &time, &&hash[..16], term, &proposer.as_str(), request_count]));
-        requests_text(block).iter().for_each(|text| line(text));
+        line(&row([height, &time, &&hash[..16], term, &proposer.as_str(), request_count], columns));
+        requests_text(block, columns).iter().for_each(|text| line(text));
     };
     each(context, args.span, args.limit, show).await
 }
@@ -142,12 +144,17 @@ async fn heights(node: &NodeClient, from: When, to: Option<When>) -> Result<Opti
 }
 
 /// Formats a row of `blocks`. The widths are fixed because rows are streamed.
-fn row([height, time, hash, term, proposer, requests]: [&dyn Display; 6]) -> String {
-    format!("{height:>8}  {time:<25}  {hash:<16}  {term:>6}  {proposer:<8}  {requests:>8}")
+fn row([height, time, hash, term, proposer, requests]: [&dyn Display; 6], columns: Option<usize>) -> String {
+    match columns {
+        None | Some(81..) => format!("{height:>8}  {time:<25}  {hash:<16}  {term:>6}  {proposer:<8}  {requests:>8}"),
+        Some(79..) => format!("{height:>8}  {time:<25}  {hash:<16}  {term:>4}  {proposer:<8}  {requests:>8}"),
+        Some(53..) => format!("{height:>8}  {time:<25}  {hash}"),
+        Some(_) => format!("{height:>8}  {hash}"),
+    }
 }
 
 /// Returns one line per request, or only the first few for a large block.
-fn requests_text(block: &Block) -> Vec<String> {
+fn requests_text(block: &Block, columns: Option<usize>) -> Vec<String> {
     let (all, indent) = (&block.entries, " ".repeat(10));
     let request = |Entry { request, outcome }: &Entry| {
         let refused = match outcome {
@@ -155,7 +162,13 @@ fn requests_text(block: &Block) -> Vec<String> {
             Outcome::Refused(refusal) => format!("refused ({}): ", refusal.code()),
         };
         let what = describe::about(&request.operation).join("; ");
-        shortened(format!("{indent}{:<8}  {refused}{what}  id {}", describe::verb(request.verb()), request.id))
+        let text = format!("{indent}{:<8}  {refused}{what}", describe::verb(request.verb()));
+        let id = format!("id {}", request.id);
+        match columns {
+            None => shortened(format!("{text}  {id}")),
+            Some(columns) if fit::width(&text) + 2 + id.len() <= columns => format!("{text}  {id}"),
+            Some(columns) => format!("{}\n{indent}  {id}", fit::wrap(&text, columns, indent.len() + 2)),
+        }
     };
     let shown = shown(all.len(), REQUESTS_SHOWN);
     let mut lines: Vec<String> = all.iter().take(shown).map(request).collect();
@@ -165,7 +178,7 @@ fn requests_text(block: &Block) -> Vec<String> {
     lines
 }
 
-/// Truncates a line to the terminal width, with an ellipsis.
+/// Truncates a line to [`COLUMNS`], with an ellipsis.
 fn shortened(line: String) -> String {
     match line.char_indices().nth(COLUMNS) {
         Some(_) => line.chars().take(COLUMNS - 1).chain(['…']).collect(),
@@ -194,7 +207,7 @@ fn block_text(block: &Block) -> String {
             [id, verb, outcome, what]
         })
     });
-    lines.push(table(["ID", "VERB", "OUTCOME", "WHAT"], rows));
+    lines.push(table(["ID", "VERB", "OUTCOME", "~WHAT"], rows));
     lines.join("\n")
 }
 
@@ -239,10 +252,10 @@ mod tests {
     }
 
     #[test]
-    fn each_request_has_a_line_that_fits_a_terminal() {
+    fn pipe_gets_one_short_line_for_each_request() {
         let long = "é".repeat(128);
         let refused = Outcome::Refused(Refusal::InsufficientFunds);
-        let found = requests_text(&block(&[("r1", "rent", Outcome::Committed), ("r2", &long, refused)]));
+        let found = requests_text(&block(&[("r1", "rent", Outcome::Committed), ("r2", &long, refused)]), None);
         assert_eq!(found[0], "          transfer  alice -> bob  5  \"rent\"  id r1");
         assert!(found[1].starts_with("          transfer  refused (insufficient_funds): alice -> bob  5  \"é"));
         assert!(found[1].ends_with('…') && found[1].chars().count() == COLUMNS, "{}", found[1]);
@@ -250,7 +263,7 @@ mod tests {
 
     #[test]
     fn large_block_shows_only_its_first_requests() {
-        let lines = |count| requests_text(&block(&vec![("r", "", Outcome::Committed); count]));
+        let lines = |count| requests_text(&block(&vec![("r", "", Outcome::Committed); count]), None);
         assert_eq!(lines(6).len(), 6, "a single extra request is shown, not counted");
         assert_eq!(lines(1_000).len(), 6);
         assert_eq!(lines(1_000)[5], "          and 995 more: bankctl block 0");

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::args::duration;
 use crate::context::Context;
-use crate::failure::Failure;
+use crate::failure::{Failure, NO_QUORUM_HINT};
 use crate::output::note;
 
 /// `partition`.
@@ -287,19 +287,33 @@ pub fn loss(text: &str) -> Result<f64, Failure> {
 /// Short, because these queries only add to a command's result.
 const QUERY_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Adds the faults that may have caused this failure, and how to end them.
+/// Adds the faults or the loss of all relays that may have caused this failure, and how to end them.
 pub async fn explain(context: &Context, mut failure: Failure) -> Failure {
-    if injected::may_cause(failure.kind, &failure.code) {
-        let faults = active(context).await;
-        injected::mention(&mut failure.message, &faults);
-        if !faults.is_empty()
-            && let Ok(link) = context.relay.within(QUERY_TIMEOUT).link(LinkCommand::Show).await
-        {
-            failure.next.extend(delay_advice(context, &link).await);
-        }
-        failure.next.splice(0..0, faults.into_iter().filter_map(|fault| fault.remedy));
+    if !injected::may_cause(failure.kind, &failure.code) {
+        return failure;
     }
+    let (faults, relay_remedy) = tokio::join!(active(context), relay_remedy(context));
+    injected::mention(&mut failure.message, &faults);
+    if !faults.is_empty()
+        && let Ok(link) = context.relay.within(QUERY_TIMEOUT).link(LinkCommand::Show).await
+    {
+        failure.next.extend(delay_advice(context, &link).await);
+    }
+    if let Some(remedy) = relay_remedy {
+        failure.next.retain(|next| next != NO_QUORUM_HINT);
+        failure.next.insert(0, remedy);
+    }
+    failure.next.splice(0..0, faults.into_iter().filter_map(|fault| fault.remedy));
     failure
+}
+
+/// What to do, if the node is connected to none of its relays.
+async fn relay_remedy(context: &Context) -> Option<String> {
+    let status = context.node.within(QUERY_TIMEOUT).status().await.ok()?;
+    if status.relays.iter().any(|relay| relay.connected) {
+        return None;
+    }
+    status.findings.into_iter().find(|finding| finding.check == "relay.link")?.remedy
 }
 
 /// Returns the faults that the node reports at once, or else the local relay: a node of 0.4.0 reports none.

@@ -14,7 +14,8 @@ use crate::args::{SpanArg, pair};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{Format, note, to_object};
-use crate::report::{ReportOutput, Table};
+use crate::report::ReportOutput;
+use crate::table::Table;
 use crate::{csv, describe};
 
 /// `find`.
@@ -95,7 +96,7 @@ async fn point_to_other_matches(node: &NodeClient, id: &RequestId) -> Result<(),
 async fn write(report: &mut ReportOutput, context: &Context, mut stream: PaymentStream) -> Result<usize, Failure> {
     let format = context.out.format;
     let csv = CsvWriter::new(csv::audience(), format == Format::Csv && stream.has_metadata().await?);
-    let mut table = Table::new(["DATE", "ID", "VERB", "FROM", "TO", ">AMOUNT", "MEMO"]);
+    let mut table = Table::new(["DATE", "ID", "VERB", "FROM", "TO", ">AMOUNT", "~MEMO"]);
     let mut count = 0;
     match format {
         Format::Csv => csv.payment_header(&mut report.text),
@@ -143,7 +144,7 @@ async fn write_others(
     mut stream: RequestStream,
 ) -> Result<usize, Failure> {
     let format = context.out.format;
-    let (mut table, mut count) = (Table::new(["ID", "VERB", "OUTCOME", "WHAT"]), 0);
+    let (mut table, mut count) = (Table::new(["ID", "VERB", "OUTCOME", "~WHAT"]), 0);
     while let Some(others) = stream.next().await? {
         if count == 0 && !others.is_empty() {
             match format {

@@ -16,7 +16,8 @@ use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
 use crate::output::{Format, bytes, line, note, visible_lines};
-use crate::report::{ReportOutput, Table};
+use crate::report::ReportOutput;
+use crate::table::Table;
 
 const KEY_COLUMNS: [&str; 3] = ["bytes", "key", "key_base64"];
 

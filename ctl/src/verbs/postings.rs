@@ -7,7 +7,8 @@ use raftbank_ledger::{Account, Asset, LineKind, Outcome};
 use serde::Serialize;
 
 use crate::failure::Failure;
-use crate::report::{ReportOutput, Table};
+use crate::report::ReportOutput;
+use crate::table::Table;
 use crate::{csv, describe};
 
 /// Writes postings in one format.
@@ -29,7 +30,7 @@ struct PostingLine<'a> {
 
 impl PostingWriter {
     pub fn table() -> Self {
-        Self::Table(Table::new(["DATE", ">BLOCK", "ID", "VERB", "WITH", ">CHANGE", ">BALANCE", "NOTE"]))
+        Self::Table(Table::new(["DATE", ">BLOCK", "ID", "VERB", "WITH", ">CHANGE", ">BALANCE", "~NOTE"]))
     }
 
     /// Writes the CSV header.

@@ -23,7 +23,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
         Format::Table if total == 0 => context.out.tell(&format!("nothing waits at {node}")),
         Format::Table => {
             let cells = rows.iter().flat_map(cells);
-            context.out.tell(&table(["ID", "VERB", "WHAT", ">WAITED", "ASKED AT", "NOW"], cells));
+            context.out.tell(&table(["ID", "VERB", "~WHAT", ">WAITED", "ASKED AT", "NOW"], cells));
         }
     }
     if (rows.len() as u64) < total {

@@ -19,6 +19,7 @@ use super::doctor::{backup, scrub};
 use crate::context::Context;
 use crate::describe::bytes;
 use crate::failure::Failure;
+use crate::fit::{Window, wrapped};
 use crate::local::diagnosis;
 use crate::output::{Out, table};
 use crate::survey::{self, Survey};
@@ -27,6 +28,8 @@ use crate::survey::{self, Survey};
 const DIAGNOSIS_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 /// The sizes come from the node's disk, and `status` must still work when that hangs.
 const STORAGE_WAIT: Duration = Duration::from_secs(2);
+/// Of the first column of the findings and the details.
+const LABEL_WIDTH: usize = 9;
 
 /// `status`.
 #[derive(Clone, Debug, Args)]
@@ -104,18 +107,33 @@ impl Report {
         out.result(object, || self.text(out));
     }
 
+    /// A terminal must not scroll the verdict away, so the details give way first, and then the repeated findings.
     fn text(&self, out: Out) -> String {
         let Survey { nodes, verdict, .. } = &self.survey;
         let members = members::merge(nodes);
-        let mut sections = vec![
-            verdict_text(verdict, out),
-            member_table(&members),
-            findings_text(nodes, out),
-            details(&nodes[0], &members, self.storage.as_ref(), out),
-        ];
-        sections.retain(|section| !section.is_empty());
-        sections.join("\n\n")
+        let verdict = verdict_text(verdict, out);
+        let table = member_table(&members);
+        let details = details(&nodes[0], &members, self.storage.as_ref(), out);
+        let whole = paragraphs([&verdict, &table, &findings_text(nodes, Repeats::Shown, out), &details]);
+        let fits = |text: &str| Window::of_stdout().is_none_or(|window| window.height_of(text) < window.rows);
+        if fits(&whole) {
+            return whole;
+        }
+        let findings = findings_text(nodes, Repeats::Hidden, out);
+        let brief = paragraphs([&verdict, &table, &findings, "For more details: bankctl status | less"]);
+        if fits(&brief) { brief } else { paragraphs([&brief, &verdict]) }
     }
+}
+
+fn paragraphs<const N: usize>(all: [&str; N]) -> String {
+    Vec::from_iter(all.into_iter().filter(|paragraph| !paragraph.is_empty())).join("\n\n")
+}
+
+/// Whether to show a problem again for each further node that has it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Repeats {
+    Shown,
+    Hidden,
 }
 
 /// Nodes believe in their leader for an election timeout after a fault. A read through the quorum exposes that.
@@ -206,31 +224,37 @@ fn condition(status: &StatusReply) -> Option<&'static str> {
 fn verdict_text(verdict: &Verdict, out: Out) -> String {
     let word = format!("{}:", verdict.availability.word());
     let word = if verdict.availability == Availability::Available { out.green(&word) } else { out.red(&word) };
-    format!("{word} {}", verdict.explanation)
+    wrapped(format!("{word} {}", verdict.explanation), 0)
 }
 
-fn findings_text(nodes: &[NodeView], out: Out) -> String {
+fn findings_text(nodes: &[NodeView], repeats: Repeats, out: Out) -> String {
     let mut lines = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
-        let findings = node.status.findings.iter().filter(|finding| at == 0 || is_news(finding, &nodes[..at]));
+        let findings = node.status.findings.iter().filter(|finding| at == 0 || is_news(finding, &nodes[..at], repeats));
         for (place, finding) in findings.enumerate() {
             if place == 0 {
                 lines.push(format!("As seen from {}:", node.status.node));
             }
-            lines.push(format!("{}  {}", out.level(finding.level), finding.message));
-            lines.extend(finding.remedy.as_ref().map(|remedy| format!("         -> {remedy}")));
+            lines.push(wrapped(format!("{}  {}", out.level(finding.level), finding.message), LABEL_WIDTH));
+            lines.extend(finding.remedy.as_ref().map(|remedy| remedy_text(remedy)));
         }
     }
     lines.join("\n")
 }
 
+/// A remedy that is only a command stays on one line, so that it can be pasted.
+fn remedy_text(remedy: &str) -> String {
+    let line = format!("{:LABEL_WIDTH$}-> {remedy}", "");
+    if remedy.starts_with("bankctl ") { line } else { wrapped(line, LABEL_WIDTH + 3) }
+}
+
 /// Whether a further node's finding is worth its lines. All nodes give the same warnings about the cluster and its relays.
-fn is_news(finding: &Finding, earlier: &[NodeView]) -> bool {
+fn is_news(finding: &Finding, earlier: &[NodeView], repeats: Repeats) -> bool {
     let is_shared = finding.check.starts_with("cluster.") || finding.check.starts_with("relay.");
     let is_shown = earlier.iter().flat_map(|node| &node.status.findings).any(|shown| shown.check == finding.check);
     match finding.level {
-        Level::Problem => true,
-        Level::Warning => !(is_shared && is_shown),
+        Level::Problem if repeats == Repeats::Shown => true,
+        Level::Problem | Level::Warning => !(is_shared && is_shown),
         Level::Note | Level::Ok => false,
     }
 }
@@ -265,7 +289,7 @@ fn details(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, 
         format!("relay    {}, {state}", relay.address)
     };
     lines.extend(status.relays.iter().map(relay));
-    lines.join("\n")
+    Vec::from_iter(lines.into_iter().map(|line| wrapped(line, LABEL_WIDTH))).join("\n")
 }
 
 /// Names a leader that this node does not know of, as on the other side of a partition.

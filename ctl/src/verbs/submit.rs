@@ -18,6 +18,20 @@ use crate::output::{self, Format, note};
 use crate::typed::check_amount;
 use crate::{describe, prompt};
 
+/// The outcome of an id is final.
+const NEW_ID_HINT: &str = "use a new id to try again";
+/// The same request would be refused under any id, or has nothing left to do.
+const FINAL_REFUSALS: [Refusal; 8] = [
+    Refusal::AccountExists,
+    Refusal::AssetExists,
+    Refusal::AlreadyPosted,
+    Refusal::AlreadyVoided,
+    Refusal::PendingExpired,
+    Refusal::ExceedsOriginal,
+    Refusal::SameAccount,
+    Refusal::VotesAlready,
+];
+
 /// Sends a write and prints its outcome.
 pub async fn send(context: &mut Context, write: WriteArgs, date: DateArg, operation: Operation) -> Result<(), Failure> {
     submit(context, write, date, operation, false).await
@@ -169,8 +183,8 @@ fn refused(context: &Context, execution: Execution, mut failure: Failure) -> Fai
     let WriteReport { written, is_dry_run, culprit, funds, .. } = execution.report;
     if is_dry_run && !written.duplicate {
         failure.recorded = None;
-        // The last advice is to use a new id, but this one is still free.
-        failure.next.pop();
+        // This id is still free.
+        failure.next.retain(|next| next != NEW_ID_HINT);
     }
     let detail = match context.out.format {
         Format::Table if failure.code == Refusal::InsufficientFunds.code() && culprit.step.is_some() => {
@@ -228,6 +242,7 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         codes::FOUR_EYES_HOLD => {
             Some("bankctl void ID releases the hold; bankctl hold FROM TO AMOUNT --four-eyes places another")
         }
+        codes::ACCOUNT_EXISTS => Some("the account is ready to use; bankctl balance NAME shows it"),
         codes::ACCOUNT_CLOSED => Some("bankctl open NAME reopens a closed account"),
         codes::ACCOUNT_FROZEN => Some("bankctl unfreeze NAME lets money leave the account again"),
         codes::PERIOD_CLOSED => Some("bankctl period shows the last closed day; use a later --date"),
@@ -238,13 +253,8 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         _ => None,
     };
     let failure = Failure::new(FailKind::Refused, &code, message);
-    // The outcome of an id is final.
-    let again =
-        if duplicate { "this id was already refused; use a new id to try again" } else { "use a new id to try again" };
-    let is_final = [codes::ALREADY_POSTED, codes::ALREADY_VOIDED, codes::PENDING_EXPIRED, codes::EXCEEDS_ORIGINAL]
-        .contains(&code.as_str());
-    // The same request would be refused under any id.
-    let again = (!is_final).then_some(again);
-    let next = hint.into_iter().chain(again).map(str::to_owned).collect();
+    let again = if duplicate { format!("this id was already refused; {NEW_ID_HINT}") } else { NEW_ID_HINT.to_owned() };
+    let again = (!FINAL_REFUSALS.iter().any(|refusal| refusal.code() == code)).then_some(again);
+    let next = hint.map(str::to_owned).into_iter().chain(again).collect();
     Err(Failure { id: Some(id.to_owned()), recorded: Some((height, index, duplicate)), next, ..failure })
 }

@@ -237,13 +237,19 @@ impl Evidence<'_> {
         };
         let voters = report.voters().count();
         let needed = report.quorum();
-        let impaired = self.describe_impaired(&report, "without a leader");
+        let has_relay = |node: &NodeView| node.status.relays.iter().any(|relay| relay.connected);
+        let lacks_relays =
+            voters > 1 && self.nodes.iter().all(|node| !node.status.relays.is_empty() && !has_relay(node));
+        let leaderless = if lacks_relays { "not connected to any relay" } else { "without a leader" };
+        let impaired = self.describe_impaired(&report, leaderless);
         if report.voters().filter(may_be_working).count() >= needed {
             let explanation =
                 format!("no node that was asked knows a working leader.{impaired} Ask a member on another machine.");
             return Verdict { voters, ..Verdict::unknown(explanation) };
         }
-        let explanation = if self.nodes.iter().any(|node| self.electors(&node.status) >= needed) {
+        let explanation = if lacks_relays {
+            format!("payments have stopped, because the nodes talk only through relays.{impaired}")
+        } else if self.nodes.iter().any(|node| self.electors(&node.status) >= needed) {
             format!("payments are waiting for the election of a leader.{impaired} If this lasts, run bankctl doctor.")
         } else {
             format!("payments have stopped, because a leader needs {needed} of {}.{impaired}", counted(voters, "voter"))

@@ -42,10 +42,6 @@ fn wait_for(expected: &[&str], mut output: impl FnMut() -> String) {
 }
 
 fn follow_guide(engine: &str, until_heading: Option<&str>) {
-    // `bankctl` would use the installed cluster.
-    if Path::new("/run/raftbank").exists() {
-        return raftbank_os::skipped("this machine has a /run/raftbank");
-    }
     let guide = std::fs::read_to_string(workspace().join("docs/guide/experiments.md")).unwrap();
     let guide = until_heading.map_or(&*guide, |heading| guide.split_once(heading).unwrap().0);
     let guide = guide.replace("dev init --", &format!("dev init --engine {engine} --"));
@@ -56,7 +52,8 @@ fn follow_guide(engine: &str, until_heading: Option<&str>) {
     let command = |line: &str| {
         let mut words = line.split(' ');
         let mut command = Command::new("env");
-        command.args(["-u", "BANKCTL_SOCKET", "-u", "BANKCTL_RELAY_SOCKET", "NO_COLOR=1"]);
+        command.args(["-u", "BANKCTL_RELAY_SOCKET", "NO_COLOR=1"]);
+        command.arg(format!("BANKCTL_SOCKET={}/raftbank-dev", dir.path().display()));
         command.arg(program(words.next().unwrap()).unwrap()).args(words).current_dir(dir.path());
         command
     };
@@ -103,8 +100,11 @@ fn follow_guide(engine: &str, until_heading: Option<&str>) {
         let (exit_code, shown) = Terminal::start(&command(line)).unwrap().finish().unwrap();
         assert!(exit_code == Some(2) && shown.contains("started by hand"), "{shown}");
     }
-    let elsewhere = command("bankctl balance bob").current_dir(dir.path().join("paxos")).output().unwrap();
-    assert!(String::from_utf8_lossy(&elsewhere.stderr).contains("./raftbank-dev"), "{elsewhere:?}");
+    let mut elsewhere = Command::new(program("bankctl").unwrap());
+    elsewhere.args(["balance", "bob"]).env_remove("BANKCTL_SOCKET").current_dir(dir.path().join("paxos"));
+    let output = elsewhere.output().unwrap();
+    let is_installed = Path::new("/run/raftbank").exists();
+    assert!(is_installed || String::from_utf8_lossy(&output.stderr).contains("./raftbank-dev"), "{output:?}");
 }
 
 #[test]

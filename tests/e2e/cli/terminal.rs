@@ -178,8 +178,8 @@ async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
 
 #[tokio::test]
 async fn interrupted_batch_says_what_it_paid_and_resumes() {
-    // More than the rows that are in flight at once.
-    const ROWS: u64 = 20_000;
+    // Far more than the rows that are in flight at once, or that are paid before the node is paused.
+    const ROWS: u64 = 50_000;
     let mut cluster = ready(Plan::new(1)).await;
     let ctl = cluster.ctl(0).within("60s");
     ctl.json(&["open", "payer", "--overdraft", "unlimited"]).unwrap();

@@ -5,6 +5,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use raftbank_os::file::read_short_text;
 use raftbank_os::write::{Owner, replace_private};
 use raftbank_wire::admission::Secret;
 
@@ -203,7 +204,8 @@ impl<'a> Plan<'a> {
 
     /// Whether the machine's relay secret is the bundle's; `None` if it has none.
     pub fn has_same_secret(&self) -> Option<bool> {
-        let secret: Secret = fs::read_to_string(self.etc.join("relay.secret")).ok()?.parse().ok()?;
+        let secret: Secret =
+            read_short_text(&self.etc.join("relay.secret"), Secret::FILE_BYTES_MAX).ok()?.parse().ok()?;
         Some(self.bundle.secret.parse() == Ok(secret))
     }
 
@@ -279,7 +281,7 @@ pub fn is_node_file(path: &Path) -> bool {
 
 fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
     // Running instances share some of these files, and could not read a new one until it has its owner.
-    if fs::read_to_string(path).is_ok_and(|found| found == text) {
+    if read_short_text(path, text.len() as u64).is_ok_and(|found| found == text) {
         return Ok(());
     }
     replace_private(path, text.as_bytes(), Owner::Writer).map_err(|error| unwritable(path, &error))

@@ -15,6 +15,7 @@ use crate::cluster::address::Placement;
 use crate::cluster::bundle::Bundle;
 use crate::cluster::copy;
 use crate::failure::Failure;
+use crate::fit;
 use crate::output::{Out, note, table};
 use crate::verbs::restore::shell_path;
 
@@ -301,15 +302,9 @@ fn short_path(path: &Path) -> String {
 fn wrap(text: &str) -> String {
     let mut lines = Vec::new();
     for line in text.lines() {
-        let indent = if line.starts_with("  - ") { "    " } else { "" };
-        let mut rest = line.to_owned();
-        while rest.len() > LINE_WIDTH && !line.starts_with("      ") {
-            let mut spaces = rest.rmatch_indices(' ').map(|(at, _)| at);
-            let Some(at) = spaces.find(|at| (indent.len()..=LINE_WIDTH).contains(at)) else { break };
-            lines.push(rest[..at].to_owned());
-            rest = format!("{indent}{}", &rest[at + 1..]);
-        }
-        lines.push(rest);
+        let indent = if line.starts_with("  - ") { 4 } else { 0 };
+        let is_command = line.starts_with("      ");
+        lines.push(if is_command { line.to_owned() } else { fit::wrap(line, LINE_WIDTH, indent) });
     }
     lines.join("\n")
 }

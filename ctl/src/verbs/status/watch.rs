@@ -4,13 +4,12 @@ use std::io::{IsTerminal, stdout};
 use std::time::Duration;
 
 use raftbank_frontend::availability::Verdict;
-use rustix::termios::tcgetwinsize;
 use tokio::time::sleep;
-use unicode_width::UnicodeWidthStr;
 
 use super::{Report, verdict_text};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::fit::Window;
 use crate::output::{Format, line, reader_has_gone, visible_lines};
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -49,13 +48,12 @@ async fn show(context: &Context) {
 
 /// Keeps the verdict from scrolling out of a small window.
 fn first_screenful(text: &str) -> String {
-    let size = tcgetwinsize(stdout()).ok().filter(|size| size.ws_col > 0 && size.ws_row > 0);
-    let Some(size) = size else { return text.to_owned() };
+    let Some(window) = Window::of_stdout() else { return text.to_owned() };
     let mut lines = Vec::new();
     let mut rows = 0;
     for line in text.lines() {
-        rows += line.width().div_ceil(size.ws_col.into()).max(1);
-        if rows >= size.ws_row.into() && !lines.is_empty() {
+        rows += window.height_of(line);
+        if rows >= window.rows && !lines.is_empty() {
             break;
         }
         lines.push(line);

@@ -1,0 +1,98 @@
+//! Keeps a user who is trying out a development cluster from writing to the installed ledger by mistake.
+
+use std::path::Path;
+
+use clap::ArgMatches;
+
+use super::{Args, Verb};
+use crate::failure::Failure;
+use crate::local::paths::DEV_DIR;
+use crate::local::sockets;
+use crate::output::note;
+use crate::prompt;
+
+/// The commands that change something. The shell is among them, because it cannot ask once its commands overlap.
+const WRITES: [&str; 23] = [
+    "open",
+    "deposit",
+    "withdraw",
+    "transfer",
+    "draw",
+    "sweep",
+    "linked",
+    "transaction",
+    "refund",
+    "overdraft",
+    "annotate",
+    "close",
+    "freeze",
+    "unfreeze",
+    "put",
+    "shell",
+    "hold",
+    "capture",
+    "adjust",
+    "void",
+    "attest",
+    "lead",
+    "bench",
+];
+/// The commands whose subcommands change something, apart from `show` and `list`.
+const GROUPS_OF_WRITES: [&str; 6] = ["period", "asset", "member", "upgrade", "partition", "link"];
+
+/// Whether this command line may change the ledger, the cluster or its network.
+pub fn is_write(matches: &ArgMatches) -> bool {
+    let Some((name, given)) = matches.subcommand() else { return false };
+    let innermost = given.subcommand().map_or(given, |(_, inner)| inner);
+    if matches!(innermost.try_get_one::<bool>("dry_run"), Ok(Some(true))) {
+        return false;
+    }
+    match given.subcommand_name() {
+        Some(action) => GROUPS_OF_WRITES.contains(&name) && !["show", "list"].contains(&action),
+        None => WRITES.contains(&name) || (name == "time-zone" && given.contains_id("zone")),
+    }
+}
+
+/// Asks on a terminal. A script keeps the released choice, which is the installed ledger, and gets a warning.
+pub async fn confirm(args: &Args) -> Result<(), Failure> {
+    let uses_named_relay = matches!(args.verb, Verb::Partition(_) | Verb::Link(_)) && args.options.names_relay();
+    if !args.is_write || args.options.names_cluster() || uses_named_relay {
+        return Ok(());
+    }
+    let Some(installed) = sockets::hiding_dev(Path::new("/"), Path::new("")).await else { return Ok(()) };
+    let installed = Vec::from_iter(installed.iter().map(|socket| socket.to_string_lossy())).join(":");
+    note(&format!(
+        "warning: this command uses the installed ledger, but a development cluster is\n\
+         running in ./{DEV_DIR} too. To choose one for this shell, run either of:\n  \
+         export BANKCTL_SOCKET=$PWD/{DEV_DIR}\n  \
+         export BANKCTL_SOCKET={installed}"
+    ));
+    if prompt::is_declined("Go on with the installed ledger?", false) { Err(prompt::cancelled()) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{GROUPS_OF_WRITES, WRITES};
+    use crate::cli::{command, parse};
+
+    #[test]
+    fn every_command_with_an_id_is_known_to_write() {
+        let all = command();
+        let listed = [&WRITES[..], &GROUPS_OF_WRITES, &["time-zone"]].concat();
+        assert!(listed.iter().all(|name| all.get_subcommands().any(|verb| verb.get_name() == *name)));
+        for verb in all.get_subcommands().filter(|verb| !listed.contains(&verb.get_name())) {
+            assert!(verb.get_arguments().all(|arg| arg.get_long() != Some("id")), "{}", verb.get_name());
+        }
+    }
+
+    #[test]
+    fn reads_and_dry_runs_are_no_writes() {
+        let is_write = |line: &str| parse(["bankctl"].into_iter().chain(line.split(' '))).expect(line).is_write;
+        for line in ["credit a 1", "partition heal", "time-zone UTC", "period close 2020-01-01", "member remove n1"] {
+            assert!(is_write(line), "{line}");
+        }
+        for line in ["balance a", "credit a 1 --dry-run", "partition", "link show", "time-zone", "member list"] {
+            assert!(!is_write(line), "{line}");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! A newcomer's slips get the advice that fits them, and those about money get a warning.
+
+use std::process::Command;
+use std::time::Instant;
+
+use raftbank_ledger::Day;
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::ctl::{Ctl, DevUp, eventually};
+use raftbank_tests::gateway::Gateway;
+use serde_json::json;
+
+fn complaint(ctl: &Ctl, line: &str) -> String {
+    String::from_utf8(ctl.run(&Vec::from_iter(line.split(' '))).unwrap().stderr).unwrap()
+}
+
+#[test]
+fn development_cluster_gets_the_real_cause_and_its_own_commands() {
+    let dir = tempfile::tempdir().unwrap();
+    let up = DevUp::start(&dir.path().join("bank"), &["--relays", "1", "--no-http"]).unwrap();
+    let ctl = up.ctl("n1").within("2s");
+    let dev = |action: &str, name: &str| up.ctl("n1").text(&["dev", action, name, "--dir", up.dir.to_str().unwrap()]);
+    up.ctl("n1").json(&["open", "alice"]).unwrap();
+    let again = complaint(&up.ctl("n1"), "open alice");
+    assert!(again.contains("already exists") && !again.contains("new id"), "{again}");
+
+    dev("kill", "relay").unwrap();
+    eventually("the error names the relay", || {
+        complaint(&ctl, "balance alice").contains("next: bankctl dev start relay")
+    });
+    for line in ["balance alice", "open bob", "partition show"] {
+        let error = complaint(&ctl, line);
+        assert!(error.contains("bankctl dev start relay") && !error.contains("systemctl"), "{error}");
+        assert!(!error.contains("members are missing"), "{error}");
+    }
+    assert!(complaint(&ctl, "open bob").contains("not connected to any relay"));
+    assert!(ctl.text(&["status"]).unwrap().lines().next().unwrap().contains("not connected to any relay"));
+
+    std::fs::remove_file(up.dir.join("n1.sock")).unwrap();
+    let error = complaint(&ctl, "status");
+    assert!(error.contains("has been deleted") && error.contains("bankctl dev kill n1"), "{error}");
+}
+
+#[tokio::test]
+async fn lead_waits_for_a_member_that_is_a_moment_late() {
+    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let late = (leader + 1) % 3;
+    let name = format!("n{}", late + 1);
+    let ctl = cluster.ctl(leader);
+    cluster.kill_node(late).unwrap();
+    eventually("the leader misses the member", || {
+        let start = Instant::now();
+        let is_missed = ctl.object(&["lead", &name]).unwrap().1["error"]["code"] == "member_unreachable";
+        assert!(!is_missed || start.elapsed().as_secs() >= 2, "it gave up at once");
+        is_missed
+    });
+}
+
+#[tokio::test]
+async fn value_date_far_ahead_gets_a_warning_everywhere() {
+    let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    cluster.leader().await.unwrap();
+    let ctl = cluster.ctl(0);
+    let gateway = Gateway::start(&cluster).await.unwrap();
+    let token = gateway.token(&["add", "shop", "--role", "pay"]).unwrap();
+    for (days, is_warned) in [(80, false), (100, true)] {
+        let date = Day::of(raftbank_os::time::now_ms() + days * 86_400_000);
+        std::fs::write(ctl.file("rows.csv"), format!("from,to,amount,id,date\na0,a1,1,row{days},{date}\n")).unwrap();
+        let transfer = json!({ "from": "a0", "to": "a1", "amount": "1", "date": date.to_string() });
+        let mut row = transfer.clone();
+        row["id"] = json!(format!("http-row{days}"));
+        let batch = json!({ "transfers": [row] });
+        for said in [
+            complaint(&ctl, &format!("transfer a0 a1 1 --date {date}")),
+            complaint(&ctl, "transfer --batch rows.csv"),
+            gateway.write(&token, "/v1/transfers", &format!("http{days}"), &transfer).unwrap().text,
+            gateway.ask(&token, "POST /v1/transfers/batch", &[], Some(&batch)).unwrap().text,
+        ] {
+            assert_eq!(said.contains("more than 90 days ahead"), is_warned, "{said}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn export_warns_of_a_partial_word_and_lists_each_account_once() {
+    let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    cluster.leader().await.unwrap();
+    let ctl = cluster.ctl(0);
+    for account in ["sales", "sales:eu", "sales-tax", "liabilities:vat"] {
+        ctl.json(&["open", account]).unwrap();
+        ctl.json(&["deposit", account, "3"]).unwrap();
+    }
+    let warning = |types: &str| complaint(&ctl, &format!("export --format hledger --account-type {types}"));
+    assert!(warning("sales=income").contains("also applies to sales-tax"));
+    for meant in ["sales*=income", "sales:=income", "sales=income --account-type sales-tax=liability"] {
+        assert_eq!(warning(meant), "");
+    }
+    ctl.save("books.journal", &["export", "--format", "hledger"]).unwrap();
+    let Ok(report) = Command::new("hledger").arg("-f").arg(ctl.file("books.journal")).arg("bs").output() else {
+        return raftbank_os::skipped("hledger is missing");
+    };
+    assert_eq!(String::from_utf8_lossy(&report.stdout).matches("liabilities:vat").count(), 1, "{report:?}");
+}
