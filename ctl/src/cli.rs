@@ -256,7 +256,7 @@ pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> 
     }
     let mut failure = faults::explain(context, failure).await;
     if !is_about_installation {
-        dev::advice::adapt_steps(&mut failure.next, &context.node_sockets[0]);
+        dev::advice::adapt_failure(&mut failure, context).await;
     }
     Err(failure)
 }

@@ -104,6 +104,8 @@ pub struct Context {
     pub by: Option<String>,
     /// The node sockets that the user specified.
     pub sockets: Vec<PathBuf>,
+    /// The user has named a development cluster as a whole, and not each of `sockets`.
+    pub is_directory_named: bool,
     /// The sockets of `node`, the preferred one first.
     pub node_sockets: Vec<PathBuf>,
 }
@@ -117,6 +119,7 @@ impl Context {
         }
         let named = |sockets: Vec<PathBuf>, name| if sockets.is_empty() { from_environment(name) } else { sockets };
         let (sockets, relay_sockets) = (named(sockets, "BANKCTL_SOCKET"), named(relay_sockets, "BANKCTL_RELAY_SOCKET"));
+        let is_directory_named = sockets.iter().any(|path| path.is_dir());
         let sockets = sockets::expand(sockets);
         let root = Path::new("/");
         let nodes = if sockets.is_empty() { sockets::nodes(root, Path::new("")) } else { sockets.clone() };
@@ -134,6 +137,7 @@ impl Context {
             has_default_timeout: timeout.is_none(),
             by,
             sockets,
+            is_directory_named,
             node_sockets: nodes,
         }
     }

@@ -135,10 +135,6 @@ impl From<ApiError> for Failure {
                 "check the relay with systemctl status raftbank-relayd, or select another with --relay-socket \
                  PATH"
             }
-            codes::UNREACHABLE if message.contains("/raftbank-dev/") => {
-                "restart the cluster in ./raftbank-dev with `bankctl dev up`, or diagnose it with `bankctl \
-                 doctor`"
-            }
             codes::UNREACHABLE => "diagnose it with `bankctl doctor`, or select another node with --socket PATH",
             _ => return Self::new(kind, &code, message),
         };

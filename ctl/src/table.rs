@@ -12,7 +12,7 @@ const INDENT: usize = 4;
 
 /// Rows under a header.
 pub struct Table<const N: usize> {
-    columns: [Column; N],
+    columns: Box<[Column; N]>,
     /// The width of the terminal, if there is one.
     width_max: Option<usize>,
     /// The rows that wait for the widths; `None` once they have been written.
@@ -62,7 +62,7 @@ impl<const N: usize> Table<N> {
     }
 
     fn within(header: [&str; N], width_max: Option<usize>) -> Self {
-        Self { columns: header.map(Column::new), width_max, sample: Some(Vec::new()), sample_bytes: 0 }
+        Self { columns: Box::new(header.map(Column::new)), width_max, sample: Some(Vec::new()), sample_bytes: 0 }
     }
 
     /// Formats all rows at once, without a final line break.

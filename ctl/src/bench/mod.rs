@@ -43,8 +43,8 @@ pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> 
     context.node.connect().await?;
     let socket = context.node.socket().await;
     let sockets = match &context.sockets[..] {
-        [] => vec![socket],
-        given => given.to_vec(),
+        given @ [_, ..] if !context.is_directory_named => given.to_vec(),
+        _ => vec![socket],
     };
     let asset = setup::asset(&context.node).await?;
     let run = format!("{:016x}", rand::random::<u64>());

@@ -23,7 +23,7 @@ pub const GROUPS: [(&str, &str); 7] = [
 ];
 
 /// The commands that `-h` lists.
-const EVERYDAY: [&str; 22] = [
+const EVERYDAY: [&str; 25] = [
     "open",
     "deposit",
     "withdraw",
@@ -44,6 +44,9 @@ const EVERYDAY: [&str; 22] = [
     "receipt",
     "verify-receipt",
     "partition",
+    "link",
+    "lead",
+    "shell",
     "dev",
     "demo",
 ];

@@ -131,7 +131,11 @@ fn advise(error: Error, words: &[OsString]) -> Error {
         (Some("link"), "heal" | "reset" | "off") => "use bankctl link clear, or bankctl link restore A B".to_owned(),
         _ => return error,
     };
-    all.error(ErrorKind::InvalidSubcommand, format!("unknown command {word}\n\n  tip: {tip}"))
+    let mut scope = match parent {
+        Some(parent) => parent.clone().bin_name(format!("bankctl {}", parent.get_name())),
+        None => all,
+    };
+    scope.error(ErrorKind::InvalidSubcommand, format!("unknown command {word}\n\n  tip: {tip}"))
 }
 
 /// Whether `--dir` is given to a command that lacks it, also in all of its subcommands.

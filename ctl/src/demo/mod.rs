@@ -48,10 +48,12 @@ pub async fn run(context: &Context, args: DemoArgs) -> Result<(), Failure> {
     let mut stop = StopSignals::listen()?;
     let cluster = Cluster::start(&dir, options).await?;
     let mut tour = Tour { cluster, out, step: 0 };
-    let result = tokio::select! {
-        result = tour.run() => result,
-        () = stop.received() => Err(step_failed("interrupted")),
+    let finished = tokio::select! {
+        result = tour.run() => Some(result),
+        () = stop.received() => None,
     };
+    let has_failed = matches!(finished, Some(Err(_)));
+    let result = finished.unwrap_or_else(|| Err(step_failed("interrupted")));
     if result.is_ok() {
         let seconds = started.elapsed().as_secs_f32();
         out.result(json!({ "ok": true, "steps": tour.step }), || {
@@ -61,7 +63,7 @@ pub async fn run(context: &Context, args: DemoArgs) -> Result<(), Failure> {
         tour.offer_web_ui(&mut stop).await;
     }
     tour.cluster.stop().await;
-    if result.is_err() || args.keep {
+    if has_failed || args.keep {
         note(&format!("kept the cluster's directory and logs: {}", dir.display()));
     } else if let Err(error) = std::fs::remove_dir_all(&dir) {
         note(&format!("cannot remove {}: {error}", dir.display()));

@@ -1,18 +1,23 @@
 //! Rewrites advice for a development cluster, which has neither systemd units nor other machines.
 
 use std::path::Path;
+use std::time::Duration;
 
-use raftbank_api::{Finding, Level, injected};
+use raftbank_api::{Finding, Level, codes, injected};
 
 use super::layout;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::local::diagnosis;
 use crate::local::paths::{CONTROL_SOCKET, NodePaths};
 
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(250);
 /// What only an installation has.
 const INSTALLED: [&str; 3] = ["systemctl", "journalctl", "their machines"];
 
 /// Leaves the findings as they are unless the node at this socket belongs to a development cluster.
 pub fn adapt(findings: &mut [Finding], socket: &Path) {
-    let Some(dir) = socket.parent().filter(|dir| !layout::nodes_of(dir).is_empty()) else { return };
+    let Some(dir) = cluster_dir(socket) else { return };
     let is_supervised = dir.join(CONTROL_SOCKET).exists();
     let start = |name: &String| NodePaths::of_socket(&dir.join(format!("{name}.sock")), Path::new("/")).start_command();
     let stopped = layout::stopped_processes(dir);
@@ -39,6 +44,8 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
                 "take a new backup with bankctl backup DIR".to_owned()
             } else if has_faults && (starts.is_empty() || !is_supervised) {
                 "remove the injected faults first".to_owned()
+            } else if let Some(command) = NodePaths::of_socket(socket, Path::new("/")).resume_command() {
+                command
             } else if !is_supervised {
                 "check the terminal of each node and relay".to_owned()
             } else if starts.is_empty() {
@@ -52,12 +59,24 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
 }
 
 /// Like [`adapt`], for the steps that a failure suggests.
-pub fn adapt_steps(steps: &mut [String], socket: &Path) {
-    for step in steps {
+pub async fn adapt_failure(failure: &mut Failure, context: &Context) {
+    let socket = &context.node_sockets[0];
+    if cluster_dir(socket).is_none() {
+        return;
+    }
+    if failure.code == codes::UNREACHABLE && context.node.within(DIAGNOSIS_TIMEOUT).connect().await.is_err() {
+        let absence = diagnosis::diagnose(socket, Path::new("/"), DIAGNOSIS_TIMEOUT).await;
+        failure.next = absence.next;
+    }
+    for step in &mut failure.next {
         let mut findings = [Finding::problem("", "", step.as_str())];
         adapt(&mut findings, socket);
         *step = findings[0].remedy.take().unwrap_or_default();
     }
+}
+
+fn cluster_dir(socket: &Path) -> Option<&Path> {
+    socket.parent().filter(|dir| !layout::nodes_of(dir).is_empty())
 }
 
 #[cfg(test)]

@@ -122,7 +122,7 @@ fn deleted_socket(paths: &NodePaths) -> Option<Absence> {
         return None;
     }
     let message = format!("the node is running, but its socket {} has been deleted", socket.display());
-    Some(Absence::new("no_socket", message, [format!("to get it back, {}", paths.restart_advice())]))
+    Some(Absence::new("no_socket", message, [format!("to get its socket back, {}", paths.restart_advice())]))
 }
 
 /// A node locks its data directory before it loads it, and listens only afterwards. One that starts at this very moment

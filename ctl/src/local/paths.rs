@@ -111,13 +111,20 @@ impl NodePaths {
         let config = self.config.as_deref().unwrap_or(Path::new("FILE"));
         match (config.parent(), config.file_stem()) {
             (Some(dir), Some(name)) if dir.join(CONTROL_SOCKET).exists() => {
-                // The default directory needs no flag.
-                let is_default = std::env::current_dir().is_ok_and(|here| here.join(dir) == here.join(DEV_DIR));
-                let dir = if is_default { String::new() } else { format!(" --dir {}", dir.display()) };
-                format!("bankctl dev start {}{dir}", name.display())
+                format!("bankctl dev start {}{}", name.display(), dir_flag(dir))
             }
-            _ => format!("raftbankd --config {}", config.display()),
+            _ => self.resume_command().unwrap_or_else(|| format!("raftbankd --config {}", config.display())),
         }
+    }
+
+    /// The command that resumes this node's cluster, if `dev up` ran it last and has stopped.
+    pub fn resume_command(&self) -> Option<String> {
+        let config = self.config.as_deref()?;
+        let dir = config.parent()?;
+        // Only `dev up` writes this log, and only `dev init` writes the section.
+        let has_log = dir.join("logs").join(config.with_extension("log").file_name()?).exists();
+        let is_from_up = has_log && !files::table(config).ok()?.contains_key("log");
+        (is_from_up && !dir.join(CONTROL_SOCKET).exists()).then(|| format!("bankctl dev up{}", dir_flag(dir)))
     }
 
     /// How to restart a running node.
@@ -187,6 +194,12 @@ impl NodePaths {
             format!("only if the node has never run, initialize it{as_root}: {}", self.init_command()),
         ]
     }
+}
+
+/// With a space before it. The default directory needs no flag.
+fn dir_flag(dir: &Path) -> String {
+    let is_default = std::env::current_dir().is_ok_and(|here| here.join(dir) == here.join(DEV_DIR));
+    if is_default { String::new() } else { format!(" --dir {}", dir.display()) }
 }
 
 /// Not instances: these directories belong to the relay and the gateway.

@@ -167,7 +167,10 @@ fn requests_text(block: &Block, columns: Option<usize>) -> Vec<String> {
         match columns {
             None => shortened(format!("{text}  {id}")),
             Some(columns) if fit::width(&text) + 2 + id.len() <= columns => format!("{text}  {id}"),
-            Some(columns) => format!("{}\n{indent}  {id}", fit::wrap(&text, columns, indent.len() + 2)),
+            Some(columns) => {
+                let id_indent = columns.saturating_sub(id.len()).min(indent.len() + 2);
+                format!("{}\n{:id_indent$}{id}", fit::wrap(&text, columns, indent.len() + 2), "")
+            }
         }
     };
     let shown = shown(all.len(), REQUESTS_SHOWN);

@@ -38,6 +38,19 @@ fn development_cluster_gets_the_real_cause_and_its_own_commands() {
     std::fs::remove_file(up.dir.join("n1.sock")).unwrap();
     let error = complaint(&ctl, "status");
     assert!(error.contains("has been deleted") && error.contains("bankctl dev kill n1"), "{error}");
+    assert!(complaint(&ctl, "balance alice").contains("bankctl dev kill n1"));
+
+    dev("start", "relay").unwrap();
+    dev("kill", "n1").unwrap();
+    assert!(complaint(&ctl, "balance alice").contains("next: start it: bankctl dev start n1"));
+    let whole = Ctl::new(&up.dir, &up.dir.join("relay.sock"), dir.path());
+    eventually("the others elect a leader", || whole.run(&["balance", "alice"]).unwrap().status.success());
+    whole.json(&["bench", "--seconds", "1", "--rate", "5", "--accounts", "2", "--clients", "1"]).unwrap();
+
+    ctl.text(&["dev", "down", "--dir", up.dir.to_str().unwrap()]).unwrap();
+    for line in ["status", "balance alice"] {
+        assert!(complaint(&whole, line).contains("start it: bankctl dev up --dir"), "{}", complaint(&whole, line));
+    }
 }
 
 #[tokio::test]

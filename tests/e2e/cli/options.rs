@@ -193,7 +193,9 @@ fn run(dir: &Path, words: &[&str]) -> Output {
 type Definitions = BTreeMap<Vec<String>, BTreeMap<String, String>>;
 
 fn define(dir: &Path, path: Vec<String>, all: &mut Definitions) {
-    let help = run(dir, &Vec::from_iter(path.iter().map(String::as_str).chain(["-h"]))).stdout;
+    // `bankctl -h` lists only the everyday commands.
+    let flag = if path == ["bankctl"] { "--help" } else { "-h" };
+    let help = run(dir, &Vec::from_iter(path.iter().map(String::as_str).chain([flag]))).stdout;
     let (help, mut heading, mut options) = (String::from_utf8(help).unwrap(), "", BTreeMap::new());
     assert!(help.contains("Usage:"), "{path:?}: {help}");
     for line in help.lines().filter(|line| !line.is_empty()) {
@@ -204,13 +206,13 @@ fn define(dir: &Path, path: Vec<String>, all: &mut Definitions) {
             heading = line;
         } else if let Some(name) = first.strip_prefix("--").filter(|_| line.len() - line.trim_start().len() <= 6) {
             // Global options are accepted everywhere.
-            let is_global = is_bankctl || heading == "Global options:" || (name == "config" && path[0] != "bankctl");
+            let is_global = is_bankctl || (name == "config" && path[0] != "bankctl");
             if !is_global && !["help", "version"].contains(&name) {
                 options.insert(name.to_owned(), typed(name, words.next().is_some_and(|word| word.starts_with('<'))));
             }
         } else if !line.starts_with("   ") && first != "help" {
             let is_group =
-                is_bankctl && !["Getting started:", "Options:", "Examples:", "Exit codes:"].contains(&heading);
+                is_bankctl && !["Getting started:", "Global options:", "Examples:", "Exit codes:"].contains(&heading);
             if is_group || heading == "Commands:" {
                 define(dir, [path.clone(), vec![first.trim_end_matches(',').to_owned()]].concat(), all);
             }
