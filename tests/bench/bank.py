@@ -14,6 +14,8 @@ from launcher import DevCluster
 
 PATIENCE = 60
 ACCOUNTS = 10_000
+# A start fills the first segment of sled's file with zeros, so a new cluster commits faster than an old one.
+FIRST_SEGMENT_BYTES = 16 << 20
 # Whoever is told to end ends its processes first, and removes its folders.
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
@@ -103,6 +105,11 @@ class Bank(DevCluster):
         for node in self.nodes():
             while "height" not in self.ctl("balance", "world", nodes=[node]):
                 time.sleep(0.01)
+
+    def outgrow_first_segment(self):
+        logs = [Path(node["data_dir"], "sled/db") for node in self.nodes()]
+        while min(log.stat().st_size for log in logs) <= FIRST_SEGMENT_BYTES:
+            self.bench("--accounts", str(ACCOUNTS), "--seconds", "1", "--clients", "256")
 
     def delay_links(self, delay_ms):
         """Makes the relays delay every message between nodes."""
